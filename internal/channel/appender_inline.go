@@ -1,7 +1,8 @@
 package channel
 
-// startStoring starts storing the waiting pushes. It wakes the loaders and appenders or, if the
-// store never blocks, does their work in the calling goroutine.
+// startStoring starts storing the waiting pushes. It wakes the loaders, which bring channels up to
+// date with the store, and the appenders, which write the messages. If the store never blocks,
+// startStoring does their work in the calling goroutine instead.
 func (h *Hub) startStoring() {
 	if !h.cfg.Instant {
 		h.loader.queue.wake()
@@ -23,7 +24,8 @@ type inlineBuffers struct {
 	channels []*Channel
 }
 
-// runInline loads all queued channels in the calling goroutine.
+// runInline brings all channels in the loader's queue up to date with the store. It does the work
+// in the calling goroutine.
 func (l *loader) runInline(h *Hub, t *inlineBuffers) {
 	for t.channels = l.queue.tryTake(t.channels, 1); len(t.channels) > 0; t.channels = l.queue.tryTake(t.channels, 1) {
 		l.load(h, h.table.locate(t.channels[0]))

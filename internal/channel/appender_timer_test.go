@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Consecutive appends share a context. That context ends at an append's deadline or shortly before
-// it, but never later.
+// Consecutive appends share a context, although their deadlines differ slightly. The context that
+// an append gets may end shortly before that append's deadline, but never after it.
 func TestAppendsShareAContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

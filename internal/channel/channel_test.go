@@ -20,7 +20,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// sink records the posted messages of each channel.
+// sink is a channel.Sink that records the messages that the hub posts to it, by channel.
 type sink struct {
 	id channel.SinkID
 
@@ -28,7 +28,7 @@ type sink struct {
 	posted           map[*channel.Channel][]message.Message
 	kicked           []string
 	postedBeforeKick []int // for each entry of s.kicked, the number of messages posted before it
-	isDiscarding     bool  // posted messages are discarded
+	isDiscarding     bool  // if true, Post does not record messages
 
 	onFlush func() // called by Flush, unless nil
 }
@@ -154,8 +154,8 @@ func testIDOrder(t *testing.T, instant bool) {
 	}
 }
 
-// checkChain checks that the IDs of the messages increase, starting above id, and that each Prev is
-// the ID of the preceding stored message.
+// checkChain checks that the IDs of the messages increase, starting above id. It also checks that
+// the Prev field of each message is the ID of the preceding stored message.
 func checkChain(t *testing.T, got []message.Message, id int64) {
 	t.Helper()
 	checkChainFrom(t, got, id, 0)
@@ -210,8 +210,8 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	}
 }
 
-// After the last subscriber of a key has left, the next subscriber still gets only messages with a
-// higher ID than the key's last emitted message.
+// The hub remembers the ID of a key's last emitted message even after the key's last subscriber has
+// left. The next subscription does not start below that ID.
 func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -271,8 +271,8 @@ func TestAFailedPushIsNotDelivered(t *testing.T) {
 	}
 }
 
-// A message with an unknown outcome is later found in the store, and posted before the next
-// message.
+// An append returns ErrUnknown, although the message was stored. The hub later finds the message in
+// the store, and posts it to the subscribers before the key's next message.
 func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}
@@ -300,9 +300,10 @@ func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A caller may repeat a skipped push without an idempotency key, so only a push that was certainly
-// not stored may be reported as skipped. If one push of an append has an unknown outcome, the later
-// pushes of that append may have been stored, too.
+// A push is reported as skipped (ErrSkipped) if it was not applied because an earlier push to its
+// key failed. The publisher may then repeat it without an idempotency key, so the push must
+// certainly not be stored. If the store returns ErrUnknown for two pushes of one append, the second
+// push may be stored, and must not be reported as skipped.
 func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}
@@ -320,8 +321,8 @@ func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	}
 }
 
-// The hub does not reuse the entries of an append with an unknown outcome, because the store may
-// still read them.
+// After Store.Append has returned ErrUnknown, the store may still be reading the slice of entries
+// that it was given. The hub must not reuse that slice for later appends.
 func TestEntriesAreNotReusedAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}
@@ -334,7 +335,7 @@ func TestEntriesAreNotReusedAfterUnknownOutcome(t *testing.T) {
 		return s.Store.Append(ctx, e)
 	}
 	h, _ := openHub(t, s, 1, nil)
-	for i := range 10 { // enough pushes to reach every appender
+	for i := range 10 { // enough pushes for every appender goroutine to handle one
 		publish(t, h, push("k", fmt.Sprint(i), time.Minute))
 	}
 	if diff := cmp.Diff(was, kept); diff != "" {
@@ -443,7 +444,7 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The messages are unstored, so that the store has no record of them.
+		// These messages are never stored, so the next hub cannot learn their IDs from the store.
 		for range 10 {
 			r := publish(t, h, push("k", "live", 0))[0]
 			if r.Err != nil || r.ID <= last {
@@ -454,7 +455,8 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 	}
 }
 
-// The time in a message ID is not earlier than the push, however long the node has been idle.
+// A message ID is a timestamp. It must not be earlier than the time of the push, however long the
+// node has been idle.
 func TestIDsKeepUpWithTheClock(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -591,8 +593,9 @@ func TestKickReachesEverySink(t *testing.T) {
 	}
 }
 
-// A message whose append has an unknown outcome can be readable for a while, and then be lost when
-// the store recovers. The key's next message must then have the last remaining message as its Prev.
+// An append returns ErrUnknown. Its message can be read from the store for a while, but is lost
+// when the store recovers from its failure. The Prev field of the key's next message must then be
+// the ID of the last message that the store still has, not the ID of the lost message.
 func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	t.Parallel()
 	s := &phantomStore{appendHookStore: appendHookStore{Store: memory.New(memory.Config{})}}
@@ -603,7 +606,7 @@ func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	s.append = func(_ context.Context, e []store.Entry) []error {
 		s.phantom = []message.Message{e[0].Message}
 		s.append = func(_ context.Context, e []store.Entry) []error {
-			s.phantom = nil // the store now loses the message that was readable
+			s.phantom = nil // the store now loses the message of the previous append
 			s.append = s.Store.Append
 			return repeatError(e, store.ErrUnavailable)
 		}

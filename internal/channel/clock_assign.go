@@ -28,7 +28,8 @@ import (
 // the ID when the channel is removed.
 
 const (
-	maxIDAhead = time.Hour // how far an explicit ID may be ahead of the clock
+	// maxIDAhead is how far in the future the ID that a push asks for may lie. IDs are timestamps.
+	maxIDAhead = time.Hour
 	// A float64, and thus JavaScript, represents every message ID up to maxExactID exactly. A
 	// higher ID must be a multiple of message.IDStep to be exact.
 	maxExactID = 1 << 53
@@ -38,20 +39,24 @@ const (
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
 // assign gives the push p a message ID. The ID is above the argument "newest", which is the highest
-// ID of the key so far. assign fails with errIDLimit if the ID limit must be raised first, and with
-// message.ErrIDTooLow or message.ErrIDAhead if an explicit ID is not acceptable. The caller holds
-// the bucket's lock.
+// ID of the key so far. The caller holds the bucket's lock.
+//
+// assign fails with errIDLimit if the ID limit (the highest ID that the node may assign) must be
+// raised first. If the push asks for a specific ID that is too low or too high, assign fails with
+// message.ErrIDTooLow or message.ErrIDAhead.
 func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time) error {
 	if p.push.IDs != (message.IDRange{}) {
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// The ID limit (the highest ID that the node may assign) was not raised in time, so a
-		// normal ID would lie in the past. Subscribers on other nodes could then skip the message,
-		// because they may have started at an ID taken from the current time (Hub.RecentID). So
-		// this message gets its ID from the current time, even if that exceeds the limit. This is
-		// safe for a stored message: the store remembers its ID, so the ID is not assigned again
-		// after a restart.
+		// Message IDs are timestamps, but normally stop below the ID limit (the highest ID that the
+		// node may assign). The limit was not raised in time, so a normal ID would lie in the past.
+		// A subscriber on another node may accept only IDs from about the time when it subscribed
+		// (Hub.RecentID), and would then skip the message.
+		//
+		// So this message gets the current time as its ID, even if that exceeds the limit. The
+		// limit only keeps an ID from being assigned again after a restart, and that cannot happen
+		// here, because the ID is stored with the message.
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
@@ -66,12 +71,14 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 	return nil
 }
 
-// assignUnstored assigns an ID to the unstored push p. The caller holds the bucket's lock.
+// assignUnstored assigns an ID to the push p, whose message is never stored. The caller holds the
+// bucket's lock.
 //
-// If c has no subscribers, the ID comes from the clock, even if the key already has higher IDs, and
-// the channel does not remember the ID. This has two advantages. A later push may still ask for an
-// explicit ID below this one. And for a key whose IDs are ahead of the clock, the node need not
-// raise its ID limit (the highest ID that it may assign).
+// If c has no subscribers, the ID is taken from the current time, even if the key already has
+// higher IDs, and c does not remember the ID. This has two advantages:
+//   - A later push may still ask for a specific ID that is lower than the ID of p.
+//   - If the key's earlier IDs lie in the future, the node need not raise its ID limit (the highest
+//     ID that it may assign) above them.
 func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if c.receivers() > 0 {
 		p.isForPatternsOnly = false
@@ -87,8 +94,9 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 	return nil
 }
 
-// assignSubscribed assigns an ID to an unstored push whose key has subscribers. If an append to the
-// key has an unknown outcome, the new ID is below the IDs of that append. The caller holds the
+// assignSubscribed assigns an ID to the push p, whose message is never stored and whose key has
+// subscribers. If it is unknown whether an earlier message of the key was stored, p gets a lower ID
+// than that message, so that the message can still be emitted in ID order. The caller holds the
 // bucket's lock.
 func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if unknownID := c.lowestUnknownID(); unknownID > 0 && newest == c.newestID() {
@@ -97,25 +105,28 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 	return k.assignClaimed(b, c, newest, p, now)
 }
 
-// assignClaimed is like assign, but is used when this node is the registered owner of the key. A
-// new epoch ends that registration (see epoch.go). If no ID is available because the node is
-// changing epochs, assignClaimed fails with errNotClaimed.
+// assignClaimed is like assign, but is used when this node has claimed the key, that is, has
+// registered in the store as the key's owner. The registration lasts for one epoch (see epoch.go).
+// If no ID is available because the node is changing to a new epoch, assignClaimed fails with
+// errNotClaimed.
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
-		// The node is changing epochs, which ends its registration as the owner of every key.
-		// table.invalidateClaims is about to mark all channels as notClaimed, so it does no harm to
-		// mark this channel now.
+		// The node is changing to a new epoch, in which it must register again as the owner of each
+		// key. table.invalidateClaims is about to set the notClaimed bit in all channels for that
+		// reason, so it does no harm to set the bit in this channel now.
 		c.state |= notClaimed
 		return errNotClaimed
 	}
 	return err
 }
 
-// assignBelow gives the unstored push p the next ID after the argument "newest". unknownID is the
-// ID of a message whose append has an unknown outcome. The new ID must be lower than unknownID, or
-// assignBelow returns errNoIDBelowUnknown. The reason is that the message may turn out to be
-// stored, and a subscriber that had already seen a higher ID would never get it.
+// assignBelow gives the push p, whose message is never stored, the next ID after the argument
+// "newest". If that ID would not be below unknownID, it returns errNoIDBelowUnknown instead.
+//
+// unknownID is the ID of an earlier message M that the store may or may not have stored. If M turns
+// out to be stored, subscribers must still get it. They get messages only in ID order, so they
+// would never get M if p had a higher ID.
 func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	if alignID(newest+message.IDStep) >= unknownID {
 		return errNoIDBelowUnknown
@@ -123,14 +134,14 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	return k.assignAfter(newest, p)
 }
 
-// hideOvertaken keeps a key's messages in ID order after a push has been given an explicit ID, the
-// argument "id". The argument "waiting" holds the key's earlier pushes that have not been emitted
-// yet.
+// hideOvertaken keeps a key's messages in ID order after a push has asked for a specific ID and got
+// it. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes that have
+// not been emitted yet.
 //
-// An unstored push among them can have the same or a higher ID if the key had no subscribers when
-// that push got its ID. Emitting it first would break the order, so it is marked to be sent only to
-// pattern subscribers. The key's own subscribers are not owed that message, because they subscribed
-// after it got its ID.
+// One of those earlier pushes can have the same or a higher ID, if its message is never stored and
+// the key had no subscribers when it got its ID. Sending that message to the key's subscribers
+// would break the ID order, so hideOvertaken marks it to be sent only to pattern subscribers. The
+// key's subscribers do not expect the message, because they subscribed after it got its ID.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {
@@ -139,8 +150,9 @@ func hideOvertaken(waiting []*pendingPush, id int64) {
 	}
 }
 
-// assignAfter gives p the next ID after the argument "newest", even if that ID is ahead of the
-// clock. For an unstored push, it fails with errIDLimit if the ID exceeds the node's ID limit.
+// assignAfter gives p the next ID after the argument "newest". IDs are timestamps, and this ID may
+// lie in the future. If the message of p is never stored, the ID must not exceed the ID limit (the
+// highest ID that the node may assign), or assignAfter fails with errIDLimit.
 func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	id := alignID(newest + message.IDStep)
 	if p.push.Expire == 0 && id > k.limit.Load() {
@@ -150,8 +162,8 @@ func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	return nil
 }
 
-// assignExplicit gives p the lowest ID in its requested range that is above the argument "newest",
-// the key's highest ID so far.
+// assignExplicit assigns an ID to a push that asks for an ID in the range p.push.IDs. It picks the
+// lowest ID in that range that is above the argument "newest", the key's highest ID so far.
 func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 	id := max(p.push.IDs.First, newest+1)
 	if id > maxExactID {
@@ -171,9 +183,11 @@ func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 func maxExplicitID(now time.Time) int64 { return message.IDAt(now.Add(maxIDAhead)) }
 
 // requiredLimit returns the lowest ID limit (the highest ID that the node may assign) that lets all
-// waiting pushes of the channel get an ID. The result is based on the IDs that were already
-// assigned and those that the pushes ask for. The caller must check separately that the limit also
-// covers the current time, and holds the bucket's lock.
+// waiting pushes of the channel get an ID. The caller holds the bucket's lock.
+//
+// The result allows only for the IDs that were already assigned and the IDs that the pushes ask
+// for. New IDs are normally timestamps, so the caller must also check that the limit is ahead of
+// the current time.
 func (at location) requiredLimit(now time.Time) int64 {
 	need, keyID, limit := at.bucket.lastID, at.channel.newestID(), maxExplicitID(now)
 	hasSubscribers := at.channel.receivers() > 0
@@ -187,12 +201,12 @@ func (at location) requiredLimit(now time.Time) int64 {
 	return need
 }
 
-// assignWithoutSubscribers assigns an ID to an unstored message whose key has no subscribers, and
-// reports whether it succeeded. The caller holds the bucket's lock.
+// assignWithoutSubscribers assigns an ID to the push p, whose message is never stored and whose key
+// has no subscribers. It reports whether it succeeded. The caller holds the bucket's lock.
 //
-// If no ID is left below the ID limit, the message reuses the bucket's last ID, which is harmless
-// if nobody receives the message. But if a pattern subscriber would receive the reused ID, the
-// result is false.
+// If the node has used up all IDs up to its ID limit, p gets the same ID as the bucket's previous
+// message. A repeated ID is harmless if nobody receives the message. But if a pattern subscriber
+// would receive the message, assignWithoutSubscribers returns false.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) bool {
 	id, ok := k.nextID(now, b.lastID)
 	if ok {

@@ -22,10 +22,10 @@ type faultyStore struct {
 	*memory.Store
 	failRange    atomic.Bool // Range fails
 	failInfo     atomic.Bool // Info fails
-	failAppend   atomic.Bool // Append stores nothing and returns ErrUnknown
+	failAppend   atomic.Bool // if set, Append stores nothing and returns ErrUnknown
 	refuseClaims atomic.Bool // ClaimKey returns *store.OwnedError
-	blockLimits  atomic.Bool // SetLimitIn waits until its context ends
-	isDown       atomic.Bool // all calls except Append fail
+	blockLimits  atomic.Bool // if set, SetLimitIn blocks until its context ends
+	isDown       atomic.Bool // if set, the methods below fail, except for Append
 
 	infos, claims, epochs, appends, limits atomic.Int64
 }
@@ -102,9 +102,10 @@ func pushAhead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// Node "a" has an append with an unknown outcome. Node "b" then stores a message for the same key,
-// which node "a" cannot read. An unstored message on node "a" must not get a higher ID than that
-// stored message, or subscribers would never get the stored message.
+// Node "a" does not know whether one of its appends was stored. Node "b" then stores a message M
+// for the same key, and node "a" fails to read M. Next, node "a" gets a push that is never stored.
+// That push must not get a higher ID than M: subscribers get messages only in ID order, so they
+// would never get M.
 func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -139,8 +140,8 @@ func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	})
 }
 
-// If a new owner cannot read the previous owner's messages at first, it emits them later, even
-// without another push.
+// A node takes over a key, but fails to read the messages that the previous owner has stored. The
+// node retries the read and emits those messages, even if no further push arrives.
 func TestNewOwnerRetriesFailedRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -177,8 +178,8 @@ func TestKeyIsClaimedAndLoadedInOneCall(t *testing.T) {
 	}
 }
 
-// If the store always refuses to register the node as a key's owner, the push fails in time, and
-// the node pauses between attempts.
+// If the store always refuses to register the node as a key's owner, a push to that key fails after
+// the store timeout. Until then, the node pauses between its attempts to register.
 func TestPushFailsInTimeIfClaimsAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -196,8 +197,8 @@ func TestPushFailsInTimeIfClaimsAreRefused(t *testing.T) {
 	})
 }
 
-// While a node changes to a new epoch, it must register again as the owner of its keys, and can
-// assign no IDs. Pushes wait during that time instead of failing.
+// A node's registrations as the owner of its keys last for one epoch. While the node changes to a
+// new epoch, it can assign no message IDs. Pushes must wait during that time instead of failing.
 func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStore()
@@ -211,7 +212,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 	publish(t, a, pushes...)
 	publish(t, a, push("x", "1", time.Hour))
-	// node "b" takes over the key "x", which begins the next epoch
+	// Node "b" takes over the key "x" from node "a". To do so, it must begin a new epoch.
 	publish(t, b, push("x", "2", time.Hour))
 
 	var running sync.WaitGroup
@@ -220,8 +221,9 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		running.Go(func() { answered <- a.Publish(t.Context(), []message.Push{p})[0] })
 	}
 	sink.mu.Lock()
-	// This push blocks in Sink.Post with its bucket locked. That keeps node "a" from finishing the
-	// change of epoch, for which it must lock every bucket.
+	// The test holds sink.mu, so this push blocks in Sink.Post while it holds the lock of its
+	// bucket. Node "a" must lock every bucket to change to the new epoch, so it cannot finish the
+	// change.
 	start(push("held", "live", 0))
 	limits := s.limits.Load()
 	start(push("x", "3", time.Hour))
@@ -232,7 +234,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		start(p)
 	}
 	for range 10 {
-		// wait, so that pushes that wrongly fail have time to do so
+		// Pushes should now wait for the new epoch. Give them time to fail instead.
 		time.Sleep(10 * time.Millisecond)
 		select {
 		case r := <-answered:
@@ -252,7 +254,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 }
 
-// A background renewal of the ID limit that hangs delays a push by at most twice the store timeout.
+// The node raises its ID limit (the highest ID that it may assign) in the background. If that call
+// of the store hangs, a push is delayed by at most twice the store timeout.
 func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -261,7 +264,8 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 		publish(t, a, push("k", "", time.Hour))
 		time.Sleep(1200 * time.Millisecond)
 		s.blockLimits.Store(true)
-		publish(t, a, push("k", "", time.Hour)) // triggers a renewal of the ID limit
+		// makes the node raise its ID limit in the background
+		publish(t, a, push("k", "", time.Hour))
 		synctest.Wait()
 		time.Sleep(5 * time.Second)
 		answered := make(chan message.Receipt, 1)
@@ -281,9 +285,10 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// While it is unknown whether a message was stored, a later unstored message must get a lower ID
-// than that message. The lower ID must still not exceed the ID limit, the highest ID that the node
-// may assign.
+// While it is unknown whether a message M was stored, a later message that is never stored must get
+// a lower ID than M. Here M has asked for an ID far above the ID limit, the highest ID that the
+// node may assign. The later message must not get an ID above that limit, even if the ID is below
+// that of M.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,10 +13,11 @@ import (
 // be read.
 var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
-// claimKey registers this node in the store as the owner of key. If another node is registered,
-// claimKey moves to a newer epoch and tries again. Afterwards, the store refuses appends to the key
-// that were sent under an earlier registration. claimKey returns the store.Owner that it has
-// registered, and the store's information about the key.
+// claimKey registers this node in the store as the owner of key. A key has only one owner per epoch
+// (see epoch.go), so if another node is registered, claimKey moves to a newer epoch and tries
+// again. Once this node is registered, the store refuses appends to the key that were sent under an
+// earlier registration. claimKey returns the store.Owner that it has registered, and the store's
+// information about the key.
 func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
@@ -42,8 +43,8 @@ func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner
 }
 
 // claimChannel registers this node as the owner of the channel's key. It returns the store.Owner
-// that it has registered, and the key's last stored ID. The caller must then read the messages that
-// other nodes have stored up to that ID. If that read fails, it is retried later.
+// that it has registered, and the key's last stored ID. Other nodes may have stored messages up to
+// that ID, so the caller must then read those messages. If that read fails, it is retried later.
 func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *store.Owner, last int64, err error) {
 	owner, info, err := l.claimKey(ctx, h, at.channel.key)
 	if err != nil {
@@ -65,25 +66,26 @@ func (c *Channel) needsClaim() bool {
 	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
 }
 
-// isReadConclusive reports whether the next read of the store will show for certain whether c's
-// appends with an unknown outcome were stored. That is the case once those appends can no longer
-// take effect. The caller holds the bucket's lock.
+// isReadConclusive is used when it is unknown whether earlier appends to the key of c were stored.
+// It reports whether the next read of the store will settle that question, which is the case once
+// those appends can no longer take effect. The caller holds the bucket's lock.
 //
-// A shared store refuses those appends once a node has newly registered as the key's owner. So the
-// result is true if this node has just registered, which the caller shows by passing a non-nil
-// store.Owner, or if the key now belongs to another node.
+// A store that several nodes share refuses those appends as soon as any node registers anew as the
+// key's owner. So the result is true if the key now belongs to another node, or if this node has
+// just registered. The argument "owner" is that new registration, or nil if there is none.
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		// The store is not shared. An append with an unknown outcome can still succeed as long as
-		// its call of Store.Append has not returned.
+		// The store is not shared with other nodes. An append can then take effect only while its
+		// call of Store.Append is running. So check that no call is still running that the hub has
+		// stopped waiting for.
 		return h.appender.abandoned.Load() == 0
 	}
 	return owner != nil || c.state&relayed != 0
 }
 
-// failUnclaimed handles err, the result of loader.prepare. If this node could not register as the
-// key's owner, it fails the waiting pushes that need the registration. The caller holds the
-// bucket's lock.
+// failUnclaimed is called with the error that loader.prepare returned. If the error means that this
+// node could not register as the key's owner, failUnclaimed fails those pushes waiting in c that
+// need the registration. The caller holds the bucket's lock.
 func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) {
 	if err == nil || errors.Is(err, errIDLimit) || !c.needsClaim() {
 		return 0

@@ -17,8 +17,8 @@ import (
 )
 
 // evictingStore is a store that can lose all messages of a key together with the key's last ID, as
-// a full Redis does. If a message has the payload "evicted at once", the store evicts it right
-// after storing it, and reports an unknown outcome.
+// Redis does when it runs out of memory. If a message has the payload "evicted at once", Append
+// stores the message, evicts it immediately, and returns ErrUnknown.
 type evictingStore struct {
 	*memory.Store
 	evictedUpTo atomic.Int64 // messages up to this ID are evicted
@@ -32,8 +32,9 @@ func (s *evictingStore) Append(ctx context.Context, entries []store.Entry) []err
 		case last > 0 && e.Prev == 0:
 			e.Prev = last
 		case last > 0 && e.Prev == last:
-			// The entry names an evicted message as its Prev, which a real store would refuse with
-			// ErrOrder. Change Prev, so that the memory store refuses the entry, too.
+			// e.Prev is the ID of an evicted message. A real store would have forgotten that ID,
+			// and would refuse the entry with ErrOrder. The underlying memory store still knows the
+			// ID, so set a wrong Prev to make it refuse the entry.
 			e.Prev = 0
 		}
 	}
@@ -45,7 +46,8 @@ func (s *evictingStore) Append(ctx context.Context, entries []store.Entry) []err
 	return results
 }
 
-// evictedLast returns the real last ID of key if the key was evicted, and otherwise 0.
+// evictedLast returns the last ID that key had before it was evicted, or 0 if the key is not
+// evicted.
 func (s *evictingStore) evictedLast(ctx context.Context, key string) int64 {
 	info, _ := s.Store.Info(ctx, key)
 	if info.Last > s.evictedUpTo.Load() {
@@ -74,7 +76,8 @@ func (s *evictingStore) ClaimKey(ctx context.Context, key string, owner store.Ow
 	return s.afterEviction(info), err
 }
 
-// afterEviction returns what remains of info after the eviction.
+// afterEviction changes info to what a store would report that had really lost the messages up to
+// the ID s.evictedUpTo.
 func (s *evictingStore) afterEviction(info store.Info) store.Info {
 	if info.Last <= s.evictedUpTo.Load() {
 		info = store.Info{Since: info.Since}
@@ -84,9 +87,9 @@ func (s *evictingStore) afterEviction(info store.Info) store.Info {
 }
 
 // The owner of a key crashes, and the store evicts the key's last message before the next owner has
-// read it. A subscriber must then be disconnected, so that it learns of the gap when it resumes.
-// This holds for a subscriber at the next owner, and at a node that gets its messages from the next
-// owner.
+// read it. A subscriber that has missed the message must be disconnected, so that it learns of the
+// gap when it resumes. In one subtest the subscriber is connected to the next owner. In the other,
+// it is connected to a node that gets the key's messages from the next owner.
 func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"owner", "relay"} {
@@ -114,8 +117,8 @@ func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	}
 }
 
-// A message with an unknown outcome was stored, but is evicted before the hub reads it. The
-// subscribers have missed it, and are disconnected.
+// An append returns ErrUnknown. Its message was in fact stored, but is evicted before the hub can
+// read it back. The subscribers have thus missed a stored message, and must be disconnected.
 func TestEvictionOfUnknownAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, &evictingStore{Store: memory.New(memory.Config{})}, 1, nil)
@@ -157,8 +160,8 @@ func openOwnerAndRelay(t *testing.T) (backend *evictingStore, a, b *member, c *c
 	return backend, a, b, b.subscribe(t, "k")
 }
 
-// While a key keeps its owner, an eviction disconnects no subscribers on any node, because they
-// have missed nothing.
+// The store evicts messages that were already delivered, and the key's owner does not change. The
+// subscribers have missed nothing, so they must stay connected on every node.
 func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	t.Parallel()
 	backend, a, b, c := openOwnerAndRelay(t)
@@ -175,8 +178,9 @@ func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// To the hub, a key that never had a stored message looks like a key that the store has evicted.
-// The subscribers of a key without stored messages must nevertheless stay connected.
+// The store has no last ID for a key that it has evicted, and the hub may then disconnect the key's
+// subscribers. But the store also has no last ID for a key that never had a stored message. The
+// subscribers of such a key must stay connected.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
 	backend, a, b, c := openOwnerAndRelay(t)

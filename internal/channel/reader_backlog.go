@@ -10,9 +10,9 @@ import (
 )
 
 // The backlog of a resuming client is the stored messages that it has missed. Most backlogs consist
-// of a few small messages, or are empty. A shared store can return a short backlog in one round
-// trip, and the caller knows the maximum memory for it beforehand. Longer backlogs are read page by
-// page with Hub.Resume.
+// of a few small messages, or are empty. A store that implements store.BacklogBatcher returns such
+// a short backlog in one round trip. Its size is limited, so the caller knows beforehand how much
+// memory the read can need. Longer backlogs are read page by page with Hub.Resume.
 
 // maxBacklogMessages is the maximum number of messages in a short backlog. Their total payload is
 // limited to pageBytes.
@@ -35,8 +35,9 @@ func (h *Hub) Backlog(ctx context.Context, key string, id int64) (store.Backlog,
 	return b, err
 }
 
-// ResumeShort returns the same page as Resume, with one call of the store and at most 64 KiB of
-// payload. If that is not possible, it returns ErrNotShort, and the caller has to call Resume.
+// ResumeShort returns the same page of missed messages as Resume, but calls the store only once and
+// reads at most 64 KiB of payload. If that is not enough, it returns ErrNotShort, and the caller
+// has to call Resume.
 func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.cfg.Owns == nil {
 		defer h.table.unpin(h.table.pin(key))
@@ -70,10 +71,14 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	return h.reader.finishPage(ctx, h, key, id, last, first, p)
 }
 
-// resumeBoundsFrom is like resumeBounds, which determines how far a resuming client must read, but
-// it uses a read of the store that the caller has already made. The argument "stored" is the key's
-// last ID according to that read. The argument "before" is the state of the channel before the
-// read. ok reports whether the read included every stored message up to the returned ID upTo.
+// resumeBoundsFrom determines how far a resuming client must read the store. Unlike resumeBounds,
+// it does not call the store, but relies on a read that the caller has already made. The argument
+// "stored" is the key's last ID according to that read. The argument "before" is the state of the
+// channel before the read.
+//
+// The result "upTo" is the ID up to which the client must read, and "last" is the ID of the last
+// stored message up to there. The result "ok" reports whether the caller's read included all stored
+// messages up to "upTo".
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {
@@ -82,18 +87,18 @@ func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snaps
 	case !known:
 		isUnchanged := before.state&positioned != 0 && before.highWater == upTo
 		return upTo, stored, isUnchanged && stored <= upTo && r.cacheLastStored(h, key, upTo, stored)
-	// Newer messages were emitted while the store was being read. The subscriber receives those
-	// messages directly. So the page only needs the messages that had been emitted before the read
-	// began.
+	// Newer messages were emitted while the store was being read. The resuming client has already
+	// subscribed, so it receives those messages through its subscription. From the store, it needs
+	// only the messages that had been emitted before the read began.
 	case last > stored:
 		return before.highWater, before.lastStored, before.knowsLast() && before.lastStored <= stored
 	}
 	return upTo, last, true
 }
 
-// IsCurrent reports whether a subscriber of key that has all stored messages up to the given ID has
-// missed nothing, so that it need not read the store. IsCurrent itself never calls the store. It
-// returns false if the channel's state is not enough to decide.
+// IsCurrent reports whether key has no stored message with an ID above id. A resuming client that
+// has all messages up to that ID then need not read the store. IsCurrent itself never calls the
+// store, and returns false if the key's channel does not know the answer.
 func (h *Hub) IsCurrent(key string, id int64) bool {
 	s := h.table.snapshotOf(key)
 	return s.knowsLast() && s.lastStored <= id && h.isRemote(key) == (s.state&relayed != 0)

@@ -21,7 +21,8 @@ import (
 type backlogStore struct {
 	*memory.Store
 	calls atomic.Int64 // number of calls of BacklogBatch and Info
-	// if set, called once, after the next backlog is read and before it is returned
+	// If afterRead is set, the next call of BacklogBatch calls it after reading the messages and
+	// before returning them.
 	afterRead atomic.Pointer[func()]
 }
 
@@ -90,8 +91,8 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 	}
 }
 
-// A client that reads its missed messages before it subscribes needs no second read of the store,
-// unless a message was stored in between.
+// A client reads its missed messages before it subscribes. Hub.IsCurrent then reports that the
+// client need not read the store again, until another message is stored.
 func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
@@ -115,9 +116,9 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	}
 }
 
-// The hub must not cache an outdated last ID if a push happens while it reads the store. This holds
-// even if so many other keys are used during the read that the key's channel would normally be
-// dropped.
+// A message is pushed while ResumeShort reads the store, so the key's last ID from that read is
+// outdated. The hub must not cache that ID. The key's channel knows the newer ID, so it must stay
+// in memory during the read, even if so many other keys are used that it would normally be dropped.
 func TestPushDuringShortResumeIsNotMissed(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
@@ -135,8 +136,8 @@ func TestPushDuringShortResumeIsNotMissed(t *testing.T) {
 	}
 }
 
-// A subscriber of a busy key needs only one read, because messages that are stored during the read
-// are posted to it.
+// A resuming subscriber needs only one read of the store, even if more messages are stored during
+// that read. It receives those messages through its subscription.
 func TestResumeShortOfBusyKey(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()

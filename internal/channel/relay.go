@@ -6,21 +6,22 @@ import (
 	"gopush/internal/message"
 )
 
-// A relay is a channel whose key another node owns. The owner sends the messages that it emits over
-// a link. This is the feed.
+// A relay is a channel whose key another node owns. The owner sends each message that it emits to
+// the relay's node. This stream of messages is called the feed.
 //
 //	StartRelay ─> BeginFeed ─> Feed ─> emit
 //	            └─ if messages were missed: loader.sync reads them from the store first
 //
-// Whenever the feed begins, with the same owner or a new one, the owner reports the ID up to
-// which it has emitted. The relay first reads from the store the messages up to that ID that it has
-// not emitted. It holds back the feed during that time, so that all messages are emitted in ID
-// order. If missed messages no longer exist, the subscribers are disconnected. They resume and get
-// a gap notice.
+// Whenever a feed begins, from the same owner as before or from a new one, the owner reports the ID
+// up to which it has already emitted messages. The relay may have missed some of those messages, so
+// it first reads them from the store. Meanwhile it holds back the messages of the feed, so that all
+// messages are emitted in ID order. If missed messages no longer exist, the subscribers are
+// disconnected. They then resume and get a gap notice.
 
 // These constants limit the messages from the key's owner that a channel holds back while it reads
-// the store. If a limit is exceeded, the oldest held messages are dropped. A dropped message is
-// read from the store later if it was stored, and is lost if it was unstored.
+// earlier messages from the store. If a limit is exceeded, the oldest held messages are dropped. A
+// dropped message is read from the store later, unless it is a message that is never stored. In
+// that case it is lost.
 const (
 	maxHeldMessages = 256
 	maxHeldBytes    = 256 << 10
@@ -30,9 +31,11 @@ const (
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
 // becomeRelay makes c a relay, a channel that gets its messages from another node that owns the
-// key. It is used when the change of owner is noticed before Hub.UpdateOwnership has reached c. If
-// this node may have appended messages to the key, Hub.AwaitNonOwnerWrites will report the key, so
-// that the new owner learns of those messages. The caller holds the bucket's lock.
+// key. When owners change, Hub.UpdateOwnership visits all channels, but c may be used before its
+// turn comes. The caller holds the bucket's lock.
+//
+// This node may have stored messages for the key that the new owner does not know of. If so,
+// becomeRelay records the key for Hub.AwaitNonOwnerWrites, so that the new owner is notified.
 func (r *relayTracker) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 		r.nonOwnerWrites.add(c.key)
@@ -40,8 +43,9 @@ func (r *relayTracker) becomeRelay(c *Channel) {
 	c.markRelay()
 }
 
-// markRelay records that another node owns the key of c. If c is in use, it keeps c.highWater,
-// because its listeners have seen all messages up to that ID. The caller holds the bucket's lock.
+// markRelay records that another node owns the key of c. If c is in use, c.highWater keeps its
+// value, because the channel's listeners have seen all messages up to that ID. Otherwise
+// c.highWater is reset. The caller holds the bucket's lock.
 func (c *Channel) markRelay() {
 	if c.state&relayed != 0 {
 		return
@@ -55,40 +59,45 @@ func (c *Channel) markRelay() {
 	c.highWater, c.lastStored = 0, 0
 }
 
-// prepareListener prepares c for a new listener when another node owns the key. If c does not know
-// yet after which ID the owner will send messages, the listener starts at Hub.RecentID, the ID for
-// about a second ago. Messages that are stored before the owner starts sending are read from the
-// store later. The caller holds the bucket's lock.
+// prepareListener prepares c for a new listener, such as a subscriber, when another node owns the
+// key. The caller holds the bucket's lock.
+//
+// A listener normally starts at the ID after which the owner sends its messages to this node. If
+// the owner has not reported that ID yet, the listener starts at Hub.RecentID, the ID for about a
+// second ago. Messages that are stored between then and the owner's report are read from the store
+// later.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// Keep c.highWater at or above the last stored message that the channel has emitted, for
-		// example a message that this node stored itself. A resume reads the store only up to
-		// c.highWater. With a lower value, a resuming client would get neither that message nor a
-		// gap notice.
+		// Do not lower c.highWater below the last stored message that the channel has emitted, for
+		// example a message that this node stored itself. A resuming client reads the store only up
+		// to c.highWater. If that message lay above c.highWater, the client would get neither the
+		// message nor a gap notice.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
 
-// setPosition records that the key's owner will send the messages with an ID above id. If listeners
-// have started at a lower ID, the messages in between are read from the store. The caller holds the
-// bucket's lock, and must wake the loaders.
+// setPosition records that the key's owner will send this node the messages with an ID above id. If
+// the channel has listeners and has emitted only up to a lower ID, setPosition schedules a read of
+// the messages in between from the store. The caller holds the bucket's lock, and must wake the
+// loaders.
 func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	c.state |= positioned
 	switch {
 	case c.listeners() > 0 && id > c.highWater:
 		h.loader.requestSync(c)
-	// The listeners have already received messages that this node emitted itself. c.highWater must
-	// not be lowered, or they could receive messages twice or out of order.
+	// The listeners have already received messages that this node emitted itself, possibly with IDs
+	// above id. Do not lower c.highWater to id, or the listeners could receive messages twice or
+	// out of order.
 	case c.listeners() > 0 && c.state&hasEmitted != 0:
 	default:
 		c.highWater = id
 	}
 }
 
-// StartRelay prepares the channel of key to accept the messages of the key's owner through Feed,
-// until StopRelay is called. It returns the ID up to which the channel has emitted, or 0 if that is
-// not known yet. If this node has become the key's owner in the meantime, the channel is not
-// changed.
+// StartRelay prepares the channel of key to accept messages from the node that owns the key. Feed
+// then emits those messages, until StopRelay is called. StartRelay returns the ID up to which the
+// channel has emitted messages, or 0 if that is not known yet. If this node itself owns the key by
+// now, the channel is not changed.
 func (h *Hub) StartRelay(key string) (highWater int64) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -133,9 +142,9 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// HasPosition reports whether a new subscriber of key would receive all later messages. If another
-// node owns the key, this requires that this node knows after which ID the owner's messages
-// continue. If this node owns the key, it must know the key's last stored ID for certain.
+// HasPosition reports whether a client that subscribed to key now would receive all later messages.
+// If another node owns the key, this node must know the ID after which that node sends it the key's
+// messages. If this node owns the key, it must know the key's last stored ID for certain.
 func (h *Hub) HasPosition(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -146,9 +155,9 @@ func (h *Hub) HasPosition(key string) bool {
 	return c != nil && c.state.isUpToDate()
 }
 
-// Load reads the last ID of key from the store, unless HasPosition already reports true for the
-// key. Afterwards, a new subscriber does not skip any message that another node has stored or will
-// store.
+// Load prepares key for new subscribers by reading the key's last ID from the store. A client that
+// subscribes afterwards gets every later stored message, even if another node stores it. Load does
+// nothing if the key is already prepared, as reported by HasPosition.
 func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.HasPosition(key) {
 		return nil
@@ -171,9 +180,9 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	return nil
 }
 
-// setLastStored records the given ID as the key's last stored ID. If listeners have missed messages
-// up to that ID, it schedules a read of the store instead. The caller holds the bucket's lock, and
-// must wake the loaders.
+// setLastStored records the argument "last" in c as the key's last stored ID. If the channel's
+// listeners have not yet received all messages up to that ID, it instead schedules a read of those
+// messages from the store. The caller holds the bucket's lock, and must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
@@ -190,9 +199,10 @@ func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	}
 }
 
-// BeginFeed tells the hub that the owner of key starts sending the key's messages to this node.
-// upTo is the ID up to which the owner has emitted, and Feed will deliver the messages with higher
-// IDs. Earlier messages that this node has not emitted are read from the store.
+// BeginFeed tells the hub that the node that owns key starts sending the key's messages to this
+// node. The owner has already emitted the messages up to the ID upTo, and sends only later ones,
+// which arrive through Feed. If this node has missed messages up to that ID, it reads them from the
+// store.
 func (h *Hub) BeginFeed(key string, upTo int64) {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -211,10 +221,10 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 	h.loader.queue.wake()
 }
 
-// Feed emits m, which the owner of its key has emitted and sent to this node. Messages must be
-// passed in the owner's order. Unless StartRelay was called for the key, m is not emitted, but may
-// trigger a read of the store. After one or more calls, the caller must pass the returned sinks to
-// Flush.
+// Feed emits the message m, which this node has received from the node that owns its key. Messages
+// must be passed in the order in which the owner sent them. If StartRelay was not called for the
+// key, Feed does not emit m, but may start a read of the store. After one or more calls of Feed,
+// the caller must pass the returned sinks to Flush.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -236,10 +246,10 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
 		// m is the first stored message since the key's owner began to send to this node. m.Prev is
-		// the last stored ID that the owner knew, and should not be below c.lastStored. If it is,
-		// the store may have lost the key's messages, for example by eviction, before the owner
-		// read them. The subscribers may never have got some of the lost messages. So read the
-		// store to check for a loss before emitting m.
+		// the owner's view of the key's previous stored ID, and c.lastStored is this node's view.
+		// If m.Prev is lower, the owner did not find messages that once were stored, so the store
+		// may have lost them, for example by eviction. It may also have lost messages that this
+		// node's subscribers never got. So read the store to check for a loss before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)
@@ -249,8 +259,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.emitter.emitFromFeed(c, m)
 }
 
-// handleFeedAsOwner handles a message that arrived through Feed for a key that this node owns. This
-// happens if another node also considers itself the owner. If listeners need the message, it is
+// handleFeedAsOwner handles the message m, which another node has sent as the owner of its key,
+// although this node owns the key. This happens while both nodes consider themselves the owner. m
+// is not emitted directly. If it is a stored message that the channel's listeners still need, it is
 // read from the store.
 func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message) SinkSet {
 	if m.ID <= c.newestID() || !m.Stored() || c.listeners() == 0 {
@@ -261,8 +272,8 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 }
 
 // holdBack keeps m, a message from the key's owner, until earlier messages have been read from the
-// store. It drops the oldest held messages if they exceed the limits. The caller holds the bucket's
-// lock.
+// store. It drops the oldest held messages if they exceed maxHeldMessages or maxHeldBytes. The
+// caller holds the bucket's lock.
 func (c *Channel) holdBack(m *message.Message) {
 	x := c.ensureExtra()
 	x.held = append(x.held, m)

@@ -9,16 +9,18 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A node that cannot reach a key's owner stores the pushes itself, and one of the messages is then
-// deleted. The key's only subscriber leaves, and a new one arrives. The node must still remember up
-// to which ID it has emitted messages. Otherwise a client that resumes during the next push would
-// get no gap notice for the deleted message.
+// A node that cannot reach a key's owner stores and emits the key's messages itself. One of those
+// messages is then deleted. The key's only subscriber leaves, and a new one arrives. The node must
+// still remember up to which ID it has emitted messages, because a resuming client reads the store
+// only up to that ID. Otherwise a client that resumes during the next push would get no gap notice
+// for the deleted message.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
 	var after atomic.Int64
 	pages := make(chan channel.Page, 1)
-	// resumeIf returns a store hook that resumes a client once, after the given flag has been set.
+	// resumeIf returns a hook for the store to call. If the given flag is set, the hook clears it,
+	// calls Resume as a client would, and sends the result to the Go channel "pages".
 	resumeIf := func(armed *atomic.Bool) func() {
 		return func() {
 			if armed.Swap(false) {
@@ -44,8 +46,9 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		return r.ID
 	}
 
-	// Resume during the first push. This prepares the state under test: the channel knows the key's
-	// last stored ID, but has never heard from the key's owner.
+	// Let a client resume during the first push, so that the channel learns the key's last stored
+	// ID from the store. The test needs a channel that knows this ID, but has never heard from the
+	// key's owner.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())
