@@ -20,8 +20,8 @@ const (
 	voteSilent voteStatus = iota // no answer yet: the other node is dead, hangs, or is cut off
 	// nothing listens at the other node's address, or expired certificates prevent a link
 	voteAbsent
-	voteAccept          // linked, and the other node can reach this one
-	voteNoInboundRoute  // linked, but the other node cannot reach this one
+	voteAccept          // the two nodes have a link, and the other node can dial this node
+	voteNoInboundRoute  // the two nodes have a link, but the other node cannot dial this node
 	voteNoOutboundRoute // the other node has a link to this one, but not the reverse
 	voteRefuse          // secrets or settings differ
 )

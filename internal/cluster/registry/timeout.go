@@ -16,7 +16,7 @@ type Timeout struct {
 	granted   atomic.Int64 // the granted timeout in nanoseconds; 0 until a server grants one
 }
 
-// NewTimeout returns a Timeout with the value that is requested from the servers.
+// NewTimeout returns a Timeout for the session timeout that this node asks the registry to grant.
 func NewTimeout(requested time.Duration, log *slog.Logger) *Timeout {
 	return &Timeout{log: log, requested: requested}
 }
