@@ -10,9 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// buildKeyBatch moves pushes from the queue of w's channel into the batch b, and assigns their IDs
-// in order. A message that is never stored is emitted immediately, unless it must wait for an
-// earlier message of w to be stored.
+// buildKeyBatch adds one key's share, w, to the batch b. It takes pushes from the queue of the
+// key's channel, and assigns their IDs in order. A message that is never stored is emitted
+// immediately, unless it must wait until an earlier message of the key is stored.
 func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -41,14 +41,15 @@ func (w *keyBatch) takePushes(b *batch) {
 	}
 }
 
-// buildEntries assigns IDs to the pushes of w, and adds an entry to b for each push to be stored.
-// Pushes that are never stored are emitted immediately if they come before w's first entry. Emitted
-// and failed pushes are removed from w.
+// buildEntries assigns IDs to the pushes in w, which all belong to one key. For each message that
+// is to be stored, it adds an entry to the batch b. A message that is never stored is emitted
+// immediately, unless an earlier message in w is still to be stored. Emitted and failed pushes are
+// removed from w.
 //
 // In two cases, a push goes back into the channel's queue, together with all later pushes:
 //   - This node must first claim the key, that is, register as its owner.
-//   - The push is never stored, and its ID would exceed the highest ID that the node may assign so
-//     far.
+//   - The push's message is never stored, and its ID would exceed the highest ID that the node may
+//     assign so far.
 func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
 	// Read the time while the bucket is locked, so that no push in w has a later arrival time.
 	now := h.clock.now()
@@ -130,10 +131,8 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// The "loaded" bit is not set, so the key's last ID is unknown: reading it from the store has
-	// failed. The exception is a key with the notClaimed bit, for which this node has not
-	// registered as the owner. A push to such a key is either appended without the last ID, or
-	// queued again until that ID has been read.
+	// This node already acts as the key's owner (the notClaimed bit is clear), so the append needs
+	// the key's last ID. But reading that ID from the store has failed (the "loaded" bit is clear).
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

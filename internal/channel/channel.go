@@ -49,9 +49,9 @@ type Channel struct {
 	key  string   // never changes
 	next *Channel // next channel in the bucket with the same hash
 
-	// highWater is the high-water mark: only messages with a higher ID can still be emitted. It is
-	// normally the ID of the last emitted message. It can be higher, because it is also the ID
-	// after which new subscribers start, which may be set before any message is emitted.
+	// highWater is the high-water mark: only messages with a higher ID can still be emitted, and
+	// new subscribers start after this ID. It is normally the ID of the last emitted message, but
+	// it can also be set without emitting a message, for example when the first subscriber arrives.
 	highWater  int64
 	lastStored int64 // ID of the last stored message; valid if the "loaded" bit is set in state
 	extra      *extra
@@ -61,8 +61,8 @@ type Channel struct {
 	slot
 	state state
 
-	// isPattern means that key is a pattern. Such a channel is in no bucket, and is guarded by
-	// patternSet.mu. The field never changes.
+	// isPattern means that the field "key" holds a pattern. Such a channel is in no bucket, and is
+	// guarded by patternSet.mu. isPattern never changes.
 	isPattern bool
 }
 
@@ -84,9 +84,9 @@ const (
 	// relayed means that the channel is a relay: another node owns the key, and sends its messages
 	// to Hub.Feed.
 	relayed
-	// positioned is set only if another node owns the key. It means that Channel.highWater is known
-	// to be the right place to continue: the channel still has to emit exactly those messages of
-	// the owner that have a higher ID.
+	// positioned is used only if another node owns the key. It means that Channel.highWater is
+	// known to be exact: the owner's messages with a higher ID are the ones that this channel still
+	// has to emit.
 	positioned
 	// needsSync means that the store may have messages that this channel has not emitted.
 	needsSync
@@ -140,9 +140,10 @@ type extra struct {
 	// or may not be stored. It is valid while the outcomeUnknown bit is set in Channel.state.
 	unknownIDs message.IDRange
 
-	// unclaimedDone is closed when the append in progress ends. It is used only if this node
-	// appends without being the key's registered owner (see appendingUnclaimed), because resuming
-	// clients must wait for such an append. It is nil if no client is waiting.
+	// unclaimedDone is closed at the end of an append that this node makes without being the key's
+	// registered owner (see appendingUnclaimed). Resuming clients wait for that, so that they do
+	// not read a message that a failover of the store could still lose. It is nil if no client is
+	// waiting.
 	unclaimedDone chan struct{}
 
 	// held contains messages that the key's owner, another node, has sent. They are emitted only
@@ -173,7 +174,8 @@ func (c *Channel) ensureExtra() *extra {
 func (c *Channel) hasWaitingPushes() bool { return c.extra != nil && len(c.extra.queue) > 0 }
 
 // isIdle reports whether c has no queued pushes and no loader or appender is scheduled for it. Only
-// then may a message that is never stored be emitted at once, without overtaking another.
+// then can a message that is never stored be emitted at once, without overtaking an earlier
+// message.
 func (c *Channel) isIdle() bool { return c.state&scheduled == 0 && !c.hasWaitingPushes() }
 
 // freeExtraIfEmpty frees c.extra if it is empty.

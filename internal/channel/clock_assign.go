@@ -49,14 +49,14 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// Message IDs are timestamps, but normally stop below the ID limit (the highest ID that the
-		// node may assign). The limit was not raised in time, so a normal ID would lie in the past.
-		// A subscriber on another node may accept only IDs from about the time when it subscribed
-		// (Hub.RecentID), and would then skip the message.
+		// Message IDs are timestamps, and normally do not exceed the ID limit (the highest ID that
+		// the node may assign). The limit was not raised in time, so an ID within the limit would
+		// lie in the past. A subscriber on another node could skip such a message as older than its
+		// subscription (see Hub.RecentID).
 		//
-		// So this message gets the current time as its ID, even if that exceeds the limit. The
-		// limit only keeps an ID from being assigned again after a restart, and that cannot happen
-		// here, because the ID is stored with the message.
+		// So the message's ID is taken from the current time, even if it exceeds the limit. That is
+		// safe for a stored message: the limit exists to keep IDs from being reused after a
+		// restart, and the store remembers this ID.
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
@@ -95,9 +95,11 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 }
 
 // assignSubscribed assigns an ID to the push p, whose message is never stored and whose key has
-// subscribers. If it is unknown whether an earlier message of the key was stored, p gets a lower ID
-// than that message, so that the message can still be emitted in ID order. The caller holds the
-// bucket's lock.
+// subscribers. The caller holds the bucket's lock.
+//
+// An earlier append to the key may have an unknown outcome. The message of p is emitted now, but
+// the appended message only later, if it turns out to be stored. Messages must be emitted in ID
+// order, so p then gets a lower ID than the appended message.
 func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if unknownID := c.lowestUnknownID(); unknownID > 0 && newest == c.newestID() {
 		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load()), p)
@@ -105,10 +107,10 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 	return k.assignClaimed(b, c, newest, p, now)
 }
 
-// assignClaimed is like assign, but is used when this node has claimed the key, that is, has
-// registered in the store as the key's owner. The registration lasts for one epoch (see epoch.go).
-// If no ID is available because the node is changing to a new epoch, assignClaimed fails with
-// errNotClaimed.
+// assignClaimed is like assign, for a key that this node has claimed, that is, for which it has
+// registered in the store as the owner. All such registrations end when the node starts a new epoch
+// (a numbered period of ownership; see epoch.go). If no ID is available during that change,
+// assignClaimed fails with errNotClaimed.
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
@@ -134,14 +136,14 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	return k.assignAfter(newest, p)
 }
 
-// hideOvertaken keeps a key's messages in ID order after a push has asked for a specific ID and got
-// it. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes that have
-// not been emitted yet.
+// hideOvertaken keeps a key's messages in ID order after a push has got the specific ID that it
+// asked for. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes
+// that have not been emitted yet.
 //
-// One of those earlier pushes can have the same or a higher ID, if its message is never stored and
-// the key had no subscribers when it got its ID. Sending that message to the key's subscribers
-// would break the ID order, so hideOvertaken marks it to be sent only to pattern subscribers. The
-// key's subscribers do not expect the message, because they subscribed after it got its ID.
+// A waiting message that is never stored can have an ID at or above "id". hideOvertaken marks each
+// such message to be sent only to pattern subscribers, because the key's own subscribers would get
+// it out of order. They miss nothing: a message can have such an ID only if it got the ID before
+// they subscribed.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {
@@ -185,9 +187,9 @@ func maxExplicitID(now time.Time) int64 { return message.IDAt(now.Add(maxIDAhead
 // requiredLimit returns the lowest ID limit (the highest ID that the node may assign) that lets all
 // waiting pushes of the channel get an ID. The caller holds the bucket's lock.
 //
-// The result allows only for the IDs that were already assigned and the IDs that the pushes ask
-// for. New IDs are normally timestamps, so the caller must also check that the limit is ahead of
-// the current time.
+// The result is computed from the IDs that were already assigned and the IDs that the pushes ask
+// for. It can therefore lie in the past, whereas new IDs are normally taken from the current time.
+// So the caller must also check that the limit is ahead of the current time.
 func (at location) requiredLimit(now time.Time) int64 {
 	need, keyID, limit := at.bucket.lastID, at.channel.newestID(), maxExplicitID(now)
 	hasSubscribers := at.channel.receivers() > 0
@@ -204,9 +206,10 @@ func (at location) requiredLimit(now time.Time) int64 {
 // assignWithoutSubscribers assigns an ID to the push p, whose message is never stored and whose key
 // has no subscribers. It reports whether it succeeded. The caller holds the bucket's lock.
 //
-// If the node has used up all IDs up to its ID limit, p gets the same ID as the bucket's previous
-// message. A repeated ID is harmless if nobody receives the message. But if a pattern subscriber
-// would receive the message, assignWithoutSubscribers returns false.
+// If the node has reached its ID limit (the highest ID that it may assign), p reuses the last ID
+// that was assigned in the bucket. That is harmless as long as nobody receives the message. So
+// assignWithoutSubscribers fails only if it must reuse an ID and the key matches a pattern that has
+// subscribers.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) bool {
 	id, ok := k.nextID(now, b.lastID)
 	if ok {

@@ -40,10 +40,11 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// Message IDs are timestamps. A key's owner cannot raise its ID limit (the highest ID that it may
-// assign), so the IDs below that limit lie in the past. A client subscribes at another node, which
-// cannot reach the owner and so uses the current time as the client's start ID. The owner must give
-// later stored messages IDs above that start ID, or the client would silently skip them.
+// A stored message must get an ID above the start ID of every existing subscriber, or the
+// subscriber would silently skip it. IDs are timestamps. Here the key's owner has been unable to
+// raise its ID limit (normally the highest ID that it may assign), so the limit is a minute in the
+// past. A client subscribes at another node, and gets a start ID near the current time. The owner's
+// next IDs must therefore exceed the old limit.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
@@ -73,10 +74,10 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// If a node cannot raise its ID limit (normally the highest ID that it may assign), stored messages
-// get IDs above the limit. Messages that are never stored must stay within the limit, so they fail
-// for a key that has exceeded it. They must still be delivered for other keys, and for that key,
-// too, once the store accepts a new limit.
+// A node cannot raise its ID limit (normally the highest ID that it may assign), so a stored
+// message for the key "k" gets an ID above the limit. Messages that are never stored must stay
+// within the limit. They must still be delivered for other keys, and also for "k" once the node can
+// raise the limit again.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -43,8 +43,8 @@ func pushWithUnknownOutcome(t *testing.T, a *channel.Hub, expire time.Duration) 
 }
 
 // checkLateAppendIsRefused pushes a message that is never stored, and checks that the push
-// succeeds. It then applies the append that s has held back, and checks that the store refuses it,
-// because its message would now be out of order.
+// succeeds. It then applies the older append that s has held back. The store must refuse that
+// append, because a newer message has already been emitted.
 func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) {
 	t.Helper()
 	if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
@@ -55,11 +55,12 @@ func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) 
 	}
 }
 
-// An append with an unknown outcome reaches the store late. If the hub has already read the key and
-// not found the message, the store must refuse that append. Otherwise the message would be stored
-// after messages with higher IDs had been emitted, and subscribers would miss it. The test runs
-// once with a subscriber, and once without, so that the hub can drop the key's channel before the
-// append arrives.
+// An append times out, so its outcome is unknown. The hub reads the key, does not find the appended
+// message, and goes on to emit newer messages. If the append reaches the store after that, the
+// store must refuse it, because subscribers could no longer get its message in order.
+//
+// The test runs with and without a subscriber. Without one, the hub can drop the key's channel
+// before the append arrives.
 func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"with subscriber": true, "channel dropped": false} {
@@ -92,9 +93,9 @@ func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	}
 }
 
-// An append has an unknown outcome, and the store is unreachable. The node must remain the key's
-// owner and keep delivering messages that are never stored. They get lower IDs than the message of
-// the append, so that this message can still be delivered in order if it turns out to be stored.
+// The append of the message "late" has an unknown outcome, and the store is unreachable. The node
+// must remain the key's owner and keep delivering messages that are never stored. These must get
+// lower IDs than "late", so that "late" can follow them in ID order if it turns out to be stored.
 func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -292,10 +293,11 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	})
 }
 
-// While its store is unreachable, a node without a cluster cannot register as the owner of further
-// keys. For those keys, it still delivers messages that are never stored. However, such pushes must
-// fail while an append with an unknown outcome may still reach the store, because they could
-// overtake the message of that append.
+// While its store is unreachable, a node without a cluster cannot register as the owner of a key.
+// It must still deliver the key's messages that are never stored.
+//
+// That changes while any append of the node has an unknown outcome, because such a message could
+// overtake the appended one. Pushes must then fail for keys that the node has not registered for.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -331,10 +333,11 @@ func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	})
 }
 
-// An append with an unknown outcome has in fact stored its message M, but M expires before the hub
-// can read it. For a while, the hub cannot read the key's last ID either. The subscribers have
-// missed M, so they must be disconnected. Also, no message after M may name a message before M as
-// its predecessor (Prev), because clients could then not detect the gap.
+// The append of the message "late" has an unknown outcome. The message is in fact stored, but
+// expires before the hub can read it. For a while, the hub cannot read the key's last ID either.
+// The subscriber has missed "late", so it must be disconnected. Clients must also be able to detect
+// the gap: in every message with a higher ID than "late", Prev (the ID of the previous stored
+// message) must be at least the ID of "late".
 func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -387,9 +390,9 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 }
 
 // A key gets three appends: the first has an unknown outcome, the second succeeds, and the third
-// has an unknown outcome again. After the second append, the first can no longer take effect, but
-// the third still can. Later messages that are never stored must therefore get IDs below the ID of
-// the third message, so that the third message can still be emitted in order.
+// has an unknown outcome again. The hub then emits messages that are never stored. Their IDs must
+// lie between those of the second and the third append. When the third append turns out to be
+// stored, its message can then follow them in ID order.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -413,10 +416,11 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// An append has an unknown outcome, and the next push repeats the idempotency key of an older
-// message. That push stores nothing, so it does not reveal whether the append was stored. A later
-// message that is never stored must therefore still get a lower ID than the message of the append,
-// so that both can be emitted in order.
+// The append of the message "late" has an unknown outcome. The next push is a duplicate: it repeats
+// the idempotency key of an older message. The duplicate succeeds without storing anything, so the
+// outcome for "late" is still unknown. The message "live", which is never stored and is emitted
+// next, must therefore get a lower ID than "late". When "late" turns out to be stored, it can then
+// follow in ID order.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 )
 
 // For each key, the store keeps a record with the key's last message ID. A store may lose this
-// record together with all messages of the key, for example when a full Redis evicts them. If
-// another node had stored messages that this node has not read yet, they are lost. Normally the
-// Prev of the next message (the ID of the previous stored message) would reveal the gap, but the
-// store no longer knows that ID.
+// record together with all messages of the key, for example when a full Redis evicts them. This
+// node's subscribers then miss any messages that another node had stored and this node had not read
+// yet. Clients normally detect a gap from the next message's Prev (the ID of the previous stored
+// message), but without the record, the store cannot set Prev correctly.
 //
 // The hub therefore disconnects the subscribers if the record is lost and another node may have
 // written to the key. They resume and get a gap notice. Subscribers stay connected if this node
@@ -26,11 +26,13 @@ const recordLifetime = 29 * 24 * time.Hour
 // ID. The result is false for a key that never had a stored message. The caller holds the bucket's
 // lock.
 //
-// The argument "since" is the key's store.Info.Since, which rises when the record is lost.
-//
-// The argument "last" is the store's view of c.lastStored, and is lower than c.lastStored only if
-// the store has lost something. If the store has messages after c.lastStored, "last" is the Prev
-// (the previous message's ID) of the first of them. Otherwise it is the key's last ID in the store.
+// The channel remembers the ID of the last stored message in c.lastStored. After a loss, these two
+// values from the store contradict that ID:
+//   - The argument "last" is below it. "last" is the key's last ID in the store or, if the store
+//     has messages that are new to the channel, the ID that the first of them names as its
+//     predecessor (Prev).
+//   - The argument "since" is above it. "since" is store.Info.Since, the ID after which the store's
+//     record is complete.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }

@@ -42,13 +42,12 @@ func (h *Hub) canAssignIDs(at location, now time.Time) bool {
 // emitLeadingUnstored emits the pushes at the head of the channel's queue whose messages are never
 // stored. The caller holds the bucket's lock.
 //
-// Before a push can be emitted, the node may have to register as the key's owner, or raise its ID
-// limit (the highest ID that it may assign). If prepareErr is nil, such a push stays in the queue.
-// Otherwise the push fails: prepareErr is the error of loader.prepare, which has just tried those
-// steps.
+// A push may be blocked until loader.prepare has registered the node as the key's owner, or has
+// raised the ID limit (the highest ID that the node may assign). If loader.prepare has just failed,
+// the caller passes its error as prepareErr, and a blocked push fails. If prepareErr is nil, a
+// blocked push stays in the queue.
 func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
-	// Read the time under the lock. Otherwise a push could join the queue in between, and its
-	// arrival time would be later than the variable "now".
+	// Read the time while the bucket is locked, so that no queued push has a later arrival time.
 	now := h.clock.now()
 	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
@@ -94,9 +93,9 @@ func (h *Hub) reschedule(at location) (touched SinkSet) {
 }
 
 // unschedule is called when a loader or an appender is done with a channel that has no waiting
-// pushes. It clears the channel's "scheduled" bit. If another node owns the key, the messages that
-// it sent in the meantime were held back, and unschedule emits them. If the channel still needs a
-// read of the store, unschedule arranges a later attempt. The caller holds the bucket's lock.
+// pushes. It clears the channel's "scheduled" bit. If another node owns the key, unschedule emits
+// the owner's messages that were held back while the bit was set. If the channel still needs a read
+// of the store, unschedule arranges a later attempt. The caller holds the bucket's lock.
 func (h *Hub) unschedule(at location) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled

@@ -54,10 +54,10 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 // sets c.highWater, the ID after which the listener starts, so that the listener gets no message
 // that was emitted earlier.
 //
-// Message IDs are timestamps. In a cluster, the clock of another node may be behind, so its new
-// messages may have IDs below this node's current time. A listener that started at the current time
-// would skip them. So if the channel has not read the store yet, the listener starts no later than
-// Hub.RecentID, the ID for about a second ago.
+// Message IDs are timestamps, but in a cluster the listener cannot simply start at the current
+// time: it would skip new messages from a node whose clock is behind. So if the channel has not
+// read the store yet, the listener starts no later than Hub.RecentID, the ID for about a second
+// ago.
 func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
 	case h.isRemote(c.key):
@@ -107,15 +107,16 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// SubscribeNode subscribes another node to key. The sink forwards the messages to that node. The
-// argument "id" is the ID up to which that node has already emitted the key's messages; the hub
-// gives higher IDs to later messages. All messages with an ID above the result "highWater" will be
-// posted to the sink. The other node is not itself counted as a subscriber; pass its number of
-// subscribers to SetRemoteSubscribers. The argument "spare" and the result "ref" have the same
-// meaning as in Subscribe.
+// SubscribeNode subscribes another node, the relay, to key. The sink forwards the messages to the
+// relay. All messages with an ID above the result "highWater" will be posted to the sink. The
+// argument "spare" and the result "ref" have the same meaning as in Subscribe.
 //
-// SubscribeNode reads the store, and may block until ctx ends. Each call must be undone by one call
-// of UnsubscribeNode.
+// The argument "id" is the ID up to which the relay has already emitted the key's messages. This
+// hub gives higher IDs to later messages, so that the relay does not skip them.
+//
+// The relay is not itself counted as a subscriber; pass its number of subscribers to
+// SetRemoteSubscribers. SubscribeNode reads the store, and may block until ctx ends. Each call must
+// be undone by one call of UnsubscribeNode.
 func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
