@@ -9,7 +9,7 @@ import (
 )
 
 // requestSync schedules a read of the stored messages that c has not emitted. The caller holds the
-// bucket's lock. It must afterwards wake the loader goroutines, which do the read.
+// bucket's lock. Afterwards, the caller must wake the loader goroutines, which do the read.
 func (l *loader) requestSync(c *Channel) {
 	c.state |= needsSync
 	if c.state&scheduled != 0 {
@@ -28,12 +28,14 @@ func (l *loader) mustSync(h *Hub, c *Channel) bool {
 }
 
 // sync brings a channel up to date with the store. It reads the stored messages that the channel
-// has not emitted yet, and emits them in ID order. If another node owns the key, the messages that
-// it sends during the read are held back, and then emitted in order with the rest. The "needsSync"
-// bit of the channel's state is cleared only if sync succeeds.
+// has not emitted yet, and emits them in ID order. If another node owns the key, that owner may
+// send new messages during the read. They are held back, and then emitted in order with the
+// messages from the store. The "needsSync" bit of the channel's state is cleared only if sync
+// succeeds.
 //
-// isConclusive means that no append with an unknown outcome can still take effect (see
-// isReadConclusive). A successful read then shows for certain whether such an append was stored.
+// isConclusive matters if the store never confirmed an earlier append. It means that this append
+// can no longer take effect, so the read shows for certain whether the append was stored (see
+// isReadConclusive).
 func (l *loader) sync(ctx context.Context, h *Hub, at location, isConclusive bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -82,17 +84,19 @@ func (c *Channel) readPosition() int64 {
 	return c.highWater
 }
 
-// readMissed emits the key's stored messages whose IDs are above the argument "from". They were
-// appended by another node, or by this node in an append with an unknown outcome. If some of them
-// no longer exist, the subscribers are disconnected, and get a gap notice when they resume.
+// readMissed emits the key's stored messages whose IDs are above the argument "from". Either
+// another node appended these messages, or this node did and got no confirmation from the store. If
+// some of the messages no longer exist, the subscribers are disconnected, and get a gap notice when
+// they resume.
 //
-// isConclusive means that no append with an unknown outcome can still take effect. A successful
-// read then shows for certain whether such an append was stored.
+// isConclusive means that an unconfirmed append can no longer take effect, so the read shows for
+// certain whether that append was stored.
 func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	// If an append of this node has an unknown outcome, assume that the messages read below come
-	// from that append. No other node posts them to pattern subscribers, so this node must.
+	// If this node does not know whether one of its appends was stored, assume that the messages
+	// read below come from that append. This node must then post them to pattern subscribers, too,
+	// because only the node that appends a message does that.
 	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
@@ -125,11 +129,10 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 //
 // If info.Last is higher than "found", the newest messages expired or were deleted before they
 // could be read. The subscribers are then disconnected, so that they get a gap notice when they
-// resume. info.Last can also be lower than "found", because a failing store may lose an
-// unacknowledged message or forget the key.
+// resume.
 //
-// If isConclusive is true, no earlier append can still take effect, so the channel's
-// "outcomeUnknown" bit is cleared.
+// isConclusive means that no unconfirmed append can still take effect. The read has then shown
+// which appends were stored, so the channel's "outcomeUnknown" bit is cleared.
 func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -154,10 +157,10 @@ func (at location) missesMessages(found []message.Message, from int64, first boo
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// isBelowHighWater reports whether the first of the given messages has an ID at or below
-// Channel.highWater, the ID up to which the channel has already emitted. The messages must be
-// stored messages that the channel has not emitted. A message with such a low ID reached the store
-// late and can no longer be emitted in order, so the subscribers have missed it.
+// isBelowHighWater reports whether the first of the given messages is too old to be emitted. The
+// caller passes stored messages that the channel has not emitted yet. A channel emits in ID order,
+// so it can emit only IDs above Channel.highWater. If a message reached the store so late that its
+// ID is not above that mark, the subscribers have missed the message.
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -180,9 +183,9 @@ func hasGap(found []message.Message, from int64) bool {
 
 const syncRetryDelay = time.Second // pause before a failed read of the store is retried
 
-// retryLater schedules another read of the store for c after a pause. It is called if the last read
-// failed, or left open whether an append with an unknown outcome was stored. The caller holds the
-// bucket's lock.
+// retryLater schedules another read of the store for c after a pause. It is called in two cases:
+// the last read failed, or the node still does not know whether one of its appends was stored. The
+// caller holds the bucket's lock.
 func (l *loader) retryLater(h *Hub, c *Channel) {
 	switch {
 	// The channel has no listeners that could miss a message, so the store need not be read before

@@ -25,8 +25,8 @@ func (s *unhealthyStore) Healthy() error {
 }
 
 // Message IDs are timestamps, and Hub.Position returns the ID that stands for the present moment.
-// It must keep up with the clock even on an idle node. Otherwise a client that resumes from that ID
-// would get old messages that were pushed on other nodes.
+// That ID must advance with the clock even on a node that gets no pushes. Otherwise a client that
+// resumes from the ID would get old messages that were pushed on other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), &unhealthyStore{Store: memory.New(memory.Config{})}

@@ -16,10 +16,10 @@ var errIDLimit = fmt.Errorf("%w: the mid limit could not be renewed", store.ErrU
 // errNotClaimed is the error of a push if this node is not registered as the owner of its key.
 var errNotClaimed = fmt.Errorf("%w: the node does not own the key", store.ErrUnavailable)
 
-// errNoIDBelowUnknown is the error of a push whose message is never stored, if an earlier append to
-// the key has an unknown outcome. The push needs an ID below the IDs in that append, and no such ID
-// is left. With a higher ID, subscribers would miss the appended messages if they turn out to be
-// stored.
+// errNoIDBelowUnknown is the error of a push whose message is not meant to be stored. It occurs
+// while the node does not know whether an earlier message M of the same key was stored. If M turns
+// out to be stored, subscribers must still get M, but they get messages only in ID order. So the
+// push needs a lower ID than M, and it fails with this error if no such ID is free.
 var errNoIDBelowUnknown = fmt.Errorf("%w: the store does not say whether a message before it is stored", store.ErrUnavailable)
 
 // pendingPush is a push in progress.
@@ -30,8 +30,9 @@ type pendingPush struct {
 	previous *pendingPush     // previous push to this key in the same Start or Publish call, or nil
 	arrived  time.Time        // when the push was added to the channel's queue
 	id       int64            // message ID; 0 until it is assigned
-	// isForPatternsOnly means that only pattern subscribers get the message. It is set for a
-	// message that is never stored, if the key's own subscribers would get it out of ID order.
+	// isForPatternsOnly means that the message goes only to clients that subscribe to a pattern
+	// that matches the key. It is set for a message that is never stored, if its ID would be out of
+	// order for clients that subscribe to the key itself.
 	isForPatternsOnly bool
 	// isDuplicate means that a message with the same idempotency key is already stored. The field
 	// id then holds that message's ID. The push stays in the channel's queue only so that it is
@@ -41,12 +42,12 @@ type pendingPush struct {
 }
 
 // Publish executes the pushes and returns one receipt for each, in order. It returns when every
-// push has failed or has been emitted, which for a stored push implies that it is durable. Pushes
-// to the same key are emitted in the given order. If one fails, the later pushes to that key are
-// skipped.
+// push has failed or has been emitted. A message that is to be stored is emitted only after it is
+// durable. Pushes to the same key are emitted in the given order. If a push fails, the later pushes
+// to its key are skipped.
 //
-// Publish first waits until the sinks have room (AwaitRoom), and then takes at most about twice
-// store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
+// Publish first waits until the queues of the sinks have room (AwaitRoom), and then takes at most
+// about twice store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
 func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	h.AwaitRoom()
 	c := newCall(&h.Stats, len(pushes), 0, nil)

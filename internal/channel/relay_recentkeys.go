@@ -21,7 +21,8 @@ const (
 	recentPeriod = 15 * time.Second
 	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. Further keys are not
 	// recorded. If an unrecorded key moves to another node, the new owner is not told to read the
-	// store. It discovers this node's last messages only when the key gets its next push.
+	// store. The new owner then finds the messages that this node stored last only at the key's
+	// next push.
 	maxRecentKeys = 1 << 16
 )
 

@@ -486,9 +486,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo calls Resume for the messages of key after the given ID. It checks that the returned
-// page is the final one and reports missing messages, and that Page.From equals the argument
-// "last".
+// checkGapUpTo resumes the key after the given message ID. It checks that Resume returns the final
+// page, and that this page reports a gap that ends at the ID in the argument "last".
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -515,11 +514,11 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key and has not received any message from the
-// owner yet. A message that the client missed has been deleted. The owner has just stored the key's
-// next message, but has not sent it to the node. Hub.Resume must report the gap, because nothing
-// else will: the deleted message is older than the point from which the node receives the owner's
-// messages.
+// Node "a" owns the key, and stores the messages 1 and 2. Message 2 is deleted. Only then does node
+// "b" subscribe to the key at "a". A client that has message 1 resumes at "b", at a moment when "a"
+// has stored message 3 but has not sent it to "b". Hub.Resume must report that the client missed
+// message 2. Node "b" would not notice this gap later, because "b" itself expects only messages
+// after message 2.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, onlyLast := range map[string]bool{"all": false, "the last": true} {
@@ -550,11 +549,11 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key. The messages that the client missed have
-// been deleted. The node would normally detect this gap by reading the next stored message, whose
-// Prev field has the ID of its predecessor. But that message is deleted, too, before the owner has
-// sent it to the node. The node cannot tell whether there is a gap, so it disconnects the client
-// before it posts any message.
+// A client that has message 1 resumes at node "b", which does not own the key. Message 2 has been
+// deleted. Message 3 would reveal this gap, because it names message 2 as its predecessor. But
+// message 3 is deleted from the store, too, just before the client resumes. When the owner then
+// sends message 3 to "b", node "b" cannot tell whether the client has missed a message. So "b" must
+// disconnect the client instead of sending it message 3.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -584,9 +583,10 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	}
 }
 
-// A node stores pushes itself because it cannot reach the key's owner. It finds that it has missed
-// a message that the owner stored and then deleted. The node disconnects its subscribers. A client
-// that resumes at once, before the node emits its next message, gets a gap notice.
+// Node "b" cannot reach the key's owner, so it stores pushes itself. During a push, "b" finds that
+// it has missed a message that the owner stored and then deleted, and "b" disconnects its
+// subscribers. A client that resumes at "b" at once, before that push is complete, must get a gap
+// notice.
 func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -628,10 +628,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		// Push to many other keys, to raise bucket.lastID on node "b". A new channel takes that ID
-		// as the point up to which it has emitted messages. The subscriber must start at a lower
-		// ID, because node "a" may give its message an ID below bucket.lastID, and the subscriber
-		// would then skip that message.
+		// Push to many other keys, to raise the highest ID that node "b" has assigned
+		// (bucket.lastID). Node "a" may then give its message for "k" a lower ID. If the new
+		// subscriber at "b" started after bucket.lastID, it would wrongly skip that message.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -706,10 +705,10 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// A key gets a new owner, and a client subscribes at the old owner before Hub.UpdateOwnership has
-// processed that key. The old owner must still return the key from UpdateOwnership or
-// AwaitNonOwnerWrites. In a cluster, the caller then tells the new owner to read the store, where
-// the old owner may have left messages that the new owner has not seen.
+// A key moves from node "a" to node "b". Node "a" may have stored messages that "b" has not seen,
+// so "a" must return the key from Hub.UpdateOwnership or Hub.AwaitNonOwnerWrites. (The cluster then
+// tells "b" to read the store.) This must work even if a client subscribes to the key at "a"
+// between the move and the call of UpdateOwnership.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -728,10 +727,10 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	}
 }
 
-// The owner of a key without subscribers is appending a message. Meanwhile, Hub.Resync tells it
-// that another node has stored a message, too. Afterwards, a node subscribes to the key at the
-// owner. The ID after which that subscription starts must be at least the ID of the other node's
-// stored message.
+// Node "a" owns a key without subscribers, and is appending message 1. Meanwhile, node "b" stores
+// message 2, and Hub.Resync tells "a" to read the store. Afterwards, Hub.SubscribeNode on "a"
+// returns the ID after which "a" will send all messages to a subscribing node. That ID must be at
+// least the ID of message 2, because "a" will not send message 2.
 func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
@@ -772,11 +771,13 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// Message IDs are timestamps, and a node assigns them only up to a limit that it has saved in the
-// store. While the store is unreachable, the limit cannot be raised, so the IDs fall behind the
-// clock. A client that subscribes then, on any node, must not start at an ID above the limit.
-// Otherwise the next message would need an even higher ID, and pushes would fail even for messages
-// that are never stored.
+// A new subscriber, on any node, must not make pushes fail while the store is unreachable. The test
+// pushes messages that are never stored.
+//
+// Message IDs are timestamps, but a node assigns them only up to a limit that it has saved in the
+// store. During the outage, the limit cannot be raised, and the current time passes it. If the
+// subscriber expected only IDs after the current time, the next message would need an ID above the
+// limit, and its push would fail.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {
@@ -847,9 +848,9 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	// Push to many other keys, to raise bucket.lastID in every bucket of node "b". A new channel
-	// takes that ID as the point up to which it has emitted messages, so it could wrongly skip the
-	// message with a lower ID that node "a" stores below.
+	// Push to many other keys, to raise the highest ID that node "b" has assigned in each bucket
+	// (bucket.lastID). Node "a" then stores a message for "k" with a lower ID. If the new
+	// subscriber at "b" started after bucket.lastID, it would wrongly skip that message.
 	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}
@@ -898,9 +899,10 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	}
 }
 
-// injectEvent randomly breaks or restores the link, changes or announces the key's owner, or makes
-// the store unreachable for a moment. If it picks the store outage, it carries it out only with the
-// probability 1/outageOdds.
+// injectEvent does one of these things at random: it breaks the link between the two members,
+// restores the link, changes the key's owner, tells both members who the owner is, or makes the
+// store unreachable for a moment. To make store outages rare, only one in outageOdds of them is
+// carried out.
 func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds int) {
 	t.Helper()
 	switch random.IntN(5) {

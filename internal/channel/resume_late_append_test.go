@@ -204,10 +204,10 @@ func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	})
 }
 
-// A node without a cluster sends an append and restarts. The append is delayed, and reaches the
-// store only later. While the store is unreachable, the restarted node is asked to push a message
-// that is never stored. It must not emit that message with a higher ID than the delayed one,
-// because a client that resumed from the higher ID would skip the delayed message.
+// A node without a cluster sends the message "late" to the store, and restarts before that message
+// arrives there. While the store is unreachable, the restarted node gets a push of the message
+// "live", which is not meant to be stored. If "late" can still be stored, the node must not emit
+// "live" with a higher ID. A client that resumed after "live" would otherwise skip "late".
 func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -240,10 +240,10 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	})
 }
 
-// Node "b" stores and emits a message for a key that node "a" owns, and the message is then
-// deleted. Node "a" never saw the message, so it reports a lower last ID to "b" (Hub.BeginFeed).
-// Node "b" must keep its own, higher ID. Otherwise a resuming client would get no gap notice for
-// the deleted message.
+// Node "a" owns a key, but node "b" stores and emits a message for it. The message is then deleted.
+// Node "a" never saw the message, so the last ID of the key that "a" reports to "b" (Hub.BeginFeed)
+// is too low. Node "b" must keep the deleted message's ID as the key's last ID. Otherwise a client
+// that resumes at "b" would get no gap notice for that message.
 func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
 	all := openMembers(t, backend, "a", "b")
@@ -257,9 +257,9 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	// Resume a client during the following push, before the message is stored. The resume makes the
-	// channel read the key's last stored ID. The test needs a channel that knows this ID but has
-	// not heard from the key's owner yet.
+	// The test needs node "b" to know the key's last stored ID before "b" hears from the key's
+	// owner. Resuming a client makes "b" read that ID from the store. So resume a client during the
+	// following push, just before the message is stored.
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)

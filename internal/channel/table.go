@@ -54,8 +54,9 @@ func (t *table) lock(key string) location {
 	return at
 }
 
-// invalidateClaims sets the state bit notClaimed in all channels. This node then registers again in
-// the store as the owner of a key, as soon as a push to that key requires an owner.
+// invalidateClaims makes this node forget that it has registered in the store as the owner of its
+// keys. It sets the state bit notClaimed in all channels. The node registers again for a key when a
+// push to that key needs the registration.
 func (t *table) invalidateClaims() {
 	for i := range t.buckets {
 		b := &t.buckets[i]
@@ -92,11 +93,12 @@ func (s snapshot) knowsLast() bool {
 	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
 }
 
-// pin keeps the channel of key in the table until unpin is called. It is used while the key is read
-// from the store. Because the channel exists throughout, it sees every push made during the read,
-// so it cannot cache an outdated last ID from that read. A client that subscribes afterwards uses
-// the cached ID and needs no second read. A pin counts as a listener of the channel, but receives
-// no messages.
+// pin keeps the channel of key in the table until unpin is called. A pin counts as a listener of
+// the channel, but receives no messages.
+//
+// Callers pin a channel while they read the key's last ID from the store. A push during the read
+// makes that ID outdated. The pinned channel sees every such push, so it caches the ID only if the
+// ID is still current. A client that subscribes afterwards then needs no second read.
 func (t *table) pin(key string) location {
 	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
