@@ -10,11 +10,11 @@ import (
 	"gopush/internal/store"
 )
 
-// applyResults handles the store's results for w, the pushes to one key in an append. In push
-// order, it emits the messages that were stored and the messages between them that are never
-// stored. It fails the pushes that could not be stored, and requeues the pushes that must be tried
-// again. If the result "conflict" is true, another node has appended to the key, and the caller
-// must call resolveConflict.
+// applyResults completes w, the pushes to one key, after the store has answered their append. It
+// goes through the pushes in order, and emits each message that was stored or needs no storing. It
+// fails the pushes that could not be stored, and requeues the pushes that must be tried again. If
+// the result "conflict" is true, another node has appended to the key, and the caller must call
+// resolveConflict.
 func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -22,10 +22,10 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 		a.finishUnclaimed(h, w)
 	}
 	touched, conflict = a.completePushes(h, w)
-	// A conflict means that another node has appended to the key, so its messages must be read.
-	// Normally the caller does that. But if this node appended without registering as the key's
-	// owner (w.isUnclaimed), h.reschedule passes the channel to a loader, which registers this node
-	// and then reads those messages.
+	// A conflict means that another node has appended to the key, so this node must read the other
+	// node's messages. Normally the caller does that, with resolveConflict. But if this node has
+	// not registered as the key's owner (w.isUnclaimed), it must register first. In that case,
+	// h.reschedule below passes the channel to a loader, which both registers and reads.
 	if conflict && !w.isUnclaimed {
 		return touched, true
 	}
@@ -41,7 +41,8 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	at.bucket.mu.Lock()
 	from, isConclusive := at.channel.lastStored, h.loader.isReadConclusive(h, at.channel, nil)
 	at.bucket.mu.Unlock()
-	// The error can be ignored: if this read fails, the next append finds the same conflict again.
+	// The error can be ignored. If the other node's messages cannot be read now, the store refuses
+	// this node's next append to the key too, and resolveConflict runs again.
 	_ = h.loader.readMissed(ctx, h, at, from, isConclusive)
 	at.bucket.mu.Lock()
 	touched := h.reschedule(at)
@@ -66,9 +67,9 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 	// already stored. The next message names the skipped one as its predecessor (Prev), so the
 	// store refuses that next message.
 	sawDuplicate := false
-	// requeued collects pushes whose messages are never stored, and which must wait until it is
-	// known whether an earlier message was stored. They go back to the very front of the channel's
-	// queue.
+	// requeued collects pushes whose messages need no storing, but cannot be emitted yet because an
+	// earlier append to the key has an unknown outcome. These pushes go back to the very front of
+	// the channel's queue.
 	var requeued []*pendingPush
 	defer func() { w.requeue(requeued) }()
 	for i, p := range w.pushes {
@@ -91,9 +92,9 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		case err == nil:
 			touched |= a.completeStored(h, w, p, e)
 		case original > w.channel.lastStored && firstErr == nil && p.requeues < maxRequeues:
-			// The push repeats the idempotency key of a stored message that this channel has not
-			// emitted yet. Report a conflict, so that the caller reads and emits that message
-			// before the push is acknowledged.
+			// The push is a duplicate: it has the idempotency key of an earlier, stored message.
+			// This channel has not emitted that original message yet. Report a conflict, so that
+			// the caller reads and emits the original before the duplicate is acknowledged.
 			w.requeueFrom(i, original)
 			return touched, true
 		case original > 0:
@@ -187,10 +188,9 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
-// lowestUnknownID considers the messages that may or may not be stored, because their append has an
-// unknown outcome. It returns the lowest ID that such a message may have, or 0 if there is no such
-// message. IDs up to c.newestID() are ignored, because those messages can no longer be emitted in
-// order.
+// lowestUnknownID returns a lower bound for the IDs of c's messages whose append has an unknown
+// outcome, or 0 if c has no such message. It ignores IDs up to c.newestID(): messages are emitted
+// in ID order, so it is too late to emit a message with such an ID.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0
@@ -198,10 +198,11 @@ func (c *Channel) lowestUnknownID() int64 {
 	return max(c.extra.unknownIDs.First, c.newestID()+1)
 }
 
-// failStored fails p, a push whose message was to be stored. The error is err, or
-// message.ErrSkipped if the preceding push to the key in the same call of Start or Publish has
-// failed. If mayBeStored is true, the message may be in the store despite the failure. The error is
-// then always err, because ErrSkipped would imply that the message was not stored.
+// failStored fails p, a push whose message was to be stored, normally with err.
+//
+// If one call of Start or Publish has several pushes to the key, and the push before p has failed,
+// p fails with message.ErrSkipped instead. ErrSkipped promises that the message was not stored, so
+// it is not used if mayBeStored is true.
 func (c *Channel) failStored(p *pendingPush, err error, mayBeStored bool) {
 	if errors.Is(err, store.ErrUnknown) {
 		c.markUnknown(p.id)

@@ -15,9 +15,10 @@ type bucket struct {
 	oldest       int
 	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
 	initialState state      // initial state of a new channel; set at Open, never changed
-	// lastID is an upper bound for the IDs of messages that are never stored, for all keys of this
-	// bucket that currently have no channel. Neither the store nor a channel knows those IDs, so
-	// without this bound they could be assigned again. It is guarded by mu.
+	// lastID keeps the IDs of unstored messages from being assigned twice. The store never sees
+	// such an ID, and a key without a channel has no other place to remember it. So lastID is at
+	// least as high as every such ID of the bucket's keys that have no channel. It is guarded by
+	// mu.
 	lastID int64
 }
 

@@ -28,9 +28,10 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// Message IDs are timestamps. If the ID limit (the highest ID that the node may assign) is not
-	// raised in time, these timestamps stop advancing at limitReserve before the limit. The
-	// remaining IDs are left for keys whose last ID is already higher.
+	// New message IDs normally follow the current time. If the ID limit (the highest ID that the
+	// node may assign) is not raised in time, they stop following it at limitReserve before the
+	// limit. This leaves some IDs for further messages, each of which needs a higher ID than the
+	// previous message of its key.
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed attempt to raise the ID limit
 
@@ -120,10 +121,11 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
-	// Message IDs are timestamps. In a cluster, the node's first ID limit (the highest ID that it
-	// may assign) is the current time. A limit in the future would move the IDs of other nodes
-	// ahead, because they start above this limit. The node still has IDs to assign if the store
-	// becomes unreachable now, because idAt leaves a range of size k.reserve free below the limit.
+	// Save the current time as this cluster node's first ID limit (the highest ID that it may
+	// assign; IDs are timestamps). Other nodes start their IDs above this limit, so a limit in the
+	// future would move their IDs into the future, too. Even this low limit leaves IDs to assign if
+	// the store becomes unreachable, because idAt keeps the last k.reserve IDs below the limit in
+	// reserve.
 	//
 	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
 	// assigns an ID.
@@ -147,9 +149,9 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether the ID limit (the highest ID that the node may assign) is high
-// enough for the given ID, and also for an ID that is the timestamp of "now" (see isLimitStale). If
-// not, the limit must be raised before IDs are assigned.
+// isWithinLimit reports whether the node can assign the given ID without first raising its ID limit
+// (the highest ID that it may assign). The result is also false if the limit is too low for IDs,
+// which are timestamps, to follow the current time; see isLimitStale.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
@@ -215,8 +217,8 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
 // idAt converts the given time to a message ID, which is a timestamp. The timestamp is capped at
-// k.reserve below the ID limit (the highest ID that the node may assign). The IDs above the cap are
-// left for keys whose last ID is already higher.
+// k.reserve below the ID limit (the highest ID that the node may assign). This leaves some IDs for
+// further messages, each of which needs a higher ID than the previous message of its key.
 //
 // While the store fails, the limit cannot be raised, so the result stays at the cap and lies in the
 // past. That is acceptable, because the order of IDs matters more than the accuracy of their time.
@@ -238,10 +240,9 @@ func (k *idClock) raiseLowerBound(lowerBound int64) {
 // timestamps, but must exceed that bound.) The result starts somewhat above the bound and rises
 // slowly with the time, so that some IDs remain unused between consecutive messages.
 //
-// The unused IDs are needed while the node does not know whether the store has saved a message M.
-// Subscribers get messages in ID order, so they could not get M after a message with a higher ID.
-// Messages that are pushed in the meantime and are never stored therefore get the unused IDs below
-// the ID of M.
+// The unused IDs are needed when the append of a message M has an unknown outcome, and a message U
+// that needs no storing is pushed next. U is emitted now, but M only later, if M turns out to be
+// stored. Subscribers must get messages in ID order, so U needs an unused ID below the ID of M.
 func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	lowerBound := k.lowerBound.Load()
 	if lowerBound == 0 {
@@ -262,9 +263,9 @@ func (k *idClock) effectiveLimit() int64 {
 // Normally the result is the ID for the current time, capped by the ID limit (the highest ID that
 // the node may assign).
 //
-// After a restart or a change of key ownership (a new epoch), however, k.lowerBound can lie in the
-// future, and IDs start up to maxLowerBoundOffset above it. Until the current time has passed those
-// IDs, the result is the ID limit.
+// After a restart or a change of key ownership, however, IDs can be ahead of the current time,
+// because they start up to maxLowerBoundOffset above k.lowerBound. So the result is the ID limit
+// itself until the current time reaches k.lowerBound + maxLowerBoundOffset.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {

@@ -39,9 +39,11 @@ func (p *pendingPush) acknowledgeDuplicate() {
 }
 
 // requeueFrom puts w.pushes[i:] back into their channel's queue, and marks those that the store
-// reported as duplicates of earlier messages. The caller must already have taken the store's result
-// for push i from w.nextResult. If push i is a duplicate, the argument "original" is the ID of the
-// earlier message. If push i must be appended again, "original" is 0.
+// reported as duplicates of earlier messages.
+//
+// It gets the store's results for the pushes after push i from w.nextResult. The caller has already
+// taken the result for push i, and passes it as "original": the ID of the message that push i
+// duplicates, or 0 if push i is not a duplicate.
 func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]
 	if original > 0 {

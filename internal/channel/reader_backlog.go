@@ -71,14 +71,14 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	return h.reader.finishPage(ctx, h, key, id, last, first, p)
 }
 
-// resumeBoundsFrom determines how far a resuming client must read the store. Unlike resumeBounds,
-// it does not call the store, but relies on a read that the caller has already made. The argument
-// "stored" is the key's last ID according to that read. The argument "before" is the state of the
-// channel before the read.
+// resumeBoundsFrom determines which messages a resuming client must get from the store rather than
+// through its subscription. Unlike resumeBounds, it does not call the store, because the caller has
+// just read the key there. The argument "stored" is the key's last ID according to that read, and
+// "before" is the state of the channel before the read.
 //
-// The result "upTo" is the ID up to which the client must read, and "last" is the ID of the last
-// stored message up to there. The result "ok" reports whether the caller's read included all stored
-// messages up to "upTo".
+// The client needs the stored messages with IDs up to "upTo". The newest of these messages has the
+// ID "last". The result "ok" reports whether the caller's read was recent enough to include them
+// all.
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {

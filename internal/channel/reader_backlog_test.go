@@ -116,9 +116,10 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	}
 }
 
-// A message is pushed while ResumeShort reads the store, so the key's last ID from that read is
-// outdated. The hub must not cache that ID. The key's channel knows the newer ID, so it must stay
-// in memory during the read, even if so many other keys are used that it would normally be dropped.
+// ResumeShort reads a key's last ID from the store, and a push makes that ID outdated before the
+// read returns. The hub must not cache the outdated ID, or the client would seem to have missed
+// nothing. The hub learns the newer ID from the key's channel, so it must keep that channel in
+// memory during the read. The test loads many other keys to try to evict the channel.
 func TestPushDuringShortResumeIsNotMissed(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()

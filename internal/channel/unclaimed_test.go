@@ -159,10 +159,11 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	}
 }
 
-// Node "a" is the registered owner of a key, and has emitted messages that are never stored, so the
-// store does not know their IDs. Node "b" then appends to the key without registering, possibly
-// with a lower ID. The store must refuse that append because node "a" is registered. Node "b" then
-// takes over the key, and uses an ID above those of node "a".
+// A key's IDs must keep rising when a second node writes to the key. Node "a" is the key's
+// registered owner, and emits unstored messages, whose IDs the store never sees. Node "b" then
+// tries to append without registering, possibly with a lower ID. The store must refuse, because the
+// key has another owner. Node "b" must then take over the key, and retry with an ID above those of
+// node "a".
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -171,8 +172,9 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		b, _ := openOwner(t, s, "b")
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
-		// IDs are timestamps, but the fake clock stands still. Each push needs a higher ID, so the
-		// key's IDs move ahead of the current time, which node "b" would use as its ID.
+		// IDs are timestamps, but the fake clock stands still, and each push needs a higher ID than
+		// the last. These pushes therefore get IDs ahead of the clock. The first ID that node "b"
+		// derives from the clock is then too low.
 		for range 3 {
 			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}
@@ -223,10 +225,10 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	})
 }
 
-// If a node appends without knowing the ID of the key's previous message (Prev), it passes
-// store.AnyPrev, and the store writes the real Prev into the slice of entries. The hub must read
-// Prev from the slice that it passed to Append. That slice grows as keys are added to the batch, so
-// the entries of the first keys also exist in outdated copies.
+// A node appends to many keys in one batch, without knowing each key's previous message ID (Prev).
+// The store fills in Prev in the slice of entries that is passed to Append, and subscribers must
+// get that value. The slice is reallocated while the batch grows, so a hub that kept a reference to
+// the old array would miss the Prev of the first keys.
 func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
