@@ -49,9 +49,9 @@ func (a *appender) stop() {
 	a.running.Wait()
 }
 
-// sharedAppenders is how many appends to a shared store may be in progress. With more than one, a
-// push does not wait for the round trip of the previous batch, and the node and the store work at
-// the same time.
+// sharedAppenders is the number of appender goroutines if the store is one that nodes can share,
+// such as Redis. Each goroutine makes one append at a time. With several of them, a push need not
+// wait for the round trip of the previous batch, and the node and the store work at the same time.
 const sharedAppenders = 8
 
 // These constants limit one append. Pushes that exceed the limits go into the next append.
@@ -64,9 +64,9 @@ const (
 )
 
 // minAppendDivisor sets the minimum time that an append is given: store_timeout/minAppendDivisor. A
-// push that has less time left before its timeout fails without being appended. The reason is that
-// the oldest push sets the deadline of the whole append, so a push that has almost timed out could
-// make all other pushes of the batch time out, too.
+// push that is closer than that to its own timeout fails without being appended. All pushes of a
+// batch share the deadline of the oldest one, so such a push could otherwise make the whole batch
+// time out.
 const minAppendDivisor = 4
 
 // A batch contains the entries of one call of Store.Append, and the channels that they belong to.
@@ -92,8 +92,8 @@ func (b *batch) begin(channels int, now time.Time) {
 	b.oldestPush, b.bytes = now, 0
 }
 
-// reset drops b's references to the messages. If isRetained is true, the store may still use the
-// entries, so their slice is not reused.
+// reset empties b, so that it no longer refers to any message. isRetained means that the store may
+// still be reading b.entries. reset then drops that slice instead of clearing it for reuse.
 func (b *batch) reset(isRetained bool) {
 	clear(b.keys)
 	b.keys = b.keys[:0]
@@ -107,9 +107,9 @@ func (b *batch) reset(isRetained bool) {
 // keyBatch is the part of a batch that belongs to one channel.
 type keyBatch struct {
 	location
-	// pushes are the pushes taken from the channel's queue. buildKeyBatch removes those that it
-	// completes immediately. What remains are the pushes to be stored, and the pushes that are
-	// never stored but must wait for an earlier push to be stored.
+	// pushes are the pushes taken from the channel's queue, except those that buildKeyBatch has
+	// completed immediately. Each one either has a message to store, or has a message that is never
+	// stored and waits here so that it does not overtake an earlier push.
 	pushes  []*pendingPush
 	entries []store.Entry // one entry for each push to be stored, in order; a part of batch.entries
 	results []error       // the store's result for each entry
@@ -123,8 +123,9 @@ type keyBatch struct {
 	emitsLater bool
 }
 
-// run stores batches until the hub is closed and no push waits, or until another goroutine
-// has taken over because an append was overdue.
+// run is the loop of an appender goroutine: it stores one batch after another. It returns when the
+// hub is closed and no push is waiting. It also returns if an append took so long that another
+// goroutine has replaced this one (see takeOverIfOverdue).
 func (a *appender) run(h *Hub, b *batch) {
 	var channels []*Channel
 	for {
@@ -170,10 +171,10 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
-	// Store.Append may have set the field Prev (the ID of the key's previous message) in b.entries.
-	// Each key must see that change in w.entries, its subslice of b.entries. But if b.entries was
-	// reallocated while the batch was built, w.entries points to the old array. So the loop takes
-	// each subslice from b.entries again.
+	// The loop gives each key its share of b.entries and of the results. A key already has its
+	// entries in w.entries, but that slice may point to an old array, if b.entries grew while the
+	// batch was built. The old array lacks the changes made by Store.Append, which may set
+	// Entry.Prev (the ID of the key's previous message).
 	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]
@@ -192,8 +193,9 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	}
 }
 
-// resolveConflicts calls resolveConflict for each key to which another node has appended. The calls
-// run concurrently, because after a failover every key may have a conflict.
+// resolveConflicts calls resolveConflict for each key that has a conflict, which means that this
+// node's append revealed messages that another node has stored for the key. The calls run
+// concurrently, because after a failover every key may have a conflict.
 func (a *appender) resolveConflicts(h *Hub, conflicts []location) {
 	var readers sync.WaitGroup
 	for _, at := range conflicts {
@@ -225,8 +227,10 @@ func (b *batch) endAppend(ctx context.Context) bool {
 	return true
 }
 
-// takeOverIfOverdue takes over b if the append with the context ctx has not returned. It fails the
-// pushes with ErrUnknown, and then continues as the appender.
+// takeOverIfOverdue replaces an appender goroutine that is stuck in Store.Append. It fails the
+// pushes of the batch b with ErrUnknown, and then processes further batches in place of the stuck
+// goroutine. ctx identifies the append; if that append has already returned, takeOverIfOverdue does
+// nothing.
 func (a *appender) takeOverIfOverdue(ctx context.Context, h *Hub, b *batch) {
 	b.mu.Lock()
 	isOverdue := b.appendCtx == ctx

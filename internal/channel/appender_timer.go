@@ -16,15 +16,19 @@ const graceDivisor = 32
 // appendTimer reuses one context for consecutive appends, because a new timer for each append would
 // wake the scheduler every time.
 type appendTimer struct {
-	ctx     context.Context
-	cancel  context.CancelFunc
-	overdue *time.Timer // fires one grace period after ctx has ended
+	ctx    context.Context
+	cancel context.CancelFunc
+	// fires if ctx ended a while ago, so that the hub can give up on a stuck append (see
+	// graceDivisor)
+	overdue *time.Timer
 }
 
-// deadline returns the deadline for an append. The argument "since" is the arrival time of the
-// oldest push in the append. The deadline is store_timeout after that time, minus a grace period in
-// which the store can still return (see graceDivisor). The result "slack" is how long before the
-// deadline the append's context may end. Both results are zero if the store never blocks.
+// deadline returns the deadline for an append whose oldest push arrived at the time "since". That
+// push times out after store_timeout. The deadline is slightly earlier, so that Store.Append has
+// time to return before the push times out (see graceDivisor).
+//
+// The append may use a context that ends before the deadline, by up to the result "slack". Both
+// results are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -33,11 +37,12 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// contextUntil returns a context that ends at the given deadline. It reuses the context from its
-// previous call if that context ends earlier by less than the duration "slack".
+// contextUntil returns a context for an append with the given deadline. If the context from the
+// previous call ends at that deadline, or less than "slack" before it, that context is reused.
+// Otherwise a new context replaces it.
 //
-// A timer calls onOverdue with the context when the duration "grace" has passed after the context's
-// deadline. The timer is canceled by t.stop, or when contextUntil replaces the context.
+// Each new context gets a timer, which calls onOverdue at the context's deadline plus "grace". The
+// timer is canceled by t.stop, or when the context is replaced.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

@@ -26,8 +26,8 @@ var lateRuns = flag.Int("late", 96, "how many runs TestNoMessageIsLostWithDelaye
 // late or never, and replies are lost. A caller gives up when its context ends.
 type lossyStore struct {
 	*recordingStore
-	// hasReliableEpochs means that BeginEpoch and SetLimitIn never fail, so that more pushes
-	// succeed.
+	// hasReliableEpochs exempts BeginEpoch and SetLimitIn from the simulated network faults. A node
+	// needs these calls before it can assign message IDs, so more pushes then succeed.
 	hasReliableEpochs bool
 
 	mu           sync.Mutex
@@ -294,8 +294,8 @@ func (n *crashingNode) injectFaults(t *testing.T) {
 	n.process.Load().store.setUnreliable(false)
 }
 
-// crash cuts p off from the store and its subscribers, and returns a store connection for the next
-// process.
+// crash simulates a crash of p: its further store calls are lost, and its subscribers get no more
+// messages. crash returns a new store connection, for use by the restarted node.
 func (p *process) crash() *lossyStore {
 	s := p.store
 	s.mu.Lock()
@@ -403,9 +403,10 @@ func (d *roamingClient) resume(t *testing.T, h *channel.Hub) bool {
 	}
 }
 
-// check verifies that p's subscriber got its messages in order, with the right Prev, and without
-// missing one that never expires. The argument "stored" lists the IDs of all stored messages, and
-// "lasting" lists the IDs of those that do not expire during the test.
+// check verifies that the subscriber of p got its messages in ID order, each with the right Prev
+// (the ID of the previous stored message). The argument "stored" lists the IDs of all stored
+// messages. The argument "lasting" lists those that do not expire during the test; the subscriber
+// must not have missed any of them.
 func (p *process) check(t *testing.T, stored, lasting []int64) {
 	t.Helper()
 	slices.Sort(stored)

@@ -64,7 +64,8 @@ func TestBlockingReadIsNotCountedAsSubscriber(t *testing.T) {
 		}
 	}
 	counts(0)
-	// This subscriber uses the same sink as the blocking read that was registered above.
+	// Add a real subscriber to sinks[0]. That sink already has a blocking read of the key, from the
+	// call of follow above. Only the subscriber must be counted.
 	subscribe(t, h, sinks[0], "k", 2)
 	counts(1)
 	follow(t, h, sinks[1], "k", 3)

@@ -20,14 +20,16 @@ var ErrTooManyPatterns = errors.New("max_patterns reached")
 type patternSet struct {
 	list atomic.Pointer[[]patternSnapshot] // nil if no pattern has subscribers
 
-	mu          sync.Mutex // serializes changes of the list, and guards the Channel of each pattern
-	maxPatterns int        // Config.MaxPatterns; never changes
+	// mu serializes changes of the list. It also guards the Channel in which each pattern keeps its
+	// subscribers.
+	mu          sync.Mutex
+	maxPatterns int // Config.MaxPatterns; never changes
 }
 
 // patternSnapshot is an immutable snapshot of a pattern's subscribers.
 type patternSnapshot struct {
 	channel *Channel
-	slots   []slot // the sinks that have subscribers, copied from the channel
+	slots   []slot // the sinks that have subscribers of the pattern
 	count   int    // total number of subscribers
 }
 
@@ -55,13 +57,13 @@ func (c *Channel) patternSnapshot() patternSnapshot {
 	return p
 }
 
-// SubscribePattern subscribes a connection of the given sink to all keys that match the pattern in
-// the argument "text" (see message.Match). Messages that are emitted after SubscribePattern returns
-// are posted to the sink, in order for each key.
+// SubscribePattern subscribes a connection to all keys that match the pattern in the argument
+// "text" (see message.Match). The sink is the event loop that serves the connection. Messages that
+// are emitted after SubscribePattern returns are posted to the sink, in order for each key.
 //
-// Each pattern has its own channel (see Channel.IsPattern), which is passed to Sink.Post. A sink
-// may therefore get the same message several times: once for the key, and once for each matching
-// pattern. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
+// The result c is the pattern's own channel (see Channel.IsPattern). A message is posted separately
+// for the channel of its key and for the channel of each matching pattern, so a sink may get it
+// several times. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), limit)

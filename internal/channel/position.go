@@ -11,14 +11,14 @@ import (
 // are timestamps, and all later pushes get higher IDs. So a client that has not received a message
 // yet can later resume from this ID.
 //
-// The result is normally just below the next ID that this node would assign. That ID cannot exceed
-// the node's ID limit, a bound that the node saves in the store and raises only when it needs IDs.
-// On an idle node, the ID may therefore lie in the past, and a client that resumed from it would
-// get old messages that were pushed on other nodes. So an idle cluster node returns the current
-// time instead.
-//
-// The exception is an unreachable store. No node can raise its limit then, so new messages may get
-// IDs in the past, and a client that resumed from the current time would skip them.
+// The result is normally just below the next ID that this node could assign. That ID is capped by
+// the node's ID limit, an upper bound that the node saves in the store and raises only when it
+// needs IDs. So the ID can lie in the past, for two reasons:
+//   - The node is idle. In a cluster, Position then uses the current time instead. Otherwise a
+//     client that resumed from the result would get old messages that were pushed on other nodes.
+//   - The store is unreachable, so no node can raise its limit. Position then keeps the ID in the
+//     past, because new messages may get IDs in the past, too. A client that resumed from the
+//     current time would skip those messages.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
@@ -36,10 +36,12 @@ func (h *Hub) Position() int64 {
 	return alignID(position) - message.IDStep
 }
 
-// SharedPosition is like Position, but returns an ID from about a second earlier, because IDs are
-// timestamps and the clocks of other nodes may be behind. It does not go back beyond the time when
-// the store was created. A client that resumed from before that time would be told that it may have
-// missed messages.
+// SharedPosition is like Position, but allows for other nodes whose clocks are behind. Message IDs
+// are timestamps, so it returns an ID from about a second ago.
+//
+// If the store was created within that second, SharedPosition goes back only to the time of its
+// creation. A client that resumed from an earlier ID would be notified that it may have missed
+// messages.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {
@@ -56,11 +58,11 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
 // HighestID returns an upper bound for the IDs that this node has assigned to messages that are
-// never stored. The bound is normally just above the result of Position.
+// never stored. IDs are timestamps, and the bound is normally the current time.
 //
-// The two differ more while the store is unreachable, because the node then cannot raise its ID
-// limit (the highest ID that it may assign). Position stops advancing when it is within
-// limitReserve of that limit, but messages may still get IDs up to the limit itself.
+// The result of Position is not such a bound. While the store is unreachable, the node cannot raise
+// its ID limit (the highest ID that it may assign). Position then stops at limitReserve below that
+// limit, but messages may still get IDs up to the limit itself.
 func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {

@@ -15,8 +15,8 @@ func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	clock, backend := newClock(), memory.New(memory.Config{})
 	before, _ := openHub(t, backend, 1, clock.install)
 	publish(t, before, push("k", "before", 0))
-	// The second hub simulates a restart. The first hub has saved in the store the highest ID that
-	// it may assign, and the second hub's IDs start above that value.
+	// The second hub simulates a restart. Its message IDs, which are timestamps, start in the
+	// future: they must be above the highest ID that the first hub had reserved in the store.
 	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {

@@ -28,12 +28,13 @@ type resumingClient struct {
 }
 
 type clientEvent struct {
-	member string    // for a resume, the node that served it; empty for a message
-	id     int64     // ID of the message, or the ID after which the client resumed
-	prev   int64     // for a message, the ID of the key's previous stored message
-	gap    bool      // for a resume, whether it reported that missed messages no longer exist
-	upTo   int64     // for a resume, the key's last emitted ID when the resume began (Page.UpTo)
-	since  time.Time // when the resume began
+	member string // for a resume, the node that served it; empty for a message
+	// for a message, its ID; for a resume, the message ID after which the client resumed
+	id    int64
+	prev  int64     // for a message, the ID of the key's previous stored message
+	gap   bool      // for a resume, whether it reported that missed messages no longer exist
+	upTo  int64     // for a resume, the key's last emitted ID when the resume began (Page.UpTo)
+	since time.Time // when the resume began
 }
 
 // clientSink collects the messages that one node of the test cluster posts to one resumingClient.
@@ -169,10 +170,10 @@ func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 	}
 }
 
-// In this test, the connections between nodes break and a key changes its owner at random. A client
-// that resumes must be notified of a gap if messages that it has missed no longer exist. If the
-// node discovers the gap only after the resume, it must disconnect the client before it sends any
-// message that follows the gap.
+// A client that resumes must be notified of a gap if messages that it has missed no longer exist.
+// If the client's node discovers the gap only after the resume, the node must disconnect the client
+// before it sends any message that follows the gap. The test checks this while, at random, the
+// connections between nodes break and the key moves to another owner node.
 func TestResumeReportsGapsAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {

@@ -56,10 +56,10 @@ func (s *outageStore) Range(ctx context.Context, key string, from, to int64, rev
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// The node does not learn whether a message M was stored, and the store is then unreachable.
-// Messages that are never stored are still delivered, with IDs below the ID of M. So if M turns out
-// to be stored, it can still be emitted in ID order. If a higher ID had been emitted first,
-// subscribers would miss M, although a retry of its push would report it as stored.
+// The append of a message M returns store.ErrUnknown, and the store then becomes unreachable, so
+// the node cannot tell whether M was stored. It holds M back, but keeps delivering later messages
+// that are never stored. These must get IDs below the ID of M, because subscribers get messages
+// only in ID order. When the store is back, the node finds M there and can still deliver it.
 func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,9 +98,10 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	})
 }
 
-// While the node does not know whether a message M was stored, messages that are never stored must
-// get IDs below the ID of M. If no such ID is free, their push fails. A higher ID would make
-// subscribers miss M, because messages are emitted only in ID order.
+// The node holds back a message M, because it does not know whether M was stored. A later message
+// N, which is never stored, needs an ID below that of M: subscribers get messages only in ID order,
+// so they could otherwise not get M after N. In this test no such ID is free, so the push of N
+// fails.
 func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -167,10 +168,10 @@ type unsharedStore struct {
 	store.IDLimits
 }
 
-// The hub has stopped waiting for the append of a message M, but the call of Store.Append has not
-// returned. M may thus still be stored, even if a read of the store does not find it. Until the
-// call returns, messages that are never stored get IDs below the ID of M, so that M can still be
-// emitted in ID order.
+// The push of a message M times out while its call of Store.Append is still blocked. A read of the
+// store does not find M, but the blocked call may still store it. Until that call returns, later
+// messages that are never stored must get IDs below the ID of M. Subscribers get messages only in
+// ID order, so they could otherwise not get M afterwards.
 func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -190,7 +191,7 @@ func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 				t.Errorf("unstored push while an append is in progress: %v", r.Err)
 			}
 		}
-		s.proceed <- struct{}{} // the append succeeds after all
+		s.proceed <- struct{}{} // let the blocked append store its message
 		synctest.Wait()
 		if r := publish(t, h, push("k", "live again", 0))[0]; r.Err != nil {
 			t.Errorf("unstored push after the append has returned: %v", r.Err)
