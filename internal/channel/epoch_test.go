@@ -102,10 +102,12 @@ func pushAhead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// Node "a" does not know whether one of its appends was stored. Node "b" then stores a message M
-// for the same key, and node "a" fails to read M. Next, node "a" gets a push that is never stored.
-// That push must not get a higher ID than M: subscribers get messages only in ID order, so they
-// would never get M.
+// An unstored message must not overtake a stored message that the node has not read yet.
+// Subscribers get messages only in ID order, so they would never get the stored message.
+//
+// Here an append of node "a" ends with an unknown outcome, so "a" must read the store. Node "b"
+// stores the message "2", which "a" fails to read. Then "a" gets the unstored message "live", and
+// must not emit it before "2".
 func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -285,10 +287,10 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// While it is unknown whether a message M was stored, a later message that is never stored must get
-// a lower ID than M. Here M has asked for an ID far above the ID limit, the highest ID that the
-// node may assign. The later message must not get an ID above that limit, even if the ID is below
-// that of M.
+// An unstored message must not get an ID above the ID limit, the highest ID that the node may
+// assign. Here the preceding push asks for an ID far above the limit, and its append ends with an
+// unknown outcome. The unstored message then needs an ID below the ID of that push, but such an ID
+// could still exceed the limit.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

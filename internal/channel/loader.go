@@ -111,9 +111,9 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// This node has not registered as the key's owner, but no waiting push needs that. So an
-		// error of the registration must not fail the pushes. If the node tried to register, it did
-		// so only to find out whether an earlier append was stored (see needsClaimToResolve).
+		// No waiting push needs this node to be registered as the key's owner, so a failed
+		// registration must not fail the pushes. The node may still have tried to register, in
+		// order to find out whether an earlier append was stored (see needsClaimToResolve).
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -218,9 +218,9 @@ func (c *Channel) markLoaded(last int64) {
 	c.resetEstimatedHighWater()
 }
 
-// resetEstimatedHighWater replaces an estimate in c.highWater, the ID up to which messages count as
-// emitted, with the key's last stored ID. A new channel begins with the estimate bucket.lastID,
-// which may be higher than any ID that the key has used.
+// resetEstimatedHighWater sets c.highWater, the ID up to which messages count as emitted, to the
+// key's last stored ID. In a new channel, c.highWater is only an estimate: the last ID that the
+// bucket has assigned to any key, which may be too high for this key.
 //
 // The method does nothing unless c knows the last stored ID, has emitted nothing and has no
 // subscribers. A subscriber may have started at the estimate, and would skip messages with lower

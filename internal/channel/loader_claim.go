@@ -66,18 +66,19 @@ func (c *Channel) needsClaim() bool {
 	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
 }
 
-// isReadConclusive is used when it is unknown whether earlier appends to the key of c were stored.
-// It reports whether the next read of the store will settle that question, which is the case once
-// those appends can no longer take effect. The caller holds the bucket's lock.
+// isReadConclusive reports whether the next read of the store will show for certain whether earlier
+// appends to the key of c were stored. A read cannot show that while a delayed append may still
+// take effect. The caller holds the bucket's lock.
 //
-// A store that several nodes share refuses those appends as soon as any node registers anew as the
-// key's owner. So the result is true if the key now belongs to another node, or if this node has
-// just registered. The argument "owner" is that new registration, or nil if there is none.
+// A store that several nodes share refuses delayed appends as soon as any node registers anew as
+// the key's owner. So the result is true if the key now belongs to another node, or if this node
+// has just registered. The argument "owner" is this node's new registration, or nil if there is
+// none.
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		// The store is not shared with other nodes. An append can then take effect only while its
-		// call of Store.Append is running. So check that no call is still running that the hub has
-		// stopped waiting for.
+		// The store is not shared with other nodes, so an append can take effect only while its
+		// call of Store.Append is running. The read is conclusive once all calls that the hub has
+		// abandoned (stopped waiting for) have returned.
 		return h.appender.abandoned.Load() == 0
 	}
 	return owner != nil || c.state&relayed != 0

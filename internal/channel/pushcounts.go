@@ -74,8 +74,8 @@ type BusyKey struct {
 	Rate float64
 }
 
-// Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
-// keys.
+// Busiest returns the keys with the highest push rates, in descending order of rate. The argument
+// "limit" is the maximum number of keys to return. The hub tracks about 2,000 keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
 	// Convert counts to rates. Counts are halved every busyHalfLife. With a steady rate of r pushes
 	// per second, a count thus settles at 2*r*busyHalfLife just before a halving, and

@@ -140,18 +140,17 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	// store, so use the higher of the two.
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
-	// This node is appending to the key without having registered as its owner. The last ID that
-	// the store reported may belong to a message of that append, which has not been posted to
-	// subscribers yet. The results must cover only posted messages, so that ID cannot be returned.
+	// The ID that the store reported may belong to a message that this node is still appending, and
+	// has not posted to subscribers yet. The results must cover only posted messages, so report the
+	// last stored ID as not known.
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
 	}
-	// The result upTo promises that all messages of the key up to that ID have been posted. For a
-	// key without a channel, upTo is at least b.lastID, the last ID that the bucket has assigned to
-	// any key. Here b.lastID is left out, because a later push to this key may still choose its own
-	// ID (with XADD) below b.lastID.
+	// Do not raise upTo to b.lastID, the last ID that the bucket has assigned to any key. A later
+	// push to this key may choose its own ID (with XADD) below b.lastID. That would break the
+	// promise that all messages up to upTo have already been posted.
 	return max(stored, c.highWater), stored, true
 }
 
@@ -217,13 +216,13 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap handles a missing message that was noticed while a client resumed: the key's first
-// stored message after the ID upTo has expired or was deleted.
+// syncAfterGap is called when a resume finds that the key's first stored message after the ID upTo
+// has expired or was deleted. It reports whether the current subscribers may have missed that
+// message, too. That is the case if another node owns the key and the channel has emitted nothing
+// after upTo.
 //
-// If another node owns the key and the channel has emitted nothing after upTo, the current
-// subscribers may never get that message. syncAfterGap then requests a read of the store and
-// returns true. That read notices the missing message, and disconnects the subscribers before it
-// emits later messages.
+// If so, syncAfterGap requests a read of the store. That read notices the missing message, and
+// disconnects the subscribers before it emits later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)

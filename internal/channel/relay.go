@@ -68,10 +68,9 @@ func (c *Channel) markRelay() {
 // later.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// Do not lower c.highWater below the last stored message that the channel has emitted, for
-		// example a message that this node stored itself. A resuming client reads the store only up
-		// to c.highWater. If that message lay above c.highWater, the client would get neither the
-		// message nor a gap notice.
+		// A resuming client reads the store only up to c.highWater. So keep c.highWater at or above
+		// the ID of the last stored message that the channel has emitted. Otherwise the client
+		// would get neither that message nor a gap notice.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
@@ -143,8 +142,9 @@ func (at location) resetRelay() {
 }
 
 // HasPosition reports whether a client that subscribed to key now would receive all later messages.
-// If another node owns the key, this node must know the ID after which that node sends it the key's
-// messages. If this node owns the key, it must know the key's last stored ID for certain.
+// For a key that this node owns, that is true once the node is sure of the key's last stored ID.
+// For a key that another node owns, it is true once this node knows after which ID the owner's
+// messages will continue.
 func (h *Hub) HasPosition(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -246,10 +246,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
 		// m is the first stored message since the key's owner began to send to this node. m.Prev is
-		// the owner's view of the key's previous stored ID, and c.lastStored is this node's view.
-		// If m.Prev is lower, the owner did not find messages that once were stored, so the store
-		// may have lost them, for example by eviction. It may also have lost messages that this
-		// node's subscribers never got. So read the store to check for a loss before emitting m.
+		// the last ID that the owner found in the store. If this node knows of a higher stored ID,
+		// the store may have lost messages, for example by eviction. This node's subscribers may
+		// have missed some of the lost messages, so read the store to check before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)

@@ -9,11 +9,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A node that cannot reach a key's owner stores and emits the key's messages itself. One of those
-// messages is then deleted. The key's only subscriber leaves, and a new one arrives. The node must
-// still remember up to which ID it has emitted messages, because a resuming client reads the store
-// only up to that ID. Otherwise a client that resumes during the next push would get no gap notice
-// for the deleted message.
+// A resuming client must get a gap notice for a deleted message, even on a node that cannot reach
+// the key's owner and therefore stores and emits the messages itself.
+//
+// The client reads the store only up to the last ID that the node has emitted. So the node must
+// remember that ID when the key's only subscriber leaves and a new one arrives. The test checks
+// this with a client that resumes during the next push.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
