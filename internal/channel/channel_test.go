@@ -300,10 +300,10 @@ func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A push is reported as skipped (ErrSkipped) if it was not applied because an earlier push to its
-// key failed. The publisher may then repeat it without an idempotency key, so the push must
-// certainly not be stored. If the store returns ErrUnknown for two pushes of one append, the second
-// push may be stored, and must not be reported as skipped.
+// ErrSkipped tells a publisher that a push was certainly not stored, because an earlier push to its
+// key failed. The publisher may then repeat the push without risking a duplicate. In this test, the
+// store returns ErrUnknown for pushes 1 and 2. Push 2 follows a failed push but may be stored, so
+// it must get ErrUnknown and not ErrSkipped.
 func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}
@@ -384,8 +384,8 @@ func testTwoOwners(t *testing.T, isUnshared bool) {
 		})
 	}
 	wg.Wait()
-	// Push once more to each hub, because a hub reads the other hub's last messages only at its own
-	// next push.
+	// A hub finds the messages that the other hub has stored only when it handles a push itself. So
+	// push once more to each hub, to make it post the remaining messages.
 	for i, h := range hubs {
 		if r := publish(t, h, push("k", "end", time.Minute))[0]; r.Err != nil {
 			t.Fatal(r.Err)

@@ -138,9 +138,10 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 			}
 		}
 	}
-	// Check that the IDs of 2,000 other keys stay close to the clock. The fake clock stands still,
-	// so each push gets the previous ID of its key's hash bucket plus message.IDStep. Each bucket
-	// gets only about eight of the keys, so 60 such steps are a safe upper bound.
+	// Check that the IDs of 2,000 other keys, which are timestamps, stay close to the clock. The
+	// fake clock stands still, so within each of the hub's hash buckets, every push raises the ID
+	// by message.IDStep. A bucket gets about eight of the pushes, so 60 steps are a safe upper
+	// bound.
 	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)
@@ -182,10 +183,10 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	}
 }
 
-// The node saves an upper limit for message IDs in the store. A message that is never stored must
-// not get an ID above that limit, or the ID could be reused after a restart. If a key's IDs are
-// already above the limit and the limit cannot be raised, the push of such a message fails instead
-// of waiting forever.
+// A node saves an ID limit in the store, and after a restart assigns IDs above that limit. A
+// message that is never stored must therefore stay within the limit, or its ID could be reused. In
+// this test, the key's IDs are already above the limit, and the store fails to raise the limit. The
+// push of a message that is never stored must then fail instead of waiting forever.
 func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -259,9 +260,10 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A message that is never stored is pushed to a key that has only a pattern subscriber. A later
-// push to the key may still ask for an ID below the ID of that message. This holds even if the
-// message had to wait in the channel's queue behind a stored push.
+// A push that asks for an explicit ID is normally refused if the key has already emitted a higher
+// ID. A message that is never stored does not count for this rule if only pattern subscribers get
+// it. In this test, such messages have high IDs, and alternate with stored pushes that ask for low
+// IDs. All pushes must succeed.
 func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -279,10 +281,10 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	}
 }
 
-// Three messages are pushed together, and message 2 is one that is never stored. A client
-// subscribes while the store is appending the other two, and must get the messages in ID order. In
-// the case "low", message 3 asks for an ID below that of message 2. The client then does not get
-// message 2, because the IDs would be out of order.
+// A client that subscribes during an append gets the messages in ID order. Messages 1, 2 and 3 are
+// pushed together, and the client subscribes while the store is appending 1 and 3. Message 2 is
+// never stored. In the case "next", the client gets all three. In the case "low", message 3 asks
+// for a lower ID than message 2 has, so the client must not get message 2.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -70,10 +70,10 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-// emitToPatterns emits the message of p to pattern subscribers only, and acknowledges the push. It
-// is used for a message that is never stored, if the key has no subscribers of its own or they
-// would get the message out of order. Prev (the previous stored ID) is not set, because pattern
-// subscribers do not resume. The caller holds the bucket's lock.
+// emitToPatterns emits the message of p, which is never stored, to pattern subscribers only, and
+// acknowledges the push. It is used if the key itself has no subscribers, or if the key's
+// subscribers would get the message out of ID order. The message has no Prev (the previous stored
+// ID), because pattern subscribers do not resume. The caller holds the bucket's lock.
 func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	subscribers := 0
 	if e.patterns.matches(p.push.Key) {
@@ -130,10 +130,10 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	return touched
 }
 
-// emitSyncPage emits a page of messages that loader.sync has read from the store. The node that
-// owns the key may have sent further messages during the read. Those were held back, and are now
-// merged with the page in ID order. If hasGap is true, the subscribers have missed a message, and
-// are disconnected first.
+// emitSyncPage emits a page of messages that loader.sync has read from the store. If another node
+// owns the key, the channel has held back the messages that this owner sent during the read.
+// emitSyncPage merges them with the page in ID order. If hasGap is true, the subscribers have
+// missed a message, and are disconnected first.
 func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -150,13 +150,13 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 }
 
 // finishSync is called when loader.sync has read all stored messages of a key. It marks the channel
-// as up to date, and emits the messages that the key's owner sent during the read, which were held
-// back. If another read was requested in the meantime, it does neither, and sets the result "again"
-// to true.
+// as up to date. It then emits the messages that arrived from the key's owner during the read and
+// were held back. If another read has been requested, finishSync skips both steps and returns true.
 //
 // The argument "last" is the key's last stored ID at the start of the read. hasGap means that the
-// subscribers have missed messages and must be disconnected. isConclusive means that no earlier
-// append can still take effect, so the read has shown which of those appends were stored.
+// subscribers have missed messages and must be disconnected. isConclusive means that no append with
+// an unknown outcome can still reach the store. The read has then shown whether such an append was
+// stored, so finishSync clears the channel's "outcomeUnknown" bit.
 func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -186,9 +186,9 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	if m.ID <= c.highWater {
 		return 0
 	}
-	// m.Prev is the ID of the stored message before m. If the channel has never seen that ID, the
-	// subscribers have missed that earlier message. This happens if the earlier message reached the
-	// store late, for example after this node had read the store.
+	// m.Prev is the ID of the stored message before m. If that ID is newer than the channel knows,
+	// the subscribers have missed that stored message. This happens, for example, if the missed
+	// message reached the store only after this node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
 	}

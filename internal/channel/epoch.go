@@ -107,8 +107,9 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 // firstLimit returns the ID limit (the highest ID that this node may assign) to use when the node
 // enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
-	// New IDs must be above two lower bounds: the epoch's and this node's. The node's bound can be
-	// the higher one after a start, when it is set to the highest ID limit saved in the store.
+	// New IDs must be above both the epoch's lower bound and this node's own lower bound. The
+	// node's bound can be the higher one just after the node has started, because newClock sets
+	// that bound to the highest ID limit that any node has saved in the store.
 	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
@@ -116,9 +117,10 @@ func (k *idClock) firstLimit(epoch store.Epoch) int64 {
 // wasLimitLost reports whether the store had lost this node's ID limit (the highest ID that the
 // node may assign) when the given epoch began. The caller holds k.mu.
 //
-// The IDs of an epoch must be above all earlier IDs. So they begin at epoch.LowerBound, which the
-// store computes from the ID limits of the nodes. If this node's limit was missing, the bound is
-// too low, and other nodes could assign IDs below those that this node has already used.
+// The IDs of an epoch must be above all earlier IDs. The store therefore sets epoch.LowerBound,
+// above which those IDs begin, from the saved limits of all nodes. A bound below this node's limit
+// shows that the limit was missing. In such an epoch, other nodes could assign IDs below those that
+// this node has already used.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
@@ -134,10 +136,11 @@ func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 //   - It sets the new limit, so that pushes can get IDs again.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
-		// This node's registrations as the owner of keys end with the old epoch. Until
-		// invalidateClaims has marked all channels, some channels could still append as if the node
-		// were registered. So appends carry the epoch number 0 until enterEpoch returns. The store
-		// refuses an append with that number if the key has a registered owner.
+		// This node's registrations as the owner of keys end with the old epoch, but a channel
+		// learns that only when invalidateClaims reaches it. Until then the channel may still
+		// append messages. To protect keys that another node now owns, all appends carry the epoch
+		// number 0 until enterEpoch returns. The store refuses such an append if the key has a
+		// registered owner.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -182,9 +185,9 @@ func (k *idClock) noteAbandonedAppend() {
 // That is necessary because a key can have only one registered owner per epoch. The argument
 // "owned" is the epoch in which the other node registered.
 //
-// If this node's epoch is older than "owned", the node enters the store's current epoch. If it
-// equals "owned", the node begins a new epoch. The caller must then retry its registration, which
-// may be refused again.
+// If this node is in an earlier epoch than the other node, it only catches up with the store's
+// current epoch. If both are in the same epoch, this node begins a new one. In both cases, the
+// caller must then try again to register as the key's owner, and may be refused again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -225,14 +228,15 @@ func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 	return k.storeLimitInEpoch(ctx, epoch, k.firstLimit(epoch))
 }
 
-// confirmClaim is the final step of becoming a key's owner: it clears the "notClaimed" bit in the
-// channel's state, so that pushes may get IDs. The arguments "owner" and "last" come from
-// loader.claimChannel, which has registered this node in the store. They are the registered
-// store.Owner and the key's last stored ID. The caller holds the bucket's lock.
+// confirmClaim is the final step of becoming a key's owner, after loader.claimChannel has
+// registered this node in the store. It clears the channel's "notClaimed" bit, so that pushes may
+// get IDs. The argument "owner" is the store.Owner that was registered, and the argument "last" is
+// the ID of the key's last stored message. The caller holds the bucket's lock.
 //
-// confirmClaim returns errSyncFailed if the channel has not yet read the stored messages up to that
-// ID. It returns nil, but leaves the bit set, if the epoch has changed since the registration or if
-// another read of the store has been requested (needsSync).
+// The bit stays set in these cases:
+//   - The channel has not yet read the key's last stored message. The result is errSyncFailed.
+//   - The channel must read the store again (needsSync). The result is nil.
+//   - The epoch has changed, which has ended the registration. The result is nil.
 func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.lastStored < last {
 		return errSyncFailed
@@ -254,8 +258,10 @@ func (k *idClock) currentOwner() *store.Owner {
 
 // isSoleWriter reports whether no message can enter the store without this node's knowledge. That
 // is so if the node is not in a cluster, and no append with an unknown outcome can still arrive.
-// The node may then emit messages that are never stored even if an outage of the store keeps it
-// from registering as their key's owner.
+//
+// This matters while the store is down, when the node cannot register as the owner of a key. A sole
+// writer may still emit the messages that are never stored, because they cannot overtake a stored
+// message that it does not know.
 func (k *idClock) isSoleWriter() bool {
 	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }

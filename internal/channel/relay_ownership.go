@@ -21,9 +21,9 @@ type relayTracker struct {
 // subscribers any further message. If it has lost a key that has listeners, such as subscribers,
 // the key's channel becomes a relay: it gets its messages from the new owner.
 //
-// The result "relays" lists all keys whose channels are now relays. movedKeys lists the keys that
-// this node has lost and may have stored messages for. The new owners may not know those messages,
-// so the caller must tell them to read the store; see Resync.
+// The first result lists all keys whose channels are now relays. The second lists the lost keys to
+// which this node may have appended messages. The new owners of those keys may not know the
+// messages, so the caller must tell the new owners to read the store; see Resync.
 func (h *Hub) UpdateOwnership() (relays, movedKeys []string) {
 	for i := range h.table.buckets {
 		relays, movedKeys = h.relays.updateOwnership(h, &h.table.buckets[i], relays, movedKeys)
@@ -48,10 +48,10 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 			case isRemote && c.listeners() > 0:
 				c.markRelay()
 			case !isRemote && c.state&relayed != 0:
-				// This node owns the key again. Restore the initial state bits, so that the node
-				// must register in the store as the key's owner once more. An append that this node
-				// sent earlier may still be on its way, and only a new registration makes the store
-				// refuse that append.
+				// This node owns the key again. An append from its earlier time as the owner may
+				// still be on its way to the store. The store refuses that append only after the
+				// node has registered as the owner once more. Restoring the initial state bits
+				// forces that registration.
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}

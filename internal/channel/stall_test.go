@@ -66,9 +66,9 @@ func makeUnknown(results []error) []error {
 	return results
 }
 
-// While appends hang, a push that is never stored waits only for the appends to its own key. It
-// does not wait for other keys that share its bucket, even if its own key's last ID must first be
-// read from the store.
+// A push whose message is never stored waits for earlier appends to its own key, but not for
+// hanging appends to other keys. This holds even if the keys share a hash bucket, and even if the
+// push must first read its key's last ID from the store.
 func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 			}
 		}
 
-		for range 3 { // let three appends return, one for each push to be stored
+		for range 3 { // let the appends of the three stored pushes above return
 			s.answer <- keepResults
 		}
 		stored.Wait()
@@ -109,9 +109,9 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	})
 }
 
-// The store does not say whether an append has succeeded, although it has stored the message. The
-// key's next message is one that is never stored. It must be posted second, and its Prev must be
-// the stored message's ID. Otherwise a client could not detect that it missed the stored message.
+// An append stores the message "unknown", but returns ErrUnknown. The key's next message, "live",
+// is never stored. The hub must post "unknown" before "live", and the Prev field of "live" must be
+// the ID of "unknown". Clients rely on Prev to detect that they have missed a stored message.
 func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {
@@ -152,8 +152,9 @@ func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	}
 }
 
-// A push that has waited for almost all of store_timeout fails without being appended. The oldest
-// push sets the deadline of a whole batch, so this push could otherwise make the others time out.
+// A push that has waited for almost all of store_timeout fails without being appended. Pushes are
+// appended in batches, and a batch has the deadline of its oldest push. If the old push joined a
+// batch, the newer pushes in that batch would time out with it.
 func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

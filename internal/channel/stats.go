@@ -28,10 +28,12 @@ type Stats struct {
 	// ClaimsRefused counts how often the store refused to register this node as the owner of a key,
 	// because another node was registered.
 	ClaimsRefused atomic.Int64
-	// messages not sent to subscribers because their key had already emitted a higher ID
+	// Late counts the messages that were not sent to subscribers, because a message of the same key
+	// with an equal or higher ID had already been emitted.
 	Late    atomic.Int64
 	Resumes atomic.Int64 // subscriptions that read missed messages from the store
-	// pages of missed messages that told a resuming client that some messages are lost
+	// Gaps counts how often a resuming client was notified that some of the messages that it had
+	// missed no longer exist.
 	Gaps atomic.Int64
 	// keys whose missed messages are being read from the store right now
 	CatchingUp     atomic.Int64
