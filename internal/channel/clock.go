@@ -123,9 +123,11 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	}
 	// Save the current time as this cluster node's first ID limit (the highest ID that it may
 	// assign; IDs are timestamps). Other nodes start their IDs above this limit, so a limit in the
-	// future would move their IDs into the future, too. Even this low limit leaves IDs to assign if
-	// the store becomes unreachable, because idAt keeps the last k.reserve IDs below the limit in
-	// reserve.
+	// future would move their IDs into the future, too.
+	//
+	// The clock passes this limit at once, so the node must soon raise it. If it cannot, because
+	// the store is unreachable, it can still assign k.reserve IDs from just below the limit. Those
+	// IDs are earlier than the clock; see idAt.
 	//
 	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
 	// assigns an ID.

@@ -14,8 +14,9 @@ import (
 // a short backlog in one round trip. Its size is limited, so the caller knows beforehand how much
 // memory the read can need. Longer backlogs are read page by page with Hub.Resume.
 
-// maxBacklogMessages is the maximum number of messages in a short backlog. Their total payload is
-// limited to pageBytes.
+// maxBacklogMessages limits how many missed messages of a resuming client are fetched in a single
+// round trip. Their total payload is limited to pageBytes. A client that has missed more gets them
+// page by page.
 const maxBacklogMessages = 256
 
 // ErrNotShort means that a backlog cannot be fetched with one small read of the store. The caller

@@ -168,10 +168,10 @@ type unsharedStore struct {
 	store.IDLimits
 }
 
-// The push of a message M times out while its call of Store.Append is still blocked. A read of the
-// store does not find M, but the blocked call may still store it. Until that call returns, later
-// messages that are never stored must get IDs below the ID of M. Subscribers get messages only in
-// ID order, so they could otherwise not get M afterwards.
+// The push of a message M times out while its call of Store.Append is still blocked, so M may still
+// be stored later. Meanwhile the backend pushes messages that are only delivered, not stored. These
+// must be assigned lower IDs than M. If subscribers had already received a higher ID, M could no
+// longer be delivered to them in ID order.
 func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
