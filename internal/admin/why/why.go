@@ -152,7 +152,7 @@ func (m *target) wasPushedBefore(r *records.Record) bool {
 
 // findTarget returns what is known about the message with the given ID.
 func (f *Facts) findTarget(id int64) *target {
-	m := &target{id: id, pushed: message.IDTime(id)}
+	m := &target{id: id, evidence: stillStored, pushed: message.IDTime(id)}
 	at := f.searchStored(id)
 	if m.later = f.Stored[at:]; len(m.later) > 0 && m.later[0].ID == id {
 		m.stored, m.later = &m.later[0], m.later[1:]
