@@ -57,16 +57,17 @@ const sharedAppenders = 8
 // These constants limit one append. Pushes that exceed the limits go into the next append.
 const (
 	maxBatchChannels = 1024
-	maxBatchBytes    = 4 << 20 // payload bytes; the last push of a batch may exceed this limit
+	// A batch takes no more pushes once its payloads add up to maxBatchBytes. The push that is
+	// added last may take the total above this limit.
+	maxBatchBytes = 4 << 20
 	// maxRequeues is how often a push may go back into its channel's queue for another attempt,
 	// before the push fails. A push goes back, for example, if another node has written to its key.
 	maxRequeues = 64
 )
 
-// minAppendDivisor sets the minimum time that an append is given: store_timeout/minAppendDivisor. A
-// push that is closer than that to its own timeout fails without being appended. All pushes of a
-// batch share the deadline of the oldest one, so such a push could otherwise make the whole batch
-// time out.
+// An append is given at least store_timeout/minAppendDivisor to finish. A push that has less time
+// left before its timeout fails without being appended. All pushes of a batch share the deadline of
+// the oldest push, so one nearly expired push could otherwise make the whole batch time out.
 const minAppendDivisor = 4
 
 // A batch contains the entries of one call of Store.Append, and the channels that they belong to.
@@ -215,8 +216,9 @@ func (b *batch) beginAppend(h *Hub) context.Context {
 	return ctx
 }
 
-// endAppend marks the append with the context ctx as finished. It returns false if the append took
-// too long and another goroutine has taken over b; the caller must then stop using b.
+// endAppend records that an append has finished. The argument ctx identifies the append. endAppend
+// returns false if the append took too long and another goroutine has taken over b; the caller must
+// then stop using b.
 func (b *batch) endAppend(ctx context.Context) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// buildKeyBatch adds one key's share, w, to the batch b. It takes pushes from the queue of the
-// key's channel, and assigns their IDs in order. A message that is never stored is emitted
-// immediately, unless it must wait until an earlier message of the key is stored.
+// buildKeyBatch fills w, the part of the batch b that belongs to one key. It takes pushes from the
+// queue of the key's channel, and assigns their IDs in order. A message that needs no storing is
+// emitted immediately, unless it must wait until an earlier message of the key is stored.
 func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -131,8 +131,9 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// This node already acts as the key's owner (the notClaimed bit is clear), so the append needs
-	// the key's last ID. But reading that ID from the store has failed (the "loaded" bit is clear).
+	// The append must name the ID of the key's last stored message (Prev), but reading that ID from
+	// the store has failed (the "loaded" bit is clear). Only an append to a key with the notClaimed
+	// bit may leave that ID open, by passing store.AnyPrev.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

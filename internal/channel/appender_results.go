@@ -56,10 +56,11 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 // Pushes go back into the channel's queue in these cases:
 //   - The store refused a push because another node has written to the key or owns it. That push
 //     and all later pushes are requeued.
-//   - The store refused a push because an earlier push in the append repeated an idempotency key
-//     and was not stored; see duplicate.go.
-//   - A message that is never stored follows a message whose append has an unknown outcome. It must
-//     wait, because the earlier message must be emitted first if it turns out to be stored.
+//   - The store skipped an earlier message of the append as a duplicate. The next message names the
+//     skipped message as its predecessor (Prev), so the store refused it; see duplicate.go.
+//   - A message that needs no storing follows a message whose append has an unknown outcome. The
+//     later message must wait, because the earlier one must be emitted first if it turns out to be
+//     stored.
 func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	// error of the first message that could not be stored; it makes the later ones fail too
 	var firstErr error
@@ -198,7 +199,8 @@ func (c *Channel) lowestUnknownID() int64 {
 	return max(c.extra.unknownIDs.First, c.newestID()+1)
 }
 
-// failStored fails p, a push whose message was to be stored, normally with err.
+// failStored fails the push p, whose message was meant to be stored. The push normally gets the
+// error err.
 //
 // If one call of Start or Publish has several pushes to the key, and the push before p has failed,
 // p fails with message.ErrSkipped instead. ErrSkipped promises that the message was not stored, so

@@ -27,8 +27,8 @@ type appendTimer struct {
 // push times out after store_timeout. The deadline is slightly earlier, so that Store.Append has
 // time to return before the push times out (see graceDivisor).
 //
-// The append may use a context that ends before the deadline, by up to the result "slack". Both
-// results are zero if the store never blocks.
+// The second return value, slack, is how much earlier than the deadline the append's context may
+// end. Both return values are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0

@@ -28,8 +28,9 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// openWithSubscribers returns a running hub in which one key has n subscribers, and a push to that
-// key whose message is never stored. The hub has already read the key's last ID from the store.
+// openWithSubscribers starts a hub with n subscribers of one key, and makes the hub read the key's
+// last ID from the store. It returns the hub and a slice with one push to that key. The pushed
+// message needs no storing.
 func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	tb.Helper()
 	h, _ := openHub(tb, memory.New(memory.Config{}), 0, nil)

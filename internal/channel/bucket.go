@@ -15,10 +15,10 @@ type bucket struct {
 	oldest       int
 	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
 	initialState state      // initial state of a new channel; set at Open, never changed
-	// lastID keeps the IDs of unstored messages from being assigned twice. The store never sees
-	// such an ID, and a key without a channel has no other place to remember it. So lastID is at
-	// least as high as every such ID of the bucket's keys that have no channel. It is guarded by
-	// mu.
+	// lastID keeps the IDs of unstored messages from being assigned twice, although the store never
+	// sees these IDs. While a key has a channel, the channel remembers the key's highest ID. For a
+	// key without a channel, lastID does that job: no unstored message of the key has a higher ID.
+	// lastID is guarded by mu.
 	lastID int64
 }
 
@@ -53,10 +53,12 @@ func (b *bucket) open(hash uint64, key string) *Channel {
 	return c
 }
 
-// releaseIfUnused caches or removes the channel c, unless c is still in use. If c knows the ID of
-// its key's last stored message, the bucket caches c for a while, and resets it as if it had just
-// been loaded from the store. Otherwise c is removed from the bucket, now or when it leaves the
-// cache.
+// releaseIfUnused does nothing if the channel c is still in use. For an unused channel, there are
+// three cases:
+//   - If c knows the ID of its key's last stored message, c is reset as if it had just been loaded
+//     from the store, and is kept in the bucket's cache.
+//   - If c does not know that ID but is in the cache already, c stays until the cache evicts it.
+//   - Otherwise c is removed from the bucket now.
 func (b *bucket) releaseIfUnused(hash uint64, c *Channel) {
 	if !c.isUnused() {
 		return

@@ -56,8 +56,8 @@ type Channel struct {
 	lastStored int64 // ID of the last stored message; valid if the "loaded" bit is set in state
 	extra      *extra
 
-	// slot counts the channel's listeners in one sink, and is free if its count is 0. The slots for
-	// further sinks are in extra.slots.
+	// The embedded slot holds the number of the channel's listeners in one sink. While that number
+	// is 0, any sink may take the slot. The slots for further sinks are in extra.slots.
 	slot
 	state state
 
@@ -127,10 +127,11 @@ type extra struct {
 	// slot.count of its sink.
 	blockingReads int
 	// pins counts the store reads in progress that prevent the removal of the channel; see
-	// table.pin. These reads are not included in the count of any slot.
+	// table.pin. Unlike subscribers, these reads belong to no sink, so slot.count does not include
+	// them.
 	pins int
-	// remoteNodes counts the other nodes to which this node sends the key's messages. Each is also
-	// counted in slot.count of the sink that sends to it.
+	// remoteNodes counts the other nodes to which this node sends the key's messages. Each of those
+	// nodes also adds 1 to slot.count for the sink that serves the node.
 	remoteNodes int
 	// remoteSubscribers counts the subscribers on the other nodes to which this node sends the
 	// key's messages. They are also counted in slot.count of the sink that sends to those nodes.
@@ -261,7 +262,7 @@ func (c *Channel) addListener(sink SinkID, spare uint32) (ref uint32) {
 	return s.ref
 }
 
-// removeListener counts one listener of c fewer in the given sink.
+// removeListener decrements the number of listeners that c has in the given sink.
 func (c *Channel) removeListener(sink SinkID) {
 	s := c.findSlot(sink)
 	if s == nil {
@@ -275,7 +276,8 @@ func (c *Channel) removeListener(sink SinkID) {
 	c.freeExtraIfEmpty()
 }
 
-// eachSlot calls f for every sink that has listeners of c.
+// eachSlot calls f with each slot of c that is in use. There is one such slot for each sink in
+// which c has listeners.
 func (c *Channel) eachSlot(f func(slot)) {
 	if c.count > 0 {
 		f(c.slot)

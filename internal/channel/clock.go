@@ -28,10 +28,10 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// New message IDs normally follow the current time. If the ID limit (the highest ID that the
-	// node may assign) is not raised in time, they stop following it at limitReserve before the
-	// limit. This leaves some IDs for further messages, each of which needs a higher ID than the
-	// previous message of its key.
+	// A new message ID is normally the current time. If the ID limit (the highest ID that the node
+	// may assign) is not raised in time, the timestamp used for IDs stops advancing at the limit
+	// minus limitReserve. The IDs between that point and the limit remain for further messages,
+	// each of which needs a higher ID than the previous message of its key.
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed attempt to raise the ID limit
 
@@ -46,7 +46,8 @@ const (
 
 // An idClock assigns message IDs, which are based on the time. It assigns none above the ID limit,
 // a value that it has written to the store beforehand. After a crash, it begins above that limit.
-// New IDs are therefore above all that clients have seen, even if the system clock is wrong.
+// New IDs are therefore higher than any ID that a client has seen, even if the system clock is
+// wrong.
 type idClock struct {
 	now   func() time.Time
 	node  string
@@ -125,9 +126,10 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	// assign; IDs are timestamps). Other nodes start their IDs above this limit, so a limit in the
 	// future would move their IDs into the future, too.
 	//
-	// The clock passes this limit at once, so the node must soon raise it. If it cannot, because
-	// the store is unreachable, it can still assign k.reserve IDs from just below the limit. Those
-	// IDs are earlier than the clock; see idAt.
+	// A moment later the limit lies in the past, so the node must soon raise it. If the store is
+	// unreachable then, the node falls back to IDs between the limit minus k.reserve and the limit;
+	// see idAt. Those IDs lie in the past, but this process has only just started and has not used
+	// them.
 	//
 	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
 	// assigns an ID.

@@ -49,10 +49,10 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// Message IDs are timestamps, and normally do not exceed the ID limit (the highest ID that
-		// the node may assign). The limit was not raised in time, so an ID within the limit would
-		// lie in the past. A subscriber on another node could skip such a message as older than its
-		// subscription (see Hub.RecentID).
+		// Message IDs are timestamps, so the node must keep raising its ID limit (normally the
+		// highest ID that it may assign) as time passes. In this branch the limit has fallen
+		// behind, and an ID within the limit would lie in the past. A subscriber on another node
+		// could skip a message with that ID as older than its subscription (see Hub.RecentID).
 		//
 		// So the message's ID is taken from the current time, even if it exceeds the limit. That is
 		// safe for a stored message: the limit exists to keep IDs from being reused after a
@@ -108,9 +108,12 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 }
 
 // assignClaimed is like assign, for a key that this node has claimed, that is, for which it has
-// registered in the store as the owner. All such registrations end when the node starts a new epoch
-// (a numbered period of ownership; see epoch.go). If no ID is available during that change,
-// assignClaimed fails with errNotClaimed.
+// registered in the store as the owner.
+//
+// Claims last for one epoch (a numbered period of ownership; see epoch.go). While the node moves
+// from one epoch to the next, it suspends the assignment of IDs, so assign can fail with
+// errIDLimit. assignClaimed then returns errNotClaimed instead, because the key must be claimed
+// again.
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
@@ -140,10 +143,12 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 // asked for. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes
 // that have not been emitted yet.
 //
-// A waiting message that is never stored can have an ID at or above "id". hideOvertaken marks each
-// such message to be sent only to pattern subscribers, because the key's own subscribers would get
-// it out of order. They miss nothing: a message can have such an ID only if it got the ID before
-// they subscribed.
+// If a waiting message needs no storing and has an ID at or above "id", the key's subscribers would
+// get it out of order. hideOvertaken marks that message to be sent only to pattern subscribers.
+//
+// The key's subscribers have no right to the message, because it was pushed before they subscribed.
+// If the key had had subscribers then, buildEntries would have required "id" to be above the
+// message's ID.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {

@@ -138,10 +138,10 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 			}
 		}
 	}
-	// Check that the IDs of 2,000 other keys, which are timestamps, stay close to the clock. The
-	// fake clock stands still, so within each of the hub's hash buckets, every push raises the ID
-	// by message.IDStep. A bucket gets about eight of the pushes, so 60 steps are a safe upper
-	// bound.
+	// Push to 2,000 other keys, and check that the message IDs stay close to the clock (IDs are
+	// timestamps). The fake clock stands still, so within each of the hub's hash buckets, every
+	// push raises the ID by message.IDStep. A bucket gets about eight of the pushes, so 60 steps
+	// are a safe upper bound.
 	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)

@@ -74,10 +74,12 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// A node cannot raise its ID limit (normally the highest ID that it may assign), so a stored
-// message for the key "k" gets an ID above the limit. Messages that are never stored must stay
-// within the limit. They must still be delivered for other keys, and also for "k" once the node can
-// raise the limit again.
+// In a cluster, a stored message may get an ID above the node's ID limit, but a message that needs
+// no storing may not. Here the node cannot raise its limit, and a stored message for the key "k"
+// exceeds it. That blocks unstored messages for "k", which would need still higher IDs.
+//
+// The test checks that unstored messages for other keys are still delivered, and that those for "k"
+// are delivered again once the node can raise the limit.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,9 +14,10 @@ import (
 //
 // One append can contain several messages of a key, and each names the ID of the message before it
 // (Prev). A duplicate is not stored, so the Prev of the next message names an ID that does not
-// exist. The store therefore refuses that message and the key's later ones. Their pushes are
-// requeued and get new IDs. If some of those pushes are duplicates too, they keep their place in
-// the queue, but are not sent to the store again.
+// exist. The store therefore stores none of the key's later messages in that append, and reports
+// which of them are duplicates, too. All these later pushes are requeued. The duplicates among them
+// wait in the queue only to be acknowledged in order. The other pushes get new IDs and are sent to
+// the store again.
 
 // originalID returns the ID of the original message if err is a *store.DuplicateError, and
 // otherwise 0.

@@ -102,8 +102,9 @@ func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers
 	return touched, subscribers
 }
 
-// emitFromStore emits m, which was read from the store. If isOwnAppend is true, this node has
-// stored m, and so must also post it to pattern subscribers. The caller holds the bucket's lock.
+// emitFromStore emits m, which was read from the store. Pattern subscribers get a message only from
+// the node that accepted its push. So m is posted to them only if isOwnAppend is true, which means
+// that this node accepted and stored m. The caller holds the bucket's lock.
 func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool) (touched SinkSet) {
 	if isOwnAppend {
 		touched, _ = e.emit(c, m)
@@ -198,9 +199,9 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	return touched | posted
 }
 
-// emitHeld emits the messages from the key's owner that were held back while the store was read. It
-// emits only messages whose ID is less than the argument "below". The caller holds the bucket's
-// lock.
+// emitHeld emits the held messages of c whose ID is less than the argument "below". A message is
+// held if the key's owner sends it while this node is reading the store. The caller holds the
+// bucket's lock.
 func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {

@@ -117,9 +117,9 @@ func (k *idClock) firstLimit(epoch store.Epoch) int64 {
 // wasLimitLost reports whether the store had lost this node's ID limit (the highest ID that the
 // node may assign) when the given epoch began. The caller holds k.mu.
 //
-// The IDs of an epoch must be above all earlier IDs. The store therefore sets epoch.LowerBound,
-// above which those IDs begin, from the saved limits of all nodes. A bound below this node's limit
-// shows that the limit was missing. In such an epoch, other nodes could assign IDs below those that
+// All IDs of an epoch are above epoch.LowerBound. The store computes that bound from the saved
+// limits of all nodes, so that the epoch's IDs are higher than any earlier ID. A bound below this
+// node's limit shows that the limit was missing. Other nodes could then assign IDs below those that
 // this node has already used.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
@@ -136,11 +136,11 @@ func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 //   - It sets the new limit, so that pushes can get IDs again.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
-		// This node's registrations as the owner of keys end with the old epoch, but a channel
-		// learns that only when invalidateClaims reaches it. Until then the channel may still
-		// append messages. To protect keys that another node now owns, all appends carry the epoch
-		// number 0 until enterEpoch returns. The store refuses such an append if the key has a
-		// registered owner.
+		// This node no longer owns the keys that it claimed in the old epoch, but a channel may go
+		// on appending until invalidateClaims reaches it. So until enterEpoch returns, appends
+		// carry the epoch number 0, which means "not sent by an owner". The store refuses those
+		// appends for any key that has a registered owner. This protects keys that another node has
+		// taken over.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -260,8 +260,8 @@ func (k *idClock) currentOwner() *store.Owner {
 // is so if the node is not in a cluster, and no append with an unknown outcome can still arrive.
 //
 // This matters while the store is down, when the node cannot register as the owner of a key. A sole
-// writer may still emit the messages that are never stored, because they cannot overtake a stored
-// message that it does not know.
+// writer may still emit messages that need no storing. Nothing can be stored unnoticed, so there is
+// no stored message that they could overtake.
 func (k *idClock) isSoleWriter() bool {
 	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }

@@ -236,7 +236,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		start(p)
 	}
 	for range 10 {
-		// Pushes should now wait for the new epoch. Give them time to fail instead.
+		// The pushes must wait for the new epoch. If a push wrongly fails instead of waiting, this
+		// pause lets its error arrive.
 		time.Sleep(10 * time.Millisecond)
 		select {
 		case r := <-answered:

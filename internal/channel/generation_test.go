@@ -294,10 +294,11 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 }
 
 // While its store is unreachable, a node without a cluster cannot register as the owner of a key.
-// It must still deliver the key's messages that are never stored.
+// It must still deliver the key's messages that need no storing.
 //
-// That changes while any append of the node has an unknown outcome, because such a message could
-// overtake the appended one. Pushes must then fail for keys that the node has not registered for.
+// There is one exception. While any append of the node has an unknown outcome, an unstored message
+// could overtake the message in that append. Pushes must then fail for keys that the node has not
+// registered for.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -375,8 +376,8 @@ func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 }
 
 // checkLateAppend applies the append that s has held back, and makes the store reachable again. It
-// then checks that the payloads that c's subscriber has received, concatenated, equal the argument
-// "want".
+// then joins the payloads posted to c's subscriber into one string, and compares that string with
+// the argument "want".
 func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
 	if err := s.applyDelayed(t); err != nil {

@@ -40,8 +40,9 @@ func (l *limits) checkPush(p *message.Push) error {
 	return nil
 }
 
-// checkIdemKey returns an error if the idempotency key of p is too long, or if the message of p is
-// never stored. An idempotency key is remembered only together with a stored message.
+// checkIdemKey checks a push that has an idempotency key. It returns an error if the idempotency
+// key is too long. It also returns an error if p does not ask for its message to be stored (Expire
+// is 0), because an idempotency key is remembered only together with a stored message.
 func checkIdemKey(p *message.Push) error {
 	switch {
 	case len(p.IdemKey) > message.MaxIdemKeyBytes:

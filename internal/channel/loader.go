@@ -15,9 +15,9 @@ import (
 //   - It reads the key's last ID, and the stored messages that the channel has missed.
 //   - It raises the ID limit, the highest ID that the node may assign.
 //
-// If the channel's queue begins with messages that are never stored, the loader emits them itself,
-// because in an appender they could wait for the writes of other keys. It passes the remaining
-// pushes to an appender.
+// If the channel's queue begins with messages that need no storing, the loader emits them itself,
+// so that an appender's writes for other keys do not delay them. It passes the remaining pushes to
+// an appender.
 type loader struct {
 	queue readyQueue // channels that wait for a loader
 	// claim registers this node in the store as the owner of a key. It is nil if the store does not
@@ -111,9 +111,9 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// No waiting push needs this node to be registered as the key's owner, so a failed
-		// registration must not fail the pushes. The node may still have tried to register, in
-		// order to find out whether an earlier append was stored (see needsClaimToResolve).
+		// Ignore an error from registering as the key's owner, because no waiting push needs the
+		// registration. Its only purpose was to make the store refuse an earlier append that may
+		// still be on its way (see needsClaimToResolve).
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -143,10 +143,12 @@ func (l *loader) reserveIDs(ctx context.Context, h *Hub, at location) error {
 	return nil
 }
 
-// contextFor returns a context for the channel's store calls. It ends store_timeout after the
-// channel's oldest waiting push arrived, or store_timeout from now if no push waits. The time spent
-// waiting for a loader thus counts, too. So even if the store stalls and many channels are waiting,
-// a message that is never stored is delayed by at most store_timeout.
+// contextFor returns a context for the channel's store calls. The context's deadline is the arrival
+// time of the channel's oldest waiting push plus store_timeout. If no push waits, the deadline is
+// the current time plus store_timeout.
+//
+// The time that a push has waited for a loader thus counts, too. So even if the store stalls and
+// many channels are waiting, a message that needs no storing is delayed by at most store_timeout.
 func (l *loader) contextFor(h *Hub, at location) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()

@@ -26,13 +26,14 @@ const recordLifetime = 29 * 24 * time.Hour
 // ID. The result is false for a key that never had a stored message. The caller holds the bucket's
 // lock.
 //
-// The channel remembers the ID of the last stored message in c.lastStored. After a loss, these two
-// values from the store contradict that ID:
-//   - The argument "last" is below it. "last" is the key's last ID in the store or, if the store
-//     has messages that are new to the channel, the ID that the first of them names as its
-//     predecessor (Prev).
-//   - The argument "since" is above it. "since" is store.Info.Since, the ID after which the store's
-//     record is complete.
+// The channel remembers the ID of the last stored message in c.lastStored. The record is lost if
+// both of these conditions hold:
+//   - last < c.lastStored: the store has forgotten that message.
+//   - c.lastStored < since: the store's present record began after that message.
+//
+// The argument "since" is store.Info.Since. The argument "last" is normally the key's last ID in
+// the store. If the store has messages that are new to the channel, "last" is the Prev field of the
+// first new message.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }

@@ -76,8 +76,8 @@ func (s *evictingStore) ClaimKey(ctx context.Context, key string, owner store.Ow
 	return s.afterEviction(info), err
 }
 
-// afterEviction changes info to what a store would report that had really lost the messages up to
-// the ID s.evictedUpTo.
+// afterEviction changes info so that the store appears to have lost the messages up to the ID
+// s.evictedUpTo.
 func (s *evictingStore) afterEviction(info store.Info) store.Info {
 	if info.Last <= s.evictedUpTo.Load() {
 		info = store.Info{Since: info.Since}

@@ -33,9 +33,8 @@ func (l *loader) mustSync(h *Hub, c *Channel) bool {
 // messages from the store. The "needsSync" bit of the channel's state is cleared only if sync
 // succeeds.
 //
-// isConclusive matters if the store never confirmed an earlier append. It means that this append
-// can no longer take effect, so the read shows for certain whether the append was stored (see
-// isReadConclusive).
+// An earlier append may have an unknown outcome. If isConclusive is true, that append can no longer
+// take effect, so the read shows for certain whether the append was stored (see isReadConclusive).
 func (l *loader) sync(ctx context.Context, h *Hub, at location, isConclusive bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -148,11 +147,15 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 	return touched
 }
 
-// missesMessages reports whether the subscribers would miss a stored message if the channel emitted
-// "found", a page of messages read from the store. That is so if a message is missing before or
-// within the page, or if the page begins with a message that is too old to be emitted in order. The
-// argument "from" is the last ID that the channel knew before this page. The argument "first" is
-// true for the first page of a read.
+// missesMessages checks a page of messages that was read from the store (the argument "found"). It
+// reports whether the subscribers would miss a stored message even if the channel emitted the page.
+// That is so in two cases:
+//   - A message is missing before or within the page.
+//   - The first message cannot be emitted in ID order, because its ID is not above
+//     Channel.highWater, the ID up to which the channel has already emitted.
+//
+// The argument "from" is the last ID that the channel knew before this page. The argument "first"
+// is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }

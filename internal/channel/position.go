@@ -11,14 +11,14 @@ import (
 // are timestamps, and all later pushes get higher IDs. So a client that has not received a message
 // yet can later resume from this ID.
 //
-// The result is normally just below the next ID that this node could assign. That ID is capped by
-// the node's ID limit, an upper bound that the node saves in the store and raises only when it
-// needs IDs. So the ID can lie in the past, for two reasons:
-//   - The node is idle. In a cluster, Position then uses the current time instead. Otherwise a
-//     client that resumed from the result would get old messages that were pushed on other nodes.
-//   - The store is unreachable, so no node can raise its limit. Position then keeps the ID in the
-//     past, because new messages may get IDs in the past, too. A client that resumed from the
-//     current time would skip those messages.
+// The result is normally just below the next ID that this node could assign. It can therefore lie
+// in the past: the node assigns IDs only up to a limit that it saves in the store, and that limit
+// can fall behind the clock. In a cluster, the result then depends on why the limit is behind:
+//   - If the node is merely idle and has not needed a higher limit, the result is the current time.
+//     A client that resumed from the past would get old messages that were pushed on other nodes.
+//   - If the store is unreachable, the result stays in the past. No node can raise its limit, so
+//     new messages may get IDs in the past, too. A client that resumed from the current time would
+//     skip those messages.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)

@@ -29,10 +29,12 @@ type pushCounts struct {
 	lastDecay int64             // when the counts were last halved, as Unix time / busyHalfLife
 }
 
-// count records a push to key, whose hash is keySum. Only a few keys have a counter. If this key
-// has none, one push is subtracted from the lowest counter instead. If that counter is already
-// below one push, this key takes it over. A key with frequent pushes thus gets a counter regardless
-// of the other traffic.
+// count records a push to key, whose hash is keySum. Only a few keys have a counter. Counters are
+// halved periodically, so a counter can hold a fraction of a push (see onePush).
+//
+// If this key has no counter, it competes for the lowest one. It takes over that counter if the
+// counter holds less than one whole push, and otherwise lowers the counter by one push. Rarely used
+// keys thus lose their counters to keys with frequent pushes.
 func (b *pushCounts) count(keySum uint64, key string, now time.Time) {
 	b.decay(now)
 	least := 0

@@ -141,8 +141,9 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
 	// The ID that the store reported may belong to a message that this node is still appending, and
-	// has not posted to subscribers yet. The results must cover only posted messages, so report the
-	// last stored ID as not known.
+	// has not posted to subscribers yet. cachedBounds may return only the ID of a posted message as
+	// "last". It does not know the ID of the stored message before this append, so it returns false
+	// for "known".
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):

@@ -31,8 +31,9 @@ const (
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
 // becomeRelay makes c a relay, a channel that gets its messages from another node that owns the
-// key. When owners change, Hub.UpdateOwnership visits all channels, but c may be used before its
-// turn comes. The caller holds the bucket's lock.
+// key. Hub.UpdateOwnership converts channels when owners change, but it may not have reached c yet.
+// So code that finds that another node owns the key calls becomeRelay itself. The caller holds the
+// bucket's lock.
 //
 // This node may have stored messages for the key that the new owner does not know of. If so,
 // becomeRelay records the key for Hub.AwaitNonOwnerWrites, so that the new owner is notified.
@@ -62,10 +63,10 @@ func (c *Channel) markRelay() {
 // prepareListener prepares c for a new listener, such as a subscriber, when another node owns the
 // key. The caller holds the bucket's lock.
 //
-// A listener normally starts at the ID after which the owner sends its messages to this node. If
-// the owner has not reported that ID yet, the listener starts at Hub.RecentID, the ID for about a
-// second ago. Messages that are stored between then and the owner's report are read from the store
-// later.
+// The owner reports an ID to this node, and sends all messages with higher IDs. A listener normally
+// starts at the reported ID. If the owner has not reported an ID yet, the listener starts at
+// Hub.RecentID, the ID for about a second ago. Stored messages between that ID and the reported ID
+// are read from the store later.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
 		// A resuming client reads the store only up to c.highWater. So keep c.highWater at or above
@@ -128,8 +129,8 @@ func (h *Hub) StopRelay(key string) bool {
 	return true
 }
 
-// resetRelay returns a channel that has relayed the messages of another node to the state of a new
-// channel. The channel must have no listeners. The caller holds the bucket's lock.
+// resetRelay makes a channel stop relaying the messages of another node, and gives it the state of
+// a new channel. The channel must have no listeners. The caller holds the bucket's lock.
 func (at location) resetRelay() {
 	c := at.channel
 	if c.extra != nil {

@@ -49,9 +49,10 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 				c.markRelay()
 			case !isRemote && c.state&relayed != 0:
 				// This node owns the key again. An append from its earlier time as the owner may
-				// still be on its way to the store. The store refuses that append only after the
-				// node has registered as the owner once more. Restoring the initial state bits
-				// forces that registration.
+				// still be on its way to the store. The store must refuse that append, or
+				// subscribers could miss its message because they already have newer ones.
+				// Registering as the owner again makes the store refuse it, and restoring the
+				// initial state bits forces that registration.
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}
@@ -93,7 +94,7 @@ func (h *Hub) AwaitNonOwnerWrites(ctx context.Context) []string {
 type keyQueue struct {
 	mu     sync.Mutex
 	keys   map[string]struct{}
-	filled chan struct{} // signals new keys; capacity 1
+	filled chan struct{} // receives a value when a key is added to the set; capacity 1
 }
 
 func (s *keyQueue) init() { s.keys, s.filled = map[string]struct{}{}, make(chan struct{}, 1) }

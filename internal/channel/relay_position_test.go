@@ -12,9 +12,10 @@ import (
 // A resuming client must get a gap notice for a deleted message, even on a node that cannot reach
 // the key's owner and therefore stores and emits the messages itself.
 //
-// The client reads the store only up to the last ID that the node has emitted. So the node must
-// remember that ID when the key's only subscriber leaves and a new one arrives. The test checks
-// this with a client that resumes during the next push.
+// In this test, the key's only subscriber leaves and a new one arrives, which makes the node choose
+// a new start ID for the key. A resuming client reads the store only up to that ID. If the node
+// chose an ID below the deleted message, the gap would go unnoticed. The test checks this with a
+// client that resumes during the next push.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member

@@ -360,8 +360,8 @@ func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A node reads the messages that it has missed from the store. It must detect that one of them was
-// deleted, even if the messages before and after the deleted one still exist.
+// A node has missed some messages, and reads the store to catch up. It must detect that one of the
+// messages was deleted, even if the messages before and after the deleted one still exist.
 func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -550,10 +550,13 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 }
 
 // A client that has message 1 resumes at node "b", which does not own the key. Message 2 has been
-// deleted. Message 3 would reveal this gap, because it names message 2 as its predecessor. But
-// message 3 is deleted from the store, too, just before the client resumes. When the owner then
-// sends message 3 to "b", node "b" cannot tell whether the client has missed a message. So "b" must
-// disconnect the client instead of sending it message 3.
+// deleted. To detect this gap, the resume would read message 3 from the store, because message 3
+// names message 2 as its predecessor. But message 3 is deleted too, just before the client resumes,
+// so the resume ends without a gap notice.
+//
+// The owner's copy of message 3 reaches "b" only after the resume, too late for that check. So "b"
+// must disconnect the client instead of sending it message 3. The client's next resume reports the
+// gap.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -630,7 +633,8 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		b.owner.Store(&all[owner].name)
 		// Push to many other keys, to raise the highest ID that node "b" has assigned
 		// (bucket.lastID). Node "a" may then give its message for "k" a lower ID. If the new
-		// subscriber at "b" started after bucket.lastID, it would wrongly skip that message.
+		// subscriber at "b" accepted only IDs above bucket.lastID, it would wrongly skip that
+		// message.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -811,7 +815,7 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 }
 
 // While the store is unreachable, a node cannot register as the owner of a new key. If that key has
-// subscribers, a push to it fails even if the message is never stored.
+// subscribers, a push to it fails even if the message needs no storing.
 func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
@@ -863,9 +867,9 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	}
 }
 
-// Links between nodes break and the key's owner changes at random. At times, two nodes act as the
-// owner. Subscribers must still get every acknowledged stored message exactly once and in order.
-// The test also pushes messages that are never stored.
+// The test repeatedly injects random events, such as a broken link between nodes or a change of the
+// key's owner. At times, two nodes act as the owner. Subscribers must still get every acknowledged
+// stored message exactly once and in order. The test also pushes messages that need no storing.
 func TestSubscribersMissNothingAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
@@ -901,8 +905,8 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 
 // injectEvent does one of these things at random: it breaks the link between the two members,
 // restores the link, changes the key's owner, tells both members who the owner is, or makes the
-// store unreachable for a moment. To make store outages rare, only one in outageOdds of them is
-// carried out.
+// store unreachable for a moment. To keep store outages rare, an outage that was chosen happens
+// only with probability 1/outageOdds.
 func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds int) {
 	t.Helper()
 	switch random.IntN(5) {

@@ -110,8 +110,9 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 }
 
 // An append stores the message "unknown", but returns ErrUnknown. The key's next message, "live",
-// is never stored. The hub must post "unknown" before "live", and the Prev field of "live" must be
-// the ID of "unknown". Clients rely on Prev to detect that they have missed a stored message.
+// is pushed with an expiry of 0, so it needs no storing. The hub must post "unknown" before "live",
+// and the Prev field of "live" must be the ID of "unknown". Clients rely on Prev to detect that
+// they have missed a stored message.
 func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {

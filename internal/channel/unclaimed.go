@@ -31,8 +31,8 @@ func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 }
 
 // needsClaim reports whether this node must be registered as the key's owner before it assigns an
-// ID to p. That is so if p's message is never stored, if p asks for an explicit ID, or if p was put
-// back in the queue for another attempt.
+// ID to p. That is so if p does not ask for its message to be stored, if p asks for an explicit ID,
+// or if p was put back in the queue for another attempt.
 func (p *pendingPush) needsClaim() bool {
 	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.requeues > 0
 }

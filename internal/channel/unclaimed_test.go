@@ -149,9 +149,10 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	}
 }
 
-// resumeAfterAnswer resumes the key "k" while an append is in progress. The argument "answered" is
-// the time at which that append returns. The resume must not return the message earlier, because
-// the store's replicas may not have it yet, and a failover could lose it.
+// resumeAfterAnswer resumes the key "k" while a message is being appended to it. The argument
+// "answered" is the time at which that append returns. The resume must not return the appended
+// message before that time, because the store's replicas may not have the message yet, and a
+// failover could lose it.
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	page, err := h.Resume(t.Context(), "k", 0, true)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
