@@ -172,10 +172,10 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
-	// The loop gives each key its share of b.entries and of the results. A key already has its
-	// entries in w.entries, but that slice may point to an old array, if b.entries grew while the
-	// batch was built. The old array lacks the changes made by Store.Append, which may set
-	// Entry.Prev (the ID of the key's previous message).
+	// The loop sets the entries and the results of each key to its part of the whole batch.
+	// w.entries was already set while the batch was built, but must be set again: if b.entries has
+	// grown since, w.entries points to an old array. That array lacks the changes made by
+	// Store.Append, which may set Entry.Prev (the ID of the key's previous message).
 	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]

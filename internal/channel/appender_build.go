@@ -131,9 +131,9 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// The append must name the ID of the key's last stored message (Prev), but reading that ID from
-	// the store has failed (the "loaded" bit is clear). Only an append to a key with the notClaimed
-	// bit may leave that ID open, by passing store.AnyPrev.
+	// The "loaded" bit is clear, so the ID of the key's last stored message could not be read. The
+	// push fails, because its append would have to name that ID as Prev. A key with the notClaimed
+	// bit does not fail here, because its append may pass store.AnyPrev instead of the ID.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

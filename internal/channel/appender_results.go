@@ -12,9 +12,10 @@ import (
 
 // applyResults completes w, the pushes to one key, after the store has answered their append. It
 // goes through the pushes in order, and emits each message that was stored or needs no storing. It
-// fails the pushes that could not be stored, and requeues the pushes that must be tried again. If
-// the result "conflict" is true, another node has appended to the key, and the caller must call
-// resolveConflict.
+// fails the pushes that could not be stored, and requeues the pushes that must be tried again.
+//
+// If applyResults returns true for "conflict", another node has appended to the key, and the caller
+// must call resolveConflict.
 func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -50,8 +51,8 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	h.Flush(touched)
 }
 
-// completePushes applies the results of the append to the pushes of w, in order. The result
-// "conflict" reports whether another node has appended to the key.
+// completePushes applies the store's answers to the pushes of w, in order. It returns true for
+// "conflict" if another node has appended to the key.
 //
 // Pushes go back into the channel's queue in these cases:
 //   - The store refused a push because another node has written to the key or owns it. That push
@@ -93,9 +94,10 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		case err == nil:
 			touched |= a.completeStored(h, w, p, e)
 		case original > w.channel.lastStored && firstErr == nil && p.requeues < maxRequeues:
-			// The push is a duplicate: it has the idempotency key of an earlier, stored message.
-			// This channel has not emitted that original message yet. Report a conflict, so that
-			// the caller reads and emits the original before the duplicate is acknowledged.
+			// The push repeats the idempotency key of a stored message that this channel has not
+			// sent to its subscribers yet. They must get that message before the push is
+			// acknowledged. So requeue the push and return true, which makes the hub read the key's
+			// new messages from the store and send them.
 			w.requeueFrom(i, original)
 			return touched, true
 		case original > 0:
@@ -189,9 +191,12 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
-// lowestUnknownID returns a lower bound for the IDs of c's messages whose append has an unknown
-// outcome, or 0 if c has no such message. It ignores IDs up to c.newestID(): messages are emitted
-// in ID order, so it is too late to emit a message with such an ID.
+// lowestUnknownID concerns the messages of c that may or may not be stored, because their append
+// has an unknown outcome. It returns the lowest ID that such a message can have, or 0 if there is
+// none.
+//
+// Only messages that could still be sent to subscribers count. Subscribers get messages in ID
+// order, and the channel has already reached c.newestID(), so IDs up to that value are ignored.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0

@@ -18,8 +18,8 @@ const graceDivisor = 32
 type appendTimer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	// fires if ctx ended a while ago, so that the hub can give up on a stuck append (see
-	// graceDivisor)
+	// overdue fires shortly after the deadline of ctx (see graceDivisor). The hub then gives up on
+	// an append that is still running.
 	overdue *time.Timer
 }
 
@@ -27,8 +27,9 @@ type appendTimer struct {
 // push times out after store_timeout. The deadline is slightly earlier, so that Store.Append has
 // time to return before the push times out (see graceDivisor).
 //
-// The second return value, slack, is how much earlier than the deadline the append's context may
-// end. Both return values are zero if the store never blocks.
+// The second return value, slack, is a tolerance that lets consecutive appends share a context: an
+// append may reuse a context that ends less than slack before its own deadline. Both return values
+// are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0

@@ -15,10 +15,10 @@ type bucket struct {
 	oldest       int
 	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
 	initialState state      // initial state of a new channel; set at Open, never changed
-	// lastID keeps the IDs of unstored messages from being assigned twice, although the store never
-	// sees these IDs. While a key has a channel, the channel remembers the key's highest ID. For a
-	// key without a channel, lastID does that job: no unstored message of the key has a higher ID.
-	// lastID is guarded by mu.
+	// lastID is a message ID that is shared by all keys of the bucket. If a key has no channel, all
+	// its messages that needed no storing have IDs at or below lastID. The store has no record of
+	// those IDs, so new IDs are chosen above lastID to avoid using an ID twice. (A key's channel,
+	// while it exists, remembers the key's highest ID itself.) lastID is guarded by mu.
 	lastID int64
 }
 

@@ -10,9 +10,9 @@ import (
 // A call tracks the pushes that were passed together to Hub.Start or Hub.Publish.
 type call struct {
 	stats *Stats
-	// from is a set that contains only the sink (the message queue) of the event loop that called
-	// Hub.Start. That sink is flushed when a push completes after Start has returned. For
-	// Hub.Publish, the set is empty.
+	// from identifies the event loop that called Hub.Start; it is a set with only that loop's Sink.
+	// When a push completes after Start has returned, the hub calls Sink.Flush to wake the loop, so
+	// that the loop can handle the receipts. For Hub.Publish, the set is empty.
 	from SinkSet
 	// done is called with the receipts once all pushes have finished, but only if some were still
 	// in progress when Hub.Start returned. It may be nil.

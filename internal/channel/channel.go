@@ -25,10 +25,10 @@ type Sink interface {
 	// so it must neither block nor call the hub.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
 	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed
-	// a stored message. The clients then resume, and get the message or a gap notice. Connections
-	// that wait in XREAD BLOCK stay open, because they read the store themselves when the next
-	// message arrives. DisconnectForGap is called with the key's bucket locked, so it must neither
-	// block nor call the hub.
+	// a stored message. The clients then resume, and get either the message or a notice that it no
+	// longer exists. Connections that wait in XREAD BLOCK stay open, because the server reads the
+	// store for them when the next message arrives. DisconnectForGap is called with the key's
+	// bucket locked, so it must neither block nor call the hub.
 	DisconnectForGap(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
@@ -56,8 +56,9 @@ type Channel struct {
 	lastStored int64 // ID of the last stored message; valid if the "loaded" bit is set in state
 	extra      *extra
 
-	// The embedded slot holds the number of the channel's listeners in one sink. While that number
-	// is 0, any sink may take the slot. The slots for further sinks are in extra.slots.
+	// The embedded slot names one Sink, such as an event loop, and counts the channel's subscribers
+	// and other receivers that this sink serves. While the count is 0, the slot can be reused for
+	// another sink. The slots for further sinks are in extra.slots.
 	slot
 	state state
 
@@ -84,11 +85,12 @@ const (
 	// relayed means that the channel is a relay: another node owns the key, and sends its messages
 	// to Hub.Feed.
 	relayed
-	// positioned is used only if another node owns the key. It means that Channel.highWater is
-	// known to be exact: the owner's messages with a higher ID are the ones that this channel still
-	// has to emit.
+	// positioned is used only if another node owns the key. It means that this node knows where to
+	// continue in the key's messages: subscribers still need exactly those with an ID above
+	// Channel.highWater. Without this bit, highWater is only an estimate.
 	positioned
-	// needsSync means that the store may have messages that this channel has not emitted.
+	// needsSync means that the store may have messages that this channel has not yet sent to its
+	// subscribers.
 	needsSync
 	// feedRestarted means that the key's owner, another node, has started or restarted sending the
 	// key's messages to this node (Hub.BeginFeed), and has not sent a stored message since then.
@@ -108,12 +110,14 @@ func (s state) isUpToDate() bool { return s&(loaded|outcomeUnknown|relayed|needs
 func (s state) canAssignIDs() bool { return s.isUpToDate() && s&notClaimed == 0 }
 
 // withoutPosition is a mask for resetting a channel. It clears the state bits that record what the
-// channel knows about the key's emitted and stored messages.
+// channel knows about the key's last stored message, and about the last message sent to
+// subscribers.
 const withoutPosition = ^(loaded | hasEmitted | outcomeUnknown | positioned | needsSync)
 
 // A slot describes a channel's subscribers in one sink.
 type slot struct {
-	count uint32 // number of listeners in the sink; see Channel.listeners
+	// how many of the channel's subscribers, blocking reads and other nodes this sink serves
+	count uint32
 	ref   uint32 // the number by which the sink identifies the channel
 	sink  SinkID
 }
@@ -130,8 +134,8 @@ type extra struct {
 	// table.pin. Unlike subscribers, these reads belong to no sink, so slot.count does not include
 	// them.
 	pins int
-	// remoteNodes counts the other nodes to which this node sends the key's messages. Each of those
-	// nodes also adds 1 to slot.count for the sink that serves the node.
+	// remoteNodes counts the other nodes to which this node sends the key's messages. These nodes
+	// are also included in slot.count of the Sink that does the sending.
 	remoteNodes int
 	// remoteSubscribers counts the subscribers on the other nodes to which this node sends the
 	// key's messages. They are also counted in slot.count of the sink that sends to those nodes.
@@ -150,7 +154,7 @@ type extra struct {
 	// held contains messages that the key's owner, another node, has sent. They are emitted only
 	// after the channel has read the preceding messages from the store. They are in ID order.
 	held           []*message.Message
-	heldBytes      int  // total payload bytes of the held messages
+	heldBytes      int  // total payload bytes of the messages in the field "held"
 	isRetryPending bool // a timer will start another read of the store
 	mustReadAgain  bool // the read in progress may have missed messages, and must be repeated
 }
@@ -276,8 +280,8 @@ func (c *Channel) removeListener(sink SinkID) {
 	c.freeExtraIfEmpty()
 }
 
-// eachSlot calls f with each slot of c that is in use. There is one such slot for each sink in
-// which c has listeners.
+// eachSlot calls f once for each Sink, such as an event loop, that needs the messages of c. f gets
+// the slot that identifies the sink.
 func (c *Channel) eachSlot(f func(slot)) {
 	if c.count > 0 {
 		f(c.slot)

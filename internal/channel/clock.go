@@ -28,10 +28,10 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// A new message ID is normally the current time. If the ID limit (the highest ID that the node
-	// may assign) is not raised in time, the timestamp used for IDs stops advancing at the limit
-	// minus limitReserve. The IDs between that point and the limit remain for further messages,
-	// each of which needs a higher ID than the previous message of its key.
+	// limitReserve keeps some message IDs available while the ID limit (the highest ID that the
+	// node may assign) cannot be raised. A new ID is normally the current time, but the time used
+	// for IDs is never later than (limit - limitReserve). After that point, each new ID is just one
+	// step above the previous ID, until the IDs reach the limit.
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed attempt to raise the ID limit
 
@@ -64,8 +64,8 @@ type idClock struct {
 	// timestamps, so the fields are durations in the unit of IDs. They never change.
 	//   - ahead: a new limit is the current time plus this duration (limitAhead).
 	//   - renewAt: the limit is raised when it is less than this duration away (limitRenew).
-	//   - reserve: if the limit is not raised in time, the timestamps used as IDs stop advancing
-	//     this long before the limit (limitReserve).
+	//   - reserve: the time used for a new ID is never later than (limit - reserve), so that some
+	//     IDs are left if the limit cannot be raised (limitReserve).
 	//
 	// A cluster node uses clusterLimitAhead, clusterLimitRenew and clusterLimitReserve instead.
 	ahead, renewAt, reserve int64
@@ -73,8 +73,10 @@ type idClock struct {
 	// may assign) may take. Pushes may be waiting for that attempt. The field never changes.
 	timeout time.Duration
 
-	lowerBound      atomic.Int64 // all newly assigned IDs are above this value
-	lowerBoundSetAt atomic.Int64 // when lowerBound was last set, expressed as a message ID
+	lowerBound atomic.Int64 // all newly assigned IDs are above this value
+	// lowerBoundSetAt is the time of the last call of raiseLowerBound. Message IDs are timestamps,
+	// and this time is in the same unit.
+	lowerBoundSetAt atomic.Int64
 	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
 	mu            chan struct{}
 	limit         atomic.Int64  // the ID limit: the highest ID that the node may assign
@@ -127,9 +129,9 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	// future would move their IDs into the future, too.
 	//
 	// A moment later the limit lies in the past, so the node must soon raise it. If the store is
-	// unreachable then, the node falls back to IDs between the limit minus k.reserve and the limit;
-	// see idAt. Those IDs lie in the past, but this process has only just started and has not used
-	// them.
+	// unreachable then, the node uses the IDs just below the limit; see idAt. This cannot repeat an
+	// ID from before a restart, because all new IDs are also above k.lowerBound, which was set
+	// above to the highest limit of earlier processes.
 	//
 	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
 	// assigns an ID.
@@ -153,9 +155,11 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether the node can assign the given ID without first raising its ID limit
-// (the highest ID that it may assign). The result is also false if the limit is too low for IDs,
-// which are timestamps, to follow the current time; see isLimitStale.
+// isWithinLimit reports whether the node can go on without raising its ID limit (the highest ID
+// that it may assign). Two conditions must hold:
+//   - The given ID does not exceed the limit.
+//   - The limit is not stale. IDs are timestamps, so the limit must also stay ahead of the current
+//     time; see isLimitStale.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
@@ -220,11 +224,11 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 // idsIn converts d to a difference of message IDs.
 func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
-// idAt converts the given time to a message ID, which is a timestamp. The timestamp is capped at
-// k.reserve below the ID limit (the highest ID that the node may assign). This leaves some IDs for
-// further messages, each of which needs a higher ID than the previous message of its key.
+// idAt converts the given time to a message ID, which is a timestamp. The time used is at most
+// (limit - k.reserve), where limit is the highest ID that the node may assign. This leaves some IDs
+// for further messages, each of which needs a higher ID than the previous message of its key.
 //
-// While the store fails, the limit cannot be raised, so the result stays at the cap and lies in the
+// While the store fails, the limit cannot be raised, so the result stops increasing and lies in the
 // past. That is acceptable, because the order of IDs matters more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
 	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
@@ -240,13 +244,14 @@ func (k *idClock) raiseLowerBound(lowerBound int64) {
 	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
-// idAboveLowerBound returns the lowest ID to assign while k.lowerBound lies in the future. (IDs are
-// timestamps, but must exceed that bound.) The result starts somewhat above the bound and rises
-// slowly with the time, so that some IDs remain unused between consecutive messages.
+// idAboveLowerBound returns the ID that idAt uses in place of the current time while k.lowerBound
+// lies in the future. (IDs are timestamps, but must exceed that bound.) The result starts somewhat
+// above the bound and increases slowly, so that some IDs remain unused between consecutive
+// messages.
 //
-// The unused IDs are needed when the append of a message M has an unknown outcome, and a message U
-// that needs no storing is pushed next. U is emitted now, but M only later, if M turns out to be
-// stored. Subscribers must get messages in ID order, so U needs an unused ID below the ID of M.
+// assignBelow takes its IDs from these gaps. It needs them when a message must be sent to
+// subscribers ahead of an earlier message that may or may not be stored. Subscribers get messages
+// in ID order, so the message that is sent first needs the lower ID.
 func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	lowerBound := k.lowerBound.Load()
 	if lowerBound == 0 {
@@ -256,20 +261,21 @@ func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 }
 
 // effectiveLimit returns the ID limit (the highest ID that the node may assign), or math.MaxInt64
-// if the node has not saved a limit in the store yet. Treating a missing limit as unlimited is
-// safe, because the node saves a limit before it assigns its first ID, and that limit is above the
-// ID for the current time.
+// if the node has not saved a limit in the store yet. Callers use the result to cap IDs, which are
+// timestamps of the current time. No cap is needed without a limit: before the node assigns its
+// first ID, it saves a limit that lies in the future.
 func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// highestAssigned returns an upper bound for the message IDs that k has derived from the time.
-// Normally the result is the ID for the current time, capped by the ID limit (the highest ID that
-// the node may assign).
+// highestAssigned returns an upper bound for the message IDs that k has derived from the time. IDs
+// are timestamps, so the result is normally the current time, capped by the ID limit (the highest
+// ID that the node may assign).
 //
-// After a restart or a change of key ownership, however, IDs can be ahead of the current time,
-// because they start up to maxLowerBoundOffset above k.lowerBound. So the result is the ID limit
-// itself until the current time reaches k.lowerBound + maxLowerBoundOffset.
+// After a restart or a change of key ownership, however, k.lowerBound can lie in the future. New
+// IDs exceed that bound by as much as maxLowerBoundOffset, so they can lie in the future, too. The
+// result is therefore the ID limit itself until the current time reaches k.lowerBound +
+// maxLowerBoundOffset.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {

@@ -28,7 +28,8 @@ import (
 // the ID when the channel is removed.
 
 const (
-	// maxIDAhead is how far in the future the ID that a push asks for may lie. IDs are timestamps.
+	// Message IDs are timestamps. A push may ask for an ID that is at most maxIDAhead in the
+	// future.
 	maxIDAhead = time.Hour
 	// A float64, and thus JavaScript, represents every message ID up to maxExactID exactly. A
 	// higher ID must be a multiple of message.IDStep to be exact.
@@ -49,14 +50,14 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// Message IDs are timestamps, so the node must keep raising its ID limit (normally the
-		// highest ID that it may assign) as time passes. In this branch the limit has fallen
-		// behind, and an ID within the limit would lie in the past. A subscriber on another node
+		// Message IDs are timestamps. The node has an ID limit, which its IDs should not exceed,
+		// and must keep raising that limit as time passes. In this branch the limit has fallen
+		// behind, so an ID within the limit would lie in the past. A subscriber on another node
 		// could skip a message with that ID as older than its subscription (see Hub.RecentID).
 		//
-		// So the message's ID is taken from the current time, even if it exceeds the limit. That is
-		// safe for a stored message: the limit exists to keep IDs from being reused after a
-		// restart, and the store remembers this ID.
+		// So, as an exception, the ID is taken from the current time even if it exceeds the limit.
+		// That is safe for a message that will be stored: the limit exists to keep IDs from being
+		// reused after a restart, and the store remembers this ID.
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
@@ -94,12 +95,12 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 	return nil
 }
 
-// assignSubscribed assigns an ID to the push p, whose message is never stored and whose key has
+// assignSubscribed assigns an ID to the push p, whose message needs no storing and whose key has
 // subscribers. The caller holds the bucket's lock.
 //
-// An earlier append to the key may have an unknown outcome. The message of p is emitted now, but
-// the appended message only later, if it turns out to be stored. Messages must be emitted in ID
-// order, so p then gets a lower ID than the appended message.
+// The node may not know yet whether an earlier message M of the key was stored. In that case, p
+// gets a lower ID than M. The reason is that subscribers get messages in ID order: they get the
+// message of p now, and will get M later if M turns out to be stored.
 func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if unknownID := c.lowestUnknownID(); unknownID > 0 && newest == c.newestID() {
 		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load()), p)
@@ -140,15 +141,16 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 }
 
 // hideOvertaken keeps a key's messages in ID order after a push has got the specific ID that it
-// asked for. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes
-// that have not been emitted yet.
+// asked for. That ID is the argument "id". The argument "waiting" holds the key's earlier pushes,
+// whose messages have not been sent to subscribers yet.
 //
-// If a waiting message needs no storing and has an ID at or above "id", the key's subscribers would
-// get it out of order. hideOvertaken marks that message to be sent only to pattern subscribers.
+// A waiting message that needs no storing may have an ID at or above "id". If the key's subscribers
+// got that message first, they could no longer get the message with the ID "id". So hideOvertaken
+// marks the waiting message to be sent only to pattern subscribers.
 //
-// The key's subscribers have no right to the message, because it was pushed before they subscribed.
-// If the key had had subscribers then, buildEntries would have required "id" to be above the
-// message's ID.
+// The key's subscribers lose nothing that they were promised, because they subscribed after that
+// message was pushed. (While a key has subscribers, buildEntries accepts only an "id" above the IDs
+// of all waiting messages.)
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {
@@ -158,8 +160,11 @@ func hideOvertaken(waiting []*pendingPush, id int64) {
 }
 
 // assignAfter gives p the next ID after the argument "newest". IDs are timestamps, and this ID may
-// lie in the future. If the message of p is never stored, the ID must not exceed the ID limit (the
-// highest ID that the node may assign), or assignAfter fails with errIDLimit.
+// lie in the future.
+//
+// If p does not ask for its message to be stored, and the ID exceeds the node's ID limit,
+// assignAfter fails with errIDLimit. The store has no record of such a message, so only the saved
+// limit keeps its ID from being used again after a restart.
 func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	id := alignID(newest + message.IDStep)
 	if p.push.Expire == 0 && id > k.limit.Load() {
@@ -189,12 +194,12 @@ func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 // maxExplicitID returns the highest ID that a push may request.
 func maxExplicitID(now time.Time) int64 { return message.IDAt(now.Add(maxIDAhead)) }
 
-// requiredLimit returns the lowest ID limit (the highest ID that the node may assign) that lets all
-// waiting pushes of the channel get an ID. The caller holds the bucket's lock.
+// requiredLimit returns a minimum for the ID limit (the highest ID that the node may assign), based
+// on the IDs assigned so far and on the channel's waiting pushes. The caller holds the bucket's
+// lock.
 //
-// The result is computed from the IDs that were already assigned and the IDs that the pushes ask
-// for. It can therefore lie in the past, whereas new IDs are normally taken from the current time.
-// So the caller must also check that the limit is ahead of the current time.
+// This is only one of two requirements. IDs are timestamps, so the node's limit must also be ahead
+// of the current time. The caller must check that separately, as isWithinLimit does.
 func (at location) requiredLimit(now time.Time) int64 {
 	need, keyID, limit := at.bucket.lastID, at.channel.newestID(), maxExplicitID(now)
 	hasSubscribers := at.channel.receivers() > 0

@@ -114,10 +114,12 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 	return touched
 }
 
-// emitMissed emits the messages in "found", which were read from the store. If hasGap is true, the
-// subscribers have missed a message that cannot be delivered in order, and are disconnected first.
-// If isOwnAppend is true, this node has stored the messages, and so also posts them to pattern
-// subscribers.
+// emitMissed sends the messages in "found", which were read from the store, to the key's
+// subscribers. If hasGap is true, the subscribers have missed a message that cannot be delivered in
+// order, and are disconnected first.
+//
+// Pattern subscribers get a message only from the node that appended it. So they get these messages
+// only if isOwnAppend is true, which means that this node appended them.
 func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, hasGap bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -131,10 +133,10 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	return touched
 }
 
-// emitSyncPage emits a page of messages that loader.sync has read from the store. If another node
-// owns the key, the channel has held back the messages that this owner sent during the read.
-// emitSyncPage merges them with the page in ID order. If hasGap is true, the subscribers have
-// missed a message, and are disconnected first.
+// emitSyncPage sends subscribers a page of messages that loader.sync has read from the store. If
+// another node owns the key, new messages may have arrived from that node during the read. The
+// channel has held back those new messages, and emitSyncPage merges them with the page in ID order.
+// If hasGap is true, the subscribers have missed a message, and are disconnected first.
 func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -187,9 +189,10 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	if m.ID <= c.highWater {
 		return 0
 	}
-	// m.Prev is the ID of the stored message before m. If that ID is newer than the channel knows,
-	// the subscribers have missed that stored message. This happens, for example, if the missed
-	// message reached the store only after this node had read the store.
+	// m.Prev is the ID of the stored message before m. If it is higher than the last ID that the
+	// channel has sent to subscribers or knows to be stored, the subscribers have missed that
+	// message. This happens, for example, if the missed message reached the store only after this
+	// node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
 	}

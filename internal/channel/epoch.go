@@ -56,12 +56,14 @@ const (
 	firstLimitMargin = 50 * time.Millisecond
 )
 
-// epochState is a node's view of the current epoch, the period in which each key has at most one
-// owner.
+// epochState is a node's view of the current epoch. Epochs are numbered periods that all nodes
+// share. Once a node has registered as a key's owner, no other node can do so until the next epoch.
 type epochState struct {
 	store store.Epochs
 	// owner identifies this process to the store when the process registers as a key's owner or
-	// appends messages. Owner.Epoch is 0 before the first epoch and while the node changes epochs.
+	// appends messages. Owner.Epoch is the number of the period for which such registrations are
+	// valid (the epoch). It is 0 until the node has learned the first number, and while enterEpoch
+	// switches to a new number.
 	owner atomic.Pointer[store.Owner]
 	// invalidateClaims marks all channels as notClaimed, so that this node must register again in
 	// the store as the owner of each key.
@@ -83,8 +85,9 @@ func newEpochState(backend store.Epochs, timeout time.Duration) *epochState {
 }
 
 // storeLimitInEpoch durably saves the node's ID limit (the highest ID that it may assign) for the
-// given epoch, and then allows IDs up to that limit. If the store reports that a newer epoch has
-// begun, the node saves a limit for the newer epoch and enters it. The caller holds k.mu.
+// given epoch, a numbered period of key ownership. It then allows IDs up to that limit. If the
+// store reports that a newer epoch has begun, the node saves a limit for the newer epoch instead,
+// and switches to that epoch. The caller holds k.mu.
 func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limit int64) error {
 	for {
 		current, err := k.epoch.store.SetLimitIn(ctx, epoch.Number, k.node, limit)
@@ -107,40 +110,41 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 // firstLimit returns the ID limit (the highest ID that this node may assign) to use when the node
 // enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
-	// New IDs must be above both the epoch's lower bound and this node's own lower bound. The
-	// node's bound can be the higher one just after the node has started, because newClock sets
-	// that bound to the highest ID limit that any node has saved in the store.
+	// New IDs must be above both epoch.LowerBound and k.lowerBound. Just after the node has
+	// started, k.lowerBound can be the higher of the two, because newClock sets it so that new IDs
+	// exceed every ID that any node was allowed to assign before.
 	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
 
 // wasLimitLost reports whether the store had lost this node's ID limit (the highest ID that the
-// node may assign) when the given epoch began. The caller holds k.mu.
+// node may assign) when the given epoch began. An epoch is a numbered period of key ownership. The
+// caller holds k.mu.
 //
-// All IDs of an epoch are above epoch.LowerBound. The store computes that bound from the saved
-// limits of all nodes, so that the epoch's IDs are higher than any earlier ID. A bound below this
-// node's limit shows that the limit was missing. Other nodes could then assign IDs below those that
-// this node has already used.
+// The IDs of an epoch start above epoch.LowerBound, which the store sets to at least the saved
+// limit of every node. So if epoch.LowerBound is below this node's limit, the store no longer had
+// that limit. Other nodes could then assign IDs below those that this node has already used.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
 
-// enterEpoch moves the node into the given epoch and sets the ID limit, the highest ID that the
-// node may assign. The caller holds k.mu.
+// enterEpoch switches the node to the given epoch (a numbered period of key ownership) and sets a
+// new ID limit, the highest ID that the node may assign. The caller holds k.mu.
 //
 // If the epoch is new to this node, enterEpoch takes these steps:
-//   - It raises the lower bound for IDs to at least the old limit. No ID then lies between the
-//     bound and the limit, so no push can get an ID during the next step.
+//   - It raises the lower bound for IDs to at least the old limit, which is still in force. No ID
+//     is then both above the bound and within the old limit, so no push can get an ID during the
+//     next step.
 //   - It marks all channels as notClaimed, because the node must register again as the owner of
 //     each key.
 //   - It sets the new limit, so that pushes can get IDs again.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
-		// This node no longer owns the keys that it claimed in the old epoch, but a channel may go
-		// on appending until invalidateClaims reaches it. So until enterEpoch returns, appends
-		// carry the epoch number 0, which means "not sent by an owner". The store refuses those
-		// appends for any key that has a registered owner. This protects keys that another node has
-		// taken over.
+		// This node no longer owns the keys that it registered for in the old epoch. The call of
+		// invalidateClaims below tells the channels so, one after another, and a channel that has
+		// not been told yet may still append. To protect keys that another node has taken over,
+		// appends carry the epoch number 0 during these steps. That number means "not sent by an
+		// owner", and the store refuses such appends for any key that has a registered owner.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -156,7 +160,7 @@ func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owne
 
 // advanceGeneration is called after an append with an unknown outcome. It is the first step in
 // making the store refuse that append if it arrives late. The argument is the store.Owner that was
-// sent with the append, or nil if the store has no epochs.
+// sent with the append, or nil if this kind of store does not track the owners of keys.
 //
 // Every append carries a counter, Owner.Generation, which advanceGeneration increments. The node
 // then registers again as the key's owner, with the new value. From then on, the store refuses
@@ -181,13 +185,13 @@ func (k *idClock) noteAbandonedAppend() {
 	k.epoch.abandonedUntil.Store(message.IDAt(k.now().Add(maxAppendDelay)))
 }
 
-// leaveEpoch moves this node to a newer epoch, so that it can take over a key from another node.
-// That is necessary because a key can have only one registered owner per epoch. The argument
-// "owned" is the epoch in which the other node registered.
+// leaveEpoch lets this node take over a key from another node. The store divides time into numbered
+// epochs, and a key can have only one registered owner per epoch. So this node needs a later epoch
+// than the one in which the other node registered, which is the argument "owned".
+//   - If this node's epoch is lower than "owned", the node switches to the store's current epoch.
+//   - If this node's epoch equals "owned", the node makes the store begin a new epoch.
 //
-// If this node is in an earlier epoch than the other node, it only catches up with the store's
-// current epoch. If both are in the same epoch, this node begins a new one. In both cases, the
-// caller must then try again to register as the key's owner, and may be refused again.
+// The caller must then try again to register as the key's owner, and may be refused again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -209,9 +213,9 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	return k.beginEpoch(ctx, owned)
 }
 
-// beginEpoch begins a new epoch, whose number is greater than the argument "known", and enters it.
-// If this node has recently begun another epoch, it waits first; see maxEpochsPerTimeout. The
-// caller holds k.mu.
+// beginEpoch makes the store begin a new epoch (a numbered period of key ownership), whose number
+// is greater than the argument "known". It then switches this node to that epoch. If this node has
+// recently begun another epoch, it waits first; see maxEpochsPerTimeout. The caller holds k.mu.
 func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 	wait := time.NewTimer(k.epoch.minInterval - time.Since(k.epoch.lastBegun))
 	defer wait.Stop()
@@ -248,7 +252,8 @@ func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error
 }
 
 // currentOwner returns the store.Owner that this process sends with its appends, so that the store
-// can refuse appends of former owners. It returns nil if the store has no epochs.
+// can refuse appends of former owners. It returns nil if this kind of store does not track the
+// owners of keys.
 func (k *idClock) currentOwner() *store.Owner {
 	if k.epoch == nil {
 		return nil
@@ -259,9 +264,10 @@ func (k *idClock) currentOwner() *store.Owner {
 // isSoleWriter reports whether no message can enter the store without this node's knowledge. That
 // is so if the node is not in a cluster, and no append with an unknown outcome can still arrive.
 //
-// This matters while the store is down, when the node cannot register as the owner of a key. A sole
-// writer may still emit messages that need no storing. Nothing can be stored unnoticed, so there is
-// no stored message that they could overtake.
+// This matters while the store is down. A message that needs no storing must not be sent to
+// subscribers ahead of a stored message that this node has not seen. The node normally rules that
+// out by registering as the key's owner, which needs the store. A sole writer can do without the
+// registration, because nothing is stored behind its back.
 func (k *idClock) isSoleWriter() bool {
 	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }

@@ -47,10 +47,13 @@ func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sin
 // MovedKeySink is implemented by a Sink that can disconnect clients when their key moves to another
 // node. This applies only to clients of gopush's own subscriber protocol, not to Redis clients.
 type MovedKeySink interface {
-	// DisconnectMoved closes those subscribers of ch that use gopush's own subscriber protocol. ref
-	// is the number by which the sink identifies ch. The count of closed connections is sent on the
-	// Go channel in the last argument. DisconnectMoved is called with the bucket locked, and must
-	// not block.
+	// DisconnectMoved is called when the key of ch has moved to another node. It closes the key's
+	// subscribers that use gopush's own subscriber protocol, so that they look up the key's node
+	// again. Redis clients stay connected.
+	//
+	// ref is the number by which the sink identifies ch. The count of closed connections is sent on
+	// the Go channel in the last argument. DisconnectMoved is called with the bucket locked, and
+	// must not block.
 	DisconnectMoved(ch *Channel, ref uint32, closed chan<- int)
 }
 

@@ -79,11 +79,13 @@ func (l *loader) load(h *Hub, at location) {
 	h.Flush(touched)
 }
 
-// prepare makes the store calls that are needed before the channel's pushes can get IDs. As far as
-// necessary, it registers this node as the key's owner, reads the key from the store, and raises
-// the ID limit (the highest ID that the node may assign). It returns errIDLimit if the limit cannot
-// be raised. It returns another error if the registration fails and the waiting pushes depend on
-// it.
+// prepare makes the store calls that are needed before the channel's pushes can get IDs. It takes
+// each of these steps only if needed:
+//   - It registers this node as the key's owner. A failure is returned only if a waiting push needs
+//     the registration.
+//   - It reads the key's last ID and missed messages from the store.
+//   - It raises the ID limit (the highest ID that the node may assign). If that fails, prepare
+//     returns errIDLimit.
 func (l *loader) prepare(h *Hub, at location) (err error) {
 	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
@@ -224,9 +226,9 @@ func (c *Channel) markLoaded(last int64) {
 // key's last stored ID. In a new channel, c.highWater is only an estimate: the last ID that the
 // bucket has assigned to any key, which may be too high for this key.
 //
-// The method does nothing unless c knows the last stored ID, has emitted nothing and has no
-// subscribers. A subscriber may have started at the estimate, and would skip messages with lower
-// IDs.
+// The method does nothing unless c knows the last stored ID and has emitted nothing. It also does
+// nothing if c has subscribers, because they may already expect only IDs above the estimate. If
+// c.highWater were lowered, a new message could get a lower ID, and they would skip it.
 func (c *Channel) resetEstimatedHighWater() {
 	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
 		c.highWater = c.lastStored

@@ -67,8 +67,8 @@ func (c *Channel) needsClaim() bool {
 }
 
 // isReadConclusive reports whether the next read of the store will show for certain whether earlier
-// appends to the key of c were stored. A read cannot show that while a delayed append may still
-// take effect. The caller holds the bucket's lock.
+// appends to the key of c were stored. The result is false while a delayed append may still take
+// effect. The caller holds the bucket's lock.
 //
 // A store that several nodes share refuses delayed appends as soon as any node registers anew as
 // the key's owner. So the result is true if the key now belongs to another node, or if this node
@@ -77,8 +77,8 @@ func (c *Channel) needsClaim() bool {
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
 		// The store is not shared with other nodes, so an append can take effect only while its
-		// call of Store.Append is running. The read is conclusive once all calls that the hub has
-		// abandoned (stopped waiting for) have returned.
+		// call of Store.Append is running. Once all calls that the hub has stopped waiting for have
+		// returned, no earlier append can change the store any more.
 		return h.appender.abandoned.Load() == 0
 	}
 	return owner != nil || c.state&relayed != 0

@@ -75,7 +75,8 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 }
 
 // readPosition returns the ID after which the store must be read. Stored messages up to that ID
-// have been emitted, or are older than all subscriptions. The caller holds the bucket's lock.
+// have been sent to the subscribers, or are older than all subscriptions. The caller holds the
+// bucket's lock.
 func (c *Channel) readPosition() int64 {
 	if c.state&loaded != 0 {
 		return min(c.lastStored, c.highWater)
@@ -94,8 +95,9 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 	c := at.channel
 	at.bucket.mu.Lock()
 	// If this node does not know whether one of its appends was stored, assume that the messages
-	// read below come from that append. This node must then post them to pattern subscribers, too,
-	// because only the node that appends a message does that.
+	// read below come from that append. Pattern subscribers get a message only from the node that
+	// appended it. So this node must then send the messages to them, as well as to the key's own
+	// subscribers.
 	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
@@ -116,8 +118,9 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
-		// The store reports a last ID above all messages that were read. The message with that ID
-		// may have been stored just after the last page was read, so read again.
+		// The key's last ID in the store is higher than the ID of any message that was read. The
+		// message with that ID may have been stored just after the last page was read, so read
+		// again.
 		last = info.Last
 	}
 }

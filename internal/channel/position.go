@@ -7,18 +7,17 @@ import (
 	"gopush/internal/store"
 )
 
-// Position returns a message ID that stands for the present moment and is valid for any key. IDs
-// are timestamps, and all later pushes get higher IDs. So a client that has not received a message
-// yet can later resume from this ID.
+// Position returns a message ID from which a client can later resume any key, if it has not
+// received a message yet. All later pushes get higher IDs.
 //
-// The result is normally just below the next ID that this node could assign. It can therefore lie
-// in the past: the node assigns IDs only up to a limit that it saves in the store, and that limit
-// can fall behind the clock. In a cluster, the result then depends on why the limit is behind:
-//   - If the node is merely idle and has not needed a higher limit, the result is the current time.
-//     A client that resumed from the past would get old messages that were pushed on other nodes.
-//   - If the store is unreachable, the result stays in the past. No node can raise its limit, so
-//     new messages may get IDs in the past, too. A client that resumed from the current time would
-//     skip those messages.
+// IDs are timestamps, so the result is normally about the current time. But the node assigns IDs
+// only up to a limit that it saves in the store. If that limit has fallen behind the clock, the
+// result lies in the past, just below the node's next ID. In a cluster, there are two cases:
+//   - The limit is behind because the node is idle. Position then returns the current time after
+//     all. Otherwise a resuming client would get old messages that were pushed on other nodes.
+//   - The limit is behind because the store is unreachable. Position then returns the ID in the
+//     past, because no node can raise its limit, and new messages may get IDs in the past, too.
+//     Otherwise a resuming client would skip those messages.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
@@ -40,8 +39,8 @@ func (h *Hub) Position() int64 {
 // are timestamps, so it returns an ID from about a second ago.
 //
 // If the store was created within that second, SharedPosition goes back only to the time of its
-// creation. A client that resumed from an earlier ID would be notified that it may have missed
-// messages.
+// creation. This avoids a false alarm: a client that resumes from a time before the store existed
+// is told that it may have missed messages.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {
@@ -57,12 +56,12 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 // that far behind.
 func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
-// HighestID returns an upper bound for the IDs that this node has assigned to messages that are
-// never stored. IDs are timestamps, and the bound is normally the current time.
+// HighestID returns an upper bound for the IDs that this node has assigned to messages that need no
+// storing. IDs are timestamps, and the bound is normally the current time.
 //
 // The result of Position is not such a bound. While the store is unreachable, the node cannot raise
-// its ID limit (the highest ID that it may assign). Position then stops at limitReserve below that
-// limit, but messages may still get IDs up to the limit itself.
+// its ID limit (the highest ID that it may assign). The result of Position then stays near (limit -
+// limitReserve), but messages may still get IDs up to the limit itself.
 func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {

@@ -31,8 +31,10 @@ type pendingPush struct {
 	arrived  time.Time        // when the push was added to the channel's queue
 	id       int64            // message ID; 0 until it is assigned
 	// isForPatternsOnly means that the message goes only to clients that subscribe to a pattern
-	// that matches the key. It is set for a message that is never stored, if its ID would be out of
-	// order for clients that subscribe to the key itself.
+	// that matches the key. It is set only for a message that needs no storing and got its ID while
+	// the key itself had no subscribers. Such an ID ignores the key's other IDs, and may be out of
+	// order. The key's own subscribers rely on the order of IDs to resume, whereas pattern
+	// subscribers never resume.
 	isForPatternsOnly bool
 	// isDuplicate means that a message with the same idempotency key is already stored. The field
 	// id then holds that message's ID. The push stays in the channel's queue only so that it is
@@ -63,12 +65,14 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 //
 // If all pushes complete at once, Start returns the receipts and never calls the callback "done".
 // Otherwise Start returns nil receipts. The hub later calls the callback once with the receipts,
-// and then flushes the loop's sink. The callback may run on any goroutine, even before Start
+// and then wakes the loop with Sink.Flush. The callback may run on any goroutine, even before Start
 // returns, and with a lock held. It must neither block nor call the hub.
 //
-// The caller must check IsFull before Start. After one or more calls of Start, it must pass the
-// returned SinkSets to Flush; storing begins only then. The pushes must not be modified until the
-// receipts arrive.
+// The caller must follow these rules:
+//   - Do not call Start while Hub.IsFull reports that a queue of messages for subscribers is full.
+//   - After one or more calls of Start, pass the second result of each to Hub.Flush. Only that call
+//     starts delivering and storing the messages.
+//   - Do not modify the pushes until the receipts arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {
 	c := newCall(&h.Stats, len(pushes), 1<<from, done)
 	posted = h.startPushes(c, pushes)
@@ -78,7 +82,8 @@ func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Rece
 	return c.receipts, posted
 }
 
-// startPushes emits or queues each of the pushes.
+// startPushes starts each of the pushes. A message is sent to its subscribers at once if possible.
+// Otherwise its push is queued until the store has been read or written.
 func (h *Hub) startPushes(c *call, pushes []message.Push) (posted SinkSet) {
 	var lastOfKey map[string]*pendingPush
 	if len(pushes) > 1 {

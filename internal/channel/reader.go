@@ -40,8 +40,8 @@ const pageMessages = 1024
 // A Page is one portion of the stored messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
-	// UpTo is the ID up to which the key's messages had been emitted when the page was read. The
-	// page has no message with a higher ID.
+	// UpTo is the ID up to which the hub had sent the key's messages to connected subscribers when
+	// the page was read. The page has no message with a higher ID.
 	UpTo int64
 	// Last means that this is the final page: no stored message up to the ID UpTo remains to be
 	// read.
@@ -50,7 +50,7 @@ type Page struct {
 	// From is valid only if Gap is true. It is the ID of the oldest missed message that still
 	// exists or, if none exists, the key's last stored ID.
 	From int64
-	// Since is the message ID after which the store's record of the key is complete
+	// Since is a message ID: the store knows of every message of the key after that ID
 	// (store.Info.Since). For lower IDs, the store cannot tell whether messages are missing. Since
 	// increases when the store loses its record of the key, for example by eviction.
 	Since int64
@@ -85,9 +85,10 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	return h.reader.finishPage(ctx, h, key, id, last, first, newPage(found, id, upTo, last, since))
 }
 
-// newPage builds a Page from the given messages, whose IDs are in the range id < ID <= upTo. The
-// argument "last" is the ID of the key's last stored message up to upTo, even if that message no
-// longer exists. The argument "since" becomes Page.Since.
+// newPage builds a Page from the given messages, whose IDs are above the argument "id" and do not
+// exceed the argument "upTo". The argument "last" is the highest ID, not exceeding "upTo", that was
+// ever stored for the key; its message may have expired or been deleted since. The argument "since"
+// becomes Page.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].ID >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -112,19 +113,19 @@ func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last in
 	return p, err
 }
 
-// cachedBounds determines, without calling the store, up to which ID a resuming client must read
-// stored messages. Its results are:
-//   - "upTo": All messages of the key up to this ID have been posted to subscribers.
-//   - "last": The highest ID of a stored message among those posted messages.
-//   - "known": Whether "last" is valid. If not, the caller must ask the store.
+// cachedBounds determines how far a resuming client must read the store, using only the state of
+// the key's channel. Its results are:
+//   - "upTo": The client reads as far as this ID. Later messages arrive through its subscription.
+//   - "last": The ID of the newest stored message in that range.
+//   - "known": Whether "last" is valid. If not, the caller must find that message in the store.
 //
-// Messages of an append in progress count as not yet posted, even if they are already durable. The
-// reason is that earlier messages, of the kind that is never stored, may still have to be posted
-// before them.
+// The argument "stored" is the ID of the newest message in the store, which the caller has just
+// read. It can be higher than "last", because a message is outside the range until the hub has sent
+// it to subscribers. This holds even if the message is already durable, because earlier messages
+// that need no storing may still have to be sent before it.
 //
-// The argument "stored" is the key's last stored ID, which the caller has just read from the store.
-// If the channel does not know that ID yet, cachedBounds may save it in the channel. The channel
-// uses it later to detect whether subscribers have missed a message.
+// cachedBounds may also save "stored" in the channel, which uses it later to detect whether
+// subscribers have missed a message.
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -141,23 +142,26 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
 	// The ID that the store reported may belong to a message that this node is still appending, and
-	// has not posted to subscribers yet. cachedBounds may return only the ID of a posted message as
-	// "last". It does not know the ID of the stored message before this append, so it returns false
-	// for "known".
+	// has not sent to subscribers yet. The result "last" must not be the ID of such a message. The
+	// right value would be the ID of the preceding stored message, but the channel does not have
+	// that ID. So return false for "known".
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
 	}
-	// Do not raise upTo to b.lastID, the last ID that the bucket has assigned to any key. A later
-	// push to this key may choose its own ID (with XADD) below b.lastID. That would break the
-	// promise that all messages up to upTo have already been posted.
+	// Do not raise the result "upTo" to b.lastID, the last ID that the bucket has assigned to any
+	// key. That result promises that all future messages of the key have higher IDs. But a later
+	// push to this key may choose its own ID (with XADD) below b.lastID.
 	return max(stored, c.highWater), stored, true
 }
 
 // resumeBounds determines how far a resuming client must read the store, and calls the store as
-// needed. It returns the ID up to which the key's messages have been posted, the highest stored ID
-// among those messages, and the key's store.Info.Since. See also cachedBounds.
+// needed. See also cachedBounds. The results are:
+//   - "upTo": The ID up to which the hub has sent the key's messages to subscribers.
+//   - "last": The ID of the newest stored message among them. It can be lower than "upTo", because
+//     not all messages are stored.
+//   - "since": The key's store.Info.Since.
 func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, last, since int64, err error) {
 	for {
 		info, err := r.confirmedInfo(ctx, h, key)
@@ -179,10 +183,12 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 	}
 }
 
-// lastStoredUpTo returns the highest ID, not exceeding upTo, that was ever stored for key, even if
-// that message no longer exists. If the key has messages above upTo, the first of them has the
-// wanted ID in its field Prev. If that first message has expired or was deleted, the ID cannot be
-// determined, and the result "known" is false.
+// lastStoredUpTo returns the ID of the newest message that was ever stored for key with an ID of at
+// most upTo. The message itself need not exist any more.
+//
+// If the key also has later messages, the result is taken from the next message's field Prev. If
+// that next message has expired or was deleted, the ID cannot be determined, and the result "known"
+// is false.
 //
 // lastStoredUpTo calls Store.Info itself, because the store.Info that the caller has was read
 // before upTo was determined, and may be outdated.
@@ -198,13 +204,12 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 	return above[0].Prev, true, nil
 }
 
-// cacheLastStored saves the argument "last" in the key's channel as the key's last stored ID. The
-// caller has read that ID from the store when the channel had emitted messages up to the ID upTo
-// (Channel.highWater).
+// cacheLastStored saves the argument "last", which the caller has read from the store, in the key's
+// channel as the key's last stored ID. The argument "upTo" is the value that Channel.highWater had
+// at the time of that read.
 //
-// The ID that was read may be outdated if Channel.highWater has changed since then, or if the
-// channel has learned its last stored ID in another way. In these cases, cacheLastStored changes
-// nothing and returns false.
+// If Channel.highWater has changed since then, or the channel has learned its last stored ID in
+// another way, "last" may be outdated. cacheLastStored then changes nothing and returns false.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -217,13 +222,14 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap is called when a resume finds that the key's first stored message after the ID upTo
-// has expired or was deleted. It reports whether the current subscribers may have missed that
-// message, too. That is the case if another node owns the key and the channel has emitted nothing
-// after upTo.
+// syncAfterGap is called when a resuming client finds that a stored message has expired or was
+// deleted. The argument "upTo" is the last ID that the channel had sent to subscribers at that
+// time, and the missing message is the next stored one.
 //
-// If so, syncAfterGap requests a read of the store. That read notices the missing message, and
-// disconnects the subscribers before it emits later messages.
+// syncAfterGap reports whether the connected subscribers may have missed that message, too. That is
+// the case if another node owns the key and the channel is still at "upTo", so that it has not sent
+// them the message. syncAfterGap then requests a read of the store. That read notices the missing
+// message, and disconnects the subscribers before they get later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -240,7 +246,8 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 // longer exist. p is the first page that the client gets. findGap checks only the oldest and the
 // newest missed messages. Clients detect gaps in the middle themselves, because each message
 // carries the ID of the previous stored message (Prev). The argument "last" is the key's last
-// stored ID. The argument "since" is the ID after which the store's record of the key is complete.
+// stored ID. The argument "since" is an ID, too: the store knows of every message of the key after
+// that ID.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
 	case id > 0 && id < since && id != last:

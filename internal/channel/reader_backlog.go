@@ -74,12 +74,14 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 
 // resumeBoundsFrom determines which messages a resuming client must get from the store rather than
 // through its subscription. Unlike resumeBounds, it does not call the store, because the caller has
-// just read the key there. The argument "stored" is the key's last ID according to that read, and
-// "before" is the state of the channel before the read.
+// just done so. The argument "stored" is the ID of the newest message that the store reported for
+// the key, and "before" is the state of the channel before that read.
 //
-// The client needs the stored messages with IDs up to "upTo". The newest of these messages has the
-// ID "last". The result "ok" reports whether the caller's read was recent enough to include them
-// all.
+// The results are:
+//   - "upTo": The upper bound of the IDs that the client must read. No stored message need have
+//     this ID.
+//   - "last": The ID of the newest stored message within that bound.
+//   - "ok": Whether the caller's read was recent enough to include all messages within the bound.
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {

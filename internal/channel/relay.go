@@ -44,9 +44,9 @@ func (r *relayTracker) becomeRelay(c *Channel) {
 	c.markRelay()
 }
 
-// markRelay records that another node owns the key of c. If c is in use, c.highWater keeps its
-// value, because the channel's listeners have seen all messages up to that ID. Otherwise
-// c.highWater is reset. The caller holds the bucket's lock.
+// markRelay records that another node owns the key of c. If c has subscribers, other receivers or
+// work in progress, c.highWater keeps its value, because the messages up to that ID have already
+// been delivered. Otherwise c.highWater is reset. The caller holds the bucket's lock.
 func (c *Channel) markRelay() {
 	if c.state&relayed != 0 {
 		return
@@ -63,31 +63,32 @@ func (c *Channel) markRelay() {
 // prepareListener prepares c for a new listener, such as a subscriber, when another node owns the
 // key. The caller holds the bucket's lock.
 //
-// The owner reports an ID to this node, and sends all messages with higher IDs. A listener normally
-// starts at the reported ID. If the owner has not reported an ID yet, the listener starts at
-// Hub.RecentID, the ID for about a second ago. Stored messages between that ID and the reported ID
-// are read from the store later.
+// When the owner begins to send the key's messages to this node, it reports the message ID after
+// which it begins. A listener normally gets the messages after that ID. If the owner has not begun
+// yet, the listener gets the messages from about a second ago onward (IDs are timestamps; see
+// Hub.RecentID). Stored messages between that time and the owner's beginning are read from the
+// store later.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// A resuming client reads the store only up to c.highWater. So keep c.highWater at or above
-		// the ID of the last stored message that the channel has emitted. Otherwise the client
-		// would get neither that message nor a gap notice.
+		// This assignment may lower c.highWater to h.RecentID(). It must not go below the ID of the
+		// last stored message that the channel has already sent to subscribers. A resuming client
+		// reads the store only up to c.highWater, so it would otherwise miss that message without
+		// being told.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
 
-// setPosition records that the key's owner will send this node the messages with an ID above id. If
-// the channel has listeners and has emitted only up to a lower ID, setPosition schedules a read of
-// the messages in between from the store. The caller holds the bucket's lock, and must wake the
-// loaders.
+// setPosition records that the key's owner will send this node the messages with an ID above id.
+// The channel's subscribers may so far have got messages only up to a lower ID, c.highWater.
+// setPosition then schedules a read of the store for the messages between c.highWater and id. The
+// caller holds the bucket's lock, and must wake the loaders.
 func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	c.state |= positioned
 	switch {
 	case c.listeners() > 0 && id > c.highWater:
 		h.loader.requestSync(c)
-	// The listeners have already received messages that this node emitted itself, possibly with IDs
-	// above id. Do not lower c.highWater to id, or the listeners could receive messages twice or
-	// out of order.
+	// This channel has already sent messages to its subscribers, possibly with IDs above id. Do not
+	// lower c.highWater to id, or the subscribers could receive messages twice or out of order.
 	case c.listeners() > 0 && c.state&hasEmitted != 0:
 	default:
 		c.highWater = id
@@ -222,10 +223,12 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 	h.loader.queue.wake()
 }
 
-// Feed emits the message m, which this node has received from the node that owns its key. Messages
-// must be passed in the order in which the owner sent them. If StartRelay was not called for the
-// key, Feed does not emit m, but may start a read of the store. After one or more calls of Feed,
-// the caller must pass the returned sinks to Flush.
+// Feed passes the message m, which this node has received from the key's owner, to this node's
+// subscribers. Messages must be passed in the order in which the owner sent them. After one or more
+// calls of Feed, the caller must pass the results to Hub.Flush, which starts the delivery.
+//
+// If StartRelay was not called for the key, m is not passed on directly. If m is a stored message
+// that subscribers still need, the hub reads it from the store instead; see handleFeedAsOwner.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -247,9 +250,10 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
 		// m is the first stored message since the key's owner began to send to this node. m.Prev is
-		// the last ID that the owner found in the store. If this node knows of a higher stored ID,
-		// the store may have lost messages, for example by eviction. This node's subscribers may
-		// have missed some of the lost messages, so read the store to check before emitting m.
+		// the last ID that the owner found in the store. If c.lastStored is higher than m.Prev, the
+		// store once had a message that the owner did not find. So the store may have lost
+		// messages, for example by eviction. This node's subscribers may have missed some of them,
+		// so read the store to check before sending m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)
@@ -259,10 +263,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.emitter.emitFromFeed(c, m)
 }
 
-// handleFeedAsOwner handles the message m, which another node has sent as the owner of its key,
-// although this node owns the key. This happens while both nodes consider themselves the owner. m
-// is not emitted directly. If it is a stored message that the channel's listeners still need, it is
-// read from the store.
+// handleFeedAsOwner handles a message m from another node while both that node and this node
+// consider themselves the owner of the key. It does not pass m to subscribers directly. If m is a
+// stored message that they still need, it schedules a read of the store, which delivers m.
 func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message) SinkSet {
 	if m.ID <= c.newestID() || !m.Stored() || c.listeners() == 0 {
 		return 0

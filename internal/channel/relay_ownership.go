@@ -9,21 +9,24 @@ import (
 
 // A relayTracker handles changes of a key's owner. When another node takes over a key, the tracker
 // turns the key's channel into a relay, which gets its messages from that node. When this node owns
-// the key again, the tracker turns the relay back into a normal channel. The tracker also remembers
-// the keys for which this node has stored messages that the current owner may not know.
+// the key again, the tracker turns the relay back into a normal channel.
+//
+// The tracker also remembers to which keys this node has appended messages, because a key's new
+// owner may be unaware of those messages.
 type relayTracker struct {
 	recentKeys     recentKeys // keys that this node has recently appended to as their owner
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
 }
 
 // UpdateOwnership updates all channels after keys have changed their owner, as reported by
-// Config.Owns. If this node has gained a key, it reads the key from the store before it sends
-// subscribers any further message. If it has lost a key that has listeners, such as subscribers,
-// the key's channel becomes a relay: it gets its messages from the new owner.
+// Config.Owns. If this node has become a key's owner, it reads the key's messages from the store
+// before it sends subscribers any further message. If another node has become the owner of a key
+// that has listeners here, such as subscribers, the key's channel becomes a relay: it gets its
+// messages from the new owner.
 //
-// The first result lists all keys whose channels are now relays. The second lists the lost keys to
-// which this node may have appended messages. The new owners of those keys may not know the
-// messages, so the caller must tell the new owners to read the store; see Resync.
+// The first result lists all keys whose channels are now relays. The second lists the keys that
+// have moved to other nodes and to which this node may have appended messages. The new owners may
+// be unaware of those messages, so the caller must tell them to read the store; see Resync.
 func (h *Hub) UpdateOwnership() (relays, movedKeys []string) {
 	for i := range h.table.buckets {
 		relays, movedKeys = h.relays.updateOwnership(h, &h.table.buckets[i], relays, movedKeys)
@@ -49,10 +52,10 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 				c.markRelay()
 			case !isRemote && c.state&relayed != 0:
 				// This node owns the key again. An append from its earlier time as the owner may
-				// still be on its way to the store. The store must refuse that append, or
-				// subscribers could miss its message because they already have newer ones.
-				// Registering as the owner again makes the store refuse it, and restoring the
-				// initial state bits forces that registration.
+				// still be on its way to the store, and the store must refuse that append.
+				// Subscribers get messages only in ID order, so they would miss the late message if
+				// they already had newer ones. Registering as the owner again makes the store
+				// refuse the append, and restoring the initial state bits forces that registration.
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}

@@ -7,9 +7,9 @@ import (
 
 // recentKeys is the set of keys to which this node has recently appended messages as their owner.
 // The node may learn only after an append that the key had already moved to another node. The new
-// owner may then be unaware of the appended messages. So Hub.UpdateOwnership reports the moved keys
-// in this set, and their new owners are told to read the store. The set is kept apart from the
-// keys' channels, because an unused channel may have been removed by then.
+// owner may then be unaware of the appended messages. So Hub.UpdateOwnership checks which of these
+// keys have moved, and their new owners are told to read the store. The set is kept apart from the
+// keys' channels, because an unused channel may be removed before UpdateOwnership runs.
 type recentKeys struct {
 	mu       sync.Mutex
 	keys     map[string]struct{} // keys appended to in the current recentPeriod; guarded by mu

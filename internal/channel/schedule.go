@@ -72,8 +72,9 @@ func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSe
 	return touched
 }
 
-// reschedule passes the channel to a loader or an appender if it has more work, and otherwise calls
-// unschedule. The caller holds the bucket's lock.
+// reschedule checks whether the channel has more work, such as waiting pushes. If so, it queues the
+// channel for a goroutine that reads the store (a loader) or writes to it (an appender). Otherwise
+// it calls unschedule. The caller holds the bucket's lock.
 func (h *Hub) reschedule(at location) (touched SinkSet) {
 	c := at.channel
 	if c.state.isUpToDate() {
@@ -92,10 +93,14 @@ func (h *Hub) reschedule(at location) (touched SinkSet) {
 	return touched
 }
 
-// unschedule is called when a loader or an appender is done with a channel that has no waiting
-// pushes. It clears the channel's "scheduled" bit. If another node owns the key, unschedule emits
-// the owner's messages that were held back while the bit was set. If the channel still needs a read
-// of the store, unschedule arranges a later attempt. The caller holds the bucket's lock.
+// unschedule is called when a background goroutine has finished reading or writing the store for a
+// key, and no pushes to the key are waiting. It clears the "scheduled" bit, which marks the key's
+// Channel as busy with such work. The caller holds the bucket's lock.
+//
+// If the work has failed, so that the store must still be read, unschedule arranges a later
+// attempt. If another node owns the key, its messages were held back during the work, so that they
+// would not overtake older messages from the store. Unless those older messages are still unread,
+// unschedule now sends the held messages to the subscribers.
 func (h *Hub) unschedule(at location) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled

@@ -2,9 +2,10 @@ package channel
 
 import "math/bits"
 
-// SinkSet is a set of sinks that have received messages through Sink.Post and must be flushed. It
-// also records whether pushes are waiting to be stored. If a function returns a SinkSet (usually
-// named "touched"), the caller must pass that set to Hub.Flush.
+// SinkSet describes the work that a call of Hub.Flush must start. It has one bit for each Sink that
+// has queued messages to deliver. One more bit, pushesWaiting, means that the hub has queued work
+// for the store. If a function returns a SinkSet (usually named "touched"), the caller must pass
+// that set to Hub.Flush.
 type SinkSet uint64
 
 // pushesWaiting is the bit of a SinkSet that means that pushes are waiting to be stored.

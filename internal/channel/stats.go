@@ -15,7 +15,7 @@ type Stats struct {
 	// key lost its last subscriber.
 	Created, Deleted atomic.Int64
 
-	Pushed     atomic.Int64 // pushes that were accepted and emitted
+	Pushed     atomic.Int64 // successful pushes, not counting duplicates
 	Stored     atomic.Int64 // accepted pushes that were stored
 	Duplicates atomic.Int64 // pushes that repeated the idempotency key of a stored message
 	Refused    atomic.Int64 // invalid pushes, for example with a bad key or size
@@ -39,8 +39,8 @@ type Stats struct {
 	CatchingUp     atomic.Int64
 	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
 	// PrevUnknown counts the messages that were sent without Prev, the ID of the key's previous
-	// stored message, because the store could not be read. This affects only messages that are
-	// never stored.
+	// stored message, because the store could not be read. This happens only for pushes that do not
+	// ask for their message to be stored.
 	PrevUnknown atomic.Int64
 }
 

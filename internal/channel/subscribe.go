@@ -11,13 +11,15 @@ import (
 // subscribers.
 var ErrTooManySubscribers = errors.New("max_subscribers_per_key reached")
 
-// Subscribe subscribes a connection to key. The sink is the event loop that serves the connection.
-// Subscribe never waits for the store. All messages with an ID above startID will be posted to the
-// sink. All other messages are already in the store, or are never stored.
+// Subscribe subscribes a connection to key. The sink is the event loop that serves this connection,
+// among others. Subscribe never waits for the store. All messages with an ID above startID will be
+// posted to the sink. Messages with an ID up to startID are already in the store, unless they
+// needed no storing.
 //
-// The result "ref" is a number that is passed to Sink.Post with each message, so that the sink can
-// find the key's subscribers. The caller offers an unused number in the argument "spare". That
-// number becomes "ref", unless the sink already has a number for this key.
+// The result "ref" is a number that is passed to Sink.Post with each message, so that the event
+// loop can find its connections that subscribe to key. In the argument "spare", the caller offers a
+// number that this event loop does not use for any key yet. That number becomes "ref", unless the
+// loop already has a number for this key.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -72,13 +74,14 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 }
 
 // Follow registers a connection that waits for messages of key in a blocking read (XREAD BLOCK).
-// The connection's sink receives all stored messages that are emitted from now on. It may also
-// receive messages that are never stored, which it must skip. The connection is not counted as a
-// subscriber. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
+// From now on, the connection's sink gets each stored message that this hub sends to subscribers.
+// It may also get messages that need no storing, which it must skip. The connection is not counted
+// as a subscriber. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
 //
 // If the result "known" is true, the result "last" is the key's last stored ID. Otherwise "last" is
-// only the newest stored ID that this node has seen, or 0, and the caller must ask the store.
-// Messages with an ID above "last" will be posted to the sink, unless another node has stored them.
+// only the newest stored ID that this node has seen, or 0, and the caller must ask the store. Later
+// messages that this node stores will be posted to the sink. A message that another node stores is
+// posted only if this hub learns of it; otherwise it can be found only in the store.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, false, err
@@ -107,12 +110,13 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// SubscribeNode subscribes another node, the relay, to key. The sink forwards the messages to the
-// relay. All messages with an ID above the result "highWater" will be posted to the sink. The
-// argument "spare" and the result "ref" have the same meaning as in Subscribe.
+// SubscribeNode subscribes another node to key. That node is called the relay, because it passes
+// the messages on to its own subscribers. This hub posts all messages with an ID above the result
+// "highWater" to the sink, which sends them to the relay. The argument "spare" and the result "ref"
+// have the same meaning as in Subscribe.
 //
-// The argument "id" is the ID up to which the relay has already emitted the key's messages. This
-// hub gives higher IDs to later messages, so that the relay does not skip them.
+// The argument "id" is the ID up to which the relay has already sent the key's messages to its
+// subscribers. This hub gives higher IDs to later messages, so that the relay does not skip them.
 //
 // The relay is not itself counted as a subscriber; pass its number of subscribers to
 // SetRemoteSubscribers. SubscribeNode reads the store, and may block until ctx ends. Each call must
@@ -121,7 +125,8 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
 	}
-	// Ignore the error: the other node gets new messages even if the store cannot be read.
+	// Ignore the error: the node that is subscribing gets new messages even if the store cannot be
+	// read.
 	_ = h.Load(ctx, key)
 	at := h.table.lock(key)
 	c = at.bucket.open(at.hash, key)
