@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A bucket caches only a few unused channels: the most recent ones among those that know the ID of
-// their key's last stored message.
+// A bucket caches only a few unused Channel objects. It caches a Channel only if that has the ID of
+// its key's last stored message, and keeps the most recently added ones.
 func TestBucketCachesFewUnusedChannels(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}

@@ -210,8 +210,8 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	}
 }
 
-// The hub remembers the ID of a key's last emitted message even after the key's last subscriber has
-// left. The next subscription does not start below that ID.
+// The hub remembers the ID of a key's last delivered message even after the key's last subscriber
+// has left. The start ID that Subscribe returns to the next subscriber is at least that ID.
 func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -343,8 +343,8 @@ func TestEntriesAreNotReusedAfterUnknownOutcome(t *testing.T) {
 	}
 }
 
-// Two hubs on one store both act as the owner of a key. Each hub posts the messages that were
-// pushed to either hub, in the same order.
+// Two hubs on one store both act as the owner of a key. The subscribers of each hub get the
+// messages that were pushed to either hub, in the same order.
 func TestTwoOwnersPostInTheSameOrder(t *testing.T) {
 	t.Parallel()
 	for name, isUnshared := range map[string]bool{"by their owners": false, "by their last messages": true} {
@@ -385,7 +385,7 @@ func testTwoOwners(t *testing.T, isUnshared bool) {
 	}
 	wg.Wait()
 	// A hub finds the messages that the other hub has stored only when it handles a push itself. So
-	// push once more to each hub, to make it post the remaining messages.
+	// push once more to each hub, to make it send the remaining messages to its subscriber.
 	for i, h := range hubs {
 		if r := publish(t, h, push("k", "end", time.Minute))[0]; r.Err != nil {
 			t.Fatal(r.Err)
@@ -444,7 +444,8 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// These messages are never stored, so the next hub cannot learn their IDs from the store.
+		// These messages need no storing, so the hub that is opened in the next iteration cannot
+		// learn their IDs from the store.
 		for range 10 {
 			r := publish(t, h, push("k", "live", 0))[0]
 			if r.Err != nil || r.ID <= last {

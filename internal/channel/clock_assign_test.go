@@ -19,7 +19,8 @@ import (
 // number.
 func streamID(ms, seq int64) int64 { return ms*10_000 + seq }
 
-// explicitPush returns a stored push that asks for a message ID in the given inclusive range.
+// explicitPush returns a push that asks for its message to be stored, with an ID in the given
+// inclusive range.
 func explicitPush(key, payload string, first, last int64) message.Push {
 	p := push(key, payload, time.Minute)
 	p.IDs = message.IDRange{First: first, Last: last}
@@ -206,8 +207,9 @@ func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	}
 }
 
-// Three kinds of pushes run concurrently: pushes that are never stored, ordinary stored pushes, and
-// pushes that ask for an explicit ID. A subscriber gets all accepted messages in ID order.
+// Three kinds of pushes run concurrently: pushes that need no storing, ordinary pushes that ask for
+// storage, and pushes that ask for an explicit ID. A subscriber gets all accepted messages in ID
+// order.
 func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
@@ -260,10 +262,10 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A push that asks for an explicit ID is normally refused if the key has already emitted a higher
-// ID. A message that is never stored does not count for this rule if only pattern subscribers get
-// it. In this test, such messages have high IDs, and alternate with stored pushes that ask for low
-// IDs. All pushes must succeed.
+// A push that asks for an explicit ID is normally refused if an earlier message of the key has a
+// higher ID. The push is accepted, however, if that earlier message needed no storing and went only
+// to pattern subscribers. In this test, such messages alternate with pushes that ask for lower IDs.
+// All pushes must succeed.
 func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -282,9 +284,12 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 }
 
 // A client that subscribes during an append gets the messages in ID order. Messages 1, 2 and 3 are
-// pushed together, and the client subscribes while the store is appending 1 and 3. Message 2 is
-// never stored. In the case "next", the client gets all three. In the case "low", message 3 asks
-// for a lower ID than message 2 has, so the client must not get message 2.
+// pushed together, and the client subscribes while the store is appending 1 and 3. Message 2 needs
+// no storing.
+//   - In the case "next", message 3 gets the next ID, and the client gets all three.
+//   - In the case "low", message 3 asks for a lower ID than message 2 has. The hub sends messages
+//     in the order of their pushes, so message 2 would keep the client from getting message 3. The
+//     hub leaves out message 2, which was pushed before the client subscribed.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -40,11 +40,13 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// A stored message must get an ID above the start ID of every existing subscriber, or the
-// subscriber would silently skip it. IDs are timestamps. Here the key's owner has been unable to
-// raise its ID limit (normally the highest ID that it may assign), so the limit is a minute in the
-// past. A client subscribes at another node, and gets a start ID near the current time. The owner's
-// next IDs must therefore exceed the old limit.
+// A subscriber skips messages up to its start ID, the ID that Subscribe returned. So a message that
+// is to be stored must get an ID above the start ID of every subscriber.
+//
+// IDs are timestamps, and a node saves a limit for its IDs in the store. Here the key's owner has
+// failed to raise its limit for a minute. A client subscribes at another node, and gets a start ID
+// near the current time. The owner must assign higher IDs, and ignore its limit if it still cannot
+// raise it.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {

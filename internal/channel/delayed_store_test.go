@@ -384,7 +384,7 @@ func (d *roamingClient) run(t *testing.T, nodes []crashingNode, upTo func(time.D
 	}
 }
 
-// resume reads the messages that the client has missed from h, as the server does for a client that
+// resume asks h for the messages that the client has missed, as the server does for a client that
 // reconnects. It reports whether it succeeded.
 func (d *roamingClient) resume(t *testing.T, h *channel.Hub) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

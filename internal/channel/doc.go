@@ -8,7 +8,7 @@
 // The package guarantees the following:
 //
 //   - The messages of a key are emitted in the order of their IDs.
-//   - A stored push is acknowledged only after the store has committed it.
+//   - If a message is to be stored, its push is acknowledged only after the store has committed it.
 //   - A subscriber gets every message above the start ID that Subscribe returned.
 //   - A key without subscribers and pushes uses no memory, except for a few thousand recently used
 //     keys.
@@ -122,9 +122,9 @@
 // # Storing
 //
 // An append contains all pushes that arrived during the previous append. Each message gets its ID
-// and Prev when the append is built. An unstored message is emitted at once, unless a stored push
-// to the same key is in progress. Then it waits for that push, at most for StoreTimeout, so that
-// messages keep the order of their pushes.
+// and Prev when the append is built. An unstored message is emitted at once, unless an earlier
+// message of the same key is still being stored. Then it waits for that message, at most for
+// StoreTimeout, so that messages keep the order of their pushes.
 //
 // An appender stores the pushes of many keys in one call (appender.go). A local store has one
 // appender, and a shared store has eight. Appenders are woken when an event loop has started all
@@ -134,8 +134,8 @@
 // An appender reads the store only to resolve a conflict with another node. All other reads before
 // an append are made by loaders (loader.go), so that no unstored message waits for another key's
 // commit. With a shared store, up to 512 loaders run at a time, and their claims and lookups are
-// combined into batch calls (batcher.go). A stored push to a key without listeners usually needs no
-// loader: it is appended without a claim, in one round trip (unclaimed.go).
+// combined into batch calls (batcher.go). If a key has no listeners, a message to be stored usually
+// needs no loader: it is appended without a claim, in one round trip (unclaimed.go).
 //
 // If an append returns ErrUnknown, its message may be in the store, or may arrive there later. The
 // push fails. The hub then reads the key from the store, and emits what it finds before any other
@@ -204,11 +204,12 @@
 //
 // # Loading and removing channels
 //
-// A channel learns its last stored ID once: at its first stored push, its first resume, or its
-// first push with subscribers. Subscribe never waits for the store. An unused channel is removed,
-// except that each bucket keeps up to 16 recently used channels that know their last ID. Without
-// this cache, the store would be read for each push to a busy key, which took 15 to 30 % of the CPU
-// time of a push. An unstored push to a key without a channel creates no channel.
+// A channel learns its last stored ID once: at its first push that asks for storage, its first
+// resume, or its first push with subscribers. Subscribe never waits for the store. An unused
+// channel is removed, except that each bucket keeps up to 16 recently used channels that know their
+// last ID. Without this cache, the store would be read for each push to a busy key, which took 15
+// to 30 % of the CPU time of a push. An unstored push to a key without a channel creates no
+// channel.
 //
 // # Patterns and blocking reads
 //

@@ -74,8 +74,8 @@ func TestRepeatedPushGetsOriginalID(t *testing.T) {
 }
 
 // One call of Publish contains both new pushes and duplicates, which repeat the idempotency key of
-// an earlier push. The new messages after a duplicate must be emitted in order and with the right
-// Prev (the ID of the previous stored message). This includes messages that are never stored.
+// an earlier push. Subscribers must get the new messages in order and with the right Prev (the ID
+// of the previous stored message). Some of the new pushes do not ask for storage.
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)

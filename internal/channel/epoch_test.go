@@ -102,12 +102,12 @@ func pushAhead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// An unstored message must not overtake a stored message that the node has not read yet.
-// Subscribers get messages only in ID order, so they would never get the stored message.
+// A message that needs no storing must not overtake a stored message that the node has not read
+// yet. Subscribers get messages only in ID order, so they would never get the stored message.
 //
 // Here an append of node "a" ends with an unknown outcome, so "a" must read the store. Node "b"
-// stores the message "2", which "a" fails to read. Then "a" gets the unstored message "live", and
-// must not emit it before "2".
+// stores the message "2", which "a" fails to read. Then "a" gets the message "live", which needs no
+// storing, and must not send it to subscribers before "2".
 func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -214,7 +214,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 	publish(t, a, pushes...)
 	publish(t, a, push("x", "1", time.Hour))
-	// Node "b" takes over the key "x" from node "a". To do so, it must begin a new epoch.
+	// Node "b" takes over the key "x" from node "a". To do so, it must begin a new epoch (a period
+	// of key ownership), which ends the registrations of "a" for all its keys.
 	publish(t, b, push("x", "2", time.Hour))
 
 	var running sync.WaitGroup
@@ -288,10 +289,10 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// An unstored message must not get an ID above the ID limit, the highest ID that the node may
-// assign. Here the preceding push asks for an ID far above the limit, and its append ends with an
-// unknown outcome. The unstored message then needs an ID below the ID of that push, but such an ID
-// could still exceed the limit.
+// A message that needs no storing must not get an ID above the ID limit, the highest ID that the
+// node may assign. Here an earlier message has an ID far above the limit, and may or may not be
+// stored. If it is, subscribers will get it after the new message, so the new message needs a lower
+// ID. Even that lower ID could exceed the limit.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -64,8 +64,8 @@ func TestBlockingReadIsNotCountedAsSubscriber(t *testing.T) {
 		}
 	}
 	counts(0)
-	// Add a real subscriber to sinks[0]. That sink already has a blocking read of the key, from the
-	// call of follow above. Only the subscriber must be counted.
+	// Add a subscriber in the same event loop (sinks[0]) as the blocking read above. The key's
+	// number of subscribers must include the subscriber, and must not include the blocking read.
 	subscribe(t, h, sinks[0], "k", 2)
 	counts(1)
 	follow(t, h, sinks[1], "k", 3)

@@ -123,10 +123,10 @@ func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
-// An append has an unknown outcome. The hub then resets the state of the key's channel, as it does
-// for channels without subscribers when the owners of keys change. The reset must not make the hub
-// forget the append: if the append arrives after newer messages were emitted, the store must still
-// refuse it.
+// In this test, the hub stops waiting for an append that is still on its way to the store. The hub
+// then resets the state of the key's channel, as it does for channels without subscribers when the
+// owners of keys change. The reset must not make the hub forget the append: if the append reaches
+// the store after subscribers have got newer messages, the store must still refuse it.
 func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -293,12 +293,13 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	})
 }
 
-// While its store is unreachable, a node without a cluster cannot register as the owner of a key.
-// It must still deliver the key's messages that need no storing.
+// Even a node without a cluster registers in the store as the owner of a key, so that the store
+// refuses delayed appends to the key. While the store is unreachable, the node cannot register. It
+// must still deliver messages that need no storing.
 //
-// There is one exception. While any append of the node has an unknown outcome, an unstored message
-// could overtake the message in that append. Pushes must then fail for keys that the node has not
-// registered for.
+// There is one exception: while a delayed append may still reach the store, such pushes must fail
+// for keys that the node has not registered for. Without the registration, the node cannot rule out
+// that the new message overtakes a message that is stored late.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -391,9 +392,9 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 }
 
 // A key gets three appends: the first has an unknown outcome, the second succeeds, and the third
-// has an unknown outcome again. The hub then emits messages that are never stored. Their IDs must
-// lie between those of the second and the third append. When the third append turns out to be
-// stored, its message can then follow them in ID order.
+// has an unknown outcome again. Subscribers get the third message only when it turns out to be
+// stored. Before that, they get some messages that need no storing. They must get all messages in
+// ID order, so those messages need IDs between the IDs of the second and the third message.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -417,11 +418,12 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// The append of the message "late" has an unknown outcome. The next push is a duplicate: it repeats
-// the idempotency key of an older message. The duplicate succeeds without storing anything, so the
-// outcome for "late" is still unknown. The message "live", which is never stored and is emitted
-// next, must therefore get a lower ID than "late". When "late" turns out to be stored, it can then
-// follow in ID order.
+// The append of the message "late" has an unknown outcome. The next push repeats the idempotency
+// key of an older message. It succeeds without storing anything, so the outcome for "late" is still
+// unknown.
+//
+// Subscribers then get "live", which needs no storing, and get "late" only afterwards, when it
+// turns out to be stored. They must get messages in ID order, so "live" needs the lower ID.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

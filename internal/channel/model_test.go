@@ -34,8 +34,8 @@ type model struct {
 type modelKey struct {
 	stored         []int64 // IDs of the stored messages
 	newestReceived int64   // newest ID that any subscriber has received
-	// newestInChannel is like newestReceived, but is reset to 0 when the key's last reader leaves
-	// or the hub restarts.
+	// newestInChannel is like newestReceived, but is reset to 0 when the key has no subscriber or
+	// blocking read left, or the hub restarts.
 	newestInChannel int64
 }
 
@@ -54,8 +54,8 @@ type modelReader struct {
 	channel        *channel.Channel
 	from           int   // number of messages posted to the channel before the reader joined
 	startID        int64 // the reader ignores messages up to this ID
-	// resumedUpTo is the highest ID up to which a resume of this reader has read the store
-	// (Page.UpTo). Messages that are posted later must have higher IDs.
+	// resumedUpTo is the highest Page.UpTo that Hub.Resume has returned for this reader. Messages
+	// that the hub sends to the reader afterwards must have higher IDs.
 	resumedUpTo int64
 	want        []int64
 }

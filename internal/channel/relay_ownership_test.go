@@ -11,8 +11,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// AwaitNonOwnerWrites reports every key that the hub has appended to without owning it, and does
-// not return an empty result before its context ends.
+// AwaitNonOwnerWrites reports every key that the hub has appended to without owning it. Each call
+// blocks until it has a key to report, or its context ends.
 func TestAllNonOwnerWritesAreReported(t *testing.T) {
 	t.Parallel()
 	b, _ := openHub(t, &sharedStore{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {

@@ -9,13 +9,13 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A resuming client must get a gap notice for a deleted message, even on a node that cannot reach
-// the key's owner and therefore stores and emits the messages itself.
+// A resuming client must be told that it has missed a deleted message, even on a node that cannot
+// reach the key's owner and therefore stores the messages itself.
 //
-// In this test, the key's only subscriber leaves and a new one arrives, which makes the node choose
-// a new start ID for the key. A resuming client reads the store only up to that ID. If the node
-// chose an ID below the deleted message, the gap would go unnoticed. The test checks this with a
-// client that resumes during the next push.
+// The test pushes two messages and deletes the second. The key's only subscriber then leaves and a
+// new one arrives, which makes the node recompute Channel.highWater. A resuming client reads the
+// store only up to that ID, so it must not drop below the ID of the deleted message. The test
+// checks this with a client that resumes during the next push.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
@@ -48,9 +48,10 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		return r.ID
 	}
 
-	// Let a client resume during the first push, so that the channel learns the key's last stored
-	// ID from the store. The test needs a channel that knows this ID, but has never heard from the
-	// key's owner.
+	// The test needs a channel that knows the key's last stored ID, but has never heard from the
+	// key's owner. So subscribe, and set whileOwning, which makes the store's hook call Resume
+	// during the first push. At that moment the channel does not know the ID yet, and Resume reads
+	// it from the store.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())

@@ -141,7 +141,7 @@ func (f *feeder) Flush() {
 	}
 }
 
-// run passes the queued items to the receiving member until ctx ends.
+// run passes the queued messages and BeginFeed calls to the receiving node, f.to, until ctx ends.
 func (f *feeder) run(ctx context.Context) {
 	for {
 		select {
@@ -169,8 +169,8 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// connect sets the member that receives the messages of f, starting with the next call of f.begin.
-// A nil member breaks the link.
+// connect sets the node that receives the messages of f, starting with the next call of f.begin. If
+// that node is nil, the messages are dropped, as if the connection between two nodes had broken.
 func (f *feeder) connect(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -486,8 +486,9 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo resumes the key after the given message ID. It checks that Resume returns the final
-// page, and that this page reports a gap that ends at the ID in the argument "last".
+// checkGapUpTo calls Resume for a client that has the key's messages up to the argument "id". It
+// checks that Resume returns the final page, and that this page reports a gap that ends at the ID
+// in the argument "last".
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -515,10 +516,10 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 }
 
 // Node "a" owns the key, and stores the messages 1 and 2. Message 2 is deleted. Only then does node
-// "b" subscribe to the key at "a". A client that has message 1 resumes at "b", at a moment when "a"
-// has stored message 3 but has not sent it to "b". Hub.Resume must report that the client missed
-// message 2. Node "b" would not notice this gap later, because "b" itself expects only messages
-// after message 2.
+// "b" subscribe to the key at "a", so "b" expects only messages after message 2. A client that has
+// message 1 resumes at "b", at a moment when "a" has stored message 3 but has not sent it to "b".
+// Hub.Resume must report that the client missed message 2. If it did not, "b" would never report
+// the gap, because "b" itself has missed nothing.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, onlyLast := range map[string]bool{"all": false, "the last": true} {
@@ -550,13 +551,12 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 }
 
 // A client that has message 1 resumes at node "b", which does not own the key. Message 2 has been
-// deleted. To detect this gap, the resume would read message 3 from the store, because message 3
-// names message 2 as its predecessor. But message 3 is deleted too, just before the client resumes,
-// so the resume ends without a gap notice.
+// deleted. Resume would detect this gap by reading message 3, which names message 2 as its
+// predecessor. But message 3 has just been deleted from the store, too, so Resume reports no gap.
 //
-// The owner's copy of message 3 reaches "b" only after the resume, too late for that check. So "b"
-// must disconnect the client instead of sending it message 3. The client's next resume reports the
-// gap.
+// The owner still sends message 3 to "b", where it arrives after Resume has returned. Node "b" must
+// disconnect the client instead of sending it message 3. When the client resumes again, "b" knows
+// the key's last ID, and reports the gap.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -605,8 +605,8 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	// When this hook runs, node "b" has noticed that it missed the deleted message, but has not
-	// emitted the next message yet.
+	// When this hook runs, node "b" has noticed that it missed the message "gone", but has not yet
+	// sent the message "2" to its subscriber.
 	backend.beforeClaim = func() {
 		if resumed.Swap(true) {
 			return
@@ -632,9 +632,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
 		// Push to many other keys, to raise the highest ID that node "b" has assigned
-		// (bucket.lastID). Node "a" may then give its message for "k" a lower ID. If the new
-		// subscriber at "b" accepted only IDs above bucket.lastID, it would wrongly skip that
-		// message.
+		// (bucket.lastID). Node "a" assigns IDs independently, so its message for "k" can have an
+		// ID below that value. If the new subscriber at "b" accepted only IDs above bucket.lastID,
+		// it would wrongly skip that message.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -776,12 +776,12 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 }
 
 // A new subscriber, on any node, must not make pushes fail while the store is unreachable. The test
-// pushes messages that are never stored.
+// pushes messages that need no storing.
 //
-// Message IDs are timestamps, but a node assigns them only up to a limit that it has saved in the
-// store. During the outage, the limit cannot be raised, and the current time passes it. If the
-// subscriber expected only IDs after the current time, the next message would need an ID above the
-// limit, and its push would fail.
+// Each new subscriber is given a start ID, and later messages must get higher IDs. IDs are
+// timestamps, but a node assigns them only up to a limit that it has saved in the store. During the
+// outage, the current time passes that limit. If the start ID were the current time, the next
+// message would need an ID above the limit, and its push would fail.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {
@@ -852,9 +852,10 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	// Push to many other keys, to raise the highest ID that node "b" has assigned in each bucket
-	// (bucket.lastID). Node "a" then stores a message for "k" with a lower ID. If the new
-	// subscriber at "b" started after bucket.lastID, it would wrongly skip that message.
+	// Push to so many other keys that node "b" assigns a recent ID in every bucket (bucket.lastID),
+	// including the bucket of "k". A client then subscribes to "k" at "b", and node "a" stores a
+	// message with a lower ID. If the client accepted only IDs above bucket.lastID, it would
+	// wrongly skip that message.
 	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}
@@ -1021,9 +1022,10 @@ func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	}
 }
 
-// A node does not know yet that another node now owns its keys. It stores messages for more keys
-// than its cache of channels can hold. Hub.UpdateOwnership must still return all those keys, even
-// the ones whose channels were removed, so that the new owner can be told to read their messages.
+// Node "b" has taken over all keys, but node "a" does not know that yet. Node "a" stores messages
+// for more keys than its cache of channels can hold. When "a" learns of the change, its
+// UpdateOwnership must return all those keys, even the ones whose channels were removed, so that
+// "b" can be told to read their messages.
 func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000

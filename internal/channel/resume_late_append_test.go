@@ -225,8 +225,8 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 		a.Unsubscribe(sink.id, c)
 		s.isDown.Store(false)
 		if err := s.applyDelayed(t); err != nil || unstored.Err != nil {
-			// The store refused the delayed append, or the push of "live" failed. Either way, no
-			// client has seen an ID that would make it skip a stored message.
+			// The danger is that a client resumes after the ID of "live", and so skips "late". That
+			// cannot happen here: either the store refused "late", or the push of "live" failed.
 			return
 		}
 		m.Payload = []byte("again")

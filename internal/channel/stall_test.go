@@ -66,7 +66,7 @@ func makeUnknown(results []error) []error {
 	return results
 }
 
-// A push whose message is never stored waits for earlier appends to its own key, but not for
+// A push that does not ask for storage waits for earlier appends to its own key, but not for
 // hanging appends to other keys. This holds even if the keys share a hash bucket, and even if the
 // push must first read its key's last ID from the store.
 func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
@@ -101,7 +101,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 			}
 		}
 
-		for range 3 { // let the appends of the three stored pushes above return
+		for range 3 { // let the three blocked appends return
 			s.answer <- keepResults
 		}
 		stored.Wait()

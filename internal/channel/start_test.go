@@ -16,8 +16,9 @@ import (
 // asyncResult records the receipts that Hub.Start passes to its callback.
 type asyncResult struct {
 	receipts chan []message.Receipt
-	flushed  chan bool // signals that the sink was flushed after the callback of Start had run
-	isDone   atomic.Bool
+	// gets a value for each call of Sink.Flush that follows the callback of Start
+	flushed chan bool
+	isDone  atomic.Bool
 }
 
 func newAsyncResult(s *sink) *asyncResult {

@@ -54,7 +54,7 @@ func (s *remoteStore) ClaimKeyBatch(ctx context.Context, claims []store.Claim) [
 	return results
 }
 
-// mustStore pushes a stored message and returns its ID.
+// mustStore executes the push p, checks that its message was stored, and returns the message ID.
 func mustStore(t *testing.T, h *channel.Hub, p message.Push) int64 {
 	t.Helper()
 	r := publish(t, h, p)[0]
@@ -149,10 +149,10 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	}
 }
 
-// resumeAfterAnswer resumes the key "k" while a message is being appended to it. The argument
-// "answered" is the time at which that append returns. The resume must not return the appended
-// message before that time, because the store's replicas may not have the message yet, and a
-// failover could lose it.
+// resumeAfterAnswer calls Resume for the key "k", as a reconnecting client would, while a message
+// is being appended. The test will let that append return at the time "answered". Resume must not
+// return the message before then, because the store's replicas may not have it yet, and a failover
+// could lose it.
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	page, err := h.Resume(t.Context(), "k", 0, true)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
@@ -174,8 +174,8 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
 		// IDs are timestamps, but the fake clock stands still, and each push needs a higher ID than
-		// the last. These pushes therefore get IDs ahead of the clock. The first ID that node "b"
-		// derives from the clock is then too low.
+		// the last. These pushes at node "a" therefore get IDs ahead of the clock. The first ID
+		// that node "b" derives from the clock is lower than theirs.
 		for range 3 {
 			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}

@@ -98,10 +98,10 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	})
 }
 
-// The node holds back a message M, because it does not know whether M was stored. Next comes the
-// push of a message N that needs no storing. N would be emitted at once, and M only afterwards, if
-// M turns out to be stored. Messages must be emitted in ID order, so N needs a lower ID than M. In
-// this test no such ID is free, so the push of N fails.
+// The node holds back a message M, because it does not know whether M was stored. Next comes a
+// message N that needs no storing, which subscribers would get at once. If M turns out to be
+// stored, they get M after N, so N needs a lower ID than M. In this test, M has the ID right after
+// that of the previous message. No ID is left for N, so its push fails.
 func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
