@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The context of an append may end up to store_timeout/slackDivisor before the append's deadline.
-// This tolerance lets consecutive appends share one context.
+// The context of an append may expire earlier than the append's deadline. The difference is at most
+// the duration store_timeout divided by slackDivisor. This tolerance lets consecutive appends share
+// one context.
 const slackDivisor = 8
 
 // graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned

@@ -97,10 +97,12 @@ func (h *Hub) reschedule(at location) (touched SinkSet) {
 // key, and no pushes to the key are waiting. It clears the "scheduled" bit, which marks the key's
 // Channel as busy with such work. The caller holds the bucket's lock.
 //
-// If the work has failed, so that the store must still be read, unschedule arranges a later
-// attempt. If another node owns the key, its messages were held back during the work, so that they
-// would not overtake older messages from the store. Unless those older messages are still unread,
-// unschedule now sends the held messages to the subscribers.
+// If a read has failed, or the outcome of a write is unknown, unschedule arranges a later read of
+// the store.
+//
+// During the work, this node has held back new messages from the key's remote owner, because they
+// must not overtake older messages from the store. If the older messages have been read, unschedule
+// now sends the held messages to the subscribers.
 func (h *Hub) unschedule(at location) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled
