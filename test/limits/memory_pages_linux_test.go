@@ -27,6 +27,9 @@ func TestLargeFirstPagesKeepWithinTheBudget(t *testing.T) {
 		}
 		var reading sync.WaitGroup
 		for i, p := range peers {
+			// The small buffer has kept the pages in the node so far. From now on the client must read
+			// quickly, because the node closes clients if no page is freed for five seconds.
+			p.SetReadBuffer(1 << 20)
 			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
 			reading.Go(func() {
 				if _, err := io.CopyN(io.Discard, p.Reader, messages*size); err != nil {
