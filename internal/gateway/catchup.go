@@ -17,9 +17,8 @@ import (
 // are in its aux.catchUp.
 type catchUps struct {
 	waiting fair.Queue[id] // connections that wait for memory; see catchup_memory.go
-	// progressed is the time at which a waiting catch-up last got memory, or at which the first
-	// catch-up began to wait.
-	progressed time.Time
+	// waitingSince is the time at which a catch-up was last added to an empty queue.
+	waitingSince time.Time
 }
 
 // HasWaiting reports whether any catch-up waits for memory.

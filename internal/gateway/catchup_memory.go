@@ -77,7 +77,7 @@ func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
 	r.waitsForMemory = true
 
 	if cu.waiting.Len() == 0 {
-		cu.progressed = time.Now()
+		cu.waitingSince = time.Now()
 	}
 	cu.waiting.Add(l.peers.Address(l, c), c.id)
 	l.g.Stats.WaitingForMemory.Add(1)
@@ -99,14 +99,15 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 		}
 		cu.continueOne(l, id)
 	}
+	if continued > 0 {
+		l.g.catchUpProgress.Store(new(time.Now()))
+	}
 	switch {
 	case cu.waiting.Len() == 0:
 		return false
 	case continued == budget:
 		return true
-	case continued > 0:
-		cu.progressed = time.Now()
-	case time.Since(cu.progressed) <= maxMemoryWait:
+	case !cu.isStalled(l):
 	// One address uses nearly all memory, so close only its connections. The other clients are not
 	// at fault.
 	case l.g.topAddress.Load().exists():
@@ -116,6 +117,14 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	}
 	l.wakeAt(time.Now().Add(memoryPollInterval))
 	return more
+}
+
+// isStalled reports whether catch-ups have waited on this loop for the duration maxMemoryWait,
+// while no waiting catch-up of any loop has obtained memory. All loops count, because a loop that
+// frees memory gives it to its own catch-ups before the other loops notice.
+func (cu *catchUps) isStalled(l *loop) bool {
+	progress := l.g.catchUpProgress.Load()
+	return time.Since(cu.waitingSince) > maxMemoryWait && (progress == nil || time.Since(*progress) > maxMemoryWait)
 }
 
 // continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for

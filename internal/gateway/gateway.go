@@ -214,6 +214,7 @@ type Gateway struct {
 	addresses        addressCounts
 	samples          samples
 	topAddress       atomic.Pointer[topAddress]
+	catchUpProgress  atomic.Pointer[time.Time] // when a waiting catch-up of any loop last got memory
 	scans            scans
 	spare            poll.SpareDescriptor
 	protocolName     func(p Protocol, webSocket bool) string // see NameProtocols; set before Run

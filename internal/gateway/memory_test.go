@@ -3,6 +3,7 @@ package gateway
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -297,5 +298,49 @@ func TestUnprovenConnectionsHaveSmallMemoryShare(t *testing.T) {
 				t.Errorf("%d bytes are used, more than %d", f.loop.memory.Ledger.Total(), limits.MaxMemory)
 			}
 		})
+	}
+}
+
+// A loop that frees memory gives it to its own waiting catch-ups first. The catch-ups of another
+// loop may therefore wait long, although no client is stalled. That must close no connection.
+func TestProgressOnAnotherLoopPreventsClosing(t *testing.T) {
+	t.Parallel()
+	a, b := newFakeLoop(t.Fatalf, "o"), newFakeLoop(t.Fatalf, "o")
+	g := a.loop.g
+	b.loop.g, g.loops = g, []*loop{a.loop, b.loop}
+	limits := *g.limits.Load()
+	limits.MaxMemory = 4 * pageReserve
+	g.SetLimits(limits)
+	for range 7 {
+		a.keys.post("o", true)
+	}
+	a.deliver()
+	for range 20 {
+		a.join("o", 0)
+	}
+	b.join("o", 0)
+	if !b.loop.catchUp.HasWaiting() {
+		t.Fatal("the catch-up of the second loop does not wait for memory")
+	}
+	for waiting := g.Stats.WaitingForMemory.Load(); g.Stats.WaitingForMemory.Load() >= waiting; {
+		if !a.runJob() {
+			t.Fatal("no waiting catch-up of the first loop has continued")
+		}
+		a.deliver()
+		a.loop.memory.Enforce(a.loop, turnBudget)
+	}
+
+	b.loop.catchUp.waitingSince = time.Now().Add(-2 * maxMemoryWait)
+	b.loop.memory.Enforce(b.loop, turnBudget)
+	a.loop.drainInbox()
+	if got := g.Stats.Closed[Memory].Load(); got != 0 {
+		t.Errorf("%d connections were closed for memory, want 0", got)
+	}
+
+	g.catchUpProgress.Store(new(time.Now().Add(-2 * maxMemoryWait)))
+	b.loop.memory.Enforce(b.loop, turnBudget)
+	a.loop.drainInbox()
+	if g.Stats.Closed[Memory].Load() == 0 {
+		t.Error("no connection was closed, although no loop has made progress")
 	}
 }
