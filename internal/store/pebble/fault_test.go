@@ -169,9 +169,16 @@ func TestFullDisk(t *testing.T) {
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Healthy on a full disk = %v, want ENOSPC", err)
 	}
-	// Reads may fail here, if a commit was stalled on a full memtable when the disk became full.
-	if _, err := s.Info(t.Context(), h.keys[0].name); err == nil {
-		h.check(t, "on a full disk", s)
+	// If a write in the background is stalled on a full memtable, the store stops serving reads until
+	// the disk has space again. That can happen at any moment, even during a read.
+	for i := range h.keys {
+		k := &h.keys[i]
+		got, err := s.Range(t.Context(), k.name, 0, math.MaxInt64, false, 0, 0)
+		if err == nil {
+			k.check(t, "on a full disk", got, h.maxStored)
+		} else if _, infoErr := s.Info(t.Context(), k.name); !errors.Is(err, store.ErrUnavailable) || !errors.Is(infoErr, syscall.ENOSPC) {
+			t.Fatalf("on a full disk: Range(%s) = %v, and then Info = %v; want both refused because of ENOSPC", k.name, err, infoErr)
+		}
 	}
 	f.heal()
 	h.awaitRecovery(t, s)
