@@ -35,6 +35,7 @@ type Message struct {
 	Form    Form
 	Text    bool   // Payload is known to be UTF-8; false means unchecked
 	Payload []byte // shared, never changed
+	Meta    *Meta  // the sender and tags; nil if there are none
 }
 
 // Stored reports whether m was stored for clients that are offline.
@@ -57,6 +58,7 @@ type Push struct {
 	IdemKey []byte
 	IDs     IDRange // range in which the message ID must lie; zero lets the node choose the ID
 	Trim    Trim    // old messages to remove when this message is stored; zero means none
+	Meta    *Meta   // the sender and tags; nil if there are none
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.

@@ -1,0 +1,128 @@
+package message
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+)
+
+// Meta describes a message, apart from its payload. Most messages have none, and their Meta is nil.
+// Like a payload, a Meta is shared and must not be changed once it has been pushed.
+type Meta struct {
+	Sender *Sender           // the client that published the message; nil if a backend pushed it
+	Tags   map[string]string // labels that a backend has set, which subscribers see
+}
+
+// Sender identifies the client that published a message. The node sets it from the client's
+// credentials, so a client cannot choose it.
+type Sender struct {
+	User    string // empty for an anonymous client
+	Client  string // the ID of the client's connection
+	Info    string // compact JSON from the client's connection token, or empty
+	KeyInfo string // compact JSON from the client's token for the key, or empty
+}
+
+// The encoding of a Meta is a sequence of fields. Each field is one byte for its kind, the length
+// of its value as a varint, and the value. Stores keep this encoding, so the numbers must not
+// change. A decoder skips the kinds that it does not know, so later versions can add some.
+const (
+	metaUser     = 1 // always present if there is a sender
+	metaClient   = 2
+	metaInfo     = 3
+	metaKeyInfo  = 4
+	metaTagName  = 5 // followed by metaTagValue
+	metaTagValue = 6
+)
+
+// ErrMeta means that bytes are not the encoding of a Meta.
+var ErrMeta = errors.New("malformed metadata of a message")
+
+// Encode appends the encoding of m to dst. If m is nil or empty, it appends nothing.
+func (m *Meta) Encode(dst []byte) []byte {
+	if m == nil {
+		return dst
+	}
+	if s := m.Sender; s != nil {
+		dst = appendMetaField(dst, metaUser, s.User)
+		for i, value := range [...]string{s.Client, s.Info, s.KeyInfo} {
+			if value != "" {
+				dst = appendMetaField(dst, metaClient+byte(i), value)
+			}
+		}
+	}
+	if len(m.Tags) == 0 {
+		return dst
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Tags)) {
+		dst = appendMetaField(dst, metaTagName, name)
+		dst = appendMetaField(dst, metaTagValue, m.Tags[name])
+	}
+	return dst
+}
+
+func appendMetaField(dst []byte, kind byte, value string) []byte {
+	return append(binary.AppendUvarint(append(dst, kind), uint64(len(value))), value...)
+}
+
+// DecodeMeta returns the Meta that Encode has encoded, or ErrMeta. The result is nil if encoded is
+// empty, and never shares memory with encoded.
+func DecodeMeta(encoded []byte) (*Meta, error) {
+	if len(encoded) == 0 {
+		return nil, nil
+	}
+	var values [metaTagValue + 1]string // the latest value of each kind
+	m, text := new(Meta), string(encoded)
+	for at := 0; at < len(encoded); {
+		kind := encoded[at]
+		size, n := binary.Uvarint(encoded[at+1:])
+		if at += 1 + n; n <= 0 || size > uint64(len(encoded)-at) {
+			return nil, ErrMeta
+		}
+		if int(kind) < len(values) {
+			values[kind] = text[at : at+int(size)]
+		}
+		at += int(size)
+		switch kind {
+		case metaUser:
+			m.Sender = new(Sender)
+		case metaTagValue:
+			if m.Tags == nil {
+				m.Tags = map[string]string{}
+			}
+			m.Tags[values[metaTagName]] = values[metaTagValue]
+		}
+	}
+	if m.Sender != nil {
+		*m.Sender = Sender{values[metaUser], values[metaClient], values[metaInfo], values[metaKeyInfo]}
+	}
+	return m, nil
+}
+
+// metaTagOverhead is the number of bytes that a tag counts in addition to its name and value, so
+// that a limit on bytes also limits the number of tags.
+const metaTagOverhead = 16
+
+// Size returns the number of bytes with which m counts towards limits. It is 0 if m is nil.
+func (m *Meta) Size() int {
+	if m == nil {
+		return 0
+	}
+	return m.size()
+}
+
+func (m *Meta) size() (n int) {
+	if s := m.Sender; s != nil {
+		n = len(s.User) + len(s.Client) + len(s.Info) + len(s.KeyInfo)
+	}
+	for name, value := range m.Tags {
+		n += len(name) + len(value) + metaTagOverhead
+	}
+	return n
+}
+
+// Size returns the number of bytes with which m counts towards limits: its payload and its Meta.
+func (m *Message) Size() int { return len(m.Payload) + m.Meta.Size() }
+
+// Size returns the number of bytes with which p counts towards limits: its payload and its Meta.
+func (p *Push) Size() int { return len(p.Payload) + p.Meta.Size() }
