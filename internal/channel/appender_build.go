@@ -32,7 +32,7 @@ func (w *keyBatch) takePushes(b *batch) {
 	x := w.channel.extra
 	n := 0
 	for n < len(x.queue) && b.bytes < maxBatchBytes {
-		b.bytes += len(x.queue[n].push.Payload)
+		b.bytes += x.queue[n].push.Size()
 		n++
 	}
 	w.pushes = x.queue[:n:n]
@@ -114,10 +114,15 @@ func (k *idClock) assignInBatch(w *keyBatch, newest int64, p *pendingPush, now t
 
 // add adds an entry for the push p to the batch. p must already have its message ID.
 func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
+	meta := p.push.Meta
+	if p.dropsMeta {
+		meta = nil
+	}
 	b.entries = append(b.entries, store.Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
 		Message: message.Message{
 			Key: p.push.Key, ID: p.id, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
+			Meta: meta,
 		},
 	})
 	if p.arrived.Before(b.oldestPush) {

@@ -64,7 +64,7 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 		// anyway, but its field Prev, which should hold that ID, is not valid.
 		e.stats.PrevUnknown.Add(1)
 	}
-	m := &message.Message{Key: p.push.Key, ID: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+	m := &message.Message{Key: p.push.Key, ID: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload, Meta: p.push.Meta}
 	touched, subscribers := e.emit(c, m)
 	p.acknowledge(m.ID, false, subscribers)
 	return touched
@@ -77,7 +77,7 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	subscribers := 0
 	if e.patterns.matches(p.push.Key) {
-		m := &message.Message{Key: p.push.Key, ID: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+		m := &message.Message{Key: p.push.Key, ID: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload, Meta: p.push.Meta}
 		touched, subscribers = e.postPatterns(m)
 	}
 	p.acknowledge(p.id, false, subscribers)
@@ -213,7 +213,7 @@ func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	for len(x.held) > 0 && x.held[0].ID < below {
 		m := x.held[0]
 		x.held[0] = nil
-		x.held, x.heldBytes = x.held[1:], x.heldBytes-len(m.Payload)
+		x.held, x.heldBytes = x.held[1:], x.heldBytes-m.Size()
 		touched |= e.emitFromFeed(c, m)
 	}
 	if len(x.held) == 0 {

@@ -25,6 +25,10 @@ type Config struct {
 	// for any key. Owns is called often, with locks held.
 	Owns func(key string) bool
 
+	// HasOldNodes reports whether the store may be read by nodes that do not know message.Meta.
+	// Messages are then stored without it. HasOldNodes may be nil, and must not block.
+	HasOldNodes func() bool
+
 	MaxKeyBytes          int           // default: message.MaxKeyBytes
 	MaxMessageBytes      int           // default: 1 MiB
 	MaxSubscribersPerKey int           // default: unlimited

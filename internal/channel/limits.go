@@ -37,7 +37,7 @@ func (l *limits) checkPush(p *message.Push) error {
 	if limit := l.maxMessageBytes.Load(); int64(len(p.Payload)) > limit {
 		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
 	}
-	return nil
+	return p.Meta.Check()
 }
 
 // checkIdemKey checks a push that has an idempotency key. It returns an error if the idempotency

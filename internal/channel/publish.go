@@ -40,6 +40,7 @@ type pendingPush struct {
 	// id then holds that message's ID. The push stays in the channel's queue only so that it is
 	// acknowledged in order.
 	isDuplicate bool
+	dropsMeta   bool  // the message is stored without its Meta; see Config.HasOldNodes
 	requeues    int32 // how often the push went back into the channel's queue to be tried again
 }
 
@@ -109,6 +110,7 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 		p.fail(err)
 		return 0
 	}
+	p.dropsMeta = p.push.Meta != nil && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
 	hash := h.table.hash(p.push.Key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()

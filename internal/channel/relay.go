@@ -280,13 +280,13 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 func (c *Channel) holdBack(m *message.Message) {
 	x := c.ensureExtra()
 	x.held = append(x.held, m)
-	for x.heldBytes += len(m.Payload); len(x.held) > maxHeldMessages || x.heldBytes > maxHeldBytes && len(x.held) > 1; {
+	for x.heldBytes += m.Size(); len(x.held) > maxHeldMessages || x.heldBytes > maxHeldBytes && len(x.held) > 1; {
 		oldest := x.held[0]
 		if oldest.Stored() {
 			c.state |= needsSync
 			x.mustReadAgain = true
 		}
-		x.heldBytes -= len(oldest.Payload)
+		x.heldBytes -= oldest.Size()
 		x.held[0] = nil
 		x.held = x.held[1:]
 	}

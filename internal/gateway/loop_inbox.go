@@ -101,4 +101,4 @@ func (b *inbox) awaitSpace() {
 
 // inboxCost returns the bytes that an undelivered message counts for: its payload plus an estimated
 // overhead.
-func inboxCost(m *message.Message) int64 { return int64(len(m.Payload)) + 64 }
+func inboxCost(m *message.Message) int64 { return int64(m.Size()) + 64 }

@@ -3,6 +3,7 @@ package message
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -102,6 +103,17 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 // metaTagOverhead is the number of bytes that a tag counts in addition to its name and value, so
 // that a limit on bytes also limits the number of tags.
 const metaTagOverhead = 16
+
+// MaxMetaBytes is the highest Size that the Meta of a push may have.
+const MaxMetaBytes = 64 << 10
+
+// Check returns an error that wraps ErrTooLarge if the size of m exceeds MaxMetaBytes.
+func (m *Meta) Check() error {
+	if size := m.Size(); size > MaxMetaBytes {
+		return fmt.Errorf("%w: its sender and tags have %d bytes, and the limit is %d", ErrTooLarge, size, MaxMetaBytes)
+	}
+	return nil
+}
 
 // Size returns the number of bytes with which m counts towards limits. It is 0 if m is nil.
 func (m *Meta) Size() int {

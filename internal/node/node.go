@@ -156,6 +156,7 @@ func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 	}
 	if cfg.ClusterRegistry != "" {
 		o.owns = func(key string) bool { return n.member.cluster.Owns(key) }
+		o.hasOldNodes = func() bool { return n.member.cluster.MayHaveOldNodes() }
 	}
 	if err := n.openHub(ctx, o); err != nil {
 		return err

@@ -30,11 +30,12 @@ var ErrIncompatible = store.ErrIncompatible
 // failures are temporary: Redis may be unreachable, loading its data, full or electing a master, or
 // gopush's user may not exist yet.
 type storeOpener struct {
-	cfg    *config.Config
-	driver storeDriver
-	now    func() time.Time
-	owns   func(key string) bool // nil without a cluster; called only after the hub has started
-	log    *slog.Logger
+	cfg         *config.Config
+	driver      storeDriver
+	now         func() time.Time
+	owns        func(key string) bool // nil without a cluster; called only after the hub has started
+	hasOldNodes func() bool           // like owns
+	log         *slog.Logger
 
 	process store.Process // describes this node to other nodes that use the same store
 
@@ -87,7 +88,7 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 		}
 	}
 	hc := hubConfig(o.cfg, o.store, o.now, partLogger(o.log, "channel"))
-	hc.Owns = o.owns
+	hc.Owns, hc.HasOldNodes = o.owns, o.hasOldNodes
 	if o.hub, err = channel.Open(ctx, hc); err != nil {
 		return fmt.Errorf("read mid limits: %w", err)
 	}

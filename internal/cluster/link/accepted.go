@@ -21,10 +21,12 @@ type acceptedConn struct {
 	sink         *sink
 	peer         Hello     // the peer's last Hello; written by the reader with links.mu held
 	peerMaxBytes int       // max_message_bytes of the peer
+	acceptsMeta  bool      // the peer supports featureUsers; set before the link is added to the sink
 	upSince      time.Time // when the link came up; set before the link is added to Links.accepted
 
-	in        input           // Only the reading goroutine uses this group of fields.
-	call      []message.Push  // pushes received so far for a Publish call that is not complete yet
+	in        input          // Only the reading goroutine uses this group of fields.
+	call      []message.Push // pushes received so far for a Publish call that is not complete yet
+	nextMeta  nextMeta
 	callBytes int             // approximate memory size of the incomplete call, in bytes
 	calls     uint64          // number of Publish calls received from the peer
 	posted    channel.SinkSet // sinks that need a flush
@@ -73,6 +75,7 @@ func (ls *Links) serveAccepted(ctx context.Context, h pendingConn) {
 	if peer.Probe || ls.isSelf(peer.Hello) {
 		return
 	}
+	a.acceptsMeta = peer.supports(featureUsers)
 	a.setPeer(peer)
 	ls.secrets.remember(peer.Name, a.in.auth.currentSecret())
 	ls.addAccepted(a)
@@ -195,9 +198,12 @@ func (a *acceptedConn) handleBuffered() error {
 		if err != nil || args == nil {
 			return err
 		}
-		if string(args[0]) == "PUSH" {
+		switch string(args[0]) {
+		case "PUSH":
 			err = a.handlePush(args[1:])
-		} else {
+		case "META":
+			err = a.nextMeta.set(args[1:])
+		default:
 			err = a.handleCommand(string(args[0]), args[1:])
 		}
 		if err != nil {

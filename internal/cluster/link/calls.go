@@ -35,7 +35,7 @@ const pushOverheadBytes = 128
 // pushBytes returns the bytes that pushes count towards MaxQueueBytes while they wait for receipts.
 func pushBytes(pushes []message.Push) (bytes int) {
 	for i := range pushes {
-		bytes += len(pushes[i].Payload) + len(pushes[i].Key) + pushOverheadBytes
+		bytes += pushes[i].Size() + len(pushes[i].Key) + pushOverheadBytes
 	}
 	return bytes
 }
@@ -149,6 +149,9 @@ func (d *dialledConn) publish(pushes []message.Push, done func([]message.Receipt
 	for i := range pushes {
 		if p := &pushes[i]; len(p.Payload) > limit || len(p.Key)+len(p.IdemKey) > frameSlackBytes/2 {
 			return wrapError(message.ErrTooLarge, "%v: %d bytes, node %s takes %d", message.ErrTooLarge, len(p.Payload), d.link.name, limit)
+		}
+		if err := pushes[i].Meta.Check(); err != nil {
+			return err
 		}
 	}
 	bytes, now := pushBytes(pushes), time.Now()

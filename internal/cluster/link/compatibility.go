@@ -18,9 +18,14 @@ const (
 	// node, which forwards them with Link.FeedClient.
 	featureFeed   = "feed"
 	featureInform = "inform" // the node answers operators' queries from other nodes
+	// featureUsers means that the node knows about users: it accepts the sender and the tags of a
+	// message, and answers queries about users and presence.
+	featureUsers = "users"
 )
 
-func features() []string { return []string{featureRenew, featureReach, featureFeed, featureInform} }
+func features() []string {
+	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers}
+}
 
 func (h Hello) supports(feature string) bool { return slices.Contains(h.Features, feature) }
 

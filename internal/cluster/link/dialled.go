@@ -21,10 +21,12 @@ type dialledConn struct {
 	addr         string
 	conn         net.Conn
 	peerMaxBytes atomic.Int64 // max_message_bytes of the peer
+	acceptsMeta  atomic.Bool  // the peer supports featureUsers
 
 	in               input // Only the reading goroutine uses this group of fields.
 	posted           bool  // messages or receipts were delivered since the last Handler.Flush
 	lastKey          string
+	nextMeta         nextMeta
 	lastTimeoutCheck time.Time // when failTimedOutCalls last checked the calls
 	peerLeft         bool      // the peer announced that it is leaving
 
@@ -77,6 +79,7 @@ func newDialledConn(l *Link, conn net.Conn, addr string) *dialledConn {
 // setPeer records the peer's Hello.
 func (d *dialledConn) setPeer(h wireHello) {
 	d.peerMaxBytes.Store(int64(h.MaxMessageBytes))
+	d.acceptsMeta.Store(h.supports(featureUsers))
 	d.link.setHello(h.Hello)
 	d.in.limits = frameLimits(d.maxPayload())
 }
@@ -233,6 +236,9 @@ func (d *dialledConn) handleFrame(args [][]byte) error {
 		}
 		return err
 	}
+	if string(kind) == "meta" {
+		return d.nextMeta.set(args)
+	}
 	if string(kind) == "receipts" && len(args) >= 5 {
 		return d.handleReceipts(args)
 	}
@@ -323,6 +329,7 @@ func (d *dialledConn) parseMessage(args [][]byte) (*message.Message, error) {
 	d.link.links.Stats.Received.Add(1)
 	m := &message.Message{
 		Key: d.lastKey, ID: id, Prev: prev, GID: int(gid), Form: message.Form(form), Payload: append([]byte(nil), args[6]...),
+		Meta: d.nextMeta.take(),
 	}
 	if expires != 0 {
 		m.Expires = time.UnixMilli(expires)

@@ -60,6 +60,8 @@
 //
 //	PUSH KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]]
 //	    Apply a forwarded push; never forward it again. Answer: receipts.
+//	META DATA                         (feature "users")
+//	    The sender and tags of the next PUSH, as message.Meta encodes them.
 //	FOLLOW KEY MID
 //	    Send all messages of KEY. This node has emitted those up to MID.
 //	    Answer: followed or refused.
@@ -115,6 +117,8 @@
 //	    KEY is not followed.
 //	message KEY MID PREV GID EXPIRES FORM PAYLOAD
 //	    EXPIRES is in milliseconds since 1970, and 0 for unstored messages.
+//	meta DATA                         (feature "users")
+//	    The sender and tags of the next message or pmessage.
 //	dropped KEY
 //	    KEY is no longer followed, because the link's queue was full or the owner changed.
 //	    The dialling end must FOLLOW it again.

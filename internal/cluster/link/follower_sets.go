@@ -124,7 +124,7 @@ const maxBuffered = 4096
 // be sent after the confirmation. If the buffer becomes too large, it discards all messages and
 // sets w.lost.
 func (w *setWork) buffer(m *message.Message, maxBytes int) {
-	if w.bytes += len(m.Payload); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
+	if w.bytes += m.Size(); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
 		w.lost, w.buffered = true, nil
 	}
 	if !w.lost {

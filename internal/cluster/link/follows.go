@@ -260,7 +260,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	for _, m := range buffered {
 		if g.pattern || m.ID > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
-			s.writeTo(s.byIndex[at.link], m.Payload)
+			s.writeTo(s.byIndex[at.link], m)
 		}
 	}
 	return true

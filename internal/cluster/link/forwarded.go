@@ -14,9 +14,10 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	if !ok {
 		return malformedError("PUSH")
 	}
+	p.Meta = a.nextMeta.take()
 	if more || a.call != nil {
 		a.call = append(a.call, p)
-		if a.callBytes += len(p.Payload) + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {
+		if a.callBytes += p.Size() + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {
 			return malformedError("a call of %d bytes", a.callBytes)
 		}
 		if more {

@@ -8,6 +8,9 @@ import (
 // addPush queues one push. The argument "more" is true if the next push belongs to the same call.
 // The caller must hold queue.mu.
 func (d *dialledConn) addPush(p *message.Push, more bool) {
+	if p.Meta != nil && d.acceptsMeta.Load() {
+		d.queue.addMeta(commandFrame, p.Meta)
+	}
 	n := countOptions(p, more)
 	b := d.queue.reserve(len(p.Key) + frameBytes)
 	b = resp.AppendArray(b, 3+n)

@@ -56,7 +56,7 @@ func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	}
 	s.frame = appendMessage(s.frame[:0], g, m)
 	for i := 0; i < len(g.members); {
-		if s.write(g, &g.members[i], m.Payload) {
+		if s.write(g, &g.members[i], m) {
 			i++
 		} else {
 			s.dropMember(ref, g, i)
@@ -85,27 +85,30 @@ func appendMessage(b []byte, g *followerSet, m *message.Message) []byte {
 	return appendBulkHeader(b, len(m.Payload))
 }
 
-// write queues the message that consists of s.frame and payload for one link of a follower set, and
-// reports whether the link's queue had space. The caller must hold s.mu.
-func (s *sink) write(g *followerSet, to *member, payload []byte) bool {
+// write queues m, whose header is in s.frame, for one link of a follower set, and reports whether
+// the link's queue had space. The caller must hold s.mu.
+func (s *sink) write(g *followerSet, to *member, m *message.Message) bool {
 	a := s.byIndex[to.link]
 	a.queue.mu.Lock()
-	if a.queue.size > 0 && a.queue.size+len(payload) > s.links.cfg.MaxQueueBytes {
+	if a.queue.size > 0 && a.queue.size+m.Size() > s.links.cfg.MaxQueueBytes {
 		a.droppedFollows = append(a.droppedFollows, followTarget{g.name, g.pattern})
 		a.queue.mu.Unlock()
 		s.links.Stats.Dropped.Add(1)
 		return false
 	}
 	a.queue.mu.Unlock()
-	s.writeTo(a, payload)
+	s.writeTo(a, m)
 	return true
 }
 
-// writeTo queues s.frame and payload for the given link, without checking the queue's size
-// limit. The caller must hold s.mu.
-func (s *sink) writeTo(a *acceptedConn, payload []byte) {
+// writeTo queues m, whose header is in s.frame, for the given link, without checking the queue's
+// size limit. The caller must hold s.mu.
+func (s *sink) writeTo(a *acceptedConn, m *message.Message) {
 	a.queue.mu.Lock()
-	a.queue.add(s.frame, payload)
+	if m.Meta != nil && a.acceptsMeta {
+		a.queue.addMeta(pushFrame, m.Meta)
+	}
+	a.queue.add(s.frame, m.Payload)
 	a.queue.mu.Unlock()
 	s.links.Stats.Relayed.Add(1)
 	s.markDirty(&a.queue)
