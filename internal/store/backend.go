@@ -9,9 +9,10 @@ type Backend interface {
 	Groups
 	Tokens
 	IDLimits
+	Items
 
 	// SetMaxStoredPerKey limits the messages of a key, with effect from the key's next append. 0
-	// means no limit.
+	// means no limit. [Entry.MaxStored] overrides it.
 	SetMaxStoredPerKey(n int)
 
 	// SetMaxGroupsPerKey limits the groups of a key and the consumers of a group. 0 means no limit.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -12,18 +13,26 @@ import (
 
 // Entry is a message to be appended to a store.
 //
-// The store must keep the message's Key, ID, Prev, GID, Form, Expires and Payload. The caller
-// has assigned the message ID. Prev is the ID that the key's last stored message must
+// The store must keep the message's Key, ID, Prev, GID, Form, Expires, Payload and Meta. The
+// caller has assigned the message ID. Prev is the ID that the key's last stored message must
 // have, 0 for a new key, or [AnyPrev]. Expires must be kept to the millisecond. It may be
 // [message.Never], which does not fit into an int64 of nanoseconds.
 type Entry struct {
 	message.Message
 	IdemKey []byte       // IdemKey is the idempotency key. It is empty if the push has none.
 	Trim    message.Trim // Trim is applied to the key after the entry, in the same commit.
+	// MaxStored limits the messages of the key after this entry, in place of the store's
+	// max_stored_per_key. It may be higher or lower. 0 means that the store's limit applies, and a
+	// negative value means no limit.
+	MaxStored int
 	// Owner is the process that appends; see [Epochs]. If it is nil, ownership is not checked. All
 	// entries of a key in one call have the same Owner.
 	Owner *Owner
 }
+
+// Limit returns the number of messages that the key may have after e, given the store's
+// max_stored_per_key. 0 means no limit.
+func (e *Entry) Limit(maxStoredPerKey int) int { return max(cmp.Or(e.MaxStored, maxStoredPerKey), 0) }
 
 // AnyPrev may be the Prev of a key's first entry in a call of Append, if the store implements
 // Epochs. The entry then follows the key's last message, whichever that is, provided that its ID is
@@ -90,8 +99,8 @@ func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as 
 // a record for each key; see [Info]. All methods must be safe for concurrent use.
 //
 // A change must be durable when its method returns without an error. A message must not be returned
-// after its Expires time, but the store may remove it later. If an append takes a key beyond
-// max_stored_per_key messages, the store removes expired messages first, and then the oldest.
+// after its Expires time, but the store may remove it later. If an append takes a key beyond its
+// limit ([Entry.Limit]), the store removes expired messages first, and then the oldest.
 //
 // A method fails with an error that wraps [ErrUnavailable] if the store cannot be reached or is
 // closed. A write whose outcome is not known fails with [ErrUnknown]. The package comment lists the
@@ -132,9 +141,10 @@ type Store interface {
 	Append(ctx context.Context, entries []Entry) []error
 
 	// Range returns the unexpired messages of key with from <= ID <= to, oldest first, or newest
-	// first if reverse is true. It returns at most limit messages and at most maxBytes of payload,
-	// where 0 means no limit. The first message is returned even if it exceeds maxBytes. The caller
-	// owns the slice and the payloads. An unknown key has no messages, which is not an error.
+	// first if reverse is true. It returns at most limit messages and at most maxBytes of payload
+	// and Meta (message.Message.Size), where 0 means no limit. The first message is returned even if
+	// it exceeds maxBytes. The caller owns the slice and the payloads. An unknown key has no messages,
+	// which is not an error.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 
 	// Info returns the record of key, without reading its messages.

@@ -54,7 +54,7 @@ type Config struct {
 	Now               func() time.Time // default: time.Now
 }
 
-// Store implements store.Store, store.Groups, store.Tokens and store.Epochs.
+// Store implements store.Store, store.Groups, store.Tokens, store.Items and store.Epochs.
 type Store struct {
 	groups.Rules
 
@@ -69,6 +69,7 @@ type Store struct {
 	highestRemovedID int64 // highest last ID of all removed records
 	bytes            int64 // sum of sizeOf over all messages
 	idemKeys         idemKeys
+	items            itemTable
 	tokens           map[string]map[[32]byte]token
 	limits           map[string]int64 // by node
 	epoch            store.Epoch      // Number is 0 before the first epoch
@@ -80,14 +81,15 @@ type Store struct {
 // record contains the messages, groups and counters of a key.
 type record struct {
 	messageList
-	key      string
-	seq      int64 // sequence number in the table; 0 until the record is added
-	last     int64
-	added    int64
-	since    int64
-	exists   bool              // see store.Info; table.setExists changes it
-	groups   map[string]*group // by name
-	lastUsed time.Time         // time of the last append or the last use of a group
+	key         string
+	seq         int64 // sequence number in the table; 0 until the record is added
+	last        int64
+	added       int64
+	since       int64
+	hasOwnLimit bool              // the last entry had a MaxStored, so Config.MaxStoredPerKey does not apply
+	exists      bool              // see store.Info; table.setExists changes it
+	groups      map[string]*group // by name
+	lastUsed    time.Time         // time of the last append or the last use of a group
 }
 
 var errClosed = fmt.Errorf("%w: memory store is closed", store.ErrUnavailable)
@@ -215,8 +217,9 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	r.added++
 	s.table.setExists(r, true)
 	r.lastUsed = now // the ID may be far in the past, so it cannot serve as the time
-	if s.cfg.MaxStoredPerKey > 0 {
-		r.limitTo(s.cfg.MaxStoredPerKey, now)
+	r.hasOwnLimit = e.MaxStored != 0
+	if limit := e.Limit(s.cfg.MaxStoredPerKey); limit > 0 {
+		r.limitTo(limit, now)
 	}
 	if e.Trim.Keep != 0 { // a negative Keep keeps nothing
 		r.limitTo(max(e.Trim.Keep, 0), now)
@@ -239,11 +242,11 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return collect(r.between(from, to, reverse, s.cfg.Now()), limit, maxBytes), nil
 }
 
-// collect returns deep copies of the first messages, within the limits of Range.
+// collect returns the first messages within the limits of Range, with copies of their payloads.
 func collect(messages iter.Seq[message.Message], limit, maxBytes int) (found []message.Message) {
 	bytes := 0
 	for m := range messages {
-		bytes += len(m.Payload)
+		bytes += m.Size()
 		if limit > 0 && len(found) == limit || maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			break
 		}
@@ -393,6 +396,7 @@ func (s *Store) Close() error {
 	defer s.mu.Unlock()
 	s.closed = true
 	s.table, s.tokens, s.limits, s.owners, s.idemKeys = table{}, nil, nil, nil, idemKeys{}
+	s.items = itemTable{}
 	return nil
 }
 
@@ -422,6 +426,7 @@ func (s *Store) sweep(now time.Time, appended int) {
 		limit = sweepIfFull
 	}
 	s.sweepRecords(now, limit)
+	s.items.sweep(now, limit)
 	if now.Sub(s.lastSweep) < sweepInterval {
 		return
 	}
@@ -453,7 +458,7 @@ func (s *Store) sweepRecords(now time.Time, limit int) {
 		}
 		before := r.bytes
 		r.dropExpired(now)
-		if isFull && s.cfg.MaxStoredPerKey > 0 { // the limit may have been lowered
+		if isFull && !r.hasOwnLimit && s.cfg.MaxStoredPerKey > 0 { // the limit may have been lowered
 			r.limitTo(s.cfg.MaxStoredPerKey, now)
 		}
 		s.bytes += int64(r.bytes - before)

@@ -10,18 +10,26 @@ import (
 // Approximate memory overheads, excluding payloads and key names.
 const (
 	messageBytes = 160
+	metaBytes    = 96
 	recordBytes  = 320
 	idemBytes    = 128
+	itemBytes    = 112
+	itemSetBytes = 128
 )
 
 const defaultMaxBytes = 1 << 30
 
 // sizeOf returns the approximate memory use of m in bytes.
-func sizeOf(m *message.Message) int { return messageBytes + len(m.Key) + len(m.Payload) }
+func sizeOf(m *message.Message) int {
+	if m.Meta != nil {
+		return messageBytes + metaBytes + len(m.Key) + m.Size()
+	}
+	return messageBytes + len(m.Key) + len(m.Payload)
+}
 
-// size returns the approximate memory use of all messages, records and idempotency keys in bytes.
+// size returns the approximate memory use of all messages, records, idempotency keys and items.
 func (s *Store) size() int64 {
-	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.idemKeys.len())*idemBytes
+	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.idemKeys.len())*idemBytes + s.items.bytes
 }
 
 // checkSpace returns an error if the store has reached MaxBytes.
@@ -51,6 +59,7 @@ func (s *Store) Space() (free, capacity int64) {
 	defer s.mu.Unlock()
 	if !s.closed && s.size() > s.cfg.MaxBytes/2 {
 		s.sweepRecords(s.cfg.Now(), sweepIfFull)
+		s.items.sweep(s.cfg.Now(), sweepIfFull)
 	}
 	return max(s.cfg.MaxBytes-s.size(), 0), s.cfg.MaxBytes
 }
