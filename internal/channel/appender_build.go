@@ -87,7 +87,7 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 			p.fail(err)
 			touched |= p.call.from
 		case p.push.Expire > 0:
-			b.add(p, prev, h.clock.currentOwner())
+			b.add(p, prev, h.clock.currentOwner(), h.cfg.MaxStored(p.push.Key))
 			remaining, prev = append(remaining, p), p.id
 		case len(b.entries) > first:
 			remaining = append(remaining, p)
@@ -113,13 +113,13 @@ func (k *idClock) assignInBatch(w *keyBatch, newest int64, p *pendingPush, now t
 }
 
 // add adds an entry for the push p to the batch. p must already have its message ID.
-func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
+func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored int) {
 	meta := p.push.Meta
 	if p.dropsMeta {
 		meta = nil
 	}
 	b.entries = append(b.entries, store.Entry{
-		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
+		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner, MaxStored: maxStored,
 		Message: message.Message{
 			Key: p.push.Key, ID: p.id, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
 			Meta: meta,

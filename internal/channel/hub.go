@@ -25,6 +25,9 @@ type Config struct {
 	// for any key. Owns is called often, with locks held.
 	Owns func(key string) bool
 
+	// MaxStored returns how many messages of key the store keeps, or 0 for the store's own limit. It
+	// may be nil, and is called with locks held.
+	MaxStored func(key string) int
 	// HasOldNodes reports whether the store may be read by nodes that do not know message.Meta.
 	// Messages are then stored without it. HasOldNodes may be nil, and must not block.
 	HasOldNodes func() bool
@@ -44,6 +47,9 @@ func (cfg *Config) setDefaults() {
 	setDefault(&cfg.MaxMessageBytes, 1<<20)
 	setDefault(&cfg.MaxPatterns, 128)
 	setDefault(&cfg.StoreTimeout, 2*time.Second)
+	if cfg.MaxStored == nil {
+		cfg.MaxStored = func(string) int { return 0 }
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
