@@ -16,6 +16,9 @@ import (
 //
 // Message IDs are encoded as their distance from the time of the entry. Most IDs are less than a
 // few hours old, so they need 5 bytes.
+//
+// A parser ignores unknown kinds, and bytes after the fields that it knows. New fields are added at
+// the end, so that older and newer versions read each other's files.
 
 const (
 	nameSize       = 8
@@ -45,6 +48,7 @@ func (e *entry) append(dst []byte) []byte {
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
 		rest = e.appendStartID(rest)
+		rest = appendUser(rest, e.user)
 	case kindAdditional:
 		rest = e.appendStartID(rest)
 	case kindEnd:
@@ -63,15 +67,30 @@ func (e *entry) append(dst []byte) []byte {
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
 		rest = binary.AppendUvarint(rest, uint64(e.spanMillis))
+		rest = appendUser(rest, e.user)
 	case kindNodeStart:
 		rest = binary.AppendUvarint(rest, uint64(e.lastAlive))
+	case kindRead:
+		rest = append(rest, e.protocol)
+		rest = appendAddress(rest, e.address)
+		rest = e.appendStartID(rest)
+		rest = e.appendID(rest, e.sent)
+		rest = appendUser(rest, e.user)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(rest)+len(e.positions)))
 	return append(append(dst, rest...), e.positions...)
 }
 
-// maxEntrySize is an upper bound for the size of an entry without positions.
+// maxEntrySize is an upper bound for the size of an entry without positions and user.
 const maxEntrySize = 96
+
+// appendUser appends the length of user and its bytes, or nothing if user is empty.
+func appendUser(dst []byte, user string) []byte {
+	if user == "" {
+		return dst
+	}
+	return append(append(dst, byte(len(user))), user...)
+}
 
 func (e *entry) appendStartID(dst []byte) []byte {
 	if e.startID == 0 {
@@ -175,7 +194,7 @@ func parseEntry(b []byte) (e entry, err error) {
 	switch e.kind {
 	case kindBegin:
 		e.protocol, e.token, e.address = r.byte(), r.uint32(), r.address()
-		e.startID = e.readStartID(&r)
+		e.startID, e.user = e.readStartID(&r), r.user()
 	case kindAdditional:
 		e.startID = e.readStartID(&r)
 	case kindEnd:
@@ -192,10 +211,14 @@ func parseEntry(b []byte) (e entry, err error) {
 		if len(r.b) > 0 { // the first version did not write this field
 			e.spanMillis = uint32(r.uvarint())
 		}
+		e.user = r.user()
 	case kindNodeStart:
 		if len(r.b) > 0 {
 			e.lastAlive = int64(r.uvarint())
 		}
+	case kindRead:
+		e.protocol, e.address = r.byte(), r.address()
+		e.startID, e.sent, e.user = e.readStartID(&r), e.decodeID(r.varint()), r.user()
 	default:
 		return e, errDamaged
 	}
@@ -254,6 +277,14 @@ func (r *decoder) varint() int64 {
 	r.next(max(n, 0))
 	r.failed = r.failed || n <= 0
 	return v
+}
+
+// user decodes what appendUser has written.
+func (r *decoder) user() string {
+	if len(r.b) == 0 {
+		return ""
+	}
+	return string(r.next(int(r.byte())))
 }
 
 func (r *decoder) address() (a netip.AddrPort) {

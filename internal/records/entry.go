@@ -17,7 +17,8 @@ type entry struct {
 	protocol uint8 // index into protocols
 	address  netip.AddrPort
 	token    uint32
-	startID  int64 // only messages with a higher ID were sent to the subscription
+	user     string // as UserOf returns it
+	startID  int64  // only messages with a higher ID were sent to the subscription
 
 	reason           uint8  // index into reasons
 	count            uint32 // number of refused attempts
@@ -46,6 +47,7 @@ const (
 	kindEnd
 	kindRefusal   // a connection was not allowed to subscribe
 	kindNodeStart // the node started
+	kindRead      // a client read the stored messages with IDs from startID to sent
 	numKinds
 )
 
@@ -88,6 +90,10 @@ func nameOfConnection(connection uint64) uint64 {
 	putConnection(b[1:], connection)
 	return nameOf(string(b[:]))
 }
+
+// nameOfReads returns the hash under which the reads of a key's history are stored. It differs
+// from the hash of the key, so that many reads do not displace subscriptions from a query's result.
+func nameOfReads(key string) uint64 { return nameOf("\x00reads\x00" + key) }
 
 func putConnection(b []byte, connection uint64) {
 	b[0] = byte(connection >> 32)

@@ -24,6 +24,9 @@ func FuzzParse(f *testing.F) {
 		{name: 7, kind: kindAdditional, at: at, startID: 1},
 		{name: 7, kind: kindEnd, at: at, reason: 3, connectedSeconds: 70, sent: idAt(at), confirmed: idAt(at) - 4, unsent: 1, unacknowledged: -1, flags: flagSkipped},
 		{name: 7, kind: kindRefusal, at: at, count: 3, spanMillis: 59_000},
+		{name: 7, kind: kindBegin, at: at, user: "42"},
+		{name: 7, kind: kindRefusal, at: at, count: 1, user: "42"},
+		{name: 7, kind: kindRead, at: at, user: "42", startID: idAt(at) - 400, sent: idAt(at)},
 		{name: nameNode, kind: kindNodeStart, at: at},
 	} {
 		f.Add(e.append(nil))

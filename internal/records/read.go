@@ -184,6 +184,7 @@ func newPartialRecord(e *entry) *partialRecord {
 // setConnectionDetails copies the details of the connection from e.
 func (r *partialRecord) setConnectionDetails(e *entry) {
 	r.Address, r.Proxied, r.Protocol, r.Token = e.address, e.flags&flagProxied != 0, valueAt(protocols, e.protocol), e.token
+	r.User = e.user
 }
 
 func (r *partialRecord) setEnd(e *entry, sent int64) {

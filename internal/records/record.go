@@ -17,6 +17,8 @@
 // A connection with one key has one entry for each half. A connection with several keys has
 // separate entries under its connection ID. Each of its keys then has a short entry that refers to
 // the connection, and a position in the entry for the connection's end.
+//
+// A client can also get messages by reading the history of a key. Each such read has one entry.
 package records
 
 import (
@@ -33,6 +35,8 @@ type Record struct {
 	// come from the proxy, not from the client.
 	Proxied  bool   `json:"proxied"`
 	Protocol string `json:"speaks"` // the protocol, as in GET /v1/connections
+	// User is the connection's user, as UserOf returns it. It is empty if the user is not known.
+	User string `json:"user,omitempty"`
 	// Began is the time of the subscription, or of the first refused attempt.
 	Began time.Time `json:"began"`
 	// After is the message ID after which the client resumed, or one of AfterNothing, AfterAll and
@@ -147,4 +151,9 @@ const (
 	TokenOtherUser    = "token_other_user"
 	TokenWithdrawn    = "token_withdrawn" // the signing key was withdrawn
 	KeySetUnavailable = "key_set_unavailable"
+
+	NamespaceRefused = "namespace_refused" // the key's namespace does not admit the client
+	UserRevoked      = "user_revoked"      // the token was issued before its user was revoked
+	BackendRefused   = "backend_refused"   // a backend hook refused the client
+	BackendFailed    = "backend_failed"    // a backend hook gave no usable answer
 )

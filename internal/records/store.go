@@ -155,7 +155,7 @@ func (s *Store) add(e *entry) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.takeToken(e.at) {
+	if !s.takeToken(e.at, e.kind == kindRead) {
 		s.Stats.Dropped.Add(1)
 		return
 	}
@@ -174,10 +174,13 @@ func (s *Store) notify() {
 }
 
 // takeToken reports whether the rate limit allows another entry at the given Unix time in
-// milliseconds, and if so counts the entry. The caller holds s.mu.
-func (s *Store) takeToken(now int64) bool {
-	s.tokens = min(s.tokens+max(now-s.refilledAt, 0)*maxEntriesPerSecond, burstSeconds*maxEntriesPerSecond*1000)
-	if s.refilledAt = now; s.tokens < 1000 {
+// milliseconds, and if so counts the entry. Reads of the history leave half of the burst to other
+// entries, so that a client that reads all the time cannot keep connections from being recorded.
+// The caller holds s.mu.
+func (s *Store) takeToken(now int64, isRead bool) bool {
+	const full = burstSeconds * maxEntriesPerSecond * 1000
+	s.tokens = min(s.tokens+max(now-s.refilledAt, 0)*maxEntriesPerSecond, full)
+	if s.refilledAt = now; s.tokens < 1000 || isRead && s.tokens < full/2 {
 		return false
 	}
 	s.tokens -= 1000

@@ -3,8 +3,11 @@ package records
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"net/netip"
+	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Connection holds the details of a connection that all its subscriptions share.
@@ -13,6 +16,7 @@ type Connection struct {
 	Address  netip.AddrPort
 	Proxied  bool
 	Protocol string
+	User     string // empty if the connection has no user
 }
 
 // Subscription describes the start of a subscription.
@@ -68,6 +72,7 @@ func (s *Store) BeginMultiKey(c *Connection, token uint32) {
 
 func (s *Store) addBegin(c *Connection, sub *Subscription, name uint64) {
 	e := entry{name: name, kind: kindBegin, flags: sub.flags(), connection: c.ID, protocol: indexOf(protocols, c.Protocol), address: c.Address, token: sub.Token, startID: sub.From}
+	e.user = UserOf(c.User)
 	if c.Proxied {
 		e.flags |= flagProxied
 	}
@@ -120,6 +125,7 @@ type Refusal struct {
 	Key      string // empty if the client had not named a key
 	Address  netip.AddrPort
 	Protocol string
+	User     string // empty if the user is not known
 	Token    string // empty if the client sent none
 	Reason   string
 	Err      error // optional cause, passed to Config.Detail to refine Reason
@@ -142,6 +148,7 @@ func (s *Store) reasonOf(r *Refusal) string {
 type refusalKey struct {
 	name    uint64
 	address netip.Addr
+	user    string
 	reason  uint8
 }
 
@@ -149,10 +156,10 @@ type refusalKey struct {
 // untrusted clients can send arbitrary keys. Further refusals are counted as dropped.
 const maxRefusals = 512
 
-// Refuse records a failed attempt to subscribe. Attempts with the same address, key and reason are
-// combined into one entry, which appears a minute later.
+// Refuse records a failed attempt to subscribe. Attempts with the same address, user, key and reason
+// are combined into one entry, which appears a minute later.
 func (s *Store) Refuse(r *Refusal) {
-	name, now := refusalKey{nameOf(r.Key), r.Address.Addr(), indexOf(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
+	name, now := refusalKey{nameOf(r.Key), r.Address.Addr(), UserOf(r.User), indexOf(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.refusals[name]
@@ -165,7 +172,7 @@ func (s *Store) Refuse(r *Refusal) {
 			s.refusals = make(map[refusalKey]*entry)
 			s.notify()
 		}
-		e = &entry{name: name.name, kind: kindRefusal, at: now, protocol: indexOf(protocols, r.Protocol), address: r.Address}
+		e = &entry{name: name.name, kind: kindRefusal, at: now, protocol: indexOf(protocols, r.Protocol), address: r.Address, user: name.user}
 		s.refusals[name] = e
 	}
 	e.count++
@@ -180,6 +187,19 @@ func TokenOf(token string) uint32 {
 	}
 	sum := sha256.Sum256([]byte(token))
 	return binary.BigEndian.Uint32(sum[:])
+}
+
+// maxUserBytes is the length of the longest user ID that is recorded unchanged.
+const maxUserBytes = 255
+
+// UserOf returns the value of Record.User for a user ID. That is the ID itself, unless it is very
+// long or not valid UTF-8. Such an ID is shortened, and ends with a hash that keeps users apart.
+func UserOf(user string) string {
+	if len(user) <= maxUserBytes && utf8.ValidString(user) {
+		return user
+	}
+	sum := sha256.Sum256([]byte(user))
+	return strings.ToValidUTF8(user[:min(len(user), 64)], "") + "…" + hex.EncodeToString(sum[:16])
 }
 
 func (s *Store) hasRefusals() bool {
