@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	noRight = "none" // noRight is used in place of a right if every valid API key is accepted.
+	AnyRight = "none" // AnyRight is used in place of a right if every valid API key is accepted.
 	// allMethods is the entry of pathEntry.rights for all methods that have no entry of their own.
 	allMethods = "*"
 )
@@ -96,7 +96,7 @@ func (c *caller) checkRight(key *auth.APIKey) error {
 	if key == nil {
 		return errWrongAPIKey
 	}
-	if c.right == noRight {
+	if c.right == AnyRight {
 		return nil
 	}
 	if err := key.CheckRight(c.right); err != nil {
@@ -125,6 +125,9 @@ func (l *listener) identifyCaller(r *http.Request) caller {
 		host:  r.Host, from: trust.FromContext(r.Context()).ForRequest(r.Header), peer: r.RemoteAddr,
 		authorization: r.Header.Get("Authorization"), apiKey: r.Header.Get("X-API-Key"),
 		origin: r.Header.Get("Origin"), fetchSite: r.Header.Get("Sec-Fetch-Site"),
+	}
+	if rt := l.byPattern[r.Pattern]; rt != nil && rt.acceptsCentrifugoKeys && c.apiKey == "" {
+		c.apiKey = centrifugoAPIKey(r)
 	}
 	l.cfg.Settings().resolveForwardedClient(&c, r.Header)
 	return c

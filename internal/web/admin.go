@@ -24,7 +24,7 @@ func Admin(cfg Config) *AdminHandler {
 		http.MethodPost:   l.jsonHandler(l.serveRegisterToken),
 		http.MethodDelete: l.jsonHandler(l.withAudit("revoke tokens", l.serveRevokeTokens)),
 	})
-	l.handle("/v1/me", apiKeyAccess, methodHandlers{http.MethodGet: l.jsonHandler(l.serveMe)}).rights[allMethods] = noRight
+	l.handle("/v1/me", apiKeyAccess, methodHandlers{http.MethodGet: l.jsonHandler(l.serveMe)}).rights[allMethods] = AnyRight
 	if cfg.Backup != nil {
 		l.handle("/v1/backup", apiKeyAccess, methodHandlers{http.MethodGet: cfg.Backup})
 	}

@@ -62,8 +62,9 @@ type pathEntry struct {
 	methods  methodHandlers
 	rights   map[string]string // the right that an API key needs, by HTTP method; see rightFor
 	// isStream means that clients subscribe at this path, so the gateway takes over the connection.
-	isStream bool
-	handler  http.Handler // listener.serve, wrapped with metrics
+	isStream              bool
+	acceptsCentrifugoKeys bool         // see Route.CentrifugoKeys
+	handler               http.Handler // listener.serve, wrapped with metrics
 }
 
 type methodHandlers map[string]http.Handler

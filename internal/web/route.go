@@ -18,6 +18,10 @@ type Route struct {
 	// route is restricted unless it says otherwise.
 	Right string
 
+	// CentrifugoKeys means that the API key may also be sent as "Authorization: apikey SECRET", or in
+	// the query parameter "api_key".
+	CentrifugoKeys bool
+
 	// Audit is the name of the action under which the requests of a JSON route are written to the
 	// audit log. If Audit is empty, the requests are not recorded. An audited route also accepts
 	// the query parameter "reason", which is removed before the function JSON is called.
@@ -29,7 +33,7 @@ type Route struct {
 	JSON func(r *http.Request) (any, error)
 
 	// Serve is used instead of JSON by a route that writes its own response, such as a stream. It
-	// may return an error only if it has written nothing. See also AccessCheck.
+	// may return an error only if it has written nothing. See also AccessCheck and CallerOf.
 	Serve func(w http.ResponseWriter, r *http.Request) error
 }
 
@@ -37,7 +41,7 @@ type Route struct {
 func (l *listener) addRoute(rt Route) {
 	var h http.Handler
 	if rt.Serve != nil {
-		h = l.withErrorResponse(l.withAccessCheck(rt.Serve))
+		h = l.withErrorResponse(l.withCaller(rt.Serve))
 	} else {
 		handle := func(_ http.ResponseWriter, r *http.Request) (any, error) { return rt.JSON(r) }
 		if rt.Audit != "" {
@@ -46,18 +50,15 @@ func (l *listener) addRoute(rt Route) {
 		h = l.jsonHandler(handle)
 	}
 	method, path, _ := strings.Cut(rt.Pattern, " ")
-	l.handle(path, apiKeyAccess, methodHandlers{method: h}).rights[method] = rt.Right
+	entry := l.handle(path, apiKeyAccess, methodHandlers{method: h})
+	entry.rights[method], entry.acceptsCentrifugoKeys = rt.Right, rt.CentrifugoKeys
 }
 
-type accessCheckKey struct{}
-
-// withAccessCheck wraps the handler function "serve", and adds to each request's context the
-// function that AccessCheck returns.
-func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
+// withCaller wraps the handler function "serve", and adds the Caller to each request's context.
+func (l *listener) withCaller(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		c := l.identifyCaller(r)
-		hasAccess := func() bool { return l.checkAccess(c, apiKeyAccess) == nil }
-		return serve(w, r.WithContext(context.WithValue(r.Context(), accessCheckKey{}, hasAccess)))
+		c := &Caller{listener: l, request: r, caller: l.identifyCaller(r)}
+		return serve(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 	}
 }
 
@@ -65,6 +66,7 @@ func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request
 // r. A Route's Serve function uses it to end a long response when the caller's API key is removed.
 // The function stays valid after Serve has returned.
 func AccessCheck(r *http.Request) func() bool {
-	hasAccess, _ := r.Context().Value(accessCheckKey{}).(func() bool)
-	return hasAccess
+	from := CallerOf(r)
+	l, c := from.listener, from.caller // The function must not keep the request alive.
+	return func() bool { return l.checkAccess(c, apiKeyAccess) == nil }
 }

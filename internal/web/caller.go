@@ -1,0 +1,49 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+)
+
+// Caller is the sender of a request to a Route's Serve function. A route needs it if one request
+// can hold several commands, each with its own right and its own entry in the audit log.
+type Caller struct {
+	listener *listener
+	request  *http.Request
+	caller   caller
+}
+
+type callerKey struct{}
+
+// CallerOf returns the sender of r, which must have been passed to a Route's Serve function.
+func CallerOf(r *http.Request) *Caller { return r.Context().Value(callerKey{}).(*Caller) }
+
+// CheckRight returns an *Error if the caller does not have the given right.
+func (c *Caller) CheckRight(right string) error {
+	asking := c.caller
+	asking.right = right
+	return c.listener.checkAccess(asking, apiKeyAccess)
+}
+
+// Audit writes a destructive action of the caller to the log and the audit log.
+func (c *Caller) Audit(action string, keys []string, result any) {
+	c.listener.writeAudit(c.request, action, keys, result, nil)
+}
+
+// ReadBody returns the body of the request, which may be as large as that of POST /v1/push. The
+// error is an *Error.
+func (c *Caller) ReadBody(w http.ResponseWriter) ([]byte, error) {
+	if err := checkNoEncoding(c.request); err != nil {
+		return nil, err
+	}
+	return readBody(w, c.request, "the limit for a request with several messages", c.listener.cfg.Settings().maxBatchBytes())
+}
+
+// centrifugoAPIKey returns the API key that r carries in one of the two ways that only Centrifugo's
+// backend libraries use, or "".
+func centrifugoAPIKey(r *http.Request) string {
+	if scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "apikey") {
+		return strings.TrimSpace(secret)
+	}
+	return r.URL.Query().Get("api_key")
+}
