@@ -87,6 +87,7 @@ type requestState struct {
 	scan   Scan          // parsing progress of the incomplete request
 	rest   *buffer       // the unprocessed requests of a WebSocket message
 	job    *pendingJob   // the last job that reserved memory for a reply; may be nil
+	server serverSteps   // steps that are performed outside Protocol.Read
 }
 
 // Scan is where a protocol saves how far it has parsed an incomplete request.
@@ -125,7 +126,7 @@ func (c *conn) ensureRequestState() *requestState {
 // isEmpty reports whether p holds no state and can be released.
 func (p *requestState) isEmpty() bool {
 	return len(p.calls) == 0 && !p.waitsForInbox && !p.exclusive && !p.scheduled && !p.postponed && !p.partial && !p.handsOver && !p.inputEnded && p.why == 0 && p.rest == nil &&
-		p.unsent.count == 0
+		p.unsent.count == 0 && p.server.isEmpty()
 }
 
 // SetProtocol sets the protocol of c to p and marks c as open.

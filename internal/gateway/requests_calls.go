@@ -249,6 +249,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 	if long != nil {
 		rq.SendLong(l, c, long)
 	}
+	rq.startServerSteps(l, c, p)
 	if p.rest != nil {
 		rq.finishMessage(l, c)
 	}
