@@ -1,0 +1,134 @@
+package namespace
+
+import (
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Policy holds the settings that apply to a key. Many keys share it, so it must not be changed.
+type Policy struct {
+	// Access applies to the clients of all protocols but Centrifuge's.
+	Access
+
+	// Centrifuge applies to the clients of the Centrifuge protocol. It equals Access, except where
+	// a namespace with CentrifugeOnly has a longer prefix.
+	Centrifuge Access
+
+	KeepsPresence bool // the nodes keep a list of the key's subscribers
+	JoinLeave     JoinLeave
+	KeyEvents     bool // the backend gets an event when the key is occupied or vacated
+
+	// MaxStored is the number of messages that the store keeps for the key. It is 0 if no prefix
+	// sets it, and the limit of the store applies.
+	MaxStored     int
+	MaxStoredFrom Origin
+
+	// Expire is how long a message is stored if its push does not say so. 0 means unstored.
+	Expire     time.Duration
+	ExpireFrom Origin
+
+	// Cache means that a subscriber first gets only the newest stored message, instead of all
+	// messages that it has missed.
+	Cache bool
+
+	SlowConsumers SlowPolicy
+	PublishLimits PublishLimits
+}
+
+// Access says which clients may perform each action on a key.
+type Access struct {
+	Subscribe, Publish Grant
+	History            Grant // equals Subscribe if no prefix sets it
+	Presence           Grant
+}
+
+// Grant gives a right to a class of clients.
+type Grant struct {
+	Class  Class
+	Prefix string // the prefix that sets Class; empty if Class is Unset
+}
+
+// Origin says where a setting comes from. The zero value means that it is the node's default.
+type Origin struct {
+	IsSet  bool   // a namespace sets it
+	Prefix string // the prefix of that namespace
+}
+
+// PublishLimits limits what one client may publish. 0 means no limit.
+type PublishLimits struct {
+	Rate  int // messages per second
+	Bytes int // bytes per second
+
+	// From is the longest prefix that sets one of the limits. The publishes of a client to all
+	// keys with the same From are counted together.
+	From Origin
+}
+
+// SetExpire sets the lifetime of a push whose sender has not chosen one. If the message is not
+// stored, SetExpire also removes the idempotency key: only a stored message can have one, and the
+// sender could not know that this message would not be stored.
+func (p *Policy) SetExpire(push *message.Push) {
+	if push.Expire = p.Expire; push.Expire == 0 {
+		push.IdemKey = nil
+	}
+}
+
+// apply overrides the settings of p with those that n sets, except for the classes.
+func (p *Policy) apply(n *Namespace) {
+	origin := Origin{IsSet: true, Prefix: n.Prefix}
+	override(&p.KeepsPresence, n.KeepsPresence)
+	override(&p.JoinLeave, n.JoinLeave)
+	override(&p.KeyEvents, n.KeyEvents)
+	override(&p.Cache, n.Cache)
+	override(&p.SlowConsumers, n.SlowConsumers)
+	override(&p.PublishLimits.Rate, n.PublishRate)
+	override(&p.PublishLimits.Bytes, n.PublishBytes)
+	if n.PublishRate != nil || n.PublishBytes != nil {
+		p.PublishLimits.From = origin
+	}
+	if n.MaxStored != 0 {
+		p.MaxStored, p.MaxStoredFrom = n.MaxStored, origin
+	}
+	if n.Expire != nil {
+		p.Expire, p.ExpireFrom = *n.Expire, origin
+	}
+}
+
+func override[T any](setting, value *T) {
+	if value != nil {
+		*setting = *value
+	}
+}
+
+// apply overrides the grants of a with those that n sets.
+func (a *Access) apply(n *Namespace) {
+	*a = a.merge(Access{
+		Subscribe: Grant{n.Subscribe, n.Prefix}, Publish: Grant{n.Publish, n.Prefix},
+		History: Grant{n.History, n.Prefix}, Presence: Grant{n.Presence, n.Prefix},
+	})
+}
+
+// merge returns, for each action, the grant with the longer prefix. If the prefixes are equal, it
+// takes the grant of b.
+func (a Access) merge(b Access) Access {
+	longer := func(a, b Grant) Grant {
+		if b.Class == Unset || len(a.Prefix) > len(b.Prefix) {
+			return a
+		}
+		return b
+	}
+	return Access{
+		Subscribe: longer(a.Subscribe, b.Subscribe), Publish: longer(a.Publish, b.Publish),
+		History: longer(a.History, b.History), Presence: longer(a.Presence, b.Presence),
+	}
+}
+
+// withDefaultHistory returns a with the history open to the same clients as subscriptions, unless
+// a sets a class for the history.
+func (a Access) withDefaultHistory() Access {
+	if a.History.Class == Unset {
+		a.History = a.Subscribe
+	}
+	return a
+}
