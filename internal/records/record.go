@@ -131,6 +131,10 @@ const (
 // Unsubscribed is the Reason of a subscription that ended while its connection stayed open.
 const Unsubscribed = "unsubscribed"
 
+// Disconnected is the Reason of a connection that the backend closed, telling the client to stay
+// away.
+const Disconnected = "disconnected"
+
 // Detailed reasons for refusals, which gopush_connections_closed_total counts as token_refused.
 const (
 	TokenMissing = "token_missing"

@@ -37,10 +37,11 @@ func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
 	a.Outcome = worst.outcome
 	if len(found.all) == 1 {
 		a.Text, a.Advice = f.explainClient(m, found, worst)
+		a.Text = worst.nameUser(a.Text)
 	} else {
 		a.Text, a.Advice = f.explainClients(m, found, worst, arrived)
 	}
-	if found.departed > 0 {
+	if len(found.departed) > 0 {
 		a.Text += fmt.Sprintf(" Not counted: %s that had left before the push.", countClients(found.departed))
 	}
 	if found.possible != nil {
@@ -60,6 +61,9 @@ func (f *Facts) addCaveats(m *target, a Answer) Answer {
 	case missing != "":
 		a.Outcome, a.Advice = Unknown, "Ask again when "+missing+" answers."
 		a.Text = "Not known, because " + missing + " did not answer. As far as the other nodes know: " + a.Text
+	case f.User != "" && len(f.OldNodes) > 0:
+		a.Outcome, a.Advice = Unknown, "Ask without a user, or upgrade all nodes."
+		a.Text = "Not known, because the version of " + joinWithAnd(f.OldNodes) + " does not record users. As far as the other nodes know: " + a.Text
 	case a.Outcome != Unconfirmed && m.pushed.Before(f.Since.Add(-recordWriteDelay)):
 		a.Outcome = Unknown
 		a.Text = fmt.Sprintf("Not known: the message was pushed %s before the oldest connection record. According to the later records: %s", formatDuration(f.Since.Sub(m.pushed)), a.Text)
@@ -83,9 +87,13 @@ func (f *Facts) explainNoSubscribers(m *target, found *deliveries) Answer {
 
 func (f *Facts) explainNoKnownSubscribers(m *target, found *deliveries) (a Answer) {
 	a.Outcome, a.Text = Waiting, "No client has subscribed to this key."
+	nobody := "No client could"
+	if f.User != "" {
+		a.Text, nobody = fmt.Sprintf("User %q has not subscribed to this key.", f.User), fmt.Sprintf("User %q could not", f.User)
+	}
 	if n := countAttempts(found.refused); n > 0 {
 		last := findCause(found.refused[len(found.refused)-1])
-		a.Text = fmt.Sprintf("No client could subscribe to this key: %s refused, the last one because %s.", plural(n, "attempt was", "attempts were"), last.sentence)
+		a.Text = fmt.Sprintf("%s subscribe to this key: %s refused, the last one because %s.", nobody, plural(n, "attempt was", "attempts were"), last.sentence)
 		a.Advice = last.advice
 	} else if n := countAttempts(found.refusedWithoutKey); n > 0 {
 		last := found.refusedWithoutKey[len(found.refusedWithoutKey)-1]
@@ -107,11 +115,7 @@ func (f *Facts) explainNoKnownSubscribers(m *target, found *deliveries) (a Answe
 func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, advice string) {
 	switch d.outcome {
 	case Delivered:
-		text = "Delivered. The client was connected, and its machine has acknowledged the message."
-		if d.received.Proxied && d.received.Confirmed < m.id {
-			text = "Delivered, as far as the node can tell. The proxy in front of the client acknowledged the message, and the connection stayed open."
-		}
-		return text, ""
+		return explainDelivered(m, d), ""
 	case Unknown:
 		if d.mayAlreadyHave(m) {
 			return fmt.Sprintf("Not known: the client's first recorded connection began %s after the push, with the ID of this message. The client either has the message or started its subscription after it.",
@@ -127,7 +131,7 @@ func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, 
 		if d.skipped != nil {
 			return "Possibly not received. The message was not stored, and the node dropped some unstored messages because the client did not read fast enough.", adviceSlowClient
 		}
-		return "Not received. The message was pushed without being stored, and the client was not connected.", adviceStore
+		return "Not received. The message was pushed without being stored, and the client was not connected.", f.Policy.adviceStore()
 	case Gone:
 		reason, advice := f.explainRemoval(m)
 		if d.returned != nil {
@@ -138,7 +142,20 @@ func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, 
 	return f.explainWaiting(m, found, d)
 }
 
-const adviceStore = "To store a message for clients that are offline, push it with expire above 0."
+// explainDelivered explains how a client received a message without delay.
+func explainDelivered(m *target, d *delivery) string {
+	switch {
+	case d.isReplaced:
+		return `Replaced by a newer message, which the client has received. With recovery = "cache", a client needs only the newest message.`
+	case d.wasNewest:
+		return "Delivered. It was the newest message of the cache when the client subscribed."
+	case d.wasRead:
+		return "Delivered. The client read the message from the history."
+	case d.received.Proxied && d.received.Confirmed < m.id:
+		return "Delivered, as far as the node can tell. The proxy in front of the client acknowledged the message, and the connection stayed open."
+	}
+	return "Delivered. The client was connected, and its machine has acknowledged the message."
+}
 
 // explainDelay explains what kept the client from receiving the message when it was pushed.
 func (f *Facts) explainDelay(m *target, found *deliveries, d *delivery) (text, advice string) {
@@ -151,8 +168,13 @@ func (f *Facts) explainDelay(m *target, found *deliveries, d *delivery) (text, a
 		text, advice = "The client was connected, but "+reason.sentence+".", reason.advice
 	case d.hadUnsubscribed():
 		text = "The client had unsubscribed."
+	case d.client.user != "" && d.client.isNew(m):
+		text = "The user joined after the push."
 	default:
 		text = "The client was offline."
+	}
+	if d.wasRead {
+		text += " It read the message from the history."
 	}
 	if d.isMatchUncertain() {
 		text += " The client was recognized only by its IP address, so it may be a different client."
@@ -199,7 +221,7 @@ func (f *Facts) explainUnconfirmed(m *target, found *deliveries, d *delivery) (t
 
 // explainWaiting explains why the client has not received a message that is still stored.
 func (f *Facts) explainWaiting(m *target, found *deliveries, d *delivery) (text, advice string) {
-	last := d.client.lastConnection()
+	last := d.client.latestConnection()
 	refused, reason, refusalAdvice := found.describeRefusals(m, d)
 	switch {
 	case d.notRequested != nil:
@@ -223,6 +245,9 @@ func explainNotRequested(m *target, d *delivery) (text, advice string) {
 	after := formatDuration(d.notRequested.Began.Sub(m.pushed))
 	if d.notRequested.After >= m.id {
 		return fmt.Sprintf("The client connected %s after the push, and sent the ID of a later message, so it did not ask for this message.", after), ""
+	}
+	if d.notRequested.Protocol == "centrifuge" {
+		return fmt.Sprintf("The client subscribed %s after the push without a position, and has not read the message from the history.", after), adviceReadHistory
 	}
 	if d.client.connections[0] == d.notRequested {
 		return fmt.Sprintf("The client connected for the first time %s after the push, and did not ask for older messages.", after), adviceRequestAll
@@ -251,18 +276,25 @@ func (f *Facts) explainRemoval(m *target) (text, advice string) {
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
 	case f.Full:
-		return "The message was removed to make room for newer messages, because the key has reached max_stored_per_key.", "Raise max_stored_per_key."
+		return "The message was removed to make room for newer messages, because the key has reached " + f.Policy.maxStoredSetting() + ".", "Raise " + f.Policy.maxStoredSetting() + "."
 	}
-	return "It has expired.", "To keep messages longer, push them with a higher expire, or raise default_expire."
+	return "It has expired.", "To keep messages longer, push them with a higher expire, or raise " + f.Policy.expireSetting() + "."
 }
 
 // explainClients explains the outcome for several clients. It names a few of the clients that did
 // not receive the message.
 func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, arrived int) (text, advice string) {
+	clients := make([]*client, len(found.all))
+	for i := range found.all {
+		clients[i] = found.all[i].client
+	}
 	if arrived == len(found.all) {
-		text = fmt.Sprintf("Delivered to all %s.", countClients(arrived))
-		if arrived == 2 {
-			text = "Delivered to both clients."
+		text = fmt.Sprintf("Delivered to all %s.", countClients(clients))
+		if _, many := nounFor(clients); arrived == 2 {
+			text = "Delivered to both " + many + "."
+		}
+		if slices.ContainsFunc(found.all, func(d delivery) bool { return d.isReplaced }) {
+			text = fmt.Sprintf(`All %s have this message or a newer one. With recovery = "cache", a client needs only the newest message.`, countClients(clients))
 		}
 		if worst.outcome == Late {
 			reason, advice := f.explainDelay(m, found, worst)
@@ -273,14 +305,14 @@ func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, ar
 	var named []string
 	for i := range found.all {
 		if d := &found.all[i]; !d.hasArrived() && len(named) < maxNamedClients {
-			named = append(named, formatAddress(d.client.lastConnection())+" ("+d.shortReason()+")")
+			named = append(named, d.client.name()+" ("+d.shortReason()+")")
 		}
 	}
 	if more := len(found.all) - arrived - len(named); more > 0 {
 		named = append(named, formatNumber(more)+" more")
 	}
 	_, advice = f.explainClient(m, found, worst)
-	return fmt.Sprintf("Received by %s of %s. Not received by %s.", formatNumber(arrived), countClients(len(found.all)), joinWithAnd(named)), advice
+	return fmt.Sprintf("Received by %s of %s. Not received by %s.", formatNumber(arrived), countClients(clients), joinWithAnd(named)), advice
 }
 
 // isMatchUncertain reports whether the connection that received the message may have been
@@ -288,7 +320,7 @@ func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, ar
 // client's first connection: it neither resumed after a message ID nor sent the same token.
 func (d *delivery) isMatchUncertain() bool {
 	first := d.client.connections[0]
-	return d.received != first && d.received.After <= 0 && !hasSameToken(first, d.received)
+	return d.client.user == "" && !d.wasRead && d.received != first && d.received.After <= 0 && !hasSameToken(first, d.received)
 }
 
 // maxNamedClients is the maximum number of clients that one sentence of an answer lists.
@@ -303,13 +335,11 @@ func (d *delivery) shortReason() string {
 		return "sent, never acknowledged"
 	case d.outcome == Gone:
 		return "no longer stored when the client returned"
-	case d.client.lastConnection().Open:
+	case d.client.latestConnection().Open:
 		return "connected, but does not read"
 	}
 	return "offline"
 }
-
-func countClients(n int) string { return plural(n, "client", "clients") }
 
 func plural(n int, one, many string) string {
 	if n == 1 {
@@ -346,7 +376,7 @@ func (f *Facts) explainNoEvidence(m *target, found *deliveries) (a Answer) {
 		a.Outcome = Unknown
 		a.Text = "No such message was stored for this key. If it was pushed without storing (expire=0), it was sent to " + joinFew(connected) + ". Otherwise it was pushed to another key."
 	default:
-		a.Outcome, a.Advice = NotStored, "Check the key and the ID. "+adviceStore
+		a.Outcome, a.Advice = NotStored, "Check the key and the ID. "+f.Policy.adviceStore()
 		a.Text = "Not received. No such message was stored for this key: it was pushed without storing (expire=0) while no client was connected, or to another key."
 	}
 	if a.Outcome == NeverPushed {

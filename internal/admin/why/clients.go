@@ -12,8 +12,8 @@ import (
 	"gopush/internal/records"
 )
 
-// Records describe connections, but operators ask about clients. Two connections count as the same
-// client if the second began after the first had ended, and one of these holds:
+// Records describe connections, but operators ask about clients. Two connections without a user
+// count as the same client if the second began after the first had ended, and one of these holds:
 //   - They came from the same IP address, or sent the same token.
 //   - The second connection resumed at the position of the first, which is the last message ID that
 //     the first had reached. This covers phones that change their address, and renewed tokens.
@@ -27,8 +27,11 @@ import (
 // In case of doubt, the connections count as two clients. The first client then appears not to have
 // returned, so no message is wrongly reported as delivered.
 
-// client is a subscribing program, identified across its connections.
+// client is a user, or a subscribing program without a user, identified across its connections.
 type client struct {
+	user        string            // empty if the client has no user
+	reads       []*records.Read   // the client's reads of the history, oldest first
+	onlyReads   bool              // the client never subscribed; connections describes its first read
 	connections []*records.Record // the client's connections, oldest first
 	// resumesPrevious has one element per connection. A connection resumes by sending the last
 	// message ID that its client has. The element is true if no other client is equally likely to
@@ -61,7 +64,7 @@ func (c *client) lastConnection() *records.Record { return c.connections[len(c.c
 
 // clientSet groups the records of a key by client.
 type clientSet struct {
-	all      []client          // ordered by their first connection
+	all      []client          // the clients without a user come first
 	refused  []*records.Record // refused attempts to subscribe, oldest first
 	possible []*records.Record // connections that may or may not have subscribed to this key
 	// attempts refused before the client named its keys, oldest first
@@ -78,10 +81,13 @@ type connectionEvent struct {
 // groupByClient works out from the records which connections belong to the same client.
 func (f *Facts) groupByClient() *clientSet {
 	known := new(clientSet)
+	var withUser []*records.Record
 	events := make([]connectionEvent, 0, 2*len(f.Records))
 	for i := range f.Records {
 		r := &f.Records[i]
 		switch {
+		case f.User != "" && r.User != f.User && (r.User != "" || r.Refused == 0):
+			continue // Refusals without a user stay, because they may come from this user.
 		case r.Refused > 0 && r.IsKeyUncertain:
 			known.refusedWithoutKey = append(known.refusedWithoutKey, r)
 			continue
@@ -90,6 +96,9 @@ func (f *Facts) groupByClient() *clientSet {
 			continue
 		case r.IsKeyUncertain:
 			known.possible = append(known.possible, r)
+			continue
+		case r.User != "":
+			withUser = append(withUser, r)
 			continue
 		}
 		events = append(events, connectionEvent{r.Began, i, false})
@@ -109,6 +118,8 @@ func (f *Facts) groupByClient() *clientSet {
 	slices.SortStableFunc(known.refusedWithoutKey, byTime)
 	slices.SortFunc(events, func(a, b connectionEvent) int { return cmp.Or(a.Compare(b.Time), cmp.Compare(b.index, a.index)) })
 	known.assignConnections(f, events)
+	slices.SortStableFunc(withUser, byTime)
+	known.addUsers(f, withUser)
 	return known
 }
 

@@ -17,6 +17,13 @@ type delivery struct {
 	lastSent   *records.Record // last connection on which the message was or may have been sent
 	received   *records.Record // connection on which the client received the message
 	receivedAt time.Time       // when the client received the message
+	// wasRead means that the client read the message from the history. The field received then
+	// describes that read.
+	wasRead bool
+	// isReplaced means that the key is a cache, and that the client received a newer message instead.
+	isReplaced bool
+	// wasNewest means that the key is a cache, and that the client got the message when it subscribed.
+	wasNewest bool
 	// first connection on which the client subscribed without asking for the message
 	notRequested *records.Record
 	// connection on which the client returned, at a time when the message may already have left the
@@ -35,6 +42,10 @@ func (f *Facts) traceClient(c *client, m *target) delivery {
 			break
 		}
 	}
+	d.traceReads(m)
+	if f.Policy.IsCache {
+		f.traceCache(&d, m)
+	}
 	d.outcome = d.decideOutcome(m)
 	return d
 }
@@ -49,12 +60,12 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 		// The client resumed after the message's ID or a later ID. If it can only have learned that
 		// ID on its previous connection, the message must have arrived there too, because messages
 		// are sent in ID order.
-		if d.lastSent != nil && d.client.resumesPrevious[index] && d.lastSent == d.client.connections[index-1] && mayHaveReceived(d.lastSent, r.After) {
+		if d.lastSent != nil && d.resumesLastSent(index) && mayHaveReceived(d.lastSent, r.After) {
 			d.received, d.receivedAt = d.lastSent, maxTime(d.lastSent.Began, m.pushed)
 			return true
 		}
 		d.noteNotRequested(r)
-	case isLater && r.After == records.AfterNothing && r.Sent != m.id:
+	case isLater && r.After == records.AfterNothing && r.Sent != m.id, isLater && r.Sent != m.id && f.wasReplacedAt(m, r.Began):
 		d.noteNotRequested(r)
 	// a connection that began after the push cannot get an unstored message
 	case isLater && !m.isStored():
@@ -76,6 +87,15 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 		d.unsent = r
 	}
 	return false
+}
+
+// resumesLastSent reports whether the client can have learned the ID after which its connection at
+// index resumed only on the connection d.lastSent.
+func (d *delivery) resumesLastSent(index int) bool {
+	if d.client.user != "" {
+		return d.notRequested == nil // A subscription after the push also reveals newer IDs.
+	}
+	return d.client.resumesPrevious[index] && d.lastSent == d.client.connections[index-1]
 }
 
 // wasStoredAt reports whether the message is known to have been in the store at the given time.
@@ -111,7 +131,7 @@ func (d *delivery) noteSent(r *records.Record) {
 // decideOutcome returns the outcome for the client.
 func (d *delivery) decideOutcome(m *target) Outcome {
 	switch {
-	case d.received != nil && d.receivedAt.Sub(m.pushed) < lateThreshold:
+	case d.isReplaced, d.wasNewest, d.received != nil && d.receivedAt.Sub(m.pushed) < lateThreshold:
 		return Delivered
 	case d.received != nil:
 		return Late
@@ -231,8 +251,8 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 // deliveries holds the results for the clients that an answer covers.
 type deliveries struct {
 	all []delivery
-	// number of clients that are ignored because they left before the push and never returned
-	departed int
+	// the clients that are ignored because they had left before the push
+	departed []*client
 
 	// refused lists the refused attempts to subscribe, oldest first, starting when the first of the
 	// traced clients went offline. If no client ever subscribed, it lists all refused attempts.
@@ -253,7 +273,8 @@ const recentlyLeftWindow = 2 * time.Minute
 // traceClients traces the message for each client that should have it. These are the clients that
 // were connected at the time of the push or shortly before, and earlier clients that have returned
 // since. If there are no such clients, traceClients uses the clients that first connected after the
-// push. If there are none of those either, it uses the clients that left before the push.
+// push. If there are none of those either, it uses the clients that left before the push. The
+// rules for users differ in some points; see Facts.isExcused.
 func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	for _, r := range known.possible {
 		if !endedBefore(r, m.pushed) {
@@ -263,8 +284,11 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	var expected, newClients, departed []*client
 	for i := range known.all {
 		switch c := &known.all[i]; {
+		case c.onlyReads && c.findRead(m.id) == nil:
 		case c.isNew(m):
 			newClients = append(newClients, c)
+		case f.isExcused(c, m):
+			departed = append(departed, c)
 		case c.lastConnection().Began.After(m.pushed) || c.wasConnectedAt(m.pushed.Add(-recentlyLeftWindow)):
 			expected = append(expected, c)
 		default:
@@ -273,9 +297,9 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	}
 	switch {
 	case len(expected) > 0:
-		found.departed = len(departed)
+		found.departed = departed
 	case len(newClients) > 0:
-		expected, found.departed = newClients, len(departed)
+		expected, found.departed = f.withoutNewUsers(newClients, m), departed
 	default:
 		expected = departed
 	}
@@ -352,7 +376,9 @@ func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, 
 	n, last := d.countRefusals(found.refused, since, len(found.all) > 1)
 	if how = "it was refused"; last == nil {
 		n, last = d.countRefusals(found.refusedWithoutKey, since, true)
-		how = "a client at its address was refused"
+		if last == nil || last.User == "" {
+			how = "a client at its address was refused"
+		}
 	}
 	if last == nil {
 		return "", "", ""
@@ -370,7 +396,7 @@ func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, 
 // clients may have made the rest.
 func (d *delivery) countRefusals(all []*records.Record, since time.Time, onlySimilar bool) (n int, last *records.Record) {
 	for _, r := range all {
-		if r.Ended.Before(since) || d.received != nil && r.Began.After(d.receivedAt) || onlySimilar && !d.client.resembles(r) {
+		if r.Ended.Before(since) || d.received != nil && r.Began.After(d.receivedAt) || (onlySimilar || r.User != "" && d.client.user != "") && !d.client.resembles(r) {
 			continue
 		}
 		n, last = n+max(r.Refused, 1), r
@@ -379,8 +405,11 @@ func (d *delivery) countRefusals(all []*records.Record, since time.Time, onlySim
 }
 
 // resembles reports whether the attempt r has the address or token of one of the client's
-// connections.
+// connections. If the attempt has a user, only the user counts.
 func (c *client) resembles(r *records.Record) bool {
+	if r.User != "" {
+		return r.User == c.user
+	}
 	for _, own := range c.connections {
 		if similarityScore(own, r) > 0 {
 			return true

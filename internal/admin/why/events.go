@@ -47,6 +47,9 @@ func refusalEvents(refused []*records.Record) (all []Event) {
 // timeline returns the timeline of the message, oldest event first.
 func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 	all = append(all, Event{m.pushed, "", f.describePush(m)})
+	if sender := m.sender(); sender != "" {
+		all[0].Text += fmt.Sprintf("; the sender is user %q", sender)
+	}
 	listed := 0
 	for _, hasArrived := range []bool{false, true} { // list the clients that lack the message first
 		for i := range found.all {
@@ -66,7 +69,7 @@ func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 
 func (f *Facts) describePush(m *target) string {
 	switch {
-	case m.evidence == onlySent:
+	case !m.isStored():
 		return "pushed without storing"
 	case m.stored == nil:
 		return "pushed and stored"
@@ -79,7 +82,14 @@ func (f *Facts) describePush(m *target) string {
 // appendClientEvents appends the events of a client, starting with its last connection before the
 // push.
 func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event {
+	if d.wasRead {
+		r := d.received
+		all = append(all, Event{r.Began, r.Node, fmt.Sprintf("%s read it from the history (%s, %s)", formatAddress(r), protocolName(r.Protocol), r.Node)})
+	}
 	for i, r := range d.client.connections {
+		if d.client.onlyReads || d.wasRead && r.Began.After(d.receivedAt) {
+			break
+		}
 		isOld := endedBefore(r, m.pushed) && r.Sent < m.id
 		if isOld && i+1 < len(d.client.connections) && !d.client.connections[i+1].Began.After(m.pushed) {
 			continue // the client had reconnected before the push
@@ -87,7 +97,7 @@ func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event 
 		if !isOld {
 			all = append(all, f.connectionRole(m, d, r))
 		}
-		if r == d.received && d.received == d.sent {
+		if r == d.received && (d.received == d.sent || d.isReplaced) {
 			return all
 		}
 		if !r.Open && !r.Ended.IsZero() && r != d.received {
@@ -112,7 +122,9 @@ func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event 
 func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) string {
 	isLater := m.wasPushedBefore(r)
 	switch {
-	case r.After >= m.id && d.received != nil:
+	case d.isReplaced && r == d.received:
+		return ", and received a newer message"
+	case r.After >= m.id && d.received != nil && !d.wasRead && !d.isReplaced:
 		return ", and already had the message"
 	case r.After == m.id:
 		return " with the ID of this message"

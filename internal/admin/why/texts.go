@@ -16,10 +16,11 @@ type cause struct {
 }
 
 const (
-	adviceSlowClient = "List slow clients with: gopush connections --slow"
-	adviceNewToken   = "Give the client a new token."
-	adviceRequestAll = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
-	adviceSendLastID = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
+	adviceSlowClient  = "List slow clients with: gopush connections --slow"
+	adviceNewToken    = "Give the client a new token."
+	adviceRequestAll  = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
+	adviceReadHistory = "Make the app call history() after it subscribes, for example after a page reload."
+	adviceSendLastID  = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 
 var causes = map[string]cause{
@@ -31,6 +32,7 @@ var causes = map[string]cause{
 	"slow":                    {"the client did not read fast enough", "the client did not read fast enough", adviceSlowClient},
 	"max_memory":              {"the client did not read fast enough, and the node was short of memory", "the client did not read fast enough", adviceSlowClient},
 	"kicked":                  {"disconnected by the backend or an administrator, or its token was revoked", "its connection was closed by the backend or an administrator, or its token was revoked", ""},
+	records.Disconnected:      {"the backend disconnected its user, or revoked the user's tokens", "the backend had disconnected its user, or revoked the user's tokens", ""},
 	"draining":                {"the node was drained", "its node was drained", ""},
 	"shutdown":                {"the node was stopped", "its node was stopped", ""},
 	"killed":                  {"the node was killed", "its node was killed", ""},
@@ -49,6 +51,10 @@ var causes = map[string]cause{
 	records.TokenOtherUser:    refusalCause("its token was for another user", "Give the tokens of one connection the same claim sub."),
 	records.TokenWithdrawn:    refusalCause("its token was signed with a key that has been withdrawn", adviceNewToken),
 	records.KeySetUnavailable: refusalCause("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
+	records.NamespaceRefused:  refusalCause("the key's namespace did not allow the subscription", "Check the setting subscribe of the key's namespace, and whether the client has the user or token that it requires."),
+	records.UserRevoked:       refusalCause("the tokens of its user had been revoked", "To let the user in again, issue a new token. A JWT needs the claim iat, with a time after the revocation."),
+	records.BackendRefused:    refusalCause("the backend refused it in a hook", "Look for the reason in the backend's handler for the hook."),
+	records.BackendFailed:     refusalCause("the backend did not answer a hook correctly", "Check that the backend is running and reachable. The node's log names the cause."),
 	"key_unknown":             {"the key has no tokens", "the key has no tokens", adviceNewToken},
 	"max_subscribers_per_key": {"the key had reached max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
 	"busy":                    {"the node was busy", "the node was busy", ""},
@@ -116,11 +122,48 @@ func protocolName(protocol string) string {
 	return protocol
 }
 
+// formatAddress names the client of a connection by its address, and by its user if it has one.
 func formatAddress(r *records.Record) string {
-	if !r.Address.IsValid() {
-		return "a client with an unknown address"
+	switch isKnown := r.Address.IsValid(); {
+	case r.User != "" && isKnown:
+		return fmt.Sprintf("user %q at %s", r.User, r.Address)
+	case r.User != "":
+		return fmt.Sprintf("user %q", r.User)
+	case isKnown:
+		return r.Address.String()
 	}
-	return r.Address.String()
+	return "a client with an unknown address"
+}
+
+// maxStoredSetting names the setting that limits the number of the key's stored messages.
+func (p *Policy) maxStoredSetting() string {
+	if p.MaxStoredFrom == "" {
+		return "max_stored_per_key"
+	}
+	return "max_stored of " + p.MaxStoredFrom
+}
+
+// expireSetting names the setting that says how long the key's messages are stored by default.
+func (p *Policy) expireSetting() string {
+	if p.ExpireFrom == "" {
+		return "default_expire"
+	}
+	return "the setting expire of " + p.ExpireFrom
+}
+
+func (p *Policy) adviceStore() string {
+	if p.IsUnstored {
+		return "To store messages for clients that are offline, raise " + p.expireSetting() + "."
+	}
+	return "To store a message for clients that are offline, push it with expire above 0."
+}
+
+// Note returns a sentence that explains why the key has no stored messages by design, or "".
+func (p *Policy) Note() string {
+	if !p.IsUnstored {
+		return ""
+	}
+	return "The messages of this key are not stored, because of " + p.expireSetting() + ". They go only to connected clients."
 }
 
 // formatDuration formats a duration for people, such as "4 min 11 s".

@@ -7,7 +7,8 @@
 //
 // A connection receives the messages of a key in ID order, so its position shows which messages it
 // got. The package does no I/O, and never claims more than the facts prove: a message is Delivered
-// only if every client that should have it has acknowledged or confirmed it.
+// only if every client that should have it has acknowledged or confirmed it. All connections of a
+// user count as one client; see users.go.
 package why
 
 import (
@@ -44,8 +45,14 @@ type Facts struct {
 	// messages that follow that message.
 	Stored  []Message
 	Last    int64 // ID of the last message ever stored, or 0
-	Full    bool  // the key has as many messages as max_stored_per_key allows
+	Full    bool  // the key has as many messages as its limit allows
+	Policy  Policy
 	Records []records.Record
+	Reads   []records.Read // reads of the key's history, oldest first
+	// User restricts the answers to one user, given as in records.Record. It may be empty.
+	User string
+	// OldNodes names the nodes whose version does not record users.
+	OldNodes []string
 	// connections that ended before this time are missing from Records; may be zero
 	Since        time.Time
 	Missing      []string // nodes that did not answer
@@ -55,12 +62,23 @@ type Facts struct {
 	InSimilarKey bool     // the message was pushed to the key SimilarKeys[0]
 }
 
+// Policy describes how the key's namespace keeps messages. The zero value describes a key outside
+// any namespace.
+type Policy struct {
+	// MaxStoredFrom and ExpireFrom name the namespaces that set max_stored and expire for the key,
+	// such as `the namespace "chat:"`. They are empty if the node's defaults apply.
+	MaxStoredFrom, ExpireFrom string
+	IsUnstored                bool // messages are not stored, unless their push asks for it
+	IsCache                   bool // subscribers need only the newest message
+}
+
 // Message is a stored message.
 type Message struct {
 	ID, Prev        int64 // Prev is the ID of the previous stored message
 	Bytes           int   // lower bound for the message's size on the wire; 0 if unknown
 	CompressedBytes int   // like Bytes, for a connection with compression
 	Expires         time.Time
+	Sender          string // the user who published the message, as in records.Record; may be empty
 }
 
 // Deletion is a deletion of messages by an administrator or a backend.
@@ -105,6 +123,9 @@ func (f *Facts) explain(known *clientSet, id int64) Answer {
 		return f.explainNoEvidence(m, &found)
 	}
 	a := f.summarize(m, &found)
+	if m.evidence == assumedUnstored {
+		a.Text += " The message is not stored, because of " + f.Policy.expireSetting() + ", so this assumes that the ID belongs to this key."
+	}
 	a.Events = f.timeline(m, &found)
 	return a
 }
@@ -129,6 +150,9 @@ const (
 	// onlySent means that the message was never stored, but a connection's record names it as the
 	// last message sent on that connection.
 	onlySent
+	// assumedUnstored means that the key's namespace stores no messages, and that later messages
+	// were sent. Nothing is recorded about a single unstored message, so no better evidence exists.
+	assumedUnstored
 	// neverStored means that the key never had a stored message with this ID. The message was
 	// either unstored or not pushed to this key.
 	neverStored
@@ -139,7 +163,9 @@ const (
 
 // isStored reports whether the message was or may have been stored, so that offline clients could
 // receive it later.
-func (m *target) isStored() bool { return m.evidence != onlySent && m.evidence != neverStored }
+func (m *target) isStored() bool {
+	return m.evidence != onlySent && m.evidence != assumedUnstored && m.evidence != neverStored
+}
 
 // wasPushedBefore reports whether the message was pushed before the connection r subscribed. Where
 // possible it compares message IDs instead of times, because the clocks of nodes differ.
@@ -179,6 +205,8 @@ func (f *Facts) findEvidence(id int64, later []Message) evidence {
 			return onlySent
 		}
 		return wasStored
+	case before < id && f.Policy.IsUnstored && !f.InSimilarKey && slices.ContainsFunc(f.Records, func(r records.Record) bool { return r.From < id && id < r.Sent }):
+		return assumedUnstored
 	case before < id:
 		return neverStored
 	}
