@@ -35,8 +35,8 @@ type Backlog struct {
 }
 
 // BacklogQuery asks for the messages of Key with an ID above After. If there are more than Limit,
-// or if they have more than MaxBytes of payload, the store transfers none of them and sets TooLong.
-// Expired messages may count towards both limits.
+// or if they have more than MaxBytes of payload and Meta, the store transfers none of them and sets
+// TooLong. Expired messages may count towards both limits.
 type BacklogQuery struct {
 	Key             string
 	After           int64

@@ -10,7 +10,8 @@
 //
 //   - Messages, ordered by ID. An ID is a positive int64 that is based on the time; see
 //     [message.IDAt]. Each message names the ID of the key's previous stored message as its Prev,
-//     which lets clients detect gaps. Payloads are arbitrary bytes.
+//     which lets clients detect gaps. Payloads are arbitrary bytes. A message may have a [message.Meta],
+//     which every read returns, and which counts towards byte limits as the payload does.
 //   - A record ([Info]) with the key's last ID and counts. The record outlives the messages, so
 //     that an ID is never used twice and a client can be told that it has missed something.
 //   - The hashes of recent idempotency keys, each with the ID of its message ([IdemHash]).
@@ -18,16 +19,19 @@
 //   - In a shared store, the registered [Owner]: the node that last claimed the key. It locks
 //     out the other nodes, as [OwnedError] describes.
 //
-// Apart from keys, a store keeps one ID limit for each node ([IDLimits]), and a shared store keeps
-// the current [Epoch]. In a relational database, each of these items can be a table.
+// Apart from keys, a store keeps one ID limit for each node ([IDLimits]), and the small durable
+// data of features, such as revocations ([Items]). A shared store also keeps the current [Epoch].
+// In a relational database, each of these kinds of data can be a table.
 //
 // Messages leave the store when they expire, when they are trimmed or deleted, and when their key
-// has more than the setting max_stored_per_key allows. The store removes expired data by itself.
+// has more than the setting max_stored_per_key or [Entry.MaxStored] allows. The store removes
+// expired data by itself.
 //
 // # Interfaces
 //
-// Every store implements [Backend], which includes [Store], [IDLimits], [Groups] and [Tokens].
-// [Traits] describes what kind of store it is. All other interfaces are found by type assertion:
+// Every store implements [Backend], which includes [Store], [IDLimits], [Groups], [Tokens] and
+// [Items]. [Traits] describes what kind of store it is. All other interfaces are found by type
+// assertion:
 //
 //	implement         if the store                                 otherwise
 //	Epochs            is shared (required then)                    nodes can lose messages
@@ -71,7 +75,7 @@
 // # Adding a store
 //
 //  1. Create a package in this directory. Package memory is the shortest example.
-//  2. Implement [Store], [IDLimits] and [Tokens], and [Epochs] if the store is shared. Take the
+//  2. Implement [Store], [IDLimits], [Tokens] and [Items], and [Epochs] if the store is shared. Take the
 //     clock as a parameter, so that tests can set it.
 //  3. Implement [Groups]. Package [gopush/internal/store/groups] has the rules of consumer groups,
 //     and needs only a transaction on one group from the store.

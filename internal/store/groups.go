@@ -71,3 +71,15 @@ type Groups interface {
 	// Consumers returns the consumers of a group, sorted by name.
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
+
+// PendingLimit returns the number of pending entries above which a group drops those of expired and
+// deleted messages, for a key with the given number of messages. 0 means no limit.
+//
+// A key with a limit of its own ([Entry.MaxStored]) may have more messages than max_stored_per_key,
+// and all may be pending. Each delivery would then search them in vain for entries to drop.
+func PendingLimit(maxStoredPerKey, length int) int {
+	if maxStoredPerKey <= 0 {
+		return 0
+	}
+	return max(maxStoredPerKey, length)
+}

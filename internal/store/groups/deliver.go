@@ -78,7 +78,7 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 			if err != nil {
 				return nil, err
 			}
-			bytes += len(d.Payload)
+			bytes += d.Size()
 			if count > 0 && len(found) == count || maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 				break
 			}

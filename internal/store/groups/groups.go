@@ -65,7 +65,7 @@ type Group struct {
 	MaxConsumers int
 
 	// MaxPending is the number of pending entries above which the entries of expired and deleted
-	// messages are dropped (max_stored_per_key); 0 means no limit.
+	// messages are dropped (store.PendingLimit); 0 means no limit.
 	MaxPending int
 
 	// Position is the group's position. A rule may change it.

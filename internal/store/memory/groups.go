@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/groups"
 )
 
@@ -123,7 +124,7 @@ func (s *Store) begin(ctx context.Context, key, name string) (*groups.Group, err
 	tx, g := &s.tx, &s.tx.state
 	tx.group, tx.store, tx.record = data, s, r
 	g.Tx, g.Key, g.Now, g.Position, g.Used = tx, r.info(), s.cfg.Now(), data.position, false
-	g.MaxConsumers, g.MaxPending = s.cfg.MaxGroupsPerKey, s.cfg.MaxStoredPerKey
+	g.MaxConsumers, g.MaxPending = s.cfg.MaxGroupsPerKey, store.PendingLimit(s.cfg.MaxStoredPerKey, len(r.messages))
 	return g, nil
 }
 

@@ -19,7 +19,8 @@ type itemSet struct {
 const maxRun = 256
 
 // search returns the position of the first item whose name is at least name, and reports whether
-// that item has exactly this name. If there is no such item, the position is the end of the last run.
+// that item has exactly this name. If there is no such item, the position is the end of the last
+// run.
 func (s *itemSet) search(name string) (run, i int, found bool) {
 	if len(s.runs) == 0 {
 		return 0, 0, false

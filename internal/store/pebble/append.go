@@ -31,7 +31,7 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error {
 	n, size := 0, 0
 	for n < min(len(entries), maxBatchEntries) && (n == 0 || size < maxBatchBytes) {
-		size += len(entries[n].Key) + len(entries[n].Payload) + maxMessageHeader
+		size += len(entries[n].Key) + entries[n].Size() + maxMessageHeader
 		if len(entries[n].IdemKey) > 0 {
 			size += len(entries[n].Key) + idemEntryBytes
 		}
@@ -92,7 +92,13 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	if e.Prev != r.last || e.ID <= r.last {
 		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder), nil
 	}
-	if err := c.enforceLimit(r, messageLimit(s.maxStored.Load(), int64(e.Trim.Keep))); err != nil {
+	if e.Meta != nil && c.in.format < metaFormat {
+		if err := c.in.upgradeFormat(&s.cfg, metaFormat); err != nil {
+			return nil, err
+		}
+	}
+	limit := e.Limit(int(s.maxStored.Load()))
+	if err := c.enforceLimit(r, messageLimit(int64(limit), int64(e.Trim.Keep))); err != nil {
 		return nil, err
 	}
 	if r.count == 0 {
@@ -101,7 +107,7 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	r.last = e.ID
 	r.count++
 	r.added++
-	r.exists = 1
+	r.exists, r.hasOwnLimit = 1, e.MaxStored != 0
 	// A record is kept for 30 days after the time that its last message ID encodes. A caller may
 	// choose an old ID, which would make the record expire too early, so in that case the time of
 	// the append is recorded too.
@@ -117,7 +123,7 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	return nil, c.dropBelow(r, e)
 }
 
-// messageLimit returns how many messages a key may hold: the lower of the store's limit, maxStored,
+// messageLimit returns how many messages a key may hold: the lower of its limit, maxStored,
 // and the entry's Trim.Keep. In the arguments and the result, 0 means no limit.
 func messageLimit(maxStored, keep int64) int64 {
 	if maxStored <= 0 || keep > 0 && keep < maxStored {

@@ -98,7 +98,8 @@ func (b *backlog) apply(batch *pebbledb.Batch) error {
 
 // classifyBatch counts the message writes in batch, and reports whether they may be applied
 // separately from the other writes. That is allowed if batch contains only the kinds of writes that
-// appends make: single messages, records and idempotency keys. Readers rely on the atomicity of all
+// appends make: single messages, records and idempotency keys, or items, which are independent of
+// messages. Readers rely on the atomicity of all
 // other batches.
 func classifyBatch(batch *pebbledb.Batch) (messages int, canSplit bool) {
 	canSplit = true
@@ -109,7 +110,7 @@ func classifyBatch(batch *pebbledb.Batch) (messages int, canSplit bool) {
 			messages++
 		case recordPrefix, idemPrefix:
 		default:
-			canSplit = false
+			canSplit = canSplit && isItemName(name)
 		}
 		if kind == pebbledb.InternalKeyKindRangeDelete {
 			canSplit = false

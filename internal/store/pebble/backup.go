@@ -104,6 +104,7 @@ func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
 		return nil, unavailable(err)
 	}
 	snap := &storeSnapshot{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), released: make(chan struct{})}
+	snap.header.format = in.format
 	<-s.commitLock
 	// The size is only used to report progress, so an error is ignored.
 	snap.size, _ = in.db.EstimateDiskUsage(firstName, lastName)
@@ -134,9 +135,9 @@ func (snap *storeSnapshot) release() {
 	snap.holder.Wait()
 }
 
-// readHeader fills in snap.header, the header of the backup.
+// readHeader completes snap.header, the header of the backup.
 func (snap *storeSnapshot) readHeader(now time.Time) error {
-	snap.header = backupHeader{format: formatVersion, takenAt: message.IDAt(now)}
+	snap.header.takenAt = message.IDAt(now)
 	return snap.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
 		if name[0] != limitPrefix {
 			return false, nil

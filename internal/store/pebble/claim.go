@@ -113,10 +113,10 @@ func (f *candidateCollector) add(ctx context.Context, id int64, p *pendingEntry)
 		if f.claim.JustID {
 			m = &message.Message{Key: f.g.key, ID: id}
 		}
-		if f.claim.MaxBytes > 0 && f.bytes > 0 && f.bytes+len(m.Payload) > f.claim.MaxBytes {
+		if f.claim.MaxBytes > 0 && f.bytes > 0 && f.bytes+m.Size() > f.claim.MaxBytes {
 			return false, nil
 		}
-		f.bytes += len(m.Payload)
+		f.bytes += m.Size()
 	}
 	f.list = append(f.list, candidate{id, m})
 	return true, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // ReadGroup implements store.Groups. It first reads the messages, and then records their delivery
@@ -66,7 +67,7 @@ func selectMessages(messages []message.Message, after int64, count, maxBytes int
 			first = i + 1
 			continue
 		}
-		bytes += len(messages[i].Payload)
+		bytes += messages[i].Size()
 		if count > 0 && i-first == count || maxBytes > 0 && bytes > maxBytes && i > first {
 			return messages[first:i]
 		}
@@ -95,7 +96,7 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 			return err
 		}
 	}
-	return c.trimPending(r, g, s.maxStored.Load())
+	return c.trimPending(r, g, int64(store.PendingLimit(int(s.maxStored.Load()), int(r.count))))
 }
 
 // updateReadCount updates g.read, the number of entries that the group has read, after a delivery
@@ -188,7 +189,7 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 		if m != nil {
 			d.Message = *m
 		}
-		if bytes += len(d.Payload); maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
+		if bytes += d.Size(); maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			return false
 		}
 		found = append(found, d)

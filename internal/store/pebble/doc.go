@@ -76,16 +76,24 @@
 // Messages are read before their delivery is committed. If another consumer was faster, the
 // following messages are delivered instead. Pending messages are not indexed by consumer, so
 // listing those of one consumer reads all pending entries of the group. A group has at most about
-// max_stored_per_key pending entries: above that number, entries whose message no longer exists are
-// removed, oldest first.
+// max_stored_per_key pending entries, or as many as its key has messages: above that number,
+// entries whose message no longer exists are removed, oldest first.
 //
 // Lag is always exact: one pass over the messages of a key computes it for all groups. EntriesRead
 // is unknown for a new or repositioned group. It becomes known with a delivery that starts at the
 // oldest stored message or ends at the newest. From then on it counts deliveries, and it is
 // corrected when the group has caught up.
 //
+// # Items
+//
+// Items exist only on disk, in the order of their sets and names. Their writes share commits with
+// appends. The sweeper finds expired items in an index that is ordered by time, so it never reads
+// the others.
+//
 // # Format
 //
-// The store has a format version. Version 2 added consumer groups, 3 the journal, and 4 idempotency
-// keys. Open converts a store with an older version and refuses an unknown version.
+// The store has a format version. Version 2 added consumer groups, 3 the journal, 4 idempotency
+// keys, and 5 the senders and tags of messages (message.Meta). Open converts a store with a version
+// below 4 and refuses an unknown version. A store stays at version 4 until it gets a message with a
+// Meta, so older versions of gopush can open it until then. A backup has the version of its store.
 package pebble

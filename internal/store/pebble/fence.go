@@ -215,8 +215,13 @@ func (f *fence) OpenDir(name string) (vfs.File, error) {
 	return &fencedFile{File: dir, fence: f}, nil
 }
 
+// Link makes a hard link, which pebble needs only for a copy of the store. Its error does not fail
+// the instance, because some file systems have no hard links. Pebble then copies the file.
 func (f *fence) Link(from, to string) error {
-	return f.write(to, func() error { return f.FS.Link(from, to) })
+	if err := f.failure(); err != nil {
+		return err
+	}
+	return f.FS.Link(from, to)
 }
 
 func (f *fence) Rename(from, to string) error {

@@ -2,7 +2,6 @@ package pebble
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,7 +11,6 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
-	"gopush/internal/message"
 	"gopush/internal/promise"
 )
 
@@ -29,6 +27,9 @@ type instance struct {
 	removed     atomic.Int64 // estimated bytes removed since the reclaimer last ran
 	uncompacted int64        // removed bytes not compacted yet; used only by the reclaimer
 	created     int64        // creation time of the store, as a message ID
+	format      int64        // version of the format; guarded by Store.commitLock
+	// needsCopy means that an older version of gopush may have created the store; see upgradeFormat.
+	needsCopy bool
 
 	inUse  sync.RWMutex // read-locked by readers, write-locked by close
 	closed bool         // guarded by in.inUse
@@ -139,56 +140,6 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	return opts
-}
-
-// checkFormat checks the format version of the database. It refuses an unknown version and upgrades
-// an older one, after which older versions of gopush refuse the store. In an empty database it
-// writes the current version and the creation time.
-func (in *instance) checkFormat(cfg *Config) error {
-	value, err := get(in.db, formatKey())
-	if err == nil && value == nil {
-		if err := in.checkEmpty(); err != nil {
-			return err
-		}
-		value = formatValue(formatVersion, message.IDAt(cfg.Now()))
-		err = in.setFormat(value)
-	}
-	if err != nil {
-		return err
-	}
-	var version int64
-	rest, err := readVarints(value, &version)
-	if err != nil {
-		return err
-	}
-	if version < oldestFormat || version > formatVersion {
-		return fmt.Errorf("it has format %d, this gopush knows formats %d to %d: use the gopush that wrote it, or another directory", version, oldestFormat, formatVersion)
-	}
-	if _, err = readVarints(rest, &in.created); err != nil || version == formatVersion {
-		return err
-	}
-	if err := in.saveOldFormatCopy(cfg, version); err != nil {
-		return err
-	}
-	return in.setFormat(append(binary.AppendVarint(nil, formatVersion), rest...))
-}
-
-// setFormat writes the format entry and flushes it to a table, because it is read before the
-// journals are replayed.
-func (in *instance) setFormat(value []byte) error {
-	return errors.Join(in.db.Set(formatKey(), value, pebbledb.NoSync), in.db.Flush())
-}
-
-func (in *instance) checkEmpty() error {
-	iter, err := in.db.NewIter(nil)
-	if err != nil {
-		return err
-	}
-	defer iter.Close()
-	if iter.First() {
-		return errors.New("it is a pebble database, but not gopush's: use another directory")
-	}
-	return iter.Error()
 }
 
 // tryAcquire locks the instance for reading and reports whether it succeeded. If so, the caller

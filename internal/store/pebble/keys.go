@@ -25,10 +25,16 @@ import (
 //	p KEY 0 LEN GROUP MID   a pending entry of a group
 //	t KEY 0 HASH            a token; HASH is 32 bytes
 //
+// itemkeys.go describes the entries of items.
+//
 // A value is a sequence of varints. In a message the payload follows the varints, and in a pending
 // entry the name of the consumer follows them.
 const (
-	formatVersion = 4
+	// metaFormat is the newest format. It allows messages with a message.Meta, which older versions of
+	// gopush would take for a part of the payload. A store gets it with its first such message.
+	metaFormat = 5
+	// baseFormat is the format of a new store, and the one to which Open upgrades older formats.
+	baseFormat = 4
 	// oldestFormat is the oldest format that Open upgrades. The older formats differ as follows:
 	//
 	//   - Formats up to 3 have no idempotency keys. Format 4 locks out the gopush versions that
@@ -86,8 +92,11 @@ func tokenKey(key string, hash [32]byte) []byte {
 // prefixEnd returns the smallest pebble key that sorts after all pebble keys that start with
 // prefix.
 func prefixEnd(prefix []byte) []byte {
-	end := bytes.TrimRight(prefix, "\xff") // never empty, because every prefix starts with a letter
-	end = bytes.Clone(end)
+	// bytes.TrimRight would remove all trailing bytes that are not valid UTF-8, and not only FF.
+	end := bytes.Clone(prefix)
+	for end[len(end)-1] == 0xff { // Every prefix starts with a letter, so end never becomes empty.
+		end = end[:len(end)-1]
+	}
 	end[len(end)-1]++
 	return end
 }
@@ -123,6 +132,9 @@ type record struct {
 	// An append also sets this field if the message ID is more than lastUsedPrecision in the past.
 	// The last ID alone would then make the key look unused.
 	lastUsed int64
+	// hasOwnLimit means that the key's last entry had a MaxStored, so the sweeper must not apply the
+	// store's limit. It is stored as one more varint, which older versions of gopush ignore.
+	hasOwnLimit bool
 
 	// The remaining fields are not stored.
 	oldest  []messageMeta // cache of the oldest stored messages
@@ -134,11 +146,14 @@ type record struct {
 type messageMeta struct{ id, expires, size int64 }
 
 // maxRecordBytes is the maximum size of an encoded record.
-const maxRecordBytes = 9 * binary.MaxVarintLen64
+const maxRecordBytes = 9*binary.MaxVarintLen64 + 1
 
 func (r *record) encode(b []byte) []byte {
 	for _, v := range [...]int64{r.first, r.last, r.count, r.added, r.since, r.earliest, r.exists, r.groups, r.lastUsed} {
 		b = binary.AppendVarint(b, v)
+	}
+	if r.hasOwnLimit {
+		b = binary.AppendVarint(b, 1)
 	}
 	return b
 }
@@ -151,7 +166,8 @@ func (r *record) decode(b []byte) error {
 		return nil
 	}
 	if err == nil {
-		_, err = readVarints(b, &r.exists, &r.groups, &r.lastUsed)
+		b, err = readVarints(b, &r.exists, &r.groups, &r.lastUsed)
+		r.hasOwnLimit = len(b) > 0
 	}
 	return err
 }
@@ -169,25 +185,48 @@ func readVarints(b []byte, to ...*int64) ([]byte, error) {
 	return b, nil
 }
 
-// maxMessageHeader is the maximum size of an encoded message without its payload.
-const maxMessageHeader = 4 * binary.MaxVarintLen64
+// maxMessageHeader is the maximum size of an encoded message without its payload and Meta.
+const maxMessageHeader = 5 * binary.MaxVarintLen64
+
+// hasMetaFlag is added to the stored form of a message that has a Meta. The length of the encoded
+// Meta and the Meta itself then precede the payload.
+const hasMetaFlag = 1 << 8
 
 // appendHeader appends the encoded header of m, which precedes the payload.
 func appendHeader(b []byte, m *message.Message) []byte {
 	b = binary.AppendVarint(b, m.Expires.UnixMilli())
 	b = binary.AppendVarint(b, m.Prev)
 	b = binary.AppendVarint(b, int64(m.GID))
-	return binary.AppendVarint(b, int64(m.Form))
+	meta := m.Meta.Encode(nil)
+	if len(meta) == 0 {
+		return binary.AppendVarint(b, int64(m.Form))
+	}
+	b = binary.AppendVarint(b, int64(m.Form)|hasMetaFlag)
+	return append(binary.AppendVarint(b, int64(len(meta))), meta...)
 }
 
 // decodeMessage decodes a stored message. Its payload aliases b.
 func decodeMessage(id int64, b []byte) (message.Message, error) {
 	var expires, prev, gid, form int64
 	payload, err := readVarints(b, &expires, &prev, &gid, &form)
+	var meta *message.Meta
+	if err == nil && form&hasMetaFlag != 0 {
+		meta, payload, err = cutMeta(payload)
+	}
 	return message.Message{
-		ID: id, Prev: prev, GID: int(gid), Form: message.Form(form),
-		Expires: time.UnixMilli(expires), Payload: payload,
+		ID: id, Prev: prev, GID: int(gid), Form: message.Form(form &^ hasMetaFlag),
+		Expires: time.UnixMilli(expires), Payload: payload, Meta: meta,
 	}, err
+}
+
+// cutMeta decodes the Meta at the beginning of b, and returns it with the rest of b.
+func cutMeta(b []byte) (meta *message.Meta, rest []byte, err error) {
+	var size int64
+	if b, err = readVarints(b, &size); err != nil || size < 0 || size > int64(len(b)) {
+		return nil, nil, errCorrupt
+	}
+	meta, err = message.DecodeMeta(b[:size])
+	return meta, b[size:], err
 }
 
 // decodeExpires returns the expiry time, in Unix ms, of an encoded message or token.

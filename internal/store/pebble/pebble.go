@@ -71,7 +71,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// Store is the embedded store. It implements store.Store, store.Groups, store.Tokens,
+// Store is the embedded store. It implements store.Store, store.Groups, store.Tokens, store.Items,
 // store.IDLimits and store.Health.
 type Store struct {
 	cfg  Config

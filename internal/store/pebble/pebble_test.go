@@ -62,7 +62,7 @@ func TestOpenExplainsFailure(t *testing.T) {
 		want    string
 	}{
 		{"a directory in use", func(t *testing.T, dir string) { mustOpen(t, pebble.Config{Dir: dir}) }, "no other process may use it: stop that one, or use another directory"},
-		{"another format", func(t *testing.T, dir string) { writeRawEntry(t, dir, "f", binary.AppendVarint(nil, 7)) }, "has format 7, this gopush knows formats 1 to 4: use the gopush that wrote it, or another directory"},
+		{"another format", func(t *testing.T, dir string) { writeRawEntry(t, dir, "f", binary.AppendVarint(nil, 7)) }, "has format 7, this gopush knows formats 1 to 5: use the gopush that wrote it, or another directory"},
 		{"another program's database", func(t *testing.T, dir string) { writeRawEntry(t, dir, "a", nil) }, "not gopush's: use another directory"},
 		{"a file", func(t *testing.T, dir string) {
 			if err := os.WriteFile(dir, nil, 0o600); err != nil {

@@ -75,7 +75,7 @@ func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string
 		if !isUnexpired {
 			continue
 		}
-		bytes += len(m.Payload)
+		bytes += m.Size()
 		if maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			return found, nil
 		}

@@ -45,8 +45,8 @@ func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Resto
 	if err != nil {
 		return done, err
 	}
-	if header.format < oldestFormat || header.format > formatVersion {
-		return done, fmt.Errorf("the backup is of a store in format %d, this gopush knows formats %d to %d: restore it with the version that wrote it", header.format, oldestFormat, formatVersion)
+	if header.format < oldestFormat || header.format > metaFormat {
+		return done, fmt.Errorf("the backup is of a store in format %d, this gopush knows formats %d to %d: restore it with the version that wrote it", header.format, oldestFormat, metaFormat)
 	}
 	lowerBound, err := header.idLowerBound(cfg.Now())
 	if err != nil {
@@ -114,10 +114,6 @@ func (r *restorer) createDatabase(cfg *Config, format int64, lock *pebbledb.Lock
 		err = cause // The disk failure is the cause of any other error, so report it instead.
 	}
 	return err
-}
-
-func formatValue(version, created int64) []byte {
-	return binary.AppendVarint(binary.AppendVarint(nil, version), created)
 }
 
 // copyTo copies all entries of the backup into the given instance.

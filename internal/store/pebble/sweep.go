@@ -23,6 +23,9 @@ func (s *Store) Sweep(ctx context.Context) error {
 	if err := s.sweepIdemKeys(ctx); err != nil {
 		return err
 	}
+	if err := new(itemSweeper).sweepUntil(ctx, s, message.Never); err != nil {
+		return err
+	}
 	var w sweepScan
 	for {
 		if done, err := s.sweepNextPage(ctx, &w); done || err != nil {
@@ -115,7 +118,7 @@ type keyRemoval struct {
 
 // findRemovals scans one page of the keys after cursor for data to remove. That is all expired data
 // and, if a key has more messages than the given limit, its oldest messages. A limit of 0 means no
-// limit.
+// limit. It does not apply to keys that have a limit of their own.
 func (in *instance) findRemovals(ctx context.Context, cursor string, limit int64, now time.Time) (sweepPage, error) {
 	p := sweepPage{cursor: cursor, nextExpiry: never}
 	iter, err := in.recordsAfter(cursor)
@@ -166,7 +169,7 @@ func (in *instance) findRemovals(ctx context.Context, cursor string, limit int64
 func (r *record) findRemoval(messages *pebbledb.Iterator, limit int64, now time.Time) (*keyRemoval, error) {
 	d := &keyRemoval{key: r.key, last: r.last, removed: r.added - r.count}
 	switch {
-	case limit > 0 && r.count > limit:
+	case limit > 0 && r.count > limit && !r.hasOwnLimit:
 		d.keep = limit
 		d.expiredMessages = expiredMessages{isComplete: r.count-limit <= maxRemovedPerOp && r.earliest > now.UnixMilli(), earliest: r.earliest}
 		return d, nil

@@ -8,10 +8,12 @@ import (
 
 // The sweeper normally works for 1/idleTickDivisor of each tick. While its scan is productive, it
 // works for up to 1/busyTickDivisor of each tick. A scan is productive if it removes at least one
-// item for every recordsPerRemoval records that it examines.
+// entry for every recordsPerRemoval records that it examines. Removing expired items takes up to
+// 1/itemTickDivisor of a tick in addition.
 const (
 	idleTickDivisor   = 10
 	busyTickDivisor   = 2
+	itemTickDivisor   = 4
 	recordsPerRemoval = 8
 )
 
@@ -37,6 +39,7 @@ func (s *Store) runSweeper() {
 	ticker := time.NewTicker(s.cfg.Tick)
 	defer ticker.Stop()
 	w := sweeper{store: s, budget: s.cfg.Tick / idleTickDivisor}
+	var items itemSweeper
 	for {
 		select {
 		case <-s.stop:
@@ -46,6 +49,9 @@ func (s *Store) runSweeper() {
 		s.checkSpace()
 		if err := w.runTick(context.Background()); err != nil {
 			s.cfg.Log.Debug("sweep", "error", err)
+		}
+		if err := items.sweepUntil(context.Background(), s, time.Now().Add(s.cfg.Tick/itemTickDivisor)); err != nil {
+			s.cfg.Log.Debug("sweep items", "error", err)
 		}
 	}
 }

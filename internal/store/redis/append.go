@@ -12,7 +12,7 @@ import (
 // Bounds of one call of append.lua, so that other clients of Redis do not wait long. A single entry
 // may have more bytes.
 const (
-	maxCallBytes    = 4 << 20 // of payload
+	maxCallBytes    = 4 << 20 // of payload and Meta
 	maxCallMessages = 256
 	maxAppendKeys   = 64
 )
@@ -95,12 +95,12 @@ func splitIntoParts(entries []store.Entry) []part {
 	for i := range entries {
 		e := &entries[i]
 		at, found := last[e.Key]
-		if !found || len(parts[at].entries) == maxCallMessages || parts[at].bytes+len(e.Payload) > maxCallBytes {
+		if !found || len(parts[at].entries) == maxCallMessages || parts[at].bytes+e.Size() > maxCallBytes {
 			at = len(parts)
 			parts, last[e.Key] = append(parts, part{key: e.Key}), at
 		}
 		parts[at].entries = append(parts[at].entries, i)
-		parts[at].bytes += len(e.Payload)
+		parts[at].bytes += e.Size()
 	}
 	return parts
 }

@@ -47,14 +47,29 @@ func appendEntryArgs(args []string, e *store.Entry) []string {
 	if e.Prev != store.AnyPrev {
 		prev = formatID(e.Prev)
 	}
-	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinID > 0 {
-		options = formatBool(len(e.IdemKey) > 0) + " " + strconv.Itoa(e.Trim.Keep) + " "
-	}
-	if e.Trim.MinID > 0 {
-		options += formatStreamID(e.Trim.MinID)
+	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinID > 0 || e.MaxStored != 0 || e.Meta != nil {
+		options = formatOptions(e)
 	}
 	return append(args, formatID(e.ID), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
 		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.ID), options)
+}
+
+// formatOptions returns the last script argument of an entry.
+func formatOptions(e *store.Entry) string {
+	b := append(make([]byte, 0, 64), formatBool(len(e.IdemKey) > 0)...)
+	b = append(strconv.AppendInt(append(b, ' '), int64(e.Trim.Keep), 10), ' ')
+	if e.Trim.MinID > 0 {
+		b = append(b, formatStreamID(e.Trim.MinID)...)
+	}
+	if b = append(b, ' '); e.MaxStored != 0 {
+		b = strconv.AppendInt(b, int64(e.Limit(0)), 10)
+	}
+	b = append(b, ' ')
+	if meta := e.Meta.Encode(nil); len(meta) > 0 {
+		b = strconv.AppendInt(b, int64(e.Meta.Size()), 10)
+		b = append(append(b, metaFieldPrefix...), meta...)
+	}
+	return string(b)
 }
 
 // appendOutcome is the result of one call of append.lua for the entries of one key.

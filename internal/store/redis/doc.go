@@ -28,9 +28,9 @@
 // # Replicas
 //
 // With redis.wait_replicas, every write that is reported as durable is followed by WAIT on the same
-// connection. This covers messages, acknowledgements, changes of groups, tokens, owners of keys,
-// and new epochs. ID limits are the exception, because one missing replica would otherwise stop all
-// nodes.
+// connection. This covers messages, acknowledgements, changes of groups, tokens, items, owners of
+// keys, and new epochs. ID limits are the exception, because one missing replica would otherwise
+// stop all nodes.
 //
 // Reads of messages that will be emitted also wait (store.DurableReader). They include a dummy
 // write, which detects a master that was replaced while it was halted: its replicas no longer
@@ -50,6 +50,13 @@
 // Each idempotency key is stored as a Redis key with a TTL, and takes 196 bytes of memory. A
 // million pushes a day need 190 MiB. Shorten idempotency_window if that is too much. The owner of a
 // key is kept for a week.
+//
+// # Items
+//
+// A set of items consists of three Redis keys in one slot, which lua/items.lua describes. So
+// different sets spread over a Redis Cluster, but one set does not. Each write to a set removes
+// some of its expired items, and Redis removes the whole set soon after its last item has expired.
+// Older versions of gopush ignore these Redis keys.
 //
 // # Epochs
 //

@@ -3,12 +3,19 @@ package redis
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
 )
+
+// metaFieldPrefix begins the name of the field that holds a message's Meta. The encoded Meta is the
+// rest of the name, and the value is its size (message.Meta.Size). Nodes of version 0.3.0 and
+// earlier refuse a value that is not a number, but ignore a name that they do not know. So they can
+// read such a message, without its Meta.
+const metaFieldPrefix = "m"
 
 // parseEntry parses a stream entry, which consists of an ID and the fields that append.lua wrote.
 // The payload is copied.
@@ -53,6 +60,10 @@ func setField(m *message.Message, name, value *rueidis.RedisMessage) error {
 	if n == "v" {
 		m.Payload = []byte(v)
 		return nil
+	}
+	if encoded, isMeta := strings.CutPrefix(n, metaFieldPrefix); isMeta {
+		m.Meta, err = message.DecodeMeta([]byte(encoded))
+		return err
 	}
 	number, err := strconv.ParseInt(v, 10, 64)
 	if err != nil {

@@ -1,34 +1,166 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 
 	"gopush/internal/store"
 )
 
-var errNoItems = errors.Join(store.ErrUnavailable, errors.ErrUnsupported)
+var (
+	putItemsScript    = newWriter("items", "putitems")
+	createItemScript  = newWriter("items", "createitem")
+	deleteItemsScript = newRemover("items", "deleteitems")
+)
+
+// maxCallItems is the maximum number of items in one call of a script, so that other clients of
+// Redis do not wait long.
+const maxCallItems = 256
+
+// itemNames returns the Redis keys of a set of items, in the order that lua/items.lua expects.
+func (s *Store) itemNames(set string) []string {
+	return []string{s.name(itemKind, set), s.name(itemNameKind, set), s.name(itemExpiryKind, set)}
+}
 
 // PutItems implements store.Items.
-func (s *Store) PutItems(context.Context, []store.Item) error { return errNoItems }
+func (s *Store) PutItems(ctx context.Context, items []store.Item) error {
+	return s.writeItems(ctx, putItemsScript, items)
+}
+
+// DeleteItems implements store.Items. It is allowed even when Redis is full.
+func (s *Store) DeleteItems(ctx context.Context, items []store.Item) error {
+	return s.writeItems(ctx, deleteItemsScript, items)
+}
+
+// writeItems runs a script for all items, in one round trip.
+func (s *Store) writeItems(ctx context.Context, sc script, items []store.Item) error {
+	if err := store.CheckItems(items...); err != nil || len(items) == 0 {
+		return err
+	}
+	build := func(parts []itemPart) scriptCall { return s.itemsCall(sc, parts) }
+	var failure error
+	mayHaveWritten := false
+	for _, r := range runMultiKey(ctx, s, splitItems(items), countFittingItemParts, build) {
+		failure = cmp.Or(failure, r.Err)
+		mayHaveWritten = mayHaveWritten || !errors.Is(r.Err, store.ErrUnavailable)
+	}
+	switch {
+	case failure == nil:
+		return nil
+	case mayHaveWritten && errors.Is(failure, store.ErrUnavailable):
+		return fmt.Errorf("%w: only some of the items were written: %v", store.ErrUnknown, failure)
+	}
+	return fmt.Errorf("write items: %w", failure)
+}
+
+// An itemPart holds items of one set that are written in the same call of a script.
+type itemPart struct {
+	items []*store.Item
+	bytes int
+}
+
+// splitItems groups the items by set, and splits each group into parts that fit into one call. A
+// call may be repeated after later ones, so items with the same name stay in one part, in their
+// order.
+func splitItems(items []store.Item) (parts []itemPart) {
+	sorted := make([]*store.Item, len(items))
+	for i := range items {
+		sorted[i] = &items[i]
+	}
+	slices.SortStableFunc(sorted, func(a, b *store.Item) int {
+		return cmp.Or(strings.Compare(a.Set, b.Set), strings.Compare(a.Name, b.Name))
+	})
+	for len(sorted) > 0 {
+		p := leadingItemPart(sorted)
+		parts, sorted = append(parts, p), sorted[len(p.items):]
+	}
+	return parts
+}
+
+// leadingItemPart returns the first part of the sorted items.
+func leadingItemPart(sorted []*store.Item) itemPart {
+	// Only a name that is repeated very often is split, because Lua limits the arguments of a command.
+	const maxWithRepeats = 8 * maxCallItems
+	n, bytes := 0, 0
+	for ; n < min(len(sorted), maxWithRepeats) && sorted[n].Set == sorted[0].Set; n++ {
+		if (n >= maxCallItems || bytes >= maxCallBytes) && sorted[n].Name != sorted[n-1].Name {
+			break
+		}
+		bytes += len(sorted[n].Name) + len(sorted[n].Value)
+	}
+	return itemPart{sorted[:n], bytes}
+}
+
+// countFittingItemParts returns how many leading parts fit into one call, at least one.
+func countFittingItemParts(parts []itemPart) int {
+	n, bytes, items := 1, parts[0].bytes, len(parts[0].items)
+	for ; n < min(maxAppendKeys, len(parts)); n++ {
+		bytes, items = bytes+parts[n].bytes, items+len(parts[n].items)
+		if bytes > maxCallBytes || items > maxCallItems {
+			break
+		}
+	}
+	return n
+}
+
+// itemsCall returns the call of a script that uses the function eachSet of lua/items.lua.
+func (s *Store) itemsCall(sc script, parts []itemPart) scriptCall {
+	call := scriptCall{script: sc, args: []string{strconv.FormatInt(s.nowMillis(), 10)}}
+	for _, p := range parts {
+		call.names = append(call.names, s.itemNames(p.items[0].Set)...)
+		call.args = append(slices.Grow(call.args, 1+2*len(p.items)), strconv.Itoa(len(p.items)))
+		for _, it := range p.items {
+			call.args = append(call.args, it.Name)
+		}
+		for _, it := range p.items {
+			call.args = append(call.args, formatItem(it))
+		}
+	}
+	return call
+}
 
 // CreateItem implements store.Items.
-func (s *Store) CreateItem(context.Context, store.Item) (store.Item, bool, error) {
-	return store.Item{}, false, errNoItems
+func (s *Store) CreateItem(ctx context.Context, it store.Item) (stored store.Item, created bool, err error) {
+	if err := store.CheckItems(it); err != nil {
+		return store.Item{}, false, err
+	}
+	build := func(parts []itemPart) scriptCall { return s.itemsCall(createItemScript, parts) }
+	r := runMultiKey(ctx, s, splitItems([]store.Item{it}), countFittingItemParts, build)[0]
+	if errors.Is(r.Err, store.ErrUnavailable) {
+		if existing := s.findDurableItem(ctx, &it); existing != nil {
+			return *existing, false, nil
+		}
+	}
+	text := ""
+	if err = r.Err; err == nil {
+		text, err = r.Value.ToString()
+	}
+	if created = text == ""; created {
+		text = formatItem(&it)
+	}
+	if err == nil {
+		stored, err = parseItem(it.Set, it.Name, text)
+	}
+	if err != nil {
+		return store.Item{}, false, fmt.Errorf("create an item: %w", err)
+	}
+	return stored, created, nil
 }
 
-// GetItems implements store.Items.
-func (s *Store) GetItems(_ context.Context, _ string, names []string) ([]*store.Item, error) {
-	return make([]*store.Item, len(names)), nil
+// findDurableItem returns the stored item with the set and name of it, if the replicas have that
+// item. Otherwise, and after any error, it returns nil. A full Redis refuses scripts that may
+// write, but allows this read.
+func (s *Store) findDurableItem(ctx context.Context, it *store.Item) *store.Item {
+	name := s.name(itemKind, it.Set)
+	reply, err := s.readDurable(ctx, name, s.client.B().Hget().Key(name).Field(it.Name).Build())
+	if err != nil {
+		return nil
+	}
+	found, _ := parseStoredItem(it.Set, it.Name, &reply, s.cfg.Now())
+	return found
 }
-
-// ListItems implements store.Items.
-func (s *Store) ListItems(context.Context, string, string, string, int) ([]store.Item, error) {
-	return nil, nil
-}
-
-// DeleteItems implements store.Items.
-func (s *Store) DeleteItems(context.Context, []store.Item) error { return nil }
-
-// CountItems implements store.Items.
-func (s *Store) CountItems(context.Context, string) (int, error) { return 0, nil }

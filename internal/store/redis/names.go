@@ -21,6 +21,11 @@ const (
 	tokenKind  = 't'
 	idemKind   = 'i'
 	dummyKind  = 'w'
+
+	// The Redis keys of a set of items have the name of the set in place of a gopush key.
+	itemKind       = 'h'
+	itemNameKind   = 'n'
+	itemExpiryKind = 'e'
 )
 
 // name returns the Redis key for one kind of data of key, such as "gopush:r{user 7}". The text in

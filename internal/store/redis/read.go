@@ -65,7 +65,7 @@ type rangeReader struct {
 
 	pageSize int // number of entries to request next
 	found    []message.Message
-	bytes    int // total payload size of the messages in r.found
+	bytes    int // total size of the messages in r.found
 	done     bool
 }
 
@@ -104,10 +104,10 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 
 // add adds m to r.found if it fits within the limits, and reports whether it did.
 func (r *rangeReader) add(m *message.Message) bool {
-	if r.limit > 0 && len(r.found) == r.limit || r.maxBytes > 0 && r.bytes+len(m.Payload) > r.maxBytes && len(r.found) > 0 {
+	if r.limit > 0 && len(r.found) == r.limit || r.maxBytes > 0 && r.bytes+m.Size() > r.maxBytes && len(r.found) > 0 {
 		return false
 	}
-	r.bytes += len(m.Payload)
+	r.bytes += m.Size()
 	r.found = append(r.found, *m)
 	if r.limit > 0 && len(r.found) == r.limit {
 		r.done = true

@@ -17,6 +17,7 @@ func RunBatchReader(t *testing.T, open Open) {
 		"ranges":           testRangeBatch,
 		"expired messages": testRangeBatchSkipsExpired,
 		"group deliveries": testReadGroupBatch,
+		"Meta":             testMetaInBatches,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

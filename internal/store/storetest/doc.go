@@ -54,8 +54,8 @@
 //   - Stores with different values of Config.Dir have separate data, because the tests run in
 //     parallel. A store on a server derives a schema or a name prefix from Dir.
 //   - If its traits say Shared, it can be open twice with the same Dir.
-//   - It accepts any bytes, including zero bytes, in payloads, idempotency keys, and the names of
-//     groups and consumers. The name of a group or consumer may be empty.
+//   - It accepts any bytes, including zero bytes, in payloads, idempotency keys, the names of groups
+//     and consumers, and all parts of items. The name of a group, consumer or item may be empty.
 //   - It removes obsolete records during appends, or has a method Sweep(context.Context) error that
 //     removes them at once.
 //

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -124,7 +125,7 @@ func formatNumbers(messages []message.Message) string {
 }
 
 // wantEntries checks that the given messages equal the messages in the entries, including their
-// payloads.
+// payloads and their Meta.
 func (f *fixture) wantEntries(label string, got []message.Message, entries []store.Entry) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, entries, func(m message.Message, e store.Entry) bool { return equalMessages(m, e.Message) }) {
@@ -134,7 +135,7 @@ func (f *fixture) wantEntries(label string, got []message.Message, entries []sto
 
 func equalMessages(a, b message.Message) bool {
 	return a.ID == b.ID && a.Prev == b.Prev && a.GID == b.GID && a.Form == b.Form &&
-		a.Expires.Equal(b.Expires) && string(a.Payload) == string(b.Payload)
+		a.Expires.Equal(b.Expires) && string(a.Payload) == string(b.Payload) && reflect.DeepEqual(a.Meta, b.Meta)
 }
 
 func (f *fixture) info(key string) store.Info {

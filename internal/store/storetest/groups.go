@@ -18,6 +18,7 @@ func groupTests() map[string]func(*testing.T, Open) {
 		"groups/missing key or group":   testGroupMissing,
 		"groups/limits":                 testGroupLimits,
 		"groups/of similar names":       testGroupSimilarNames,
+		"groups/of binary names":        testGroupBinaryNames,
 		"groups/deleted with their key": testGroupDeletedWithKey,
 		"groups/entries read and lag":   testGroupReadCountAndLag,
 		"groups/kept while in use":      testGroupUseKeepsRecord,
@@ -389,5 +390,21 @@ func (f *fixture) wantPending(group string, want ...message.Pending) {
 	sum, err := f.s.Pending(f.ctx, "k", group)
 	if err != nil || sum.Count != len(want) {
 		f.t.Fatalf("Pending of %s = %+v, %v, want %d", group, sum, err, len(want))
+	}
+}
+
+// testGroupBinaryNames checks that groups are independent even if their names are not valid UTF-8.
+func testGroupBinaryNames(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
+	f.mustAppend(f.entry("k", 0, -1, time.Hour))
+	names := []string{"\x80", "\x81", "\xff"}
+	for _, name := range names {
+		f.mustCreateGroup("k", name, 0, false)
+		f.wantDelivered(name, "c", 1, 0)
+	}
+	_, err := f.s.DestroyGroup(f.ctx, "k", names[0])
+	f.wantError("DestroyGroup", err, nil)
+	for _, name := range names[1:] {
+		f.wantPending(name, pendingEntry(0, "c", 1))
 	}
 }

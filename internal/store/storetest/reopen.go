@@ -15,6 +15,10 @@ func RunReopen(t *testing.T, open Open) {
 		t.Parallel()
 		testReopen(t, open)
 	})
+	t.Run("reopen with items and Meta", func(t *testing.T) {
+		t.Parallel()
+		testReopenItemsAndMeta(t, open)
+	})
 }
 
 func testReopen(t *testing.T, open Open) {
@@ -80,4 +84,18 @@ func testReopen(t *testing.T, open Open) {
 	f.wantErrors(got, store.ErrOrder)
 	f.mustAppend(f.entry("k", 7, 6, time.Hour))
 	f.wantMessages("after reopening and an append Range", f.readAll("k"), 3, 4, 5, 6, 7)
+}
+
+func testReopenItemsAndMeta(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
+	entries := f.chainWithMeta("k")
+	f.mustAppend(entries...)
+	kept := []store.Item{newItem("a", 1), f.expiringItem("b", time.Hour)}
+	f.putItems(append(kept, newItem("deleted", 1), f.expiringItem("expired", time.Minute))...)
+	f.deleteItems(newItem("deleted", 1))
+	f.wantError("Close", f.s.Close(), nil)
+	f.clock.advance(time.Minute)
+	f.s = open(t, f.cfg)
+	f.wantEntries("after reopening Range", f.readAll("k"), entries)
+	f.wantSet(testSet, kept...)
 }

@@ -27,12 +27,14 @@ type Config struct {
 type Open func(t *testing.T, cfg Config) Store
 
 // Run tests that the stores that open returns keep the contract of store.Store,
-// store.Groups, store.Tokens and store.IDLimits, and of store.Epochs, store.RecordBatcher and
-// store.BacklogBatcher where they have them.
+// store.Groups, store.Tokens, store.Items and store.IDLimits, and of store.Epochs,
+// store.RecordBatcher and store.BacklogBatcher where they have them.
 func Run(t *testing.T, open Open) {
 	tests := groupTests()
 	maps.Copy(tests, duplicateTests())
 	maps.Copy(tests, epochTests())
+	maps.Copy(tests, itemTests())
+	maps.Copy(tests, metaTests())
 	maps.Copy(tests, map[string]func(*testing.T, Open){
 		"append/one by one":             testAppendOneByOne,
 		"append/order":                  testAppendChecksOrder,
@@ -67,6 +69,8 @@ func Run(t *testing.T, open Open) {
 		"cap/more at once than the cap": testCapWithinOneCall,
 		"cap/expiry in any order":       testCapMixedExpiry,
 		"cap/changed":                   testCapChanged,
+		"cap/of an entry":               testCapOfEntry,
+		"cap/of an entry, with groups":  testCapOfEntryWithGroups,
 		"keys/pages":                    testKeysPages,
 		"keys/prefix":                   testKeysPrefix,
 		"keys/delete many":              testDeleteKeys,

@@ -166,14 +166,20 @@ func testClose(t *testing.T, open Open) {
 		"Append": func(ctx context.Context) error {
 			return f.s.Append(ctx, []store.Entry{f.entry("k", 1, 0, time.Hour)})[0]
 		},
-		"Range":      func(ctx context.Context) error { _, err := f.s.Range(ctx, "k", 0, 1, false, 0, 0); return err },
-		"Info":       func(ctx context.Context) error { _, err := f.s.Info(ctx, "k"); return err },
-		"Delete":     func(ctx context.Context) error { _, err := f.s.Delete(ctx, "k"); return err },
-		"Trim":       func(ctx context.Context) error { _, err := f.s.Trim(ctx, "k", 0, 0); return err },
-		"DeleteKeys": func(ctx context.Context) error { _, err := f.s.DeleteKeys(ctx, []string{"k"}); return err },
-		"CountKeys":  func(ctx context.Context) error { _, err := f.s.CountKeys(ctx); return err },
-		"Keys":       func(ctx context.Context) error { _, _, err := f.s.Keys(ctx, "", "", 1); return err },
-		"PutToken":   func(ctx context.Context) error { return f.s.PutToken(ctx, "k", tokenHash(1), 0, startTime) },
+		"Range":       func(ctx context.Context) error { _, err := f.s.Range(ctx, "k", 0, 1, false, 0, 0); return err },
+		"Info":        func(ctx context.Context) error { _, err := f.s.Info(ctx, "k"); return err },
+		"Delete":      func(ctx context.Context) error { _, err := f.s.Delete(ctx, "k"); return err },
+		"Trim":        func(ctx context.Context) error { _, err := f.s.Trim(ctx, "k", 0, 0); return err },
+		"DeleteKeys":  func(ctx context.Context) error { _, err := f.s.DeleteKeys(ctx, []string{"k"}); return err },
+		"CountKeys":   func(ctx context.Context) error { _, err := f.s.CountKeys(ctx); return err },
+		"Keys":        func(ctx context.Context) error { _, _, err := f.s.Keys(ctx, "", "", 1); return err },
+		"PutToken":    func(ctx context.Context) error { return f.s.PutToken(ctx, "k", tokenHash(1), 0, startTime) },
+		"PutItems":    func(ctx context.Context) error { return f.s.PutItems(ctx, []store.Item{newItem("a", 1)}) },
+		"CreateItem":  func(ctx context.Context) error { _, _, err := f.s.CreateItem(ctx, newItem("a", 1)); return err },
+		"GetItems":    func(ctx context.Context) error { _, err := f.s.GetItems(ctx, testSet, []string{"a"}); return err },
+		"ListItems":   func(ctx context.Context) error { _, err := f.s.ListItems(ctx, testSet, "", "", 0); return err },
+		"DeleteItems": func(ctx context.Context) error { return f.s.DeleteItems(ctx, []store.Item{newItem("a", 1)}) },
+		"CountItems":  func(ctx context.Context) error { _, err := f.s.CountItems(ctx, testSet); return err },
 		"RenewToken": func(ctx context.Context) error {
 			_, err := f.s.RenewToken(ctx, "k", tokenHash(1), startTime)
 			return err

@@ -8,9 +8,10 @@
 --   - the number of entries, negated if the entry before the first one was refused
 --   - for each entry: message ID, ID of the previous stored message ('': any), expiry time, gid,
 --     form, payload, stream ID, options
--- The options are '' or "IDEM KEEP MINID". IDEM is 1 if the entry has an idempotency key. KEEP is
--- the number of messages to keep (0: all, negative: none). MINID is the lowest stream ID to keep,
--- and may be empty.
+-- The options are '' or "IDEM KEEP MINID LIMIT META". IDEM is 1 if the entry has an idempotency
+-- key. KEEP is the number of messages to keep (0: all, negative: none). The others may be empty.
+-- MINID is the lowest stream ID to keep. LIMIT replaces the maximum number of messages. META is the
+-- value of the entry's field for its metadata, followed by the name of that field.
 --
 -- Reply: one of these elements for each key:
 --   - The key's previous last message ID, if all entries were stored.
@@ -22,7 +23,8 @@
 
 local KEYS, ARGV = KEYS, ARGV
 local ENTRY = 8 -- number of arguments per entry
-local most, window = tonumber(ARGV[3]), tonumber(ARGV[4])
+local usual, window = tonumber(ARGV[3]), tonumber(ARGV[4])
+local most -- the maximum number of messages for the entry that was stored last
 
 -- firstMid returns the message ID that was stored with an idempotency key, or nil if the
 -- idempotency key is new or has expired.
@@ -34,8 +36,8 @@ local function firstMid(name)
 end
 
 -- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
--- reports whether the entry was stored.
-local function put(i)
+-- reports whether the entry was stored. limit and meta are from the options, and may be nil.
+local function put(i, limit, meta)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
@@ -50,9 +52,15 @@ local function put(i)
     rec.x = expires
   end
   prev = prev == ZERO and '0' or match(prev, '[1-9]%d*')
-  -- The oldest message also expires first, so XADD can apply the limit.
-  if most > 0 and not rec.early and rec.added >= most then
-    call('XADD', S, 'MAXLEN', '=', ARGV[3], ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
+  if limit and limit ~= '' then most = limit + 0 else most, limit = usual, ARGV[3] end
+  -- If the oldest message also expires first, XADD can apply the limit.
+  local full = most > 0 and not rec.early and rec.added >= most
+  if meta and meta ~= '' then
+    local size, name = match(meta, '^(%d+)(.*)$')
+    call('XADD', S, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5], name, size)
+    if full then call('XTRIM', S, 'MAXLEN', '=', limit) end
+  elseif full then
+    call('XADD', S, 'MAXLEN', '=', limit, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   else
     call('XADD', S, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   end
@@ -89,14 +97,14 @@ local function append(owner, from, to, k, refused)
   load()
   local before, stored, trimmed, reply = rec and rec.last or ZERO, 0, false, nil
   for i = from, to, ENTRY do
-    local idem, keep, min, name
-    if ARGV[i + 7] ~= '' then idem, keep, min = ARGV[i + 7]:match('^(%d) (%S+) (.*)$') end
+    local idem, keep, min, limit, meta, name
+    if ARGV[i + 7] ~= '' then idem, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
     if idem == '1' then name, k = KEYS[k], k + 1 end
     local first = name and firstMid(name)
     if first then
       refused, reply = true, reply or { 0, before }
       reply[#reply + 1], reply[#reply + 2] = (i - from) / ENTRY + 1, first
-    elseif not refused and put(i) then
+    elseif not refused and put(i, limit, meta) then
       stored = stored + 1
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then

@@ -2,7 +2,7 @@
 --
 -- KEYS: the record and the stream of each key.
 -- ARGV: now, since, and then for each key: a message ID (19 digits), the same ID as the exclusive
---   start of a stream range, the maximum number of entries, and the maximum payload bytes.
+--   start of a stream range, the maximum number of entries, and the maximum bytes.
 -- Reply: for each key, either { last message ID, since, the stream entries after the given ID } or
 --   an error. The entries are omitted if they exceed a limit.
 
@@ -12,18 +12,18 @@ local KEYS, ARGV = KEYS, ARGV
 -- be large, so the first read is small, and the size of each further read depends on the entries
 -- read so far.
 local function entries(from, limit, maxBytes)
-  local count, bytes = 4, 0
+  local count, total = 4, 0
   local page = call('XRANGE', S, from, '+', 'COUNT', '4')
   local found, n = page, 0
   while true do
     local size = #page
     for i = 1, size do
-      n, bytes = n + 1, bytes + #field(page[i], 'v')
-      if n > limit or bytes > maxBytes then return nil end
+      n, total = n + 1, total + bytes(page[i])
+      if n > limit or total > maxBytes then return nil end
       found[n] = page[i]
     end
     if size < count then return found end
-    count = math.min(4 * count, limit - n + 1, math.floor((maxBytes - bytes) * n / (bytes + 1)) + 1)
+    count = math.min(4 * count, limit - n + 1, math.floor((maxBytes - total) * n / (total + 1)) + 1)
     page = call('XRANGE', S, '(' .. found[n][1], '+', 'COUNT', count)
   end
 end

@@ -3,7 +3,7 @@
 -- KEYS: the stream.
 -- ARGV: now, the stream ID to start at, the stream ID to end at, 1 for newest first, the maximum
 --   number of messages, the maximum bytes, and the bytes to count for each message in addition to
---   its payload.
+--   its payload and its metadata.
 -- Reply: 1 if the range has no further messages, otherwise 0, followed by the entries.
 
 local now, from, to = tonumber(ARGV[1]), ARGV[2], ARGV[3]
@@ -16,7 +16,7 @@ local found, step = { 0 }, 2
 for _ = 1, 12 do
   local page = redis.call(command, KEYS[1], from, to, 'COUNT', step)
   for _, e in ipairs(page) do
-    local fields, expires, size = e[2], 0, overhead
+    local fields, expires, size = e[2], 0, overhead + (e[2][12] or 0)
     for i = 1, #fields, 2 do
       local name = fields[i]
       if name == 'x' then expires = tonumber(fields[i + 1]) elseif name == 'v' then size = size + #fields[i + 1] end

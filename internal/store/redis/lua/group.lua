@@ -82,5 +82,3 @@ local function message(i)
   local e = call('XRANGE', S, i, i)[1]
   if e and living(e) then return e end
 end
-
-local function bytes(e) return #field(e, 'v') end

@@ -67,9 +67,10 @@ local function countRead(after, n)
 end
 
 -- forget drops pending entries of expired or deleted messages, oldest first, while the group has
--- more than most pending entries (0: no limit).
+-- more than most pending entries (0: no limit), and more than the key has messages.
 local function forget(most)
   local excess = most > 0 and call('XPENDING', S, name)[1] - most or 0
+  if excess > 0 then excess = excess - max(call('XLEN', S) - most, 0) end
   local from = '-'
   while excess > 0 do
     local page = call('XPENDING', S, name, from, '+', 64)

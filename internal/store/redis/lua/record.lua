@@ -12,7 +12,8 @@
 -- R is the record. It holds the fields of the table "record" below, in order, as text.
 local R = KEYS[1]
 -- S is the stream of messages. The fields of an entry are p (ID of the previous stored message), x
--- (expiry time), g (gid), f (form) and v (payload). The stream's groups hold the pending entries.
+-- (expiry time), g (gid), f (form) and v (payload). A sixth field may hold the sender and the tags;
+-- see metaFieldPrefix in entry.go. The stream's groups hold the pending entries.
 local S = KEYS[2]
 -- X is a sorted set of the IDs of messages that expire earlier than some older message. The score
 -- is the expiry time.
@@ -160,5 +161,8 @@ local function field(e, name)
     if f[i] == name then return f[i + 1] end
   end
 end
+
+-- bytes returns the size with which the stream entry e counts towards limits.
+local function bytes(e) return #field(e, 'v') + (e[2][12] or 0) end
 
 local function living(e) return tonumber(field(e, 'x')) > now end
