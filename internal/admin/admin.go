@@ -29,6 +29,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
+	"gopush/internal/namespace"
 	"gopush/internal/records"
 	"gopush/internal/store"
 	"gopush/internal/web"
@@ -60,6 +61,7 @@ type Config struct {
 type Settings struct {
 	MaxKeyBytes     int
 	MaxStoredPerKey int
+	Namespaces      *namespace.Table
 	Relay           bool // nodes serve subscribers of keys that they do not own
 }
 
