@@ -34,6 +34,7 @@
 //	requests*.go      starting requests and answering them in order
 //	subscriptions*.go subscribing and unsubscribing, subscriber sets, the [Observer]
 //	tokens*.go        ending subscriptions whose tokens have expired
+//	users*.go         the identities of connections, and the connections of each user
 //	catchup*.go       sending missed messages from the store
 //	blockedreads*.go  reads that wait for new messages, such as XREAD BLOCK
 //	fanout*.go        delivering a pushed message to its subscribers

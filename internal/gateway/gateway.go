@@ -181,6 +181,12 @@ type Config struct {
 	// allowed.
 	Origins func(origin string, from trust.Caller) bool
 
+	// UserRevoked reports whether the credentials that were issued to user at the given
+	// Identity.IssuedAt have been revoked. The event loops call it, so it must not block. It may be
+	// nil.
+	UserRevoked func(user string, issuedAt int64) bool
+
+	Users        UserObserver   // is notified of each user's first and last connection; may be nil
 	Observer     Observer       // is notified of subscriptions that set Join.Member; may be nil
 	Records      *records.Store // keeps the history of connections; may be nil
 	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
@@ -212,6 +218,7 @@ type Gateway struct {
 	encodings        registry[Encoding]
 	connsByProtocol  [256]atomic.Int64 // connections, by the number of their protocol
 	addresses        addressCounts
+	users            userIndex
 	samples          samples
 	topAddress       atomic.Pointer[topAddress]
 	catchUpProgress  atomic.Pointer[time.Time] // when a waiting catch-up of any loop last got memory
@@ -259,6 +266,7 @@ func New(cfg Config) (*Gateway, error) {
 	for kind := range g.activeHandshakes {
 		g.activeHandshakes[kind].limit = cfg.MaxHandshakes
 	}
+	g.users.init(cfg.Users)
 	g.spare.Reserve()
 	g.SetLimits(cfg.Limits)
 	for range loopCount(cfg.Loops) {

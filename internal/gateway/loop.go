@@ -78,6 +78,7 @@ type parts struct {
 	jobs         jobs
 	drain        drainer
 	requests     requests
+	users        users
 }
 
 func loopCount(n int) int {

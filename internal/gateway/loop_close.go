@@ -75,6 +75,7 @@ func (l *loop) closeGracefully(c *conn, why Reason) {
 	c.why = why
 	l.logClose(c, why) // Log before unsubscribing, while the key is still known.
 	l.subs.UnsubscribeAll(l, c)
+	l.users.Leave(l, c)
 	if c.out == nil {
 		l.linger(c)
 		return
@@ -198,7 +199,7 @@ func (l *loop) closeSocket(c *conn) {
 	switch {
 	case c.why == Slow:
 		bytes, messages := c.out.pending()
-		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages)
+		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages)
 	// In the states flushing and lingering, loop.closeGracefully has already logged the close.
 	case c.state != flushing && c.state != lingering:
 		l.logClose(c, c.why)
@@ -224,6 +225,7 @@ func (l *loop) remove(c *conn) {
 	l.memory.Remove(c)
 	l.peers.RemoveOrigin(l, c)
 	l.tokens.RemoveFirstHash(c)
+	l.users.Remove(l, c)
 	index := c.index
 	*c = conn{}
 	l.conns.Free(index)
@@ -233,7 +235,7 @@ func (l *loop) remove(c *conn) {
 
 func (l *loop) logClose(c *conn, why Reason) {
 	if log := l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
-		log.Debug("connection closed", "reason", why.String(), "peer", l.peers.AddrText(l, c), "key", l.firstKey(c))
+		log.Debug("connection closed", "reason", why.String(), "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c))
 	}
 }
 

@@ -39,6 +39,9 @@ const (
 	HTTPTimeout    // an HTTP publisher sent no complete request in time
 	CommandTimeout // a Redis command or authentication came too late
 	Lingered       // while closing, the peer did not read in time
+	// a backend disconnected the client's user, or revoked the user's tokens; the client should not
+	// reconnect
+	Disconnected
 	numReasons
 )
 
@@ -50,6 +53,7 @@ var reasonNames = [numReasons]string{
 	WrongNode: "wrong_node", AuthFailed: "auth_failed", ResumeFailed: "resume_failed", MaxConnections: "max_connections",
 	AddressLimit: "max_connections_per_address", AddressRate: "max_handshakes_per_address", BadProxyHeader: "bad_proxy_header",
 	HandshakeFailed: "tls_handshake_failed", Kicked: "kicked", Draining: "draining", Busy: "busy", Shutdown: "shutdown", HTTPTimeout: "http_timeout", CommandTimeout: "command_timeout", Lingered: "lingered",
+	Disconnected: "disconnected",
 }
 
 func (r Reason) String() string { return reasonNames[r] }

@@ -1,0 +1,205 @@
+package gateway
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"sync"
+
+	"gopush/internal/message"
+)
+
+// UserObserver is notified when a user's first connection to this node opens, and when the last
+// one closes. For each user the calls alternate, beginning with Online, and the last call of
+// Offline happens before Gateway.Run returns.
+//
+// The methods are called under the lock of an event loop, so they must not block or call the
+// Gateway. Calls for different users may be concurrent.
+type UserObserver interface {
+	Online(user string)
+	Offline(user string)
+}
+
+// CloseCode tells a client why it was disconnected, in protocols that have such codes. The zero
+// value stands for the protocol's default.
+type CloseCode struct {
+	Code int
+	Text string
+}
+
+// users is the part of a loop that knows the identities of its connections. They are kept in maps
+// by connection index, so that connections without an identity use no memory for it.
+type users struct {
+	identified map[uint32]*identifiedConn
+	closeCodes map[uint32]CloseCode // of the connections that are being closed with a code
+}
+
+// identifiedConn is the identity of a connection, and the connection's entry in the userIndex.
+type identifiedConn struct {
+	identity   message.Identity // owned by the loop
+	number     uint64           // Session.Number; never changes
+	prev, next *identifiedConn  // the user's other connections; guarded by userShard.mu
+}
+
+// SetIdentity sets or replaces the identity of the connection. If the identity has been revoked
+// since the caller checked the client's credential, the connection is closed shortly afterwards.
+func (s Session) SetIdentity(identity message.Identity) { s.l.users.set(s.l, s.c, identity) }
+
+// Identity returns the value last passed to SetIdentity, or the zero value.
+func (s Session) Identity() message.Identity {
+	if entry := s.l.users.identified[s.c.index]; entry != nil {
+		return entry.identity
+	}
+	return message.Identity{}
+}
+
+// User returns the user of the connection, or "" if the client is anonymous.
+func (s Session) User() string { return s.l.users.Of(s.c) }
+
+// ClientID returns the ID by which clients and backends know the connection. It is unique in a
+// cluster, and is not a secret.
+func (s Session) ClientID() string { return s.l.g.ClientID(s.Number()) }
+
+// ClientID returns the Session.ClientID of the connection with the given Session.Number.
+func (g *Gateway) ClientID(number uint64) string {
+	// These steps map different numbers to different results. They keep the ID from showing at a
+	// glance how many connections the node has.
+	number = (number ^ g.users.clientKey) * 0x9e3779b97f4a7c15
+	number ^= number >> 32
+	var id [32]byte
+	return string(strconv.AppendUint(append(id[:0], g.users.clientPrefix...), number, 36))
+}
+
+// CloseForGood closes the connection with the reason Disconnected, once its requests in progress
+// are answered. It is for the callbacks of Gateway.Visit and Gateway.VisitUser.
+func (s Session) CloseForGood(code CloseCode) {
+	if u := &s.l.users; code != (CloseCode{}) && !s.c.isClosing() {
+		if u.closeCodes == nil {
+			u.closeCodes = map[uint32]CloseCode{}
+		}
+		u.closeCodes[s.c.index] = code
+	}
+	s.Close(Disconnected)
+}
+
+// CloseCode returns the value that was passed to CloseForGood, or the zero value.
+func (s Session) CloseCode() CloseCode { return s.l.users.closeCodes[s.c.index] }
+
+// VisitUser calls f for each open connection of user on this node, of any protocol. f runs under
+// the lock of the connection's loop and must not block. The calls are not concurrent, and there are
+// none after VisitUser has returned. If ctx ends, some connections are left out, and VisitUser
+// returns the error of ctx. Anonymous connections are never visited.
+func (g *Gateway) VisitUser(ctx context.Context, user string, f func(Session)) error {
+	byLoop := map[*loop][]id{}
+	for _, number := range g.users.numbers(user) {
+		loopIndex, id := parseNumber(number)
+		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
+	}
+	var calling sync.Mutex
+	defer calling.Lock() // Wait for a call of f in progress, and prevent later calls.
+	for l, ids := range byLoop {
+		_, ok := askLoop(ctx, l, func(l *loop, done chan<- struct{}) {
+			l.users.visit(l, ids, func(c *conn) {
+				if l.users.Of(c) == user && calling.TryLock() {
+					defer calling.Unlock()
+					f(Session{l, c})
+				}
+			}, done)
+		})
+		if !ok {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// visit calls f for those of the given connections that are still open, a few in each turn of the
+// loop. Then it signals the channel "done".
+func (u *users) visit(l *loop, ids []id, f func(*conn), done chan<- struct{}) {
+	l.startTask(func(budget int) bool {
+		for ; len(ids) > 0 && budget > 0; budget-- {
+			if c := l.find(ids[0]); c != nil && !c.isClosing() {
+				f(c)
+			}
+			ids = ids[1:]
+		}
+		if len(ids) == 0 {
+			done <- struct{}{}
+		}
+		return len(ids) > 0
+	})
+}
+
+// Of returns the user of c, or "".
+func (u *users) Of(c *conn) string {
+	if entry := u.identified[c.index]; entry != nil {
+		return entry.identity.User
+	}
+	return ""
+}
+
+// LogAttr returns the user of c for a log line. For an anonymous client it returns the empty
+// attribute, which is not logged.
+func (u *users) LogAttr(c *conn) slog.Attr {
+	if user := u.Of(c); user != "" {
+		return slog.String("user", user)
+	}
+	return slog.Attr{}
+}
+
+func (u *users) set(l *loop, c *conn, identity message.Identity) {
+	entry := u.identified[c.index]
+	if entry == nil {
+		if identity == (message.Identity{}) {
+			return
+		}
+		if u.identified == nil {
+			u.identified = map[uint32]*identifiedConn{}
+		}
+		entry = &identifiedConn{number: Session{l, c}.Number()}
+		u.identified[c.index] = entry
+	}
+	if entry.identity.User == identity.User {
+		identity.User = entry.identity.User // Keep the copy that the index has made.
+	} else if u.Leave(l, c); identity.User != "" && !c.isClosing() {
+		identity.User = l.g.users.add(identity.User, entry)
+	}
+	entry.identity = identity
+	u.closeIfRevoked(l, c, identity)
+}
+
+// closeIfRevoked closes c if its identity has been revoked. A revocation is recorded before the
+// user's connections are looked up, and this check comes after c has entered the index. So at least
+// one of the two finds a connection that is being set up during the revocation.
+func (u *users) closeIfRevoked(l *loop, c *conn, identity message.Identity) {
+	if isRevoked := l.g.cfg.UserRevoked; identity.User == "" || isRevoked == nil || !isRevoked(identity.User, identity.IssuedAt) {
+		return
+	}
+	// The protocol is in the middle of a request, so the connection is closed in the next turn.
+	ids := []id{c.id}
+	l.inbox.put(inboxItem{do: func(l *loop) { l.disconnectEach(ids, Disconnected) }})
+	l.poll.wake()
+}
+
+// Leave removes c from the connections of its user, if it is still among them. c keeps its identity.
+func (u *users) Leave(l *loop, c *conn) {
+	if entry := u.identified[c.index]; entry != nil && entry.identity.User != "" {
+		l.g.users.remove(entry.identity.User, entry)
+	}
+}
+
+// Remove forgets c, which is being removed from the loop.
+func (u *users) Remove(l *loop, c *conn) {
+	u.Leave(l, c)
+	u.identified = without(u.identified, c.index)
+	u.closeCodes = without(u.closeCodes, c.index)
+}
+
+// without deletes key from m and returns m. If m is then empty, it returns nil, because a map never
+// gives its memory back.
+func without[K comparable, V any](m map[K]V, key K) map[K]V {
+	if delete(m, key); len(m) == 0 {
+		return nil
+	}
+	return m
+}

@@ -1,0 +1,129 @@
+package gateway
+
+import (
+	"hash/maphash"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// userIndex finds the open connections of a user, in all loops. The connections of one user form a
+// linked list. The index is divided into shards, so that
+// listing the users does not hold a lock for long.
+type userIndex struct {
+	// These fields are set by init and never change.
+	observer     UserObserver // may be nil
+	clientPrefix string // distinguishes the client IDs of this process from those of others
+	clientKey    uint64
+
+	count  atomic.Int64 // number of users
+	shards [256]userShard
+}
+
+// userSeed keeps clients from choosing user IDs that all fall into one shard.
+var userSeed = maphash.MakeSeed()
+
+type userShard struct {
+	// mu is held while the observer is called, so that the calls for one user are in order.
+	mu     sync.Mutex
+	newest map[string]*identifiedConn // the head of each user's list
+}
+
+func (x *userIndex) init(observer UserObserver) {
+	const lowestWithNineDigits = 36 * 36 * 36 * 36 * 36 * 36 * 36 * 36
+	x.observer, x.clientKey = observer, rand.Uint64()
+	x.clientPrefix = strconv.FormatUint(lowestWithNineDigits+rand.Uint64N(35*lowestWithNineDigits), 36)
+}
+
+func (x *userIndex) shard(user string) *userShard {
+	return &x.shards[maphash.String(userSeed, user)%uint64(len(x.shards))]
+}
+
+// add adds a connection of user. It returns a copy of the user's ID for the connection to keep,
+// because the argument may be part of a larger string, such as a token.
+func (x *userIndex) add(user string, entry *identifiedConn) string {
+	s := x.shard(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	user = strings.Clone(user)
+	if s.newest == nil {
+		s.newest = map[string]*identifiedConn{}
+	}
+	entry.next = s.newest[user]
+	s.newest[user] = entry
+	if entry.next != nil {
+		entry.next.prev = entry
+	} else if x.count.Add(1); x.observer != nil {
+		x.observer.Online(user)
+	}
+	return user
+}
+
+// remove removes a connection of user, if the index has it.
+func (x *userIndex) remove(user string, entry *identifiedConn) {
+	s := x.shard(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	prev, next := entry.prev, entry.next
+	entry.prev, entry.next = nil, nil
+	if next != nil {
+		next.prev = prev
+	}
+	switch {
+	case prev != nil:
+		prev.next = next
+	case next != nil:
+		s.newest[user] = next
+	case s.newest[user] == entry:
+		s.newest = without(s.newest, user)
+		if x.count.Add(-1); x.observer != nil {
+			x.observer.Offline(user)
+		}
+	}
+}
+
+// numbers returns the Session.Number of each connection of user.
+func (x *userIndex) numbers(user string) (all []uint64) {
+	s := x.shard(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for entry := s.newest[user]; entry != nil; entry = entry.next {
+		all = append(all, entry.number)
+	}
+	return all
+}
+
+// HasUser reports whether user has an open connection to this node. It does not wait for the loops.
+func (g *Gateway) HasUser(user string) bool {
+	s := g.users.shard(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest[user] != nil
+}
+
+// NumUsers returns the number of users who have an open connection to this node.
+func (g *Gateway) NumUsers() int { return int(g.users.count.Load()) }
+
+// Users returns the users who have an open connection to this node, in no particular order. No lock
+// is held while the caller handles a user. Users who connect or disconnect meanwhile may or may not
+// be included.
+func (g *Gateway) Users() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i := range g.users.shards {
+			s := &g.users.shards[i]
+			s.mu.Lock()
+			names := slices.Collect(maps.Keys(s.newest))
+			s.mu.Unlock()
+			for _, user := range names {
+				if !yield(user) {
+					return
+				}
+			}
+		}
+	}
+}
