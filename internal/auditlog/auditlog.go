@@ -14,6 +14,7 @@ type Action struct {
 	Address  string // caller's address as "IP:PORT"; empty if unknown
 	Name     string // for example "delete messages"
 	Keys     []string
+	User     string   // the affected user, if any
 	Messages []string // IDs of the affected messages of a key; empty means all
 	Reason   string   // reason that the administrator gave
 	Result   any      // result that the caller receives
@@ -30,6 +31,9 @@ func (a Action) Log(log *slog.Logger) {
 	}
 	if more := len(a.Keys) - maxLoggedKeys; more > 0 {
 		attributes = append(attributes, "more_keys", more)
+	}
+	if a.User != "" {
+		attributes = append(attributes, "user", a.User)
 	}
 	attributes = append(attributes, "by", a.By)
 	if a.Address != "" {

@@ -20,6 +20,7 @@ type Entry struct {
 	Action   string          `json:"action"`
 	Keys     []string        `json:"keys,omitempty"` // at most maxEntryKeys
 	More     int             `json:"more_keys,omitempty"`
+	User     string          `json:"user,omitempty"`
 	Messages []string        `json:"messages,omitempty"` // at most maxEntryKeys IDs; empty means all
 	Reason   string          `json:"reason,omitempty"`   // reason that the administrator gave
 	Result   json.RawMessage `json:"result"`
@@ -55,6 +56,7 @@ const (
 	maxEntryKeys   = 20 // also limits the message IDs
 	MaxReasonBytes = 1000
 	maxResultBytes = 1000
+	maxUserBytes   = 1024 // the length of the longest user ID
 )
 
 // toEntry converts a to an Entry within the size limits. The caller sets the ID, time and node.
@@ -64,7 +66,7 @@ func (a *Action) toEntry() Entry {
 		result, _ = json.Marshal(truncate(fmt.Sprint(a.Result), maxResultBytes))
 	}
 	return Entry{
-		By: a.By, Address: a.Address, Action: a.Name, Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
+		By: a.By, Address: a.Address, Action: a.Name, User: truncate(a.User, maxUserBytes), Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
 		Keys: slices.Clone(a.Keys[:min(len(a.Keys), maxEntryKeys)]), More: max(0, len(a.Keys)-maxEntryKeys),
 		Messages: slices.Clone(a.Messages[:min(len(a.Messages), maxEntryKeys)]),
 	}

@@ -66,7 +66,7 @@ func (l *listener) writeAudit(r *http.Request, action string, keys []string, res
 	}
 	by, address := l.identifyAdministrator(r)
 	q := r.URL.Query()
-	entry := auditlog.Action{By: by, Address: address, Name: action, Keys: keys, Messages: q["id"], Reason: q.Get("reason"), Result: result}
+	entry := auditlog.Action{By: by, Address: address, Name: action, Keys: keys, User: r.PathValue("user"), Messages: q["id"], Reason: q.Get("reason"), Result: result}
 	entry.Log(l.cfg.Log)
 	if l.cfg.RecordAction != nil {
 		l.cfg.RecordAction(entry)

@@ -1,0 +1,22 @@
+package web
+
+import "net/http"
+
+// maxJSONBody is the size of the largest body that ReadJSON accepts, in bytes.
+const maxJSONBody = 4 << 20
+
+// ReadJSON parses the body of r into v, for a Route's Serve function. Members that v does not have
+// are refused. The error is an *Error.
+func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
+	if err := checkNoEncoding(r); err != nil {
+		return err
+	}
+	body, err := readText(w, r, "the limit for this path", maxJSONBody)
+	if err != nil {
+		return err
+	}
+	return parseJSON(body, v)
+}
+
+// SendJSON sends v as the successful response of a Route's Serve function.
+func SendJSON(w http.ResponseWriter, v any) { sendJSON(w, http.StatusOK, v) }
