@@ -1,0 +1,85 @@
+package users
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	saveInterval      = time.Second
+	heartbeatInterval = 5 * time.Second
+	// renewInterval is how often the items of all online users are written again, so that they do not
+	// expire. It is shorter if last_seen_keep is short.
+	renewInterval = time.Hour
+	renewsPerSave = 10 * itemsPerCall
+	// finalSaveTimeout limits how long a node that stops waits for the store.
+	finalSaveTimeout = 2 * time.Second
+)
+
+// saveLastSeen saves the sightings of users until ctx ends, and then once more.
+func (s *Service) saveLastSeen(ctx context.Context) {
+	heartbeat, renewed := time.Time{}, time.Now()
+	for sleep(ctx, saveInterval) {
+		offline, _ := s.lastSeen.save(ctx) // The error has been logged and counted.
+		s.announceLeft(ctx, offline)
+		keep := s.cfg.LastSeenKeep()
+		if keep == 0 || s.gateway.NumUsers() == 0 {
+			continue
+		}
+		if time.Since(heartbeat) >= heartbeatInterval {
+			heartbeat = time.Now()
+			s.lastSeen.saveHeartbeat(ctx)
+		}
+		if time.Since(renewed) >= min(renewInterval, keep/4) && s.renewOnlineUsers(ctx) == nil {
+			renewed = time.Now()
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalSaveTimeout)
+	defer cancel()
+	_, _ = s.lastSeen.save(ctx)
+}
+
+// renewOnlineUsers records a sighting of every user who is online on this node.
+func (s *Service) renewOnlineUsers(ctx context.Context) error {
+	count := 0
+	for user := range s.gateway.Users() {
+		s.recordIfOnline(user)
+		if count++; count%renewsPerSave != 0 {
+			continue
+		}
+		offline, err := s.lastSeen.save(ctx)
+		if err != nil {
+			return err
+		}
+		s.announceLeft(ctx, offline)
+	}
+	return nil
+}
+
+// recordIfOnline records a sighting of user if the user has a connection to this node.
+func (s *Service) recordIfOnline(user string) {
+	// Read the clock first, so that the sighting is older than a disconnect that follows the check.
+	if now := s.nowMilli(); s.gateway.HasUser(user) {
+		s.lastSeen.recordOlder(user, sighting{now, true})
+	}
+}
+
+// announceLeft tells the nodes that the store now shows the given users as offline. A node that
+// still has one of them saves the user as online again. Otherwise, if that node were killed, the
+// user would seem to have been absent since closing another connection.
+func (s *Service) announceLeft(ctx context.Context, users []string) {
+	if s.cfg.Cluster == nil {
+		return
+	}
+	for _, list := range splitUsers(users) {
+		// A node that does not answer corrects the items when it renews them.
+		_, _, _ = s.leftQuestion.Ask(ctx, "", list)
+	}
+}
+
+func (s *Service) leftLocal(_ context.Context, list userList) ([]struct{}, error) {
+	for _, user := range list.users() {
+		s.recordIfOnline(user)
+	}
+	return nil, nil
+}

@@ -1,0 +1,193 @@
+package users
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+const (
+	// revokedSet has an item for each revocation. The item's name is the cutoff in big-endian byte
+	// order, followed by the user. So the newest revocations can be listed without the others.
+	revokedSet  = "users:revoked"
+	cutoffBytes = 8
+
+	// maxRevocations limits the users with a revocation, because every node keeps them all in memory.
+	// At the limit, revocations for further users are refused.
+	maxRevocations = 1_000_000
+
+	// syncOverlap is how far before the previous read a read of the newest revocations begins. It
+	// allows for slow writes, and for differences between the clocks of the nodes.
+	syncOverlap = time.Minute
+	// fullSyncInterval is how often all revocations are read, in case syncOverlap was not enough.
+	fullSyncInterval = 10 * time.Minute
+
+	itemsPerCall = 1000 // the most items that one call of the store lists or writes
+)
+
+// ErrTooManyRevocations means that no further user can be revoked until some revocations expire.
+var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, which is the limit; a shorter revocations_keep makes future revocations expire sooner", maxRevocations)
+
+// revocation revokes the tokens of one user. Nodes send it to each other as JSON.
+type revocation struct {
+	User string `json:"user"`
+	revokedPeriod
+}
+
+type revokedPeriod struct {
+	Cutoff  int64 `json:"cutoff"`  // tokens issued before this Unix second are revoked
+	Expires int64 `json:"expires"` // the Unix second at which the revocation ends
+}
+
+func (r revocation) item() store.Item {
+	return store.Item{Set: revokedSet, Name: cutoffName(r.Cutoff) + r.User, Expires: time.Unix(r.Expires, 0)}
+}
+
+func cutoffName(cutoff int64) string {
+	return string(binary.BigEndian.AppendUint64(nil, uint64(max(cutoff, 0))))
+}
+
+// revocationOf is the inverse of revocation.item. It returns false for a malformed item.
+func revocationOf(item *store.Item) (revocation, bool) {
+	if len(item.Name) <= cutoffBytes {
+		return revocation{}, false
+	}
+	cutoff := int64(binary.BigEndian.Uint64([]byte(item.Name[:cutoffBytes])))
+	return revocation{item.Name[cutoffBytes:], revokedPeriod{cutoff, item.ExpiresMilli() / 1000}}, true
+}
+
+// revocations is this node's copy of the revocations in the store.
+type revocations struct {
+	cfg      *Config
+	failures failures
+
+	// These fields are owned by the caller of sync. They hold when the last successful reads began.
+	synced, fullySynced time.Time
+
+	mu     sync.RWMutex
+	byUser map[string]revokedPeriod // the latest revocation of each user
+}
+
+func newRevocations(cfg *Config) *revocations {
+	return &revocations{
+		cfg: cfg, byUser: map[string]revokedPeriod{},
+		failures: failures{log: cfg.Log, failed: "revocations of users cannot be read from the store", recovered: "revocations of users are read again"},
+	}
+}
+
+func (rs *revocations) get(user string) (revokedPeriod, bool) {
+	rs.mu.RLock()
+	defer rs.mu.RUnlock()
+	period, ok := rs.byUser[user]
+	return period, ok
+}
+
+func (rs *revocations) count() int {
+	rs.mu.RLock()
+	defer rs.mu.RUnlock()
+	return len(rs.byUser)
+}
+
+// covers reports whether a token that was issued to user at the given Unix second is revoked.
+func (rs *revocations) covers(user string, issuedAt int64) bool {
+	period, ok := rs.get(user)
+	return ok && issuedAt < period.Cutoff && rs.cfg.Now().Unix() < period.Expires
+}
+
+// add adds r to the copy, and reports whether it revokes more than the copy did.
+func (rs *revocations) add(r revocation) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	known := rs.byUser[r.User]
+	if r.Cutoff < known.Cutoff || r.Cutoff == known.Cutoff && r.Expires <= known.Expires {
+		return false
+	}
+	rs.byUser[r.User] = r.revokedPeriod
+	return true
+}
+
+// create stores a revocation of the tokens that are issued to user up to the end of the current
+// second. It does not add the revocation to the copy.
+func (rs *revocations) create(ctx context.Context, user string) (revocation, error) {
+	previous, hasPrevious := rs.get(user)
+	if !hasPrevious && rs.count() >= maxRevocations {
+		return revocation{}, ErrTooManyRevocations
+	}
+	cutoff := max(rs.cfg.Now().Unix()+1, previous.Cutoff)
+	r := revocation{user, revokedPeriod{cutoff, cutoff + int64(rs.cfg.RevocationsKeep()/time.Second)}}
+	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
+	defer cancel()
+	if err := rs.cfg.Store.PutItems(ctx, []store.Item{r.item()}); err != nil {
+		return revocation{}, fmt.Errorf("store the revocation: %w", err)
+	}
+	if hasPrevious && previous.Cutoff < cutoff {
+		// If this fails, the item does no harm until it expires.
+		_ = rs.cfg.Store.DeleteItems(ctx, []store.Item{revocation{user, previous}.item()})
+	}
+	return r, nil
+}
+
+// load reads all revocations. It keeps trying while a shared store does not answer.
+func (rs *revocations) load(ctx context.Context) error {
+	for {
+		_, err := rs.sync(ctx)
+		isTemporary := errors.Is(err, message.ErrUnavailable) || errors.Is(err, message.ErrUnknown) || errors.Is(err, context.DeadlineExceeded)
+		if err != nil && !(rs.cfg.IsShared && isTemporary) {
+			return err
+		}
+		if rs.failures.report(ctx, err); err == nil {
+			return nil
+		}
+		if !sleep(ctx, syncInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// sync brings the copy up to date. It returns the revocations that it has added, even if it fails.
+func (rs *revocations) sync(ctx context.Context) (added []revocation, err error) {
+	began, from := rs.cfg.Now(), cutoffName(rs.synced.Add(-syncOverlap).Unix())
+	isFull := began.Sub(rs.fullySynced) >= fullSyncInterval
+	if isFull {
+		from = ""
+	}
+	for {
+		items, err := rs.listPage(ctx, from)
+		if err != nil {
+			return added, err
+		}
+		for i := range items {
+			if r, ok := revocationOf(&items[i]); ok && rs.add(r) {
+				added = append(added, r)
+			}
+		}
+		if len(items) < itemsPerCall {
+			break
+		}
+		from = store.NameAfter(items[len(items)-1].Name)
+	}
+	if rs.synced = began; isFull {
+		rs.fullySynced = began
+		rs.forgetExpired(began.Unix())
+	}
+	return added, nil
+}
+
+func (rs *revocations) listPage(ctx context.Context, from string) ([]store.Item, error) {
+	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
+	defer cancel()
+	return rs.cfg.Store.ListItems(ctx, revokedSet, from, "", itemsPerCall)
+}
+
+func (rs *revocations) forgetExpired(now int64) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	maps.DeleteFunc(rs.byUser, func(_ string, period revokedPeriod) bool { return period.Expires <= now })
+}

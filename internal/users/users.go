@@ -1,0 +1,129 @@
+// Package users answers for a whole cluster whether users are online and when they were last seen.
+// It also disconnects users and revokes their tokens.
+//
+//	gateway ── first and last connection ──> lastSeen ── once a second ──> store
+//	backend ── Statuses, Disconnect ───────> all nodes ──> gateway
+//	backend ── Revoke ──> store ──> revocations of each node ──> auth, gateway
+//
+// Only the node that has a connection knows of it, so the users of a dead node are offline without
+// any cleanup. The store has what must outlive a node: revocations, and the times at which users
+// were last seen. Connecting never waits for the store.
+package users
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Config holds the settings and the parts of the node that a Service needs.
+type Config struct {
+	Node    string           // this node's name
+	Cluster *cluster.Cluster // nil on a single node
+	Store   store.Items
+	// IsShared means that other nodes use the same store, and may add revocations to it.
+	IsShared     bool
+	StoreTimeout time.Duration
+
+	// RevocationsKeep and LastSeenKeep return the current values of the settings revocations_keep and
+	// last_seen_keep.
+	RevocationsKeep, LastSeenKeep func() time.Duration
+
+	Now func() time.Time // nil means time.Now
+	Log *slog.Logger     // nil disables logging
+}
+
+// Service is one node's part of the feature. It implements gateway.UserObserver.
+type Service struct {
+	cfg         Config
+	gateway     *gateway.Gateway
+	revocations *revocations
+	lastSeen    *lastSeen
+	observers   []gateway.UserObserver
+	onRevoke    []func(ctx context.Context, user string) error
+
+	statusQuestion     cluster.Question[userList, nodeStatus]
+	leftQuestion       cluster.Question[userList, struct{}]
+	disconnectQuestion cluster.Question[Selection, int]
+	revokeQuestion     cluster.Question[revocation, int]
+}
+
+// Open returns a Service that knows all revocations in the store. It waits while a shared store
+// does not answer, because the node would otherwise accept revoked tokens. Call Open before the
+// cluster runs.
+func Open(ctx context.Context, cfg Config) (*Service, error) {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	s := &Service{cfg: cfg, revocations: newRevocations(&cfg), lastSeen: newLastSeen(&cfg)}
+	s.statusQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-status", s.statusLocal)
+	s.leftQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-left", s.leftLocal)
+	s.disconnectQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-disconnect", s.disconnectLocal)
+	s.revokeQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-revoke", s.revokeLocal)
+	if err := s.revocations.load(ctx); err != nil {
+		return nil, fmt.Errorf("read the revocations of users: %w", err)
+	}
+	return s, nil
+}
+
+// SetGateway sets the gateway that has this node's connections. It is separate from Open because
+// the gateway needs the Service, too. Call it before Run, and before the cluster runs.
+func (s *Service) SetGateway(g *gateway.Gateway) { s.gateway = g }
+
+// Run keeps the revocations and the times of last seen up to date until ctx ends. Stop the gateway
+// first, so that Run can save when the last users left.
+func (s *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.followRevocations(ctx) })
+	s.saveLastSeen(ctx)
+	wg.Wait()
+}
+
+// Observe makes s pass the calls of Online and Offline on to o. Call it before the gateway runs.
+func (s *Service) Observe(o gateway.UserObserver) { s.observers = append(s.observers, o) }
+
+// Online implements gateway.UserObserver.
+func (s *Service) Online(user string) {
+	s.lastSeen.record(user, sighting{at: s.nowMilli(), isOnline: true})
+	for _, o := range s.observers {
+		o.Online(user)
+	}
+}
+
+// Offline implements gateway.UserObserver.
+func (s *Service) Offline(user string) {
+	s.lastSeen.record(user, sighting{at: s.nowMilli()})
+	for _, o := range s.observers {
+		o.Offline(user)
+	}
+}
+
+func (s *Service) nowMilli() int64 { return s.cfg.Now().UnixMilli() }
+
+// checkRequest returns an error unless user is valid and all nodes know about users.
+func (s *Service) checkRequest(user string) error {
+	if err := message.CheckUser(user); err != nil {
+		return err
+	}
+	return s.cfg.Cluster.RequireNewNodes()
+}
+
+// sleep waits for the duration d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
