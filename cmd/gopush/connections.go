@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 type connectionsCmd struct {
 	Key     string `placeholder:"KEY" help:"List only clients that subscribe to this key."`
+	User    string `placeholder:"USER" help:"List only the connections of this user."`
 	Address string `placeholder:"IP" help:"List only clients at this address: IP, IP:PORT or a network such as 192.0.2.0/24."`
 	Node    string `placeholder:"NAME" help:"List only clients of this node."`
 	Speaks  string `placeholder:"PROTOCOL" help:"List only clients that use this protocol: tcp, websocket, redis, centrifuge, stream or http."`
@@ -33,6 +35,7 @@ func (*connectionsCmd) Help() string {
 
     gopush connections --slow --node n3
     gopush connections --address 192.0.2.0/24
+    gopush connections --user 42
     gopush connections --key alice --json
 `
 }
@@ -52,7 +55,7 @@ func (c *connectionsCmd) Run(ctx context.Context, app *kong.Kong, line commandLi
 // queryString returns the query string for the request.
 func (c *connectionsCmd) queryString() string {
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
-	for name, value := range map[string]string{"key": c.Key, "address": c.Address, "node": c.Node, "speaks": c.Speaks} {
+	for name, value := range map[string]string{"key": c.Key, "user": c.User, "address": c.Address, "node": c.Node, "speaks": c.Speaks} {
 		if value != "" {
 			q.Set(name, value)
 		}
@@ -66,9 +69,15 @@ func (c *connectionsCmd) queryString() string {
 	return q.Encode()
 }
 
-// printConnections prints the connections as a table.
+// printConnections prints the connections as a table. The column USER is omitted if all clients
+// are anonymous.
 func printConnections(out io.Writer, connections []admin.Connection, now time.Time) error {
 	rows := make([][]string, len(connections))
+	header := []string{"KEY", "ADDRESS", "SPEAKS", "NODE", "CONNECTED", "QUEUED", "SENT UP TO"}
+	hasUsers := slices.ContainsFunc(connections, func(c admin.Connection) bool { return c.User != "" })
+	if hasUsers {
+		header = slices.Insert(header, 1, "USER")
+	}
 	for i := range connections {
 		c := &connections[i]
 		keys := truncateKey(strings.Join(c.Keys, ", "))
@@ -80,8 +89,11 @@ func printConnections(out io.Writer, connections []admin.Connection, now time.Ti
 			protocol += ", TLS"
 		}
 		rows[i] = []string{keys, c.Address, protocol, c.Node, formatAge(now.Sub(c.Connected)), formatSize(c.QueuedBytes), formatMessageAge(c.SentUpTo, now)}
+		if hasUsers {
+			rows[i] = slices.Insert(rows[i], 1, orDash(truncateKey(c.User)))
+		}
 	}
-	return printTable(out, []string{"KEY", "ADDRESS", "SPEAKS", "NODE", "CONNECTED", "QUEUED", "SENT UP TO"}, rows)
+	return printTable(out, header, rows)
 }
 
 // escapeCell escapes tabs and control characters in text, so that it is safe to print in a table.

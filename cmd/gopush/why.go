@@ -19,6 +19,8 @@ type whyCmd struct {
 	Key string `arg:"" help:"The key that the message was pushed to."`
 	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the stored messages of the key."`
 
+	User string `placeholder:"USER" help:"Explain what happened for this user only."`
+
 	queryFlags `embed:""`
 }
 
@@ -28,6 +30,7 @@ func (*whyCmd) Help() string {
 
     gopush why alice
     gopush why alice 1797964219429-7236
+    gopush why chat:lobby --user 42
 `
 }
 
@@ -59,6 +62,9 @@ type whyResponse interface {
 // Run prints the outcome of one message, or of the stored messages of a key.
 func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	q, response := url.Values{"key": {c.Key}}, whyResponse(new(outcomes))
+	if c.User != "" {
+		q.Set("user", c.User)
+	}
 	if c.ID != "" {
 		q.Set("id", c.ID)
 		response = new(explanation)
@@ -67,7 +73,7 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	if err == nil && !printed {
 		err = response.print(app.Stdout, app.Stderr)
 	}
-	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 {
+	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 && all.Note == "" {
 		// Ask about an arbitrary message, because that response lists similar keys.
 		q.Set("id", message.FormatID(message.IDAt(time.Now())))
 		other := new(explanation)
@@ -116,12 +122,14 @@ func (o *outcomes) isDelivered() bool {
 			return false
 		}
 	}
-	return len(o.Messages) > 0
+	return len(o.Messages) > 0 || o.Note != "" && len(o.Refusals) == 0
 }
 
 // print prints a line for each message.
 func (o *outcomes) print(out, errs io.Writer) error {
-	if len(o.Messages) == 0 {
+	if o.Note != "" {
+		fmt.Fprintln(out, escapeCell(o.Note))
+	} else if len(o.Messages) == 0 {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
 	}
 	for _, refusal := range o.Refusals {

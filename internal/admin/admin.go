@@ -67,9 +67,10 @@ type Settings struct {
 
 // Admin provides a node's features for operators, such as listing connections or starting a drain.
 type Admin struct {
-	features []feature
-	health   *healthService
-	records  *connectionRecords
+	features    []feature
+	connections *connections
+	health      *healthService
+	records     *connectionRecords
 }
 
 // A feature is a group of routes for operators. Its routes method is called once for each admin
@@ -80,8 +81,9 @@ type feature interface{ routes() []web.Route }
 // features exchange with other nodes, so call it before the cluster runs.
 func New(cfg Config) *Admin {
 	audit, health, records := newAuditReader(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
-	return &Admin{health: health, records: records, features: []feature{
-		newConnections(&cfg),
+	connections := newConnections(&cfg)
+	return &Admin{connections: connections, health: health, records: records, features: []feature{
+		connections,
 		newKeyDirectory(&cfg),
 		health,
 		&explainer{&cfg, records, audit},

@@ -20,6 +20,7 @@ import (
 type connections struct {
 	self         string // name of this node
 	gateway      *gateway.Gateway
+	cluster      *cluster.Cluster // nil on a single node
 	listQuestion cluster.Question[connectionQuery, rankedConnection]
 	// closeQuestion asks a node to close the connection with a given gateway.Place.Number. The node
 	// answers with the keys that the connection subscribed to.
@@ -27,7 +28,7 @@ type connections struct {
 }
 
 func newConnections(cfg *Config) *connections {
-	c := &connections{self: cfg.Name, gateway: cfg.Gateway}
+	c := &connections{self: cfg.Name, gateway: cfg.Gateway, cluster: cfg.Cluster}
 	c.listQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "connections", c.listLocal)
 	c.closeQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "disconnect", c.closeLocal)
 	return c
@@ -45,14 +46,40 @@ func (c *connections) serveList(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, missing, err := c.listQuestion.Ask(r.Context(), q.Node, q)
+	return c.list(r.Context(), q)
+}
+
+// ConnectionsOf returns the first page of the connections that user has on all nodes, newest first.
+func (a *Admin) ConnectionsOf(ctx context.Context, user string) (ConnectionPage, error) {
+	return a.connections.list(ctx, connectionQuery{User: user, Newest: true, Limit: maxPageSize})
+}
+
+// list returns a page of the connections on all nodes that match q.
+func (c *connections) list(ctx context.Context, q connectionQuery) (ConnectionPage, error) {
+	found, missing, err := c.listQuestion.Ask(ctx, q.Node, q)
 	if err != nil {
-		return nil, err
+		return ConnectionPage{}, err
+	}
+	if q.User != "" {
+		// Nodes of earlier versions ignore the filter, and cannot tell whose connections they have.
+		found = slices.DeleteFunc(found, func(row rankedConnection) bool { return row.User != q.User })
+		missing = withOldNodes(missing, c.cluster, q.Node)
 	}
 	slices.SortFunc(found, func(a, b rankedConnection) int { return a.cursor().compare(b.cursor()) })
 	page := newConnectionPage(found, q.Limit)
 	page.Connections, page.Missing = orEmpty(page.Connections), orEmpty(missing)
 	return page, nil
+}
+
+// withOldNodes adds the nodes that know nothing of users to the nodes that did not answer. If node
+// is not empty, only that node was asked.
+func withOldNodes(missing []string, c *cluster.Cluster, node string) []string {
+	for _, old := range c.OldNodes() {
+		if (node == "" || node == old) && !slices.Contains(missing, old) {
+			missing = append(missing, old)
+		}
+	}
+	return missing
 }
 
 // serveClose closes a connection. The client may connect again.
@@ -73,7 +100,8 @@ func (c *connections) serveClose(r *http.Request) (any, error) {
 type connectionQuery struct {
 	// only subscribers of this key; "" matches all connections
 	Key      string       `json:"key,omitempty"`
-	Network  netip.Prefix `json:"network"` // client network; the zero value matches all
+	User     string       `json:"user,omitempty"` // only connections of this user; "" matches all
+	Network  netip.Prefix `json:"network"`        // client network; the zero value matches all
 	Port     uint16       `json:"port,omitempty"`
 	Node     string       `json:"node,omitempty"`
 	Protocol string       `json:"speaks,omitempty"`
@@ -95,8 +123,11 @@ type ConnectionPage struct {
 
 // Connection describes a client connection.
 type Connection struct {
-	ID      string `json:"id"` // identifies the connection; not reused for a long time
-	Node    string `json:"node"`
+	ID   string `json:"id"` // identifies the connection; not reused for a long time
+	Node string `json:"node"`
+	User string `json:"user"` // "" if the client is anonymous
+	// Client is the ID by which clients and backends know the connection, for example in presence.
+	Client  string `json:"client"`
 	Address string `json:"address"` // IP:PORT
 	// one of ProtocolNames; "" until the protocol is detected
 	Protocol       string    `json:"speaks,omitempty"`
@@ -115,11 +146,11 @@ func ProtocolNames() []string {
 }
 
 func parseConnectionQuery(r *http.Request) (q connectionQuery, err error) {
-	v, err := web.ParseQuery(r, "key", "address", "node", "speaks", "show", "sort", "limit", "after")
+	v, err := web.ParseQuery(r, "key", "user", "address", "node", "speaks", "show", "sort", "limit", "after")
 	if err != nil {
 		return q, err
 	}
-	q = connectionQuery{Key: v.Get("key"), Node: v.Get("node"), Protocol: v.Get("speaks"), After: v.Get("after")}
+	q = connectionQuery{Key: v.Get("key"), User: v.Get("user"), Node: v.Get("node"), Protocol: v.Get("speaks"), After: v.Get("after")}
 	if q.Protocol != "" && !slices.Contains(ProtocolNames(), q.Protocol) {
 		return q, web.BadParameter("speaks is one of %s", strings.Join(ProtocolNames(), ", "))
 	}
@@ -188,7 +219,7 @@ func (l *rankedConnection) cursor() connectionCursor { return connectionCursor{l
 // listLocal returns the matching connections of this node. It returns up to q.Limit+1 connections,
 // so that the caller can tell whether there is another page.
 func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []rankedConnection, err error) {
-	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Protocol: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
+	s := gateway.Search{Key: q.Key, User: q.User, Network: q.Network, Port: q.Port, Protocol: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
 	if q.After != "" {
 		after, ok := parseCursor(q.After)
 		if !ok {
@@ -209,7 +240,7 @@ func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []r
 func (c *connections) describe(f *gateway.Connection) rankedConnection {
 	at := connectionCursor{f.Place, c.self}
 	row := Connection{
-		ID: at.id(), Node: c.self, Address: f.Address, Protocol: f.Protocol, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
+		ID: at.id(), Node: c.self, User: f.User, Client: c.gateway.ClientID(f.Number), Address: f.Address, Protocol: f.Protocol, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
 		Keys: append([]string{}, f.Keys...), Subscriptions: f.Subscriptions, QueuedBytes: f.Bytes, QueuedMessages: f.Messages,
 	}
 	if f.Sent != 0 {

@@ -31,29 +31,33 @@ func newConnectionRecords(cfg *Config) *connectionRecords {
 type recordQuery struct {
 	Key   string `json:"key"`
 	Limit int    `json:"limit"`
+	// Reads asks for the reads of the key's history too. Nodes of earlier versions ignore it.
+	Reads bool `json:"reads,omitempty"`
 }
 
 // keyRecords is one node's answer to a recordQuery.
 type keyRecords struct {
 	Records []records.Record `json:"records"`
+	Reads   []records.Read   `json:"reads,omitempty"` // oldest first
 	// Since is the time back to which the node's connection records reach. Connections that ended
 	// earlier are unknown.
 	Since time.Time `json:"since"`
 }
 
-// find returns the newest records of the connections that subscribed to key on any node, newest
-// first and up to the given limit. The result since is the time at which the records begin;
-// connections that ended earlier may be unknown. The result missing names the nodes that did not
-// answer in time, whose records are absent. Only a failure on this node is returned as an error.
-func (r *connectionRecords) find(ctx context.Context, key string, limit int) (found []records.Record, since time.Time, missing []string, err error) {
-	answers, missing, err := r.question.Ask(ctx, "", recordQuery{key, limit})
+// find combines the answers of all nodes to q. The records are sorted newest first. The result
+// missing names the nodes that did not answer in time, whose records are absent. Only a failure on
+// this node is returned as an error.
+func (r *connectionRecords) find(ctx context.Context, q recordQuery) (all keyRecords, missing []string, err error) {
+	answers, missing, err := r.question.Ask(ctx, "", q)
 	for _, a := range answers {
-		found = append(found, a.Records...)
-		if a.Since.After(since) {
-			since = a.Since
+		all.Records, all.Reads = append(all.Records, a.Records...), append(all.Reads, a.Reads...)
+		if a.Since.After(all.Since) {
+			all.Since = a.Since
 		}
 	}
-	return newestRecords(found, limit), since, missing, err
+	all.Records = newestRecords(all.Records, q.Limit)
+	slices.SortStableFunc(all.Reads, func(a, b records.Read) int { return a.Time.Compare(b.Time) })
+	return all, missing, err
 }
 
 func newestRecords(all []records.Record, limit int) []records.Record {
@@ -100,7 +104,23 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 		answer.Records[i].Node = r.self
 	}
 	answer.Records = newestRecords(answer.Records, q.Limit)
-	return []keyRecords{answer}, nil
+	answer.Reads, err = r.findLocalReads(ctx, q)
+	return []keyRecords{answer}, err
+}
+
+// findLocalReads returns this node's newest reads of the key's history, if q asks for them.
+func (r *connectionRecords) findLocalReads(ctx context.Context, q recordQuery) ([]records.Read, error) {
+	if !q.Reads || r.store == nil {
+		return nil, nil
+	}
+	reads, err := r.store.FindReads(ctx, q.Key, q.Limit)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
+	}
+	for i := range reads {
+		reads[i].Node = r.self
+	}
+	return reads, nil
 }
 
 // openConnections collects the open connections that subscribe to a key. It fetches them in pages,
@@ -148,6 +168,6 @@ func (o *openConnections) lacks(r *records.Record) bool {
 // Records returns the newest records of the connections that subscribed to key on any node, newest
 // first and up to the given limit. It also returns the names of the nodes that did not answer.
 func (a *Admin) Records(ctx context.Context, key string, limit int) (found []records.Record, missing []string, err error) {
-	found, _, missing, err = a.records.find(ctx, key, limit)
-	return found, missing, err
+	all, missing, err := a.records.find(ctx, recordQuery{Key: key, Limit: limit})
+	return all.Records, missing, err
 }

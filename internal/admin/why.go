@@ -54,6 +54,8 @@ type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
 	More     bool      `json:"more,omitempty"` // older messages exist
+	// Note says why the key stores no messages, if its namespace is set up that way.
+	Note string `json:"note,omitempty"`
 	// refused attempts to subscribe; set only if the key has no messages
 	Refusals []Event  `json:"refusals,omitempty"`
 	Missing  []string `json:"missing"`
@@ -67,7 +69,7 @@ type Outcome struct {
 }
 
 func (e *explainer) serveWhy(r *http.Request) (any, error) {
-	q, err := web.ParseQuery(r, "key", "id", "limit")
+	q, err := web.ParseQuery(r, "key", "id", "user", "limit")
 	if err != nil {
 		return nil, err
 	}
@@ -80,18 +82,18 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if !q.Has("id") {
-		return e.listOutcomes(r.Context(), key, limit)
+		return e.listOutcomes(r.Context(), key, q.Get("user"), limit)
 	}
 	id, err := message.ParseID(q.Get("id"))
 	if err != nil {
 		return nil, web.BadParameter("id is a message ID, such as 1797964219429-7236")
 	}
-	return e.explain(r.Context(), key, id)
+	return e.explain(r.Context(), key, q.Get("user"), id)
 }
 
-// explain explains the outcome of one message.
-func (e *explainer) explain(ctx context.Context, key string, id int64) (answer Explanation, err error) {
-	f, err := e.collectFacts(ctx, key)
+// explain explains the outcome of one message, for all clients or for one user.
+func (e *explainer) explain(ctx context.Context, key, user string, id int64) (answer Explanation, err error) {
+	f, err := e.collectFacts(ctx, key, user)
 	if err != nil {
 		return answer, err
 	}
@@ -128,8 +130,8 @@ func containsMessage(stored []why.Message, id int64) bool {
 }
 
 // listOutcomes returns the outcome of each stored message of key, newest first.
-func (e *explainer) listOutcomes(ctx context.Context, key string, limit int) (list Outcomes, err error) {
-	f, err := e.collectFacts(ctx, key)
+func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit int) (list Outcomes, err error) {
+	f, err := e.collectFacts(ctx, key, user)
 	if err != nil {
 		return list, err
 	}
@@ -141,7 +143,7 @@ func (e *explainer) listOutcomes(ctx context.Context, key string, limit int) (li
 			return list, err
 		}
 	}
-	list = Outcomes{Key: key, Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
+	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
 	for i, found := range f.ExplainAll() {
 		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Text: found.Text})
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"gopush/internal/admin/why"
@@ -24,6 +25,7 @@ type PastConnections struct {
 // PastConnection describes an open or closed connection of a key, or a series of refused attempts.
 type PastConnection struct {
 	Node      string     `json:"node"`
+	User      string     `json:"user"` // "" if the client is anonymous, or was refused before its user was known
 	Address   string     `json:"address"`
 	Protocol  string     `json:"speaks"`
 	Connected time.Time  `json:"connected"`
@@ -40,7 +42,7 @@ type PastConnection struct {
 }
 
 func (e *explainer) servePastConnections(r *http.Request) (any, error) {
-	q, err := web.ParseQuery(r, "limit")
+	q, err := web.ParseQuery(r, "user", "limit")
 	if err != nil {
 		return nil, err
 	}
@@ -48,23 +50,31 @@ func (e *explainer) servePastConnections(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.listPastConnections(r.Context(), r.PathValue("key"), limit)
+	return e.listPastConnections(r.Context(), r.PathValue("key"), q.Get("user"), limit)
 }
 
 // listPastConnections returns the current and past subscribers of key and the refused attempts,
-// newest first.
-func (e *explainer) listPastConnections(ctx context.Context, key string, limit int) (list PastConnections, err error) {
-	found, since, missing, err := e.records.find(ctx, key, limit+1)
+// newest first. If user is not empty, it returns only those of that user.
+func (e *explainer) listPastConnections(ctx context.Context, key, user string, limit int) (list PastConnections, err error) {
+	q := recordQuery{Key: key, Limit: limit + 1}
+	if user != "" {
+		q.Limit = maxRecords
+	}
+	all, missing, err := e.records.find(ctx, q)
 	if err != nil {
 		return list, err
 	}
-	more := len(found) > limit
+	found, more := all.Records, len(all.Records) == q.Limit
+	if user = records.UserOf(user); user != "" {
+		found = slices.DeleteFunc(found, func(r records.Record) bool { return r.User != user })
+		more, missing = more || len(found) > limit, withOldNodes(missing, e.cfg.Cluster, "")
+	}
 	found = found[:min(len(found), limit)]
 	f := why.Facts{Records: found}
 	if f.Stored, err = e.readNewest(ctx, key, maxMessages, found); err != nil {
 		return list, err
 	}
-	list = PastConnections{Connections: []PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
+	list = PastConnections{Connections: []PastConnection{}, More: more, Since: all.Since.UTC(), Missing: append([]string{}, missing...)}
 	for i := range found {
 		if found[i].Refused > 0 && found[i].IsKeyUncertain {
 			// The client was refused before it named its keys, and most likely wanted a different
@@ -78,7 +88,7 @@ func (e *explainer) listPastConnections(ctx context.Context, key string, limit i
 
 func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	c := PastConnection{
-		Node: r.Node, Protocol: r.Protocol, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
+		Node: r.Node, User: r.User, Protocol: r.Protocol, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
 		ResumedAfter: formatOptionalID(r.After), SentUpTo: formatOptionalID(r.Sent), AcknowledgedUpTo: formatOptionalID(acknowledged), ConfirmedUpTo: formatOptionalID(r.Confirmed),
 	}
 	if r.Address.IsValid() {

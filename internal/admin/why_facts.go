@@ -1,13 +1,18 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/admin/why"
+	"gopush/internal/auditlog"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/records"
 )
 
@@ -17,18 +22,25 @@ const (
 	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
-// collectFacts collects the facts about a key, except for its messages.
-func (e *explainer) collectFacts(ctx context.Context, key string) (*why.Facts, error) {
-	f := &why.Facts{Key: key, Now: e.cfg.Now()}
+// collectFacts collects the facts about a key, except for its messages. If user is not empty, the
+// facts explain what happened for that user.
+func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Facts, error) {
+	f := &why.Facts{Key: key, Now: e.cfg.Now(), User: records.UserOf(user), OldNodes: e.cfg.Cluster.OldNodes()}
 	info, err := e.cfg.Hub.Info(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	f.Last, f.Full = info.Last, info.Stored >= e.cfg.Settings().MaxStoredPerKey
-	if f.Records, f.Since, f.Missing, err = e.records.find(ctx, key, maxRecords); err != nil {
+	policy, maxStored := e.cfg.Settings().policyOf(key)
+	f.Policy, f.Last, f.Full = policy, info.Last, info.Stored >= maxStored
+	found, missing, err := e.records.find(ctx, recordQuery{Key: key, Limit: maxRecords, Reads: true})
+	if err != nil {
 		return nil, err
 	}
+	f.Records, f.Reads, f.Since, f.Missing = found.Records, found.Reads, found.Since, missing
 	if err := e.addDisconnectCauses(ctx, key, f.Records); err != nil {
+		return nil, err
+	}
+	if err := e.addUserDisconnectCauses(ctx, f.Records); err != nil {
 		return nil, err
 	}
 	if len(f.Records) == maxRecords {
@@ -37,6 +49,23 @@ func (e *explainer) collectFacts(ctx context.Context, key string) (*why.Facts, e
 		f.Since = f.Records[maxRecords-1].Began
 	}
 	return f, nil
+}
+
+// policyOf describes how the messages of key are kept, and returns how many of them are stored.
+func (s Settings) policyOf(key string) (_ why.Policy, maxStored int) {
+	p := s.Namespaces.For(key)
+	return why.Policy{
+		MaxStoredFrom: describeOrigin(p.MaxStoredFrom), ExpireFrom: describeOrigin(p.ExpireFrom),
+		IsUnstored: p.ExpireFrom.IsSet && p.Expire == 0, IsCache: p.Cache,
+	}, cmp.Or(p.MaxStored, s.MaxStoredPerKey)
+}
+
+// describeOrigin names the namespace that a setting comes from, or returns "" for a default.
+func describeOrigin(o namespace.Origin) string {
+	if !o.IsSet {
+		return ""
+	}
+	return fmt.Sprintf("the namespace %q", o.Prefix)
 }
 
 // addAbsenceFacts adds the facts that may explain why the message with the given ID is not in the
@@ -80,6 +109,32 @@ func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []r
 		}
 	}
 	return nil
+}
+
+// addUserDisconnectCauses is like addDisconnectCauses, for the connections that were closed because
+// of their user.
+func (e *explainer) addUserDisconnectCauses(ctx context.Context, all []records.Record) error {
+	if !slices.ContainsFunc(all, func(r records.Record) bool { return r.Reason == records.Disconnected }) {
+		return nil
+	}
+	entries, _, err := e.audit.find(ctx, auditQuery{Limit: maxAuditEntries})
+	byUser := make(map[string][]*auditlog.Entry)
+	for i := range entries {
+		if entry := &entries[i]; entry.User != "" && (strings.HasPrefix(entry.Action, "revoke") || strings.HasPrefix(entry.Action, "disconnect")) {
+			user := records.UserOf(entry.User)
+			byUser[user] = append(byUser[user], entry)
+		}
+	}
+	for i := range all {
+		r, nearest := &all[i], disconnectTolerance
+		for _, entry := range byUser[r.User] {
+			if distance := entry.Time.Sub(r.Ended).Abs(); r.Reason == records.Disconnected && distance < nearest {
+				nearest = distance
+				r.ClosedBy = &records.AdminClose{By: entry.By, Reason: entry.Reason, IsRevoked: strings.HasPrefix(entry.Action, "revoke")}
+			}
+		}
+	}
+	return err
 }
 
 func isKicked(r records.Record) bool { return r.Reason == "kicked" }

@@ -36,7 +36,9 @@ func (ins *inspector) recordID(l *loop, c *conn) uint64 { return uint64(l.id)<<3
 
 // connectionOf describes c for package records.
 func (ins *inspector) connectionOf(l *loop, c *conn) records.Connection {
-	return records.Connection{ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Protocol: ins.protocolName(l, c)}
+	return records.Connection{
+		ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Protocol: ins.protocolName(l, c), User: l.users.Of(c),
+	}
 }
 
 // LogRefusals logs each refused subscription at the debug level.
@@ -44,7 +46,7 @@ func (ins *inspector) LogRefusals(l *loop, c *conn, joins []Join) {
 	log := l.g.cfg.Log
 	for i := range joins {
 		if j := &joins[i]; j.Why != 0 && log.Enabled(context.Background(), slog.LevelDebug) {
-			log.Debug("subscription refused", "reason", j.Why.String(), "peer", l.peers.AddrText(l, c), "key", j.Key, "err", j.Err)
+			log.Debug("subscription refused", "reason", j.Why.String(), "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", j.Key, "err", j.Err)
 		}
 	}
 }
@@ -76,7 +78,7 @@ func (ins *inspector) ReportJoins(l *loop, c *conn, joins []Join) {
 			info = ins.connectionOf(l, c)
 		}
 		if j.Why != 0 {
-			r.Refuse(refusalOf(j, info.Address, info.Protocol, j.Why))
+			r.Refuse(refusalOf(j, &info, j.Why))
 			continue
 		}
 		ins.reportJoin(l, c, &info, j, count)
@@ -196,7 +198,7 @@ func (ins *inspector) bytesInTransit(l *loop, c *conn, lost int) (unsent, unackn
 func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record {
 	info := ins.connectionOf(l, c)
 	r := records.Record{
-		Connection: info.ID, Address: info.Address, Proxied: info.Proxied, Protocol: info.Protocol, Open: true,
+		Connection: info.ID, Address: info.Address, Proxied: info.Proxied, Protocol: info.Protocol, User: records.UserOf(info.User), Open: true,
 		Began: l.start.Add(time.Duration(c.connectedAt) * tick).UTC(), After: records.AfterUnknown, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
@@ -212,7 +214,7 @@ func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record
 // keys that the client wanted are not known.
 func (s Session) ReportRefusal(keys []string, token string, why Reason, err error) {
 	if log := s.l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
-		log.Debug("token refused", "reason", why.String(), "peer", s.l.peers.AddrText(s.l, s.c), "err", err)
+		log.Debug("token refused", "reason", why.String(), "peer", s.l.peers.AddrText(s.l, s.c), s.l.users.LogAttr(s.c), "err", err)
 	}
 	r := s.l.g.cfg.Records
 	if r == nil {
@@ -223,16 +225,16 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	}
 	info := s.l.inspector.connectionOf(s.l, s.c)
 	for _, key := range keys[:min(len(keys), maxRecorded)] {
-		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, info.Address, info.Protocol, why))
+		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, &info, why))
 	}
 }
 
 // reportRefusal logs and records that a client was refused before its connection was handed to an
 // event loop. If some of the joins have their own reason in Join.Why, only those joins are logged.
 func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, why Reason) {
-	protocol := ""
+	info := records.Connection{Address: from}
 	if g.protocolName != nil {
-		protocol = g.protocolName(p, false)
+		info.Protocol = g.protocolName(p, false)
 	}
 	checked := slices.ContainsFunc(joins, func(j Join) bool { return j.Why != 0 })
 	for i := range joins {
@@ -242,12 +244,12 @@ func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, w
 			g.cfg.Log.Debug("subscription refused", "reason", reason.String(), "peer", from, "key", j.Key, "err", j.Err)
 		}
 		if g.cfg.Records != nil {
-			g.cfg.Records.Refuse(refusalOf(j, from, protocol, reason))
+			g.cfg.Records.Refuse(refusalOf(j, &info, reason))
 		}
 	}
 }
 
 // refusalOf describes a refused subscription for package records.
-func refusalOf(j *Join, from netip.AddrPort, protocol string, why Reason) *records.Refusal {
-	return &records.Refusal{Key: j.Key, Address: from, Protocol: protocol, Token: j.Token, Reason: why.String(), Err: j.Err}
+func refusalOf(j *Join, c *records.Connection, why Reason) *records.Refusal {
+	return &records.Refusal{Key: j.Key, Address: c.Address, Protocol: c.Protocol, User: c.User, Token: j.Token, Reason: why.String(), Err: j.Err}
 }

@@ -112,9 +112,9 @@ type loopScan struct {
 	listeners  []*Listener
 	next       uint32 // index of the next connection to visit
 	candidates []uint32
-	// onlySlow is set if all searches ask for slow connections. The scan then visits only the
-	// connections that use memory, which the field candidates lists.
-	onlySlow bool
+	// isNarrow is set if each search asks for slow connections or for those of a user. The scan then
+	// visits only the connections that the field candidates lists.
+	isNarrow bool
 	started  bool
 	results  []scanResult
 }
@@ -153,18 +153,34 @@ func (p *loopScan) advance(l *loop, done chan<- *loopScan) (more bool) {
 	return true
 }
 
-// start begins the scan on the loop. If all searches ask for slow connections, it restricts the
-// scan to the connections that use memory.
+// start begins the scan on the loop. If possible, it restricts the scan to the connections that use
+// memory and those of the requested users.
 func (p *loopScan) start(l *loop) {
 	p.started = true
-	if p.onlySlow = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.onlySlow {
+	searches := p.scan.searches
+	if p.isNarrow = !slices.ContainsFunc(searches, func(s Search) bool { return !s.Slow && s.User == "" }); !p.isNarrow {
+		return
+	}
+	if slices.ContainsFunc(searches, func(s Search) bool { return s.User == "" }) {
 		p.candidates = l.memory.Ledger.IDs()
+	}
+	slow := len(p.candidates)
+	for i := range searches {
+		for _, number := range l.g.users.numbers(searches[i].User) {
+			if loopIndex, id := parseNumber(number); loopIndex == p.loop {
+				p.candidates = append(p.candidates, id.index)
+			}
+		}
+	}
+	if len(p.candidates) > slow { // A connection may be a candidate for several searches.
+		slices.Sort(p.candidates)
+		p.candidates = slices.Compact(p.candidates)
 	}
 }
 
 // visitNext visits the next few connections and reports whether there were any.
 func (p *loopScan) visitNext(l *loop) bool {
-	if p.onlySlow {
+	if p.isNarrow {
 		batch := p.candidates[:min(len(p.candidates), scanStep)]
 		p.candidates = p.candidates[len(batch):]
 		for _, index := range batch {
@@ -221,6 +237,7 @@ func (r *scanResult) rank(l *loop, c *conn) int64 {
 // matches reports whether c matches s. The most expensive condition is checked last.
 func (ins *inspector) matches(l *loop, c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&
+		(s.User == "" || l.users.Of(c) == s.User) &&
 		(s.Protocol == "" || ins.protocolName(l, c) == s.Protocol) &&
 		(s.Key == "" || l.subs.ByName(c, subscriptionName{name: s.Key}) != nil) &&
 		(!s.Network.IsValid() && s.Port == 0 || s.matchesAddress(l.peers.AddrPort(l, c)))
@@ -283,7 +300,7 @@ func (ins *inspector) firstKeys(l *loop, c *conn) []string {
 func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
 	_, messages := c.out.pending()
 	found := Connection{
-		Place: at, Address: l.peers.AddrText(l, c), Protocol: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
+		Place: at, User: l.users.Of(c), Address: l.peers.AddrText(l, c), Protocol: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
 		Connected: l.start.Add(time.Duration(c.connectedAt) * tick), Subscriptions: c.numSubscriptions(),
 		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c),
 	}
