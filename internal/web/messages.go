@@ -21,12 +21,22 @@ import (
 //     offered only that form.
 //   - "bytes": Base64 holds the message.
 type listedMessage struct {
-	ID      string          `json:"id"`
-	Type    string          `json:"type"`
-	Payload json.RawMessage `json:"payload,omitempty"`
-	Text    *string         `json:"text,omitempty"`
-	Base64  *[]byte         `json:"base64,omitempty"`
-	Expires *time.Time      `json:"expires,omitempty"` // absent if the message never expires
+	ID      string            `json:"id"`
+	Type    string            `json:"type"`
+	Payload json.RawMessage   `json:"payload,omitempty"`
+	Text    *string           `json:"text,omitempty"`
+	Base64  *[]byte           `json:"base64,omitempty"`
+	Expires *time.Time        `json:"expires,omitempty"` // absent if the message never expires
+	Sender  *listedSender     `json:"sender,omitempty"`  // absent if a backend pushed the message
+	Tags    map[string]string `json:"tags,omitempty"`
+}
+
+// listedSender is the client that published a listedMessage.
+type listedSender struct {
+	User    string          `json:"user"`
+	Client  string          `json:"client"`
+	Info    json.RawMessage `json:"info,omitempty"`
+	KeyInfo json.RawMessage `json:"key_info,omitempty"`
 }
 
 func newListedMessage(m *message.Message) listedMessage {
@@ -51,6 +61,12 @@ func newListedMessage(m *message.Message) listedMessage {
 	if m.Expires.Before(message.Never) {
 		expires := m.Expires.UTC()
 		v.Expires = &expires
+	}
+	if m.Meta != nil {
+		v.Tags = m.Meta.Tags
+		if s := m.Meta.Sender; s != nil {
+			v.Sender = &listedSender{s.User, s.Client, json.RawMessage(s.Info), json.RawMessage(s.KeyInfo)}
+		}
 	}
 	return v
 }
