@@ -84,36 +84,12 @@ const (
 	pingInterval       = 25 * time.Second
 	refreshGracePeriod = 25 * time.Second // extra time to refresh a token that has expired
 	maxUnreadTime      = 5 * time.Minute  // how long a client may leave its output unread
-	// epoch is sent with every position. In the Centrifuge protocol, offsets are comparable only
+	// Epoch is sent with every position. In the Centrifuge protocol, offsets are comparable only
 	// within one epoch. Message IDs never restart, so the epoch never changes.
-	epoch         = "g"
+	Epoch         = "g"
 	subprotocol   = "centrifuge-protobuf"
 	serverVersion = "gopush"
 )
-
-// client is the state of a connection. It is kept small because most connections are idle.
-type client struct {
-	format  format
-	pinged  bool        // the client has not answered the last ping
-	expired bool        // the client's token has expired
-	expires uint32      // token expiry in Unix seconds; 0 means never
-	id      uint64      // 0 until the connect command succeeds
-	user    string      // the user named in the token
-	signer  auth.Signer // the signer of the token; 0 without a token
-
-	// verified holds the result of a token check until the command that started the check is
-	// repeated. It is nil at other times.
-	verified *verifiedToken
-	pending  *pendingBatch // subscriptions in progress, or nil
-	stream   *httpStream   // state of the HTTP transport; nil for a WebSocket
-
-	// A client's position is the message ID up to which it has been sent messages. The following
-	// two positions are tracked only for a client with exactly one subscription, and are 0
-	// otherwise. A client answers a ping only after reading all earlier messages, so its answer
-	// confirms that those messages have arrived.
-	pingPosition int64 // the client's position when the last ping was sent
-	confirmed    int64 // the client's position at the last ping that it answered
-}
 
 // idString returns the client ID in the form that is sent to the client.
 func (c *client) idString() string { return strconv.FormatUint(c.id, 36) }
@@ -166,7 +142,7 @@ func (c *client) parseNext(in []byte) (cmd command, n int, err error) {
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c := s.State().(*client)
 	cmd, n, err := c.parseNext(in)
-	if err != nil || c.id == 0 && cmd.Connect == nil && c.format.isFrame() {
+	if err != nil || !c.isConnected && cmd.Connect == nil && c.format.isFrame() {
 		do.Close = gateway.BadCommand
 		return len(in)
 	}
@@ -189,7 +165,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	case cmd.Connect != nil:
 		return p.connect(s, c, cmd, do)
 	case cmd.Unsubscribe != nil:
-		s.Unsubscribe(cmd.Unsubscribe.Channel, gateway.Live)
+		c.unsubscribe(s, cmd.Unsubscribe.Channel)
 		return &reply{Unsubscribe: &empty{}}, true
 	case cmd.Publish != nil:
 		if do.Later = !s.HasInboxSpace(); do.Later {
@@ -203,7 +179,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	case cmd.SubRefresh != nil:
 		return p.refreshSubscription(s, c, cmd, do), true
 	case cmd.RPC != nil, cmd.Presence != nil, cmd.PresenceStats != nil:
-		return &reply{Error: errNotAvailable}, true
+		return &reply{Error: ErrNotAvailable}, true
 	case cmd.Send == nil: // An empty command is the client's answer to a ping.
 		s.ShortenDelays(delayAfterPong)
 		if c.pinged {
@@ -215,72 +191,3 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 
 // Confirmed implements gateway.Confirming.
 func (*Protocol) Confirmed(s gateway.Session) int64 { return s.State().(*client).confirmed }
-
-// Due sends a ping. It closes the connection instead if the client has not sent connect, has not
-// answered the previous ping, or has not replaced an expired token in time.
-func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
-	c := s.State().(*client)
-	switch {
-	case c.id == 0:
-		do.Close = gateway.FirstPacketTimeout
-		return
-	case c.pinged && s.UnreadFor() == 0, s.UnreadFor() > maxUnreadTime:
-		do.Close = gateway.HeartbeatTimeout
-		return
-	case c.expires != 0 && time.Now().Unix() > int64(c.expires)+int64(refreshGracePeriod/time.Second):
-		c.expired = true
-		do.Close = gateway.TokenRefused
-		return
-	}
-	if c.format.isFrame() {
-		c.pinged, c.pingPosition = true, s.Position()
-	} else {
-		s.ResetIdle()
-	}
-	do.Reply = c.format.appendReply(do.Reply, nil)
-	s.SetDue(p.cfg.Ping)
-}
-
-// Closing implements gateway.WebSocket. Clients reconnect after any close code below 3500.
-func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, text string) {
-	c := s.State().(*client)
-	switch reason {
-	case gateway.PeerClosed:
-		return 0, ""
-	case gateway.Draining, gateway.Shutdown:
-		return 3001, "shutdown"
-	case gateway.TokenRefused, gateway.KeyUnknown:
-		if c.expired {
-			return 3005, "connection expired"
-		}
-		return 3500, "invalid token"
-	case gateway.Slow, gateway.Memory:
-		return 3008, "slow"
-	case gateway.HeartbeatTimeout:
-		return 3012, "no pong"
-	case gateway.BadCommand:
-		// The client has not sent connect yet. After a reconnect, centrifuge-go may send another
-		// command first, so the close code must let the client try again.
-		if c.id == 0 {
-			return 3011, "connect has to come first"
-		}
-		return 3501, "bad request"
-	case gateway.Kicked:
-		return 3011, "force reconnect"
-	}
-	return 3000, reason.Public()
-}
-
-// Bye tells a client on an HTTP transport why its connection ends. HTTP has no close frame, so Bye
-// sends the close code and text from Protocol.Closing in a disconnect notification.
-func (p *Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, _ time.Duration) []byte {
-	c := s.State().(*client)
-	if c.format.isFrame() {
-		return dst
-	}
-	code, text := p.Closing(s, reason)
-	if code == 0 {
-		return dst
-	}
-	return c.format.appendReply(dst, &reply{Push: &push{Disconnect: &endReason{uint32(code), text}}})
-}

@@ -22,7 +22,7 @@ type verifiedToken struct {
 
 // connect answers the first command of a client.
 func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
-	if c.id != 0 {
+	if c.isConnected {
 		do.Close = gateway.BadCommand
 		return nil, true
 	}
@@ -33,12 +33,13 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	case v.err != nil:
 		return refuseToken(s, v, cmd.Connect.Token, do), true
 	}
-	c.id = rand.Uint64() | 1
+	c.id, c.isConnected = rand.Uint64()|1, true
 	c.user, c.signer, c.expires = v.User, v.Signer, unixSeconds(v.Expires)
 	if s.SetListenOnly(); v.Signer != 0 {
 		s.Prove()
 	}
-	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // The random delay spreads pings over time.
+	setNextPing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
+	c.schedule(s)
 	r := &connectResult{Client: c.idString(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame()}
 	r.Expires, r.TTL = refreshTTL(v.Expires)
 	if c.stream != nil {
@@ -52,7 +53,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
 	token := cmd.Refresh.Token
 	if token == "" {
-		return &reply{Error: errBadRequest}, true
+		return &reply{Error: ErrBadRequest}, true
 	}
 	v, ok := p.verify(s, c, token, do)
 	switch {
@@ -62,7 +63,7 @@ func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gatew
 		return refuseToken(s, v, token, do), true
 	case v.User != c.user:
 		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, auth.ErrOtherUser)
-		return &reply{Error: errDenied}, true
+		return &reply{Error: ErrDenied}, true
 	}
 	c.signer, c.expires = v.Signer, unixSeconds(v.Expires)
 	r := &refreshResult{Client: c.idString(), Version: serverVersion}
@@ -116,7 +117,7 @@ func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.
 		reason = gateway.AuthFailed
 	}
 	s.ReportRefusal(v.Channels, token, reason, v.err)
-	if f == errDenied {
+	if f == ErrDenied {
 		do.Close = gateway.TokenRefused
 		return nil
 	}
@@ -134,9 +135,7 @@ func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.
 func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
 	for _, key := range s.Names(gateway.Live) {
 		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {
-			s.Unsubscribe(key, gateway.Live)
-			c.pingPosition, c.confirmed = 0, 0
-			do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Channel: key, Unsubscribe: &endReason{2000, "server unsubscribe"}}})
+			c.endSubscription(s, key, endUnsubscribed, do)
 		}
 	}
 	if len(v.Channels) == 0 {

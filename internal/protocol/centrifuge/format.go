@@ -30,7 +30,8 @@ func (f format) Append(dst []byte, key string, m *message.Message) []byte {
 	if f.isProtobuf() {
 		var push encoder
 		push.text(2, key)
-		push.message(4, appendPublication(nil, m.AppendPayload(nil), m.ID))
+		pub := f.publication(m)
+		push.message(4, pub.encode())
 		var r encoder
 		r.message(4, push)
 		return appendWithLength(dst, r)
@@ -42,6 +43,9 @@ func (f format) Append(dst []byte, key string, m *message.Message) []byte {
 	dst = message.AppendKey(append(dst, `{"push":{"channel":`...), key)
 	dst = m.AppendMsg(append(dst, `,"pub":{"data":`...))
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.ID, 10)
+	if m.Meta != nil {
+		dst = appendMeta(dst, m.Meta)
+	}
 	return f.appendTerminator(message.EscapeLineBreaks(append(dst, "}}}"...), from))
 }
 
@@ -75,21 +79,6 @@ func appendJSON(dst []byte, r *reply) []byte {
 	e.SetEscapeHTML(false)
 	_ = e.Encode(r) // Encoding cannot fail, because a reply contains only valid JSON.
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
-}
-
-// publication converts m for use in a subscribe or history answer.
-func (f format) publication(m *message.Message) publication {
-	if f.isProtobuf() {
-		return publication{m.AppendPayload(nil), m.ID}
-	}
-	return publication{message.EscapeLineBreaks(m.AppendMsg(nil), 0), m.ID}
-}
-
-func (f format) publications(messages []message.Message) (all []publication) {
-	for i := range messages {
-		all = append(all, f.publication(&messages[i]))
-	}
-	return all
 }
 
 func (f format) appendTerminator(dst []byte) []byte {

@@ -14,7 +14,7 @@ import (
 // errLongHistory is the error for a history request whose messages do not fit into one answer.
 // Sending only some of them would mislead the client, because the protocol cannot mark an answer as
 // incomplete.
-var errLongHistory = &commandError{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
+var errLongHistory = &Error{Code: ErrLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
 
 var errHistoryNotShort = errors.New("the history needs more than one small read")
 
@@ -30,11 +30,11 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	r, id, encoding := cmd.History, cmd.ID, c.format
 	switch {
 	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil:
-		return &reply{Error: errBadRequest}
+		return &reply{Error: ErrBadRequest}
 	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel):
-		return &reply{Error: errDenied}
+		return &reply{Error: ErrDenied}
 	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
-		return &reply{Error: errUnrecoverable}
+		return &reply{Error: ErrUnrecoverable}
 	}
 	maxBytes := s.Limits().MaxPendingBytes
 	do.MaxReply = maxBytes
@@ -55,13 +55,24 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil
 }
 
+// History answers a history request of a backend, with payloads in JSON. The messages of the
+// result have at most maxBytes bytes, unless there is only one. The caller must check the key.
+func (p *Protocol) History(ctx context.Context, r *HistoryRequest, maxBytes int) (*HistoryResult, *Error) {
+	if r.Since != nil && !isOurEpoch(r.Since.Epoch) {
+		return nil, ErrUnrecoverable
+	}
+	result, fits, err := p.readHistory(ctx, r, frameJSON, maxBytes)
+	answer := p.answerHistory(0, r, result, fits, err)
+	return answer.History, answer.Error
+}
+
 // answerHistory builds the reply to the history command with the given ID. The parameters result,
 // fits and err are the return values of readHistory or readShortHistory.
-func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyResult, fits bool, err error) *reply {
+func (p *Protocol) answerHistory(id uint32, r *HistoryRequest, result *HistoryResult, fits bool, err error) *reply {
 	switch {
 	case err != nil:
 		p.cfg.Log.Debug("history not read", "key", r.Channel, "err", err)
-		return &reply{ID: id, Error: errInternal}
+		return &reply{ID: id, Error: ErrInternal}
 	case !fits:
 		return &reply{ID: id, Error: errLongHistory}
 	}
@@ -71,7 +82,7 @@ func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyRe
 // readShortHistory is like readHistory, but reads the store only once, with Config.Backlog. That
 // read covers all messages from the lowest ID that r asks for to the end of the key. If those
 // messages are too many or too large, readShortHistory returns errHistoryNotShort.
-func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
+func (p *Protocol) readShortHistory(ctx context.Context, r *HistoryRequest, f format, maxBytes int) (result *HistoryResult, fits bool, err error) {
 	from, _, limit := r.bounds(math.MaxInt64 - 1)
 	if limit == 0 {
 		// With limit 0, the client wants only the key's last ID and no messages.
@@ -91,17 +102,17 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f fo
 	return result, fits, nil
 }
 
-func newHistoryResult(last int64) *historyResult {
-	return &historyResult{Publications: []publication{}, Epoch: epoch, Offset: last}
+func newHistoryResult(last int64) *HistoryResult {
+	return &HistoryResult{Publications: []Publication{}, Epoch: Epoch, Offset: last}
 }
 
 // add appends messages to h, using at most maxBytes bytes. It returns how many of these bytes
 // remain, and reports whether all messages fit. The first message of h is added even if it exceeds
 // the limit.
-func (h *historyResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
+func (h *HistoryResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
 	for i := range messages {
 		pub := f.publication(&messages[i])
-		if maxBytes -= len(pub.Data) + messageEnvelope; maxBytes < 0 && len(h.Publications) > 0 {
+		if maxBytes -= len(pub.Data) + metaSize(messages[i].Meta) + messageEnvelope; maxBytes < 0 && len(h.Publications) > 0 {
 			return maxBytes, false
 		}
 		h.Publications = append(h.Publications, pub)
@@ -111,7 +122,7 @@ func (h *historyResult) add(f format, messages []message.Message, maxBytes int) 
 
 // readHistory reads all messages that r asks for. It reports whether their size is within maxBytes.
 // A single message always counts as within the limit.
-func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
+func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format, maxBytes int) (result *HistoryResult, fits bool, err error) {
 	info, err := p.cfg.Keys.Info(ctx, r.Channel)
 	if err != nil {
 		return nil, false, err
@@ -138,7 +149,7 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format,
 
 // bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.
 // The parameter "last" is the ID of the key's newest message.
-func (r *historyRequest) bounds(last int64) (from, to int64, limit int) {
+func (r *HistoryRequest) bounds(last int64) (from, to int64, limit int) {
 	from, to, limit = 0, last, int(r.Limit)
 	if limit < 0 {
 		limit = math.MaxInt

@@ -2,15 +2,11 @@ package centrifuge
 
 import (
 	"bytes"
-	"errors"
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/quota"
 )
-
-// errMessageTooLarge answers a publish whose data is larger than max_message_bytes.
-var errMessageTooLarge = &commandError{errBadRequest.Code, "message too large", false}
 
 // publish pushes a message of a client. It returns the reply if the publish is refused.
 func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
@@ -22,7 +18,7 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 	do.Push = []message.Push{{Key: r.Channel, Payload: bytes.Clone(r.Data), Expire: expire}}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
 		if err := receipts[0].Err; err != nil {
-			return encoding.appendReply(dst, &reply{ID: id, Error: pushError(err)})
+			return encoding.appendReply(dst, &reply{ID: id, Error: PushError(err)})
 		}
 		return encoding.appendReply(dst, &reply{ID: id, Publish: &empty{}})
 	}
@@ -32,15 +28,15 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 // checkPublish returns an error if c may not publish r. Otherwise it charges r to the quota of c
 // and returns nil. The quota is checked last, because its error is temporary and would make the
 // client retry a publish that can never succeed.
-func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *commandError {
+func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *Error {
 	limits := s.Limits()
 	switch {
 	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
-		return errBadRequest
+		return ErrBadRequest
 	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).Publish, r.Channel):
-		return errDenied
+		return ErrDenied
 	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
-		return errMessageTooLarge
+		return ErrMessageTooLarge
 	case p.cfg.Quota == nil:
 		return nil
 	}
@@ -49,18 +45,4 @@ func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest,
 		return errBusy
 	}
 	return nil
-}
-
-// pushError converts the error of a push to a protocol error. The node that owns the key may
-// have lower limits than this one, so a push that passed checkPublish can still fail permanently.
-func pushError(err error) *commandError {
-	switch {
-	case errors.Is(err, message.ErrTooLarge):
-		return errMessageTooLarge
-	case errors.Is(err, message.ErrKey):
-		return errBadRequest
-	case errors.Is(err, message.ErrWrongNode):
-		return errNotAvailable
-	}
-	return errInternal
 }

@@ -11,7 +11,7 @@ import (
 // longer allow. It returns when all connections have been checked, or when ctx ends.
 func (p *Protocol) Recheck(ctx context.Context, g *gateway.Gateway) {
 	g.Visit(p, func(s gateway.Session) (more bool) {
-		if c, _ := s.State().(*client); c != nil && c.id != 0 {
+		if c := connectedClient(s); c != nil {
 			p.recheck(s, c)
 		}
 		return ctx.Err() == nil
@@ -20,9 +20,7 @@ func (p *Protocol) Recheck(ctx context.Context, g *gateway.Gateway) {
 
 func (p *Protocol) recheck(s gateway.Session, c *client) {
 	if c.signer != 0 && !p.cfg.JWT.Trusts(c.signer) {
-		// Closing then uses the code for an expired connection. The client reconnects, and is asked
-		// for a new token.
-		c.expired = true
+		c.setEnd(endExpired) // The client reconnects, and is asked for a new token.
 		s.Close(gateway.TokenRefused)
 		return
 	}

@@ -2,7 +2,6 @@ package centrifuge
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -22,10 +21,11 @@ type pendingSubscription struct {
 	// its state from the application's backend.
 	wantsState bool
 	offset     int64
-	expires    time.Time // when the token expires
-	// data is sent to the client with the confirmation of the subscription. It comes from the JWT
-	// claim "subs" of the connection token.
-	data json.RawMessage
+	expires    time.Time    // when the token expires
+	endsAt     time.Time    // when a backend wants the subscription to end; zero means never
+	data       []byte       // from the backend; sent to the client with the confirmation of the subscription
+	info       string       // the subscriber's chan_info
+	done       func(*Error) // called with the outcome of a subscription that Protocol.Subscribe started
 }
 
 // pendingBatch is a batch of subscriptions that are checked together.
@@ -41,6 +41,7 @@ type pendingBatch struct {
 const (
 	byClient = iota // the client sent a subscribe command; the access rules apply
 	byServer        // the server subscribed the client, because its connection token names the key
+	byAPI           // a backend subscribed the client; see Protocol.Subscribe
 )
 
 // hasState is a bit in subscribeRequest.Flag. A client sets it if, after losing messages, it can
@@ -73,17 +74,17 @@ const maxBatchSize = 128
 
 // requestSubscription asks the gateway for the subscription r, by adding it to do.Join. If the
 // request is invalid, requestSubscription returns the error for the client instead.
-func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *commandError {
+func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *Error {
 	key := r.Channel
 	switch {
 	case message.CheckKey(key, s.Limits().MaxKeyBytes) != nil, len(r.Filter) > 0 && string(r.Filter) != "null":
-		return errBadRequest
+		return ErrBadRequest
 	case r.Type != 0:
-		return errNotAvailable
+		return ErrNotAvailable
 	case s.Subscribes(key, gateway.Live), containsKey(do.Join, key):
 		return errSubscribed
 	case atSubscriptionLimit(s, do):
-		return errLimit
+		return ErrLimit
 	}
 	if r.JoinLeave {
 		p.warnJoinsOnce.Do(func() {
@@ -147,7 +148,7 @@ func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key stri
 
 // isOurEpoch reports whether a client's position with the epoch e came from gopush, so that its
 // offset is a message ID. Positions from other servers, such as Centrifugo, have other epochs.
-func isOurEpoch(e string) bool { return e == "" || e == epoch }
+func isOurEpoch(e string) bool { return e == "" || e == Epoch }
 
 // addJoin asks the gateway to subscribe c. It saves the details of the request in c.pending, so
 // that Joined can answer the request later.
@@ -173,10 +174,10 @@ func (p *Protocol) peekClaims(token string) (claims auth.Subscription, isJWT boo
 	return p.cfg.JWT.Peek(token)
 }
 
-func joinError(j *gateway.Join) *commandError {
+func joinError(j *gateway.Join) *Error {
 	switch j.Why {
 	case gateway.SubscriberLimit:
-		return errLimit
+		return ErrLimit
 	case gateway.TokenRefused, gateway.KeyUnknown:
 		return tokenError(j.Err)
 	case gateway.Busy:
@@ -184,20 +185,20 @@ func joinError(j *gateway.Join) *commandError {
 	case gateway.WrongNode:
 		// Another node owns the key, and this node does not relay the messages of other nodes. The
 		// Centrifuge protocol cannot redirect the client to the owner.
-		return errNotAvailable
+		return ErrNotAvailable
 	}
-	return errInternal
+	return ErrInternal
 }
 
 // tokenError converts the error of a token check to a protocol error.
-func tokenError(err error) *commandError {
+func tokenError(err error) *Error {
 	switch {
 	case errors.Is(err, auth.ErrExpired):
 		return errExpired
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):
-		return errDenied
+		return ErrDenied
 	}
-	return errInternal
+	return ErrInternal
 }
 
 // refreshSubscription handles a new token for a subscription. Some SDKs omit the channel from the
@@ -208,13 +209,13 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 	key := cmp.Or(r.Channel, claims.Key)
 	switch {
 	case !s.Subscribes(key, gateway.Live):
-		return &reply{Error: errBadRequest}
+		return &reply{Error: ErrBadRequest}
 	case r.Token == "":
 		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, message.ErrToken)
-		return &reply{Error: errDenied}
+		return &reply{Error: ErrDenied}
 	case isJWT && claims.User != c.user:
 		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
-		return &reply{Error: errDenied}
+		return &reply{Error: ErrDenied}
 	}
 	c.pending = &pendingBatch{subscriptions: []pendingSubscription{{id: cmd.ID, isRefresh: true, expires: claims.Expires}}}
 	do.Join = []gateway.Join{{Key: key, Token: r.Token, Secret: true, Encoding: c.format}}
@@ -234,9 +235,10 @@ func subRefreshReply(j *gateway.Join, a *pendingSubscription) *reply {
 // If the subscription's token is no longer valid or an admin has kicked the client, Ended uses the
 // unsubscribe code 2501, which makes the client fetch a new token first.
 func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
-	end := &endReason{2500, "insufficient state"}
+	c, end := s.State().(*client), endInsufficientState
 	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown || reason == gateway.Kicked {
-		end = &endReason{2501, "expired"}
+		end = endTokenExpired
 	}
-	return s.State().(*client).format.appendReply(dst, &reply{Push: &push{Channel: key, Unsubscribe: end}}), true
+	c.forget(key)
+	return c.format.appendReply(dst, &reply{Push: &push{Channel: key, Unsubscribe: end}}), true
 }

@@ -30,6 +30,9 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 			return dst, false
 		}
 		r := p.answerJoin(s, c, j, a)
+		if a.done != nil {
+			a.done(r.Error)
+		}
 		switch {
 		case a.id != 0:
 			dst = c.format.appendReply(dst, r)
@@ -74,7 +77,7 @@ func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 	case gateway.Draining, gateway.Shutdown:
 		return true
 	case gateway.Busy, gateway.AuthFailed, gateway.ResumeFailed:
-		return a.id == 0
+		return a.id == 0 && j.Ref != byAPI
 	}
 	return false
 }
@@ -92,15 +95,15 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 	// then and now forbid it.
 	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key):
 		s.Unsubscribe(j.Key, gateway.Live)
-		return &reply{ID: a.id, Error: errDenied}
+		return &reply{ID: a.id, Error: ErrDenied}
 	case j.Ref == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch):
 		// Messages may have been lost. After the error below, the client application reloads its
 		// state from its backend and subscribes again.
 		s.Unsubscribe(j.Key, gateway.Live)
-		return &reply{ID: a.id, Error: errUnrecoverable}
+		return &reply{ID: a.id, Error: ErrUnrecoverable}
 	}
 	r := &subscribeResult{
-		Recoverable: true, Positioned: true, Epoch: epoch, Offset: j.From, Data: a.data,
+		Recoverable: true, Positioned: true, Epoch: Epoch, Offset: j.From, Data: c.format.data(a.data),
 		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.HasGap,
 		Publications: c.format.publications(j.Missed),
 	}
@@ -112,6 +115,9 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 		r.Offset = max(r.Offset, p.earliestPosition())
 	}
 	r.Expires, r.TTL = refreshTTL(a.expires)
+	if c.keepState(j.Key, a.info, a.endsAt); !a.endsAt.IsZero() {
+		c.schedule(s)
+	}
 	return &reply{ID: a.id, Subscribe: r}
 }
 

@@ -1,0 +1,111 @@
+package centrifuge
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// Publication is a message in the answer to a subscribe or history command.
+type Publication struct {
+	Data   json.RawMessage   `json:"data"`
+	Offset int64             `json:"offset"`
+	Info   *ClientInfo       `json:"info,omitempty"` // nil if a backend pushed the message
+	Tags   map[string]string `json:"tags,omitempty"`
+}
+
+// ClientInfo describes the sender of a message, or a member of a key.
+type ClientInfo struct {
+	User     string          `json:"user"`
+	Client   string          `json:"client"`
+	ConnInfo json.RawMessage `json:"conn_info,omitempty"`
+	ChanInfo json.RawMessage `json:"chan_info,omitempty"`
+}
+
+// NewClientInfo returns the description of a client for use in JSON.
+func NewClientInfo(s *message.Sender) *ClientInfo { return frameJSON.clientInfo(s) }
+
+func (f format) clientInfo(s *message.Sender) *ClientInfo {
+	return &ClientInfo{s.User, s.Client, f.data([]byte(s.Info)), f.data([]byte(s.KeyInfo))}
+}
+
+// data converts data from a backend for use in an answer. In JSON, data that is not valid JSON
+// becomes a string, as the payload of a message does.
+func (f format) data(data []byte) json.RawMessage {
+	if len(data) == 0 || f.isProtobuf() {
+		return data
+	}
+	return appendValue(nil, data)
+}
+
+// appendValue appends data as one JSON value in valid UTF-8.
+func appendValue(dst, data []byte) []byte {
+	m := message.Message{Payload: data}
+	return m.AppendMsg(dst)
+}
+
+// publication converts m for use in an answer.
+func (f format) publication(m *message.Message) Publication {
+	p := Publication{Offset: m.ID}
+	if f.isProtobuf() {
+		p.Data = m.AppendPayload(nil)
+	} else {
+		p.Data = message.EscapeLineBreaks(m.AppendMsg(nil), 0)
+	}
+	if m.Meta != nil {
+		if p.Tags = m.Meta.Tags; m.Meta.Sender != nil {
+			p.Info = f.clientInfo(m.Meta.Sender)
+		}
+	}
+	return p
+}
+
+func (f format) publications(messages []message.Message) (all []Publication) {
+	for i := range messages {
+		all = append(all, f.publication(&messages[i]))
+	}
+	return all
+}
+
+// metaSize returns the most bytes that the sender and the tags of a message add to an answer.
+func metaSize(meta *message.Meta) int {
+	if meta == nil {
+		return 0
+	}
+	return len(appendMeta(nil, meta)) // Protobuf needs fewer bytes than JSON.
+}
+
+// appendMeta appends the JSON members "info" and "tags" of a publication, each after a comma.
+func appendMeta(dst []byte, meta *message.Meta) []byte {
+	if meta.Sender != nil {
+		dst = appendClientInfo(append(dst, `,"info":`...), meta.Sender)
+	}
+	if len(meta.Tags) == 0 {
+		return dst
+	}
+	dst = append(dst, `,"tags":{`...)
+	for _, name := range slices.Sorted(maps.Keys(meta.Tags)) {
+		dst = append(appendString(dst, name), ':')
+		dst = append(appendString(dst, meta.Tags[name]), ',')
+	}
+	return append(dst[:len(dst)-1], '}')
+}
+
+// appendClientInfo appends the JSON of a ClientInfo. It avoids the reflection of encoding/json,
+// because it runs for every message of a client and for every join.
+func appendClientInfo(dst []byte, s *message.Sender) []byte {
+	dst = appendString(append(dst, `{"user":`...), s.User)
+	dst = appendString(append(dst, `,"client":`...), s.Client)
+	if s.Info != "" {
+		dst = appendValue(append(dst, `,"conn_info":`...), []byte(s.Info))
+	}
+	if s.KeyInfo != "" {
+		dst = appendValue(append(dst, `,"chan_info":`...), []byte(s.KeyInfo))
+	}
+	return append(dst, '}')
+}
+
+// appendString appends text as a JSON string.
+func appendString(dst []byte, text string) []byte { return message.AppendKey(dst, validUTF8(text)) }
