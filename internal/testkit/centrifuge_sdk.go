@@ -55,7 +55,7 @@ func centrifugeJSCommand(t *testing.T, encoding string) *exec.Cmd {
 // CentrifugeRequest is an instruction from a test to a client.
 type CentrifugeRequest struct {
 	// Do is connect, disconnect, reconnect, subscribe, unsubscribe, resubscribe, publish, rpc,
-	// presence or history.
+	// presence, presence_stats or history.
 	Do string `json:"do"`
 
 	URL string `json:"url,omitempty"` // URL is the host and port to connect to.
@@ -70,9 +70,14 @@ type CentrifugeRequest struct {
 	// Tokens lists what successive calls of getToken return, for connect or subscribe.
 	Tokens []string `json:"tokens,omitempty"`
 
+	// JoinLeave asks for joins and leaves with a subscription.
+	JoinLeave bool `json:"join_leave,omitempty"`
+	// Cookie is sent with the WebSocket handshake of connect.
+	Cookie string `json:"cookie,omitempty"`
+
 	Channel string              `json:"channel,omitempty"`
 	Method  string              `json:"method,omitempty"`
-	Data    string              `json:"data,omitempty"` // the payload, as JSON text
+	Data    string              `json:"data,omitempty"` // JSON text; also for connect and subscribe
 	Since   *CentrifugePosition `json:"since,omitempty"`
 	Limit   int                 `json:"limit,omitempty"`
 	Reverse bool                `json:"reverse,omitempty"`
@@ -88,7 +93,7 @@ type CentrifugePosition struct {
 type CentrifugeEvent struct {
 	// Event is the SDK's name for the event, or a name of the test program: "ready" means that the
 	// program has started, and "token" that the SDK asked for a token. "published", "rpc",
-	// "presence" and "history" carry the result of a request.
+	// "presence", "presence_stats" and "history" carry the result of a request.
 	Event   string
 	Channel string
 	// Code is an error or disconnect code. Codes below 100 come from the SDK, and all other codes
@@ -101,7 +106,20 @@ type CentrifugeEvent struct {
 	WasRecovering bool `json:"was_recovering"`
 	Publications  []CentrifugeEvent
 
+	Client     string         // in "connected": the client's ID
+	Info       CentrifugeInfo // the sender of a publication, or the member that joins or leaves
+	Tags       map[string]string
+	Clients    map[string]CentrifugeInfo // in "presence": the members, by client ID
+	NumClients int                       `json:"num_clients"`
+	NumUsers   int                       `json:"num_users"`
+
 	Line string // the line that the client printed
+}
+
+// CentrifugeInfo describes a client to other clients. ConnInfo and ChanInfo are JSON text.
+type CentrifugeInfo struct {
+	User, Client       string
+	ConnInfo, ChanInfo string
 }
 
 // CentrifugeClient is an SDK client that runs in a separate process.

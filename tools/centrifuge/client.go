@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"sync"
 	"time"
@@ -25,6 +26,8 @@ type request struct {
 	Since                        *position
 	Limit                        int32
 	Reverse                      bool
+	JoinLeave                    bool `json:"join_leave"`
+	Cookie                       string
 }
 
 type position struct {
@@ -43,6 +46,27 @@ type event struct {
 	Recovered     bool    `json:"recovered,omitempty"`
 	WasRecovering bool    `json:"was_recovering,omitempty"`
 	Publications  []event `json:"publications,omitempty"`
+
+	Client     string            `json:"client,omitempty"`
+	Info       *info             `json:"info,omitempty"`
+	Tags       map[string]string `json:"tags,omitempty"`
+	Clients    map[string]*info  `json:"clients,omitempty"`
+	NumClients int               `json:"num_clients,omitempty"`
+	NumUsers   int               `json:"num_users,omitempty"`
+}
+
+// info describes a client to other clients.
+type info struct{ User, Client, ConnInfo, ChanInfo string }
+
+func newInfo(c *centrifuge.ClientInfo) *info {
+	if c == nil {
+		return nil
+	}
+	return &info{c.User, c.Client, string(c.ConnInfo), string(c.ChanInfo)}
+}
+
+func newPublication(p centrifuge.Publication) event {
+	return event{Data: string(p.Data), position: position{Offset: p.Offset}, Info: newInfo(p.Info), Tags: p.Tags}
 }
 
 // driver controls a Centrifuge client and prints its events.
@@ -106,11 +130,15 @@ func (d *driver) call(ctx context.Context, r request) error {
 		done.Event = "published"
 		_, err = d.client.Publish(ctx, r.Channel, []byte(r.Data))
 	case "rpc":
-		done.Event = "rpc"
-		_, err = d.client.RPC(ctx, r.Method, []byte(r.Data))
+		var result centrifuge.RPCResult
+		result, err = d.client.RPC(ctx, r.Method, []byte(r.Data))
+		done = event{Event: "rpc", Data: string(result.Data)}
 	case "presence":
-		done.Event = "presence"
-		_, err = d.client.Presence(ctx, r.Channel)
+		done, err = d.presence(ctx, r)
+	case "presence_stats":
+		var result centrifuge.PresenceStatsResult
+		result, err = d.client.PresenceStats(ctx, r.Channel)
+		done = event{Event: "presence_stats", NumClients: result.NumClients, NumUsers: result.NumUsers}
 	case "history":
 		done, err = d.history(ctx, r)
 	default:
@@ -121,6 +149,15 @@ func (d *driver) call(ctx context.Context, r request) error {
 	return nil
 }
 
+func (d *driver) presence(ctx context.Context, r request) (event, error) {
+	result, err := d.client.Presence(ctx, r.Channel)
+	e := event{Event: "presence", Clients: map[string]*info{}}
+	for id, client := range result.Clients {
+		e.Clients[id] = newInfo(&client)
+	}
+	return e, err
+}
+
 func (d *driver) history(ctx context.Context, r request) (event, error) {
 	options := []centrifuge.HistoryOption{centrifuge.WithHistoryLimit(r.Limit), centrifuge.WithHistoryReverse(r.Reverse)}
 	if r.Since != nil {
@@ -129,7 +166,7 @@ func (d *driver) history(ctx context.Context, r request) (event, error) {
 	result, err := d.client.History(ctx, r.Channel, options...)
 	e := event{Event: "history", position: position{result.Offset, result.Epoch}}
 	for _, p := range result.Publications {
-		e.Publications = append(e.Publications, event{Data: string(p.Data), position: position{Offset: p.Offset}})
+		e.Publications = append(e.Publications, newPublication(p))
 	}
 	return e, err
 }
@@ -143,6 +180,12 @@ func (d *driver) connect(r request) error {
 		Token: r.Token, ReadTimeout: timeout, WriteTimeout: timeout, HandshakeTimeout: timeout,
 		MinReconnectDelay: 5 * time.Millisecond, MaxReconnectDelay: 100 * time.Millisecond,
 	}
+	if r.Data != "" {
+		config.Data = []byte(r.Data)
+	}
+	if r.Cookie != "" {
+		config.Header = http.Header{"Cookie": {r.Cookie}}
+	}
 	if r.Tokens != nil {
 		config.GetToken = func(centrifuge.ConnectionTokenEvent) (string, error) { return d.nextToken(&r.Tokens, "") }
 	}
@@ -150,17 +193,21 @@ func (d *driver) connect(r request) error {
 	d.client.OnConnecting(func(e centrifuge.ConnectingEvent) {
 		d.print(event{Event: "connecting", Code: e.Code, Reason: e.Reason})
 	})
-	d.client.OnConnected(func(centrifuge.ConnectedEvent) { d.print(event{Event: "connected", Reason: "websocket"}) })
+	d.client.OnConnected(func(e centrifuge.ConnectedEvent) {
+		d.print(event{Event: "connected", Reason: "websocket", Client: e.ClientID, Data: string(e.Data)})
+	})
 	d.client.OnDisconnected(func(e centrifuge.DisconnectedEvent) {
 		d.print(event{Event: "disconnected", Code: e.Code, Reason: e.Reason})
 	})
 	d.client.OnError(func(e centrifuge.ErrorEvent) { d.printError("", e.Error) })
 	// The following handlers are for server-side subscriptions.
 	d.client.OnSubscribed(func(e centrifuge.ServerSubscribedEvent) {
-		d.printSubscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
+		d.printSubscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition, e.Data)
 	})
 	d.client.OnUnsubscribed(func(e centrifuge.ServerUnsubscribedEvent) { d.print(event{Event: "unsubscribed", Channel: e.Channel}) })
 	d.client.OnPublication(func(e centrifuge.ServerPublicationEvent) { d.printPublication(e.Channel, e.Publication) })
+	d.client.OnJoin(func(e centrifuge.ServerJoinEvent) { d.printMember("join", e.Channel, e.ClientInfo) })
+	d.client.OnLeave(func(e centrifuge.ServerLeaveEvent) { d.printMember("leave", e.Channel, e.ClientInfo) })
 	return d.client.Connect()
 }
 
@@ -168,6 +215,9 @@ func (d *driver) subscribe(r request) error {
 	config := centrifuge.SubscriptionConfig{Token: r.Token, MinResubscribeDelay: 5 * time.Millisecond, MaxResubscribeDelay: 100 * time.Millisecond}
 	if r.Tokens != nil {
 		config.GetToken = func(centrifuge.SubscriptionTokenEvent) (string, error) { return d.nextToken(&r.Tokens, r.Channel) }
+	}
+	if config.JoinLeave = r.JoinLeave; r.Data != "" {
+		config.Data = []byte(r.Data)
 	}
 	if r.Since != nil {
 		config.GetState = func(centrifuge.SubscriptionGetStateEvent) (centrifuge.StreamPosition, error) {
@@ -182,18 +232,24 @@ func (d *driver) subscribe(r request) error {
 		d.print(event{Event: "subscribing", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
 	})
 	sub.OnSubscribed(func(e centrifuge.SubscribedEvent) {
-		d.printSubscribed(r.Channel, e.WasRecovering, e.Recovered, e.StreamPosition)
+		d.printSubscribed(r.Channel, e.WasRecovering, e.Recovered, e.StreamPosition, e.Data)
 	})
 	sub.OnUnsubscribed(func(e centrifuge.UnsubscribedEvent) {
 		d.print(event{Event: "unsubscribed", Channel: r.Channel, Code: e.Code, Reason: e.Reason})
 	})
 	sub.OnError(func(e centrifuge.SubscriptionErrorEvent) { d.printError(r.Channel, e.Error) })
 	sub.OnPublication(func(e centrifuge.PublicationEvent) { d.printPublication(r.Channel, e.Publication) })
+	sub.OnJoin(func(e centrifuge.JoinEvent) { d.printMember("join", r.Channel, e.ClientInfo) })
+	sub.OnLeave(func(e centrifuge.LeaveEvent) { d.printMember("leave", r.Channel, e.ClientInfo) })
 	return sub.Subscribe()
 }
 
-func (d *driver) printSubscribed(channel string, wasRecovering, recovered bool, at *centrifuge.StreamPosition) {
-	e := event{Event: "subscribed", Channel: channel, Recovered: recovered, WasRecovering: wasRecovering}
+func (d *driver) printMember(name, channel string, member centrifuge.ClientInfo) {
+	d.print(event{Event: name, Channel: channel, Info: newInfo(&member)})
+}
+
+func (d *driver) printSubscribed(channel string, wasRecovering, recovered bool, at *centrifuge.StreamPosition, data []byte) {
+	e := event{Event: "subscribed", Channel: channel, Recovered: recovered, WasRecovering: wasRecovering, Data: string(data)}
 	if at != nil {
 		e.position = position{at.Offset, at.Epoch}
 	}
@@ -201,7 +257,9 @@ func (d *driver) printSubscribed(channel string, wasRecovering, recovered bool, 
 }
 
 func (d *driver) printPublication(channel string, p centrifuge.Publication) {
-	d.print(event{Event: "publication", Channel: channel, Data: string(p.Data), position: position{Offset: p.Offset}})
+	e := newPublication(p)
+	e.Event, e.Channel = "publication", channel
+	d.print(e)
 }
 
 // nextToken removes and returns the first of tokens. If none is left, it returns ErrUnauthorized.
