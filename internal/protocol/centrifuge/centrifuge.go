@@ -19,7 +19,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
@@ -90,9 +89,6 @@ const (
 	subprotocol   = "centrifuge-protobuf"
 	serverVersion = "gopush"
 )
-
-// idString returns the client ID in the form that is sent to the client.
-func (c *client) idString() string { return strconv.FormatUint(c.id, 36) }
 
 // Subprotocol implements gateway.WebSocket.
 func (*Protocol) Subprotocol(r *http.Request) string {

@@ -19,8 +19,6 @@ type client struct {
 	serverRefreshes bool
 	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
 	signer          auth.Signer // the signer of the token; 0 without a token
-	id              uint64
-	user            string
 
 	// verified holds the result of a token check until the command that started the check is
 	// repeated. It is nil at other times.

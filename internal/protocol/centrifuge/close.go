@@ -21,15 +21,18 @@ var (
 	endForced              = &endReason{3503, "force disconnect"}
 )
 
-// setEnd sets the code and text with which the connection will be closed. A code that a WebSocket
-// close frame may not carry is replaced, because a browser would treat it as a broken connection.
-func (c *client) setEnd(why *endReason) {
+// sanitize returns the reason in a form that a WebSocket close frame may carry. A browser treats
+// any other code, or text that is not UTF-8, as a broken connection.
+func sanitize(why *endReason) *endReason {
 	code := why.Code
 	if code < 3000 || code > 4999 {
 		code = 3000
 	}
-	c.ensureExtra().end = &endReason{code, validUTF8(why.Reason)}
+	return &endReason{code, validUTF8(why.Reason)}
 }
+
+// setEnd sets the code and text with which the connection will be closed.
+func (c *client) setEnd(why *endReason) { c.ensureExtra().end = sanitize(why) }
 
 // close closes the connection with the given code and text. The gateway records the reason.
 func (c *client) close(why *endReason, reason gateway.Reason, do *gateway.Step) {
@@ -61,6 +64,12 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 			return 3011, "connect has to come first"
 		}
 		return 3501, "bad request"
+	case gateway.Disconnected:
+		end := endForced
+		if given := s.CloseCode(); given.Code != 0 {
+			end = sanitize(&endReason{uint32(given.Code), given.Text})
+		}
+		return int(end.Code), end.Reason
 	case gateway.Kicked:
 		return 3011, "force reconnect"
 	}

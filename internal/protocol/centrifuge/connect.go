@@ -33,14 +33,14 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	case v.err != nil:
 		return refuseToken(s, v, cmd.Connect.Token, do), true
 	}
-	c.id, c.isConnected = rand.Uint64()|1, true
-	c.user, c.signer, c.expires = v.User, v.Signer, unixSeconds(v.Expires)
+	s.SetIdentity(message.Identity{User: v.User, Info: string(v.Info)})
+	c.isConnected, c.signer, c.expires = true, v.Signer, unixSeconds(v.Expires)
 	if s.SetListenOnly(); v.Signer != 0 {
 		s.Prove()
 	}
 	setNextPing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
 	c.schedule(s)
-	r := &connectResult{Client: c.idString(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame()}
+	r := &connectResult{Client: s.ClientID(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame()}
 	r.Expires, r.TTL = refreshTTL(v.Expires)
 	if c.stream != nil {
 		r.Session, r.Node = c.stream.session(s), p.cfg.Node
@@ -61,12 +61,12 @@ func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gatew
 		return nil, false
 	case v.err != nil:
 		return refuseToken(s, v, token, do), true
-	case v.User != c.user:
+	case v.User != s.User():
 		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: ErrDenied}, true
 	}
 	c.signer, c.expires = v.Signer, unixSeconds(v.Expires)
-	r := &refreshResult{Client: c.idString(), Version: serverVersion}
+	r := &refreshResult{Client: s.ClientID(), Version: serverVersion}
 	r.Expires, r.TTL = refreshTTL(v.Expires)
 	return p.syncServerSubscriptions(s, c, token, v, nil, &reply{ID: cmd.ID, Refresh: r}, do), true
 }

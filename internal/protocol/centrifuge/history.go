@@ -31,17 +31,24 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	switch {
 	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil:
 		return &reply{Error: ErrBadRequest}
-	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).History, r.Channel):
+	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, s.User()).History, r.Channel):
 		return &reply{Error: ErrDenied}
 	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
 		return &reply{Error: ErrUnrecoverable}
 	}
-	maxBytes := s.Limits().MaxPendingBytes
+	maxBytes, report := s.Limits().MaxPendingBytes, s.ReadReport()
+	answer := func(result *HistoryResult, fits bool, err error) *reply {
+		answer := p.answerHistory(id, r, result, fits, err)
+		if answer.History != nil && len(result.Publications) > 0 {
+			report.Add(r.Channel, result.Publications[0].Offset, result.Publications[len(result.Publications)-1].Offset)
+		}
+		return answer
+	}
 	do.MaxReply = maxBytes
 	do.Busy = encoding.appendReply(nil, &reply{ID: id, Error: errBusy})
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		result, fits, err := p.readHistory(ctx, r, encoding, maxBytes-historyEnvelope)
-		return encoding.appendReply(dst, p.answerHistory(id, r, result, fits, err)), nil
+		return encoding.appendReply(dst, answer(result, fits, err)), nil
 	}
 	if p.cfg.Backlog != nil {
 		do.Short = func(ctx context.Context, dst []byte) ([]byte, bool) {
@@ -49,7 +56,7 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 			if errors.Is(err, errHistoryNotShort) {
 				return dst, false
 			}
-			return encoding.appendReply(dst, p.answerHistory(id, r, result, fits, err)), true
+			return encoding.appendReply(dst, answer(result, fits, err)), true
 		}
 	}
 	return nil

@@ -33,14 +33,14 @@ func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest,
 	switch {
 	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
 		return ErrBadRequest
-	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, c.user).Publish, r.Channel):
+	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, s.User()).Publish, r.Channel):
 		return ErrDenied
 	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
 		return ErrMessageTooLarge
 	case p.cfg.Quota == nil:
 		return nil
 	}
-	publish := quota.Publish{User: c.user, Address: s.Address(), Key: r.Channel, Bytes: len(r.Data), Stored: stored}
+	publish := quota.Publish{User: s.User(), Address: s.Address(), Key: r.Channel, Bytes: len(r.Data), Stored: stored}
 	if p.cfg.Quota.Admit(publish) != nil {
 		return errBusy
 	}

@@ -33,5 +33,5 @@ func (p *Protocol) recheck(s gateway.Session, c *client) {
 
 // maySubscribe reports whether the current access rules allow c to subscribe to key.
 func (p *Protocol) maySubscribe(s gateway.Session, c *client, key string) bool {
-	return c.isAllowed(s, p.cfg.Rules().ForUser(key, c.user).Subscribe, key)
+	return c.isAllowed(s, p.cfg.Rules().ForUser(key, s.User()).Subscribe, key)
 }

@@ -1,7 +1,6 @@
 package centrifuge
 
 import (
-	"cmp"
 	"time"
 
 	"gopush/internal/gateway"
@@ -91,15 +90,10 @@ func (*Protocol) Unsubscribe(s gateway.Session, key string) bool {
 // Disconnect closes the connection with the given close code and reason. The code 0 stands for
 // 3503, after which the client does not reconnect. Any other code must be between 3000 and 4999.
 func (*Protocol) Disconnect(s gateway.Session, code uint32, reason string) bool {
-	c := connectedClient(s)
-	if c == nil {
+	if connectedClient(s) == nil {
 		return false
 	}
-	if code == 0 {
-		code, reason = endForced.Code, cmp.Or(reason, endForced.Reason)
-	}
-	c.setEnd(&endReason{code, reason})
-	s.Close(gateway.Kicked)
+	s.CloseForGood(gateway.CloseCode{Code: int(code), Text: reason})
 	return true
 }
 

@@ -92,12 +92,12 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 		})
 	}
 	j := gateway.Join{Key: key, Token: r.Token, Secret: true}
-	rule := p.cfg.Rules().ForUser(key, c.user)
+	rule := p.cfg.Rules().ForUser(key, s.User())
 	switch {
-	case !rule.Subscribe.Includes(c.user, true):
+	case !rule.Subscribe.Includes(s.User(), true):
 		p.deny(c, &j, ErrRules, id, r, do)
 		return nil
-	case !rule.Subscribe.Includes(c.user, r.Token != ""):
+	case !rule.Subscribe.Includes(s.User(), r.Token != ""):
 		p.deny(c, &j, message.ErrToken, id, r, do)
 		return nil
 	}
@@ -107,7 +107,7 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 		return nil
 	}
 	claims, isJWT := p.peekClaims(r.Token)
-	if isJWT && claims.User != c.user {
+	if isJWT && claims.User != s.User() {
 		p.deny(c, &j, auth.ErrOtherUser, id, r, do)
 		return nil
 	}
@@ -143,7 +143,7 @@ func containsKey(joins []gateway.Join, key string) bool {
 
 // isAllowed reports whether c belongs to the class of clients that is allowed for key.
 func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key string) bool {
-	return allowed.Includes(c.user, s.HasToken(key))
+	return allowed.Includes(s.User(), s.HasToken(key))
 }
 
 // isOurEpoch reports whether a client's position with the epoch e came from gopush, so that its
@@ -213,7 +213,7 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 	case r.Token == "":
 		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, message.ErrToken)
 		return &reply{Error: ErrDenied}
-	case isJWT && claims.User != c.user:
+	case isJWT && claims.User != s.User():
 		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: ErrDenied}
 	}
