@@ -107,7 +107,7 @@ func (*Protocol) MaxMessage(limits *gateway.Limits) int {
 // Opened implements gateway.WebSocket.
 func (*Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
 	c := &client{format: frameJSON}
-	if ws.Offers(r, subprotocol) {
+	if ws.Offers(r, subprotocol) || r.URL.RawQuery != "" && r.URL.Query().Get("format") == "protobuf" {
 		c.format = frameProtobuf
 		s.SetBinary()
 	}

@@ -61,9 +61,13 @@ func (f format) appendReply(dst []byte, r *reply) []byte {
 		dst = append(dst, "data: "...)
 	}
 	from := len(dst)
-	dst = message.EscapeLineBreaks(appendJSON(dst, r), from)
+	return f.appendSeparator(message.EscapeLineBreaks(appendJSON(dst, r), from))
+}
+
+// appendSeparator ends a JSON object after which another one may follow in the same frame.
+func (f format) appendSeparator(dst []byte) []byte {
 	if f == frameJSON {
-		return append(dst, '\n') // Another reply may follow in the same frame.
+		return append(dst, '\n')
 	}
 	return f.appendTerminator(dst)
 }
