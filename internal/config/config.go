@@ -48,8 +48,9 @@ type Config struct {
 	APIKeysPushFile    string         `group:"access" name:"api-keys-push-file" reload:"yes" placeholder:"FILE" help:"File with more push-only API keys (see api_keys_push), one NAME:SECRET per line."`
 	APIKeysOnLoopback  bool           `group:"access" name:"api-keys-on-loopback" reload:"yes" help:"Require an API key even for requests from this machine. Set this if a proxy runs on the same machine as the node."`
 	PublicWithoutAuth  bool           `group:"access" help:"Allow public listeners on addresses other than loopback although auth is none. Every client that can reach these listeners may then subscribe to any key."`
-	Rules              []Rule         `group:"access" reload:"yes" placeholder:"PREFIX=RIGHTS" help:"Permissions of Centrifuge clients, by key prefix. Each of subscribe, publish and history is granted to nobody, token, users or everybody. Clients of other protocols are controlled by the auth setting. Example: chat/=subscribe:users publish:users."`
+	Rules              []Rule         `group:"access" reload:"yes" placeholder:"PREFIX=RIGHTS" help:"Permissions of Centrifuge clients, by key prefix. Each of subscribe, publish and history is granted to nobody, token, users or everybody. To control the clients of all protocols, use a namespace instead. Example: chat/=subscribe:users publish:users."`
 	RulesIgnoreMarkers bool           `group:"access" reload:"yes" help:"Ignore the markers $ and # in keys, and apply the rules setting to such keys as to any other key. By default, a key like $private requires a token, and a key like inbox#17 is open only to user 17."`
+	PersonalKeyPrefix  string         `group:"access" reload:"yes" placeholder:"PREFIX" help:"Subscribe every Centrifuge client that has a user to the key that consists of this prefix and the user's ID, when the client connects. The prefix must end with #. With personal:#, user 42 gets the key personal:#42. If it is empty, there are no personal keys."`
 	LegacyHistory      string         `group:"access" default:"token" oneof:"token,open" help:"Whether /1/msg/get requires the subscriber's token (token) or not (open). This applies only if auth is token."`
 	AllowedHosts       []string       `group:"access" placeholder:"HOST" help:"Host names that admin and ops listeners on loopback accept in the Host header, in addition to localhost and IP addresses."`
 	AllowedOrigins     []string       `group:"access" placeholder:"ORIGIN" help:"Origins of web pages that may subscribe, such as https://*.example.com. If empty, every origin is allowed, except that a loopback listener with auth = none accepts only pages served from this machine."`
@@ -78,7 +79,9 @@ type Config struct {
 	MinFreeBytes    Bytes    `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
 	RecordsKeep     Duration `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
 	RecordsMaxBytes Bytes    `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`
-	DefaultExpire   Duration `group:"store" default:"7d" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire."`
+	RevocationsKeep Duration `group:"store" default:"30d" min:"1s" max:"36500d" reload:"yes" help:"How long the tokens of a user stay revoked. Set it to at least the lifetime of your longest-lived JWTs. A change applies to later revocations."`
+	LastSeenKeep    Duration `group:"store" default:"30d" min:"0s" max:"36500d" reload:"yes" help:"How long the store remembers when a user was last connected. 0 disables this."`
+	DefaultExpire   Duration `group:"store" default:"7d" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire, or if a client publishes it. A namespace can override this."`
 
 	// Redis, the store that the nodes of a cluster share.
 	RedisAddress        []string `group:"redis" name:"redis.address" placeholder:"HOST:PORT" help:"Addresses of Redis: one server, some servers of a Redis Cluster, or the Sentinels if redis.sentinel_master is set."`
@@ -131,7 +134,7 @@ type Config struct {
 	MaxPendingMessages            int             `group:"limits" default:"1024" min:"1" max:"16777216" reload:"yes" help:"Maximum number of messages queued for a connection that reads slowly. Above this limit, the policy in slow_consumers applies."`
 	SlowConsumers                 []SlowConsumers `group:"limits" reload:"yes" placeholder:"PREFIX=POLICY" help:"Policy for connections that read too slowly, by key prefix: close the connection (close, the default), drop unstored messages (drop), or keep only the latest unstored message (latest). Example: ticker/=latest."`
 	MaxMemoryBytes                Bytes           `group:"limits" default:"0" min:"0" max:"1PiB" reload:"yes" help:"Maximum memory for all connections together, at least 16MiB. Above this limit, the node closes the connections that use the most memory. 0 means a quarter of the available memory."`
-	MaxStoredPerKey               int             `group:"limits" default:"1000" min:"1" max:"16777216" reload:"yes" help:"Maximum number of stored messages per key. Above this limit, the oldest messages are removed."`
+	MaxStoredPerKey               int             `group:"limits" default:"1000" min:"1" max:"16777216" reload:"yes" help:"Maximum number of stored messages per key. Above this limit, the oldest messages are removed. A namespace can override this."`
 	MaxDevicesPerKey              int             `group:"limits" default:"10000" min:"1" max:"16777216" reload:"yes" help:"Maximum number of consumer groups per key, and of consumers per group."`
 	IdempotencyWindow             Duration        `group:"limits" default:"1d" min:"1s" max:"30d" reload:"yes" help:"How long a push with an idempotency key can be repeated without storing the message again."`
 	MaxSubscriptionsPerConnection int             `group:"limits" default:"10000" min:"0" reload:"yes" help:"Maximum number of keys and patterns that one connection may subscribe to, or wait for with XREAD. 0 means no limit."`
@@ -159,4 +162,8 @@ type Config struct {
 	DrainTimeout    Duration   `group:"process" default:"30s" min:"0s" max:"1d" reload:"yes" help:"Time within which a draining node disconnects all subscribers. If drain_rate is too low to meet this time, the node disconnects them faster."`
 	DrainDelay      Duration   `group:"process" default:"0s" min:"0s" max:"1h" reload:"yes" help:"How long /readyz answers 503 before the node begins to drain, so that load balancers notice."`
 	ShutdownTimeout Duration   `group:"process" default:"10s" min:"0s" max:"1h" help:"How long the node waits for open requests to finish after the drain. After this time, it closes all connections."`
+
+	// Namespaces: docs/namespaces.md. They come last, because in a file their tables must follow all
+	// other settings.
+	Namespaces Namespaces `group:"namespaces" name:"namespace" reload:"yes" placeholder:"JSON" help:"Access, retention, presence and limits by key prefix, for all protocols. Each setting of a key comes from the longest prefix that sets it. In the file, each namespace is a [[namespace]] table. The flag and the variable take a JSON list, such as [{\"prefix\":\"chat:\",\"publish\":\"users\"}]."`
 }

@@ -120,7 +120,11 @@ func (l *loader) readValue(name string, value any) {
 		l.add(unknownInFile(name, l.position(name), known, isTable))
 		return
 	}
-	text, err := flagText(value)
+	convert := flagText
+	if name == namespaceSetting {
+		convert = namespacesJSON
+	}
+	text, err := convert(value)
 	if err != nil {
 		l.add(Mistake{Setting: name, From: l.position(name), Text: err.Error()})
 		return
@@ -146,5 +150,5 @@ func flagText(value any) (string, error) {
 		}
 		return kong.JoinEscaped(list, ','), nil
 	}
-	return "", errors.New("wants a string, a number, true or false, or a list of strings" + sectionsHint)
+	return "", errors.New("wants a string, a number, true or false, or a list of strings" + sectionsHint())
 }

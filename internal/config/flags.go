@@ -39,6 +39,7 @@ func groups() []kong.Group {
 		{Key: "cluster", Title: "Cluster:"},
 		{Key: "limits", Title: "Limits:"},
 		{Key: "process", Title: "Process:"},
+		{Key: "namespaces", Title: "Namespaces:"},
 	}
 }
 

@@ -100,12 +100,12 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 	}{
 		{"unknown line", "max_mesage_bytes = 1", nil, nil, "max_mesage_bytes (FILE:1): no such setting; did you mean max_message_bytes?"},
 		{"swapped letters", "auht = 'token'", nil, nil, "auht (FILE:1): no such setting; did you mean auth?"},
-		{"unknown section", "[limits]\nloops = 1", nil, nil, "limits (FILE:1): no such setting; the only sections are [cluster], [jwt] and [redis]\n"},
+		{"unknown section", "[limits]\nloops = 1", nil, nil, "limits (FILE:1): no such setting; the only sections are " + sections + "\n"},
 		{"setting below a section", "[redis]\nauth = 'token'", nil, nil, "redis.auth (FILE:2): no such setting; did you mean auth? Put it above the first [section]\n"},
 		{"unknown variable", "", []string{"GOPUSH_LOOOPS=1"}, nil, "GOPUSH_LOOOPS (the environment): no such setting; did you mean GOPUSH_LOOPS?"},
 		{"unknown flag", "", nil, []string{"--looops=1"}, `unknown flag --looops, did you mean "--loops"?`},
 		{"line of a wrong kind", "loops = { a = 1 }", nil, nil, "loops (FILE:1): wants a string"},
-		{"section named like a setting", "[store]\nstore = 'redis'", nil, nil, "or a list of strings; the only sections are [cluster], [jwt] and [redis]\n"},
+		{"section named like a setting", "[store]\nstore = 'redis'", nil, nil, "or a list of strings; the only sections are " + sections + "\n"},
 		{"line of wrong syntax", "loops = ", nil, nil, "FILE: line 1:"},
 		{"setting twice", "auth = 'none'\nauth = 'none'", nil, nil, "FILE: line 2: Key 'auth' has already been defined\n"},
 		{"path of Windows", `data = "C:\gopush"`, nil, nil, `FILE: line 1: invalid escape in string '\g'; write \\ for \, or put the text in single quotes` + "\n"},
@@ -246,3 +246,6 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 		t.Errorf("TOML does not name the key as %s:\n%s", want, c.TOML())
 	}
 }
+
+// sections lists the sections of the file, as mistakes name them.
+const sections = "[cluster], [jwt], [redis] and [[namespace]]"

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"regexp"
+	"strings"
 
 	"github.com/alecthomas/kong"
 )
@@ -80,6 +82,10 @@ func (l *loader) add(m Mistake) {
 	if m.From == "" {
 		m.From = l.sources[m.Setting]
 	}
+	// The position of the setting in the file is that of the first namespace, so it would mislead.
+	if from := l.sources[namespaceSetting]; m.From == "" && strings.HasPrefix(m.Setting, namespaceSetting+" ") {
+		m.From = strings.Replace(from, l.position(namespaceSetting), l.file, 1)
+	}
 	if m.Setting == "" || !l.mistakes.hasSetting(m.Setting) {
 		l.mistakes = append(l.mistakes, m)
 	}
@@ -112,7 +118,12 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	if mistake.From == "" {
 		mistake.From = m.setting.flag()
 	}
-	if !m.setting.isSecret() {
+	if several, ok := errors.AsType[namespaceMistakes](err); ok {
+		m.loader.addNamespaceMistakes(several, mistake.From)
+		return nil
+	}
+	// A list of namespaces is too long to repeat.
+	if !m.setting.isSecret() && m.setting.name != namespaceSetting {
 		mistake.Value = maskUserInfo(fmt.Sprintf("%q", token.String()))
 	}
 	m.loader.add(mistake)

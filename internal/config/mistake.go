@@ -74,7 +74,17 @@ func unknownSetting(name, from string, known []string) Mistake {
 	return Mistake{Setting: name, From: from, Text: text}
 }
 
-const sectionsHint = "; the only sections are [cluster], [jwt] and [redis]"
+// sectionsHint returns advice that lists the sections of the file.
+func sectionsHint() string {
+	var sections []string
+	for _, name := range settingNames() {
+		if section, _, found := strings.Cut(name, "."); found {
+			sections = append(sections, "["+section+"]")
+		}
+	}
+	slices.Sort(sections)
+	return "; the only sections are " + strings.Join(slices.Compact(sections), ", ") + " and [[namespace]]"
+}
 
 // unknownInFile returns the mistake for an unknown setting or section in the file. In TOML, every
 // line below a section header belongs to that section, so the setting may merely be misplaced.
@@ -83,7 +93,7 @@ func unknownInFile(name, from string, known []string, isTable bool) Mistake {
 	if _, inner, _ := strings.Cut(name, "."); slices.Contains(known, inner) {
 		mistake.Text = "no such setting; did you mean " + inner + "? Put it above the first [section]"
 	} else if isTable {
-		mistake.Text += sectionsHint
+		mistake.Text += sectionsHint()
 	}
 	return mistake
 }

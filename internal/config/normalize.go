@@ -18,6 +18,8 @@ import (
 // Redis prefix.
 func (s setting) normalize(value string) string {
 	switch {
+	case s.name == namespaceSetting:
+		return charset.Trim(value)
 	case s.Type.Kind() == reflect.Slice:
 		return s.normalizeList(value)
 	case s.isFreeText():

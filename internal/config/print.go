@@ -35,7 +35,7 @@ func Example() string {
 # A duration needs a unit (250ms, 5s, 12h, 7d).
 # "gopush check-config --config FILE" checks a file. On SIGHUP, a running node applies the settings
 # marked [reload], and the new certificates of the settings marked [reload: certificates].
-` + c.formatTOML("# ")
+` + c.formatTOML("# ") + exampleNamespace()
 }
 
 // formatTOML formats all settings as TOML, with a title above each group and a comment above each
@@ -47,6 +47,10 @@ func (c *Config) formatTOML(prefix string) string {
 		if group != s.Tag.Get("group") {
 			group = s.Tag.Get("group")
 			fmt.Fprintf(&out, "\n## %s\n", groupTitle(group))
+		}
+		if s.name == namespaceSetting {
+			fmt.Fprintf(&out, "\n%s%s", wrapComment(s.comment()), c.Namespaces.formatTOML())
+			continue
 		}
 		fmt.Fprintf(&out, "\n%s%s%s\n", wrapComment(s.comment()), prefix, formatAssignment(s.name, s.printableValue(c)))
 	}

@@ -85,4 +85,7 @@ func (c *Config) checkRules(add func(name, text string)) {
 		}
 		seen[r.Prefix] = true
 	}
+	if prefix := c.PersonalKeyPrefix; prefix != "" && !strings.HasSuffix(prefix, "#") {
+		add("personal_key_prefix", "must end with #, as in # or personal:#")
+	}
 }

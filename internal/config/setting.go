@@ -4,6 +4,7 @@ import (
 	"encoding"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,9 +20,12 @@ type setting struct {
 }
 
 // settings lists the fields of Config in their order.
-func settings() []setting {
+func settings() []setting { return settingsOf(reflect.TypeFor[Config]()) }
+
+// settingsOf lists the fields of a struct type in their order.
+func settingsOf(t reflect.Type) []setting {
 	var all []setting
-	for _, field := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
+	for _, field := range reflect.VisibleFields(t) {
 		name := strings.ReplaceAll(field.Tag.Get("name"), "-", "_")
 		if name == "" {
 			name = snakeCase(field.Name)
@@ -85,8 +89,8 @@ func (s setting) printableValue(c *Config) any {
 	return tomlValue(s.value(c))
 }
 
-// tomlValue converts v to a value for the TOML file: a number, a bool, a string, or a list of them.
-// Secrets are masked.
+// tomlValue converts v to a value for the TOML file: a number, a bool, a string, a table, or a list
+// of them. Secrets are masked.
 func tomlValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case slog.Level:
@@ -96,6 +100,8 @@ func tomlValue(v reflect.Value) any {
 			return int64(value)
 		}
 		return value.String()
+	case Namespace:
+		return maps.Collect(value.fields())
 	case encoding.TextMarshaler:
 		return fmt.Sprint(value)
 	}

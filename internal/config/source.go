@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -10,11 +11,18 @@ import (
 // miss names that are written in an unusual way.
 func lineNumbers(text string) map[string]int {
 	lines, table, number := map[string]int{}, "", 0
+	tableCounts := map[string]int{}
 	for line := range strings.Lines(text) {
 		number++
 		line = strings.TrimSpace(line)
 		name, _, isSetting := strings.Cut(line, "=")
-		if header, ok := strings.CutPrefix(line, "["); ok {
+		if header, ok := strings.CutPrefix(line, "[["); ok {
+			list, _, _ := strings.Cut(header, "]")
+			list = strings.TrimSpace(list)
+			name = tableName(list, tableCounts[list])
+			table, lines[list] = name+".", cmp.Or(lines[list], number)
+			tableCounts[list]++
+		} else if header, ok := strings.CutPrefix(line, "["); ok {
 			name, _, _ = strings.Cut(header, "]")
 			table = strings.TrimSpace(name) + "."
 		} else if !isSetting || strings.HasPrefix(line, "#") {
@@ -28,6 +36,9 @@ func lineNumbers(text string) map[string]int {
 	}
 	return lines
 }
+
+// tableName returns the name under which lineNumbers lists a table of an array of tables.
+func tableName(list string, index int) string { return fmt.Sprintf("%s[%d]", list, index) }
 
 // position returns the position of a setting in the file, such as "gopush.toml:12".
 func (l *loader) position(name string) string {

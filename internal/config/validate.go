@@ -24,7 +24,7 @@ func (c Config) Validate() Mistakes {
 		}
 	}
 	for _, s := range settings() {
-		if text := s.check(&c); text != "" {
+		if text := s.check(s.value(&c)); text != "" {
 			add(s.name, text)
 		}
 	}
@@ -35,6 +35,7 @@ func (c Config) Validate() Mistakes {
 	c.checkProxies(add)
 	c.checkSlowConsumers(add)
 	c.checkRules(add)
+	c.checkNamespaces(add)
 	c.checkJWT(add)
 	c.checkRedis(add)
 	c.checkCluster(add)
@@ -72,10 +73,9 @@ func maskUserInfo(text string) string {
 	}
 }
 
-// check validates the setting's value in c against the tags oneof, min and max. It returns a
+// check validates a value of the setting against the tags oneof, min and max. It returns a
 // description of the mistake, or "" if the value is valid.
-func (s setting) check(c *Config) string {
-	v := s.value(c)
+func (s setting) check(v reflect.Value) string {
 	if v.Interface() == Secret(masked) {
 		return "gopush check-config masks secrets: write the secret itself"
 	}

@@ -25,7 +25,7 @@ func (c Config) Warnings() (found Mistakes) {
 		}
 	}
 	if c.Auth == "none" && slices.ContainsFunc(c.Rules, Rule.limitsReaders) {
-		found = append(found, Mistake{Setting: "rules", Text: "only Centrifuge clients follow them: with auth = none, clients of other protocols may read all keys; set auth = token to protect them"})
+		found = append(found, Mistake{Setting: "rules", Text: "only Centrifuge clients follow them: with auth = none, clients of other protocols may read all keys; set auth = token to protect them, or use a namespace, which applies to all protocols"})
 	}
 	if c.Store == "pebble" && c.MinFreeBytes > 0 && c.MinFreeBytes < recommendedMinFreeBytes {
 		found = append(found, Mistake{Setting: "min_free_bytes", Value: c.MinFreeBytes.String(), Text: "to delete messages from a full disk, the store needs some of it: below " +
@@ -53,6 +53,7 @@ func (c Config) Warnings() (found Mistakes) {
 	}
 	found = append(found, c.AccessWarnings()...)
 	found = append(found, c.prefixWarnings()...)
+	found = append(found, c.namespaceWarnings()...)
 	found = append(found, c.secretWarnings()...)
 	found = append(found, c.pemWarnings()...)
 	found = append(found, hostPortWarnings("redis.address", c.RedisAddress)...)
@@ -96,6 +97,9 @@ func (c Config) prefixWarnings() (found Mistakes) {
 	}
 	for _, s := range c.SlowConsumers {
 		add("slow_consumers", s.Prefix)
+	}
+	for _, n := range c.Namespaces {
+		add(namespaceSetting, valueOrZero(n.Prefix))
 	}
 	return found
 }

@@ -1,0 +1,103 @@
+package config
+
+import (
+	"time"
+
+	"gopush/internal/namespace"
+)
+
+// Namespace holds the settings for the keys that begin with Prefix. The tags mean the same as those
+// of Config. A nil field is not set, and is inherited from a shorter prefix.
+type Namespace struct {
+	Prefix *string `example:"chat:" help:"Prefix of the keys that the namespace applies to. It is required. The empty prefix matches all keys."`
+
+	Subscribe *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may subscribe. By default, the auth setting decides."`
+	Publish   *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may publish. By default, only backends may."`
+	History   *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may read the history. By default, the same clients as for subscribe."`
+	Presence  *string `example:"users" oneof:"off,nobody,token,users,everybody,backend" help:"Clients that may ask who is subscribed. With nobody, only backends may ask. With off, the default, the nodes keep no presence."`
+	JoinLeave *string `example:"requested" oneof:"off,requested,all" help:"Subscribers that are notified when a client joins or leaves. By default, those that request it."`
+	KeyEvents *bool   `example:"false" help:"Send the events key.occupied and key.vacated to the backend."`
+
+	MaxStored *int      `example:"10000" min:"1" max:"16777216" help:"Maximum number of stored messages per key, instead of max_stored_per_key."`
+	Expire    *Duration `example:"30d" min:"0s" max:"36500d" help:"How long a message is stored if its push does not specify this, instead of default_expire. With 0s, such a message is not stored."`
+	Recovery  *string   `example:"stream" oneof:"stream,cache" help:"What a subscriber gets first when it resumes: all messages that it has missed (stream, the default), or only the newest one (cache)."`
+
+	SlowConsumers      *string `example:"close" oneof:"close,drop,latest" help:"Policy for connections that read too slowly, as in the slow_consumers setting."`
+	ClientPublishRate  *int    `example:"10" min:"0" max:"1000000" help:"Maximum number of messages per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
+	ClientPublishBytes *Bytes  `example:"64KiB" min:"0" max:"1GiB" help:"Maximum number of bytes per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
+}
+
+// Namespaces is the value of the setting namespace. In the file, each element is a [[namespace]]
+// table. A flag or an environment variable has the list as JSON.
+type Namespaces []Namespace
+
+// NamespaceTable returns the policies of all keys. Besides the namespaces, it contains the settings
+// rules and slow_consumers, and the defaults that a namespace can override. The given namespaces are
+// added to it, and override those of c that have the same prefix.
+func (c *Config) NamespaceTable(builtIn ...namespace.Namespace) *namespace.Table {
+	var all []namespace.Namespace
+	for _, r := range c.Rules {
+		all = append(all, namespace.Namespace{
+			Prefix: r.Prefix, CentrifugeOnly: true, Subscribe: parseClass(&r.Subscribe), Publish: parseClass(&r.Publish), History: parseClass(&r.History),
+		})
+	}
+	for _, s := range c.SlowConsumers {
+		all = append(all, namespace.Namespace{Prefix: s.Prefix, SlowConsumers: convertIfSet(&s.Policy, parseSlowPolicy)})
+	}
+	for _, n := range c.Namespaces {
+		all = append(all, n.convert())
+	}
+	defaults := namespace.Defaults{Expire: time.Duration(c.DefaultExpire), PublishRate: c.ClientPublishRate, PublishBytes: int(c.ClientPublishBytes)}
+	return namespace.New(defaults, append(all, builtIn...)...)
+}
+
+func (n *Namespace) convert() namespace.Namespace {
+	return namespace.Namespace{
+		Prefix:    valueOrZero(n.Prefix),
+		Subscribe: parseClass(n.Subscribe), Publish: parseClass(n.Publish), History: parseClass(n.History), Presence: parseClass(n.Presence),
+		KeepsPresence: convertIfSet(n.Presence, func(class string) bool { return class != "off" }),
+		JoinLeave:     convertIfSet(n.JoinLeave, parseJoinLeave),
+		KeyEvents:     n.KeyEvents,
+		MaxStored:     valueOrZero(n.MaxStored),
+		Expire:        (*time.Duration)(n.Expire),
+		Cache:         convertIfSet(n.Recovery, func(mode string) bool { return mode == "cache" }),
+		SlowConsumers: convertIfSet(n.SlowConsumers, parseSlowPolicy),
+		PublishRate:   n.ClientPublishRate,
+		PublishBytes:  convertIfSet(n.ClientPublishBytes, func(b Bytes) int { return int(b) }),
+	}
+}
+
+// parseClass returns the class with the given name. The value "off" of presence means Nobody.
+func parseClass(name *string) namespace.Class {
+	if name == nil {
+		return namespace.Unset
+	}
+	for class := namespace.Token; class <= namespace.Backend; class++ {
+		if class.String() == *name {
+			return class
+		}
+	}
+	return namespace.Nobody
+}
+
+func parseJoinLeave(name string) namespace.JoinLeave {
+	return map[string]namespace.JoinLeave{"off": namespace.JoinLeaveOff, "requested": namespace.JoinLeaveRequested, "all": namespace.JoinLeaveAll}[name]
+}
+
+func parseSlowPolicy(name string) namespace.SlowPolicy {
+	return map[string]namespace.SlowPolicy{"close": namespace.SlowClose, "drop": namespace.SlowDrop, "latest": namespace.SlowLatest}[name]
+}
+
+func convertIfSet[From, To any](value *From, convert func(From) To) *To {
+	if value == nil {
+		return nil
+	}
+	return new(convert(*value))
+}
+
+func valueOrZero[T any](value *T) (zero T) {
+	if value == nil {
+		return zero
+	}
+	return *value
+}

@@ -1,0 +1,55 @@
+package config
+
+import (
+	"fmt"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// checkNamespaces reports the mistakes that parsing a single field cannot find.
+func (c *Config) checkNamespaces(add func(name, text string)) {
+	seen := map[string]bool{}
+	for _, n := range c.Namespaces {
+		prefix := valueOrZero(n.Prefix)
+		label := namespaceLabel(prefix)
+		if seen[prefix] {
+			add(label, "the prefix is given twice; put its settings into one namespace")
+		}
+		seen[prefix] = true
+		if err := message.CheckKey(prefix, int(c.MaxKeyBytes)); err != nil && prefix != "" {
+			add(label, "no key begins with this prefix: "+err.Error())
+		}
+		if expire := time.Duration(valueOrZero(n.Expire)); expire > 0 && expire < time.Second {
+			add(label+": expire", "must be 1s or more, or 0s for messages that are not stored")
+		}
+	}
+}
+
+// namespaceWarnings warns about settings that have no effect, or that leave messages readable
+// although a namespace restricts subscriptions.
+func (c *Config) namespaceWarnings() (found Mistakes) {
+	table := c.NamespaceTable()
+	for _, n := range c.Namespaces {
+		prefix := valueOrZero(n.Prefix)
+		add := func(text string) { found = append(found, Mistake{Setting: namespaceLabel(prefix), Text: text}) }
+		p := table.For(prefix)
+		if p.Cache && p.Expire == 0 && (n.Recovery != nil || n.Expire != nil) {
+			add(`recovery = "cache" sends the newest stored message, but with expire = "0s" only pushes with their own expire are stored`)
+		}
+		if n.JoinLeave != nil && p.JoinLeave != namespace.JoinLeaveOff && !p.KeepsPresence {
+			add("join_leave has no effect without presence; set presence to the clients that may see the members")
+		}
+		if n.Subscribe != nil && n.History == nil && isWider(p.History.Class, p.Subscribe.Class) {
+			add(fmt.Sprintf("it inherits history = %q from %s, so clients that may not subscribe can read its messages; set history here, too",
+				p.History.Class, namespaceLabel(p.History.Prefix)))
+		}
+	}
+	return found
+}
+
+// isWider reports whether class a admits clients without asking for what class b demands.
+func isWider(a, b namespace.Class) bool {
+	return a != b && b != namespace.Everybody && (a == namespace.Everybody || a == namespace.Users)
+}
