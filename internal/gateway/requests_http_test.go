@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/namespace"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
@@ -48,7 +49,7 @@ func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gat
 	g := startWithStore(t, engine, failingStore{memory.New(memory.Config{})}, set)
 	ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
 	h := web.Admin(web.Config{Keys: g.hub, Settings: func() *web.Settings {
-		return &web.Settings{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, DefaultExpire: time.Hour}
+		return &web.Settings{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, Namespaces: namespace.New(namespace.Defaults{Expire: time.Hour})}
 	}})
 	ln.TrustLocal(new(trust.Rule))
 	if inLoops {

@@ -144,6 +144,7 @@ func sharedLimits(cfg *config.Config) map[string]string {
 		"idempotency_window":      fmt.Sprint(cfg.IdempotencyWindow),
 		"store_timeout":           fmt.Sprint(cfg.StoreTimeout),
 		"cluster.session_timeout": fmt.Sprint(cfg.ClusterSessionTimeout),
+		"namespace":               cfg.Namespaces.Digest(),
 		"relay":                   cfg.Relay,
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/auth"
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/config"
+	"gopush/internal/namespace"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
 	"gopush/internal/trust"
@@ -44,10 +45,17 @@ func (s *settings) use(cfg *config.Config) {
 		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
 	}
 	s.trust.RequireKeyOnLoopback(cfg.APIKeysOnLoopback)
+	next.Namespaces = cfg.NamespaceTable()
 	s.web.Store(next)
 	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
 }
+
+// namespaces returns the current policies of all keys.
+func (s *settings) namespaces() *namespace.Table { return s.web.Load().Namespaces }
+
+// maxStored returns how many messages of key the store keeps, or 0 if max_stored_per_key applies.
+func (s *settings) maxStored(key string) int { return s.namespaces().For(key).MaxStored }
 
 // rules returns the current access rules for clients of the Centrifuge protocol.
 func (s *settings) rules() auth.Rules { return *s.clientRules.Load() }
@@ -81,7 +89,7 @@ func (s *settings) redisLimits() command.Limits {
 	limit := int(cfg.MaxPendingBytes)
 	return command.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
-		MaxReplyBytes: [...]int{limit, adminReplyFactor * limit},
+		MaxReplyBytes: [...]int{limit, adminReplyFactor * limit}, Namespaces: s.namespaces(),
 	}
 }
 
@@ -102,7 +110,7 @@ func (s *settings) quotaLimits() quota.Limits {
 
 func (s *settings) adminSettings() admin.Settings {
 	cfg := s.config()
-	return admin.Settings{MaxKeyBytes: int(cfg.MaxKeyBytes), MaxStoredPerKey: cfg.MaxStoredPerKey, Relay: cfg.Relay == "on"}
+	return admin.Settings{MaxKeyBytes: int(cfg.MaxKeyBytes), MaxStoredPerKey: cfg.MaxStoredPerKey, Namespaces: s.namespaces(), Relay: cfg.Relay == "on"}
 }
 
 // allowsOrigin reports whether a web page from origin may subscribe.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/wire/http1"
 )
 
@@ -24,7 +25,8 @@ type batchItem struct {
 	Payload json.RawMessage `json:"payload"` // exactly one of Payload, Text and Base64 is required
 	Text    *string         `json:"text"`
 	Base64  *string         `json:"base64"`
-	// Expire is the message's lifetime in seconds. The default is the setting default_expire.
+	// Expire is the message's lifetime in seconds. If it is absent, the key's namespace or
+	// default_expire decides.
 	Expire *uint32 `json:"expire"`
 	// IdemKey is the message's idempotency key. If it is absent, one is derived from the request's
 	// Idempotency-Key header.
@@ -52,7 +54,7 @@ func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.
 	if err != nil {
 		return nil, nil, err
 	}
-	return parseBatch(body, s.DefaultExpire, idempotencyKey)
+	return parseBatch(body, s.Namespaces, idempotencyKey)
 }
 
 func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
@@ -60,7 +62,7 @@ func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
 	if len(r.Query) > 0 || !ok || !isPlainText(r) {
 		return nil
 	}
-	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().DefaultExpire, idempotencyKey)
+	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().Namespaces, idempotencyKey)
 	if err != nil || len(bad) > 0 {
 		return nil // readBatch parses the request again and reports the error.
 	}
@@ -69,7 +71,7 @@ func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
 
 // parseBatch parses body, which must be UTF-8, and does not retain it. idempotencyKey is the
 // request's idempotency key, or nil.
-func parseBatch(body []byte, defaultExpire time.Duration, idempotencyKey []byte) ([]message.Push, itemErrors, error) {
+func parseBatch(body []byte, namespaces *namespace.Table, idempotencyKey []byte) ([]message.Push, itemErrors, error) {
 	var b batch
 	if parseJSON(body, &b) != nil {
 		var err error
@@ -77,7 +79,7 @@ func parseBatch(body []byte, defaultExpire time.Duration, idempotencyKey []byte)
 			return nil, nil, err
 		}
 	}
-	return b.toPushes(defaultExpire, idempotencyKey)
+	return b.toPushes(namespaces, idempotencyKey)
 }
 
 // parseBatchItems parses the messages of a batch one by one, so that an invalid message affects
@@ -134,10 +136,10 @@ func appendJSONString(dst []byte, s string) []byte {
 }
 
 // toPushes returns a push for each message and key, in order.
-func (b *batch) toPushes(defaultExpire time.Duration, idempotencyKey []byte) (pushes []message.Push, bad itemErrors, err error) {
+func (b *batch) toPushes(namespaces *namespace.Table, idempotencyKey []byte) (pushes []message.Push, bad itemErrors, err error) {
 	for i := range b.Messages {
 		item := &b.Messages[i]
-		p, keys, itemErr := item.toPush(defaultExpire, idempotencyKey, i)
+		p, keys, itemErr := item.toPush(idempotencyKey, i)
 		if len(pushes)+len(keys) > MaxBatchItems {
 			return nil, nil, badBody("more than %d messages times keys; send several calls", MaxBatchItems)
 		}
@@ -150,6 +152,9 @@ func (b *batch) toPushes(defaultExpire time.Duration, idempotencyKey []byte) (pu
 				bad[len(pushes)] = itemError(i, keyErr)
 			}
 			pushes = append(pushes, p)
+			if item.Expire == nil {
+				namespaces.For(key).SetExpire(&pushes[len(pushes)-1])
+			}
 		}
 	}
 	switch {
@@ -175,11 +180,14 @@ func itemError(n int, err error) error {
 // toPush converts the batch item m to a push, and returns the keys to send it to. The parameter n
 // is the index of m in the request. Even on error, toPush returns at least one key, because the
 // response has one result per key and must report the error.
-func (m *batchItem) toPush(defaultExpire time.Duration, idempotencyKey []byte, n int) (p message.Push, keys []string, err error) {
+func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys []string, err error) {
 	keys, keyErr := m.targetKeys()
 	payload, payloadErr := m.decodePayload()
 	itemKey, idemErr := m.idempotencyKey(idempotencyKey, n)
-	p = message.Push{Payload: payload, Text: m.Base64 == nil, Expire: m.expireOr(defaultExpire), IdemKey: itemKey}
+	p = message.Push{Payload: payload, Text: m.Base64 == nil, IdemKey: itemKey}
+	if m.Expire != nil {
+		p.Expire = time.Duration(*m.Expire) * time.Second
+	}
 	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr)
 }
 
@@ -235,11 +243,4 @@ func (m *batchItem) idempotencyKey(requestKey []byte, n int) ([]byte, error) {
 		return deriveIdempotencyKey(requestKey, n)
 	}
 	return checkIdempotencyKey(*m.IdemKey)
-}
-
-func (m *batchItem) expireOr(fallback time.Duration) time.Duration {
-	if m.Expire == nil {
-		return fallback
-	}
-	return time.Duration(*m.Expire) * time.Second
 }

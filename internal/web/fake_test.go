@@ -17,6 +17,7 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
 	"gopush/internal/web"
@@ -212,7 +213,7 @@ func (l *logBuffer) String() string {
 
 func newFakeNode() *fakeNode {
 	n := &fakeNode{keys: newFakeKeys(), log: new(logBuffer), settings: &web.Settings{
-		MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, DefaultExpire: 7 * 24 * time.Hour,
+		MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, Namespaces: namespace.New(namespace.Defaults{Expire: 7 * 24 * time.Hour}),
 	}}
 	n.Config = web.Config{
 		Keys:     n.keys,

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,12 +35,10 @@ func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.
 	if err != nil {
 		return nil, nil, err
 	}
-	expire, err := parseExpire(r.URL.Query().Get("expire"))
-	if err != nil {
-		return nil, nil, err
-	}
-	idempotencyKey, err := readIdempotencyKey(r)
-	if err != nil {
+	pushes := []message.Push{{Key: key, Text: true}}
+	idempotencyKey, idempotencyErr := readIdempotencyKey(r)
+	pushes[0].IdemKey = idempotencyKey
+	if err := cmp.Or(l.setExpire(r, pushes), idempotencyErr); err != nil {
 		return nil, nil, err
 	}
 	body, err := readText(w, r, "max_message_bytes", l.cfg.Settings().MaxMessageBytes)
@@ -49,7 +48,23 @@ func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.
 	if !json.Valid(body) {
 		return nil, nil, badBody("the body is not exactly one JSON value")
 	}
-	return []message.Push{{Key: key, Payload: body, Text: true, Expire: expire, IdemKey: idempotencyKey}}, nil, nil
+	pushes[0].Payload = body
+	return pushes, nil, nil
+}
+
+// setExpire sets the lifetime of the pushes to the parameter "expire" of r. As in gopush-cluster,
+// the parameter is required, unless a namespace sets the lifetime for each of the keys.
+func (l *legacyAPI) setExpire(r *http.Request, pushes []message.Push) error {
+	q, namespaces := r.URL.Query(), l.cfg.Settings().Namespaces
+	expire, err := parseExpire(q.Get("expire"))
+	for i := range pushes {
+		if policy := namespaces.For(pushes[i].Key); !q.Has("expire") && policy.ExpireFrom.IsSet {
+			policy.SetExpire(&pushes[i])
+		} else if pushes[i].Expire = expire; err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // parsePushInLoop is like readPush, for a request that the gateway's event loop has read without
@@ -88,10 +103,6 @@ func (l *legacyAPI) appendPushError(dst []byte, route string, err error) ([]byte
 // pushMany pushes one message to many keys, in chunks of MaxBatchItems, and returns the keys that
 // failed.
 func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData, error) {
-	expire, err := parseExpire(r.URL.Query().Get("expire"))
-	if err != nil {
-		return nil, err
-	}
 	idempotencyKey, err := readIdempotencyKey(r)
 	if err != nil {
 		return nil, err
@@ -104,9 +115,12 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 	if err != nil {
 		return nil, err
 	}
+	all := copyPushForKeys(keys, message.Push{Payload: payload, Text: true, IdemKey: idempotencyKey})
+	if err := l.setExpire(r, all); err != nil {
+		return nil, err
+	}
 	var failed []string
-	for chunk := range slices.Chunk(keys, MaxBatchItems) {
-		pushes := copyPushForKeys(chunk, message.Push{Payload: payload, Text: true, Expire: expire, IdemKey: idempotencyKey})
+	for pushes := range slices.Chunk(all, MaxBatchItems) {
 		failed = append(failed, l.collectFailedKeys(r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))...)
 	}
 	return encodeFailedKeys(failed), nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"strconv"
+	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/wire/http1"
@@ -47,11 +48,11 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		return nil, nil, err
 	}
 	s := l.cfg.Settings()
-	expire := s.DefaultExpire
-	if q.Has("expire") {
-		if expire, err = parseExpire(q.Get("expire")); err != nil {
-			return nil, nil, err
-		}
+	push := message.Push{Key: key, IdemKey: idempotencyKey}
+	if !q.Has("expire") {
+		s.Namespaces.For(key).SetExpire(&push)
+	} else if push.Expire, err = parseExpire(q.Get("expire")); err != nil {
+		return nil, nil, err
 	}
 	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
@@ -68,8 +69,8 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	case len(payload) > s.MaxMessageBytes:
 		return nil, nil, bodyTooLarge("max_message_bytes", s.MaxMessageBytes)
 	}
-	text := isKnownText(payload, contentType)
-	return []message.Push{{Key: key, Payload: payload, Text: text, Expire: expire, IdemKey: idempotencyKey}}, nil, err
+	push.Payload, push.Text = payload, isKnownText(payload, contentType)
+	return []message.Push{push}, nil, err
 }
 
 // parsePushInLoop is like readPush, for a request that the gateway's event loop has read without
@@ -77,7 +78,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 // The query may have only the parameter "expire".
 func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
-	expire := s.DefaultExpire
+	var expire time.Duration
 	if len(r.Query) > 0 {
 		seconds, found := bytes.CutPrefix(r.Query, []byte("expire="))
 		requested, err := parseExpire(string(seconds))
@@ -95,7 +96,11 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	if !plain {
 		return nil
 	}
-	return []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: text, Expire: expire, IdemKey: idempotencyKey}}
+	pushes := []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: text, Expire: expire, IdemKey: idempotencyKey}}
+	if len(r.Query) == 0 {
+		s.Namespaces.For(key).SetExpire(&pushes[0])
+	}
+	return pushes
 }
 
 func (l *listener) appendPushResponse(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {

@@ -28,6 +28,7 @@ import (
 	"gopush/internal/auditlog"
 	"gopush/internal/auth"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/trust"
 )
 
@@ -131,8 +132,9 @@ type Refusal interface {
 type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	DefaultExpire   time.Duration // lifetime of a message whose v1 push does not specify one
-	OpenHistory     bool          // /1/msg/get needs no token; set by legacy_history = open
+	DefaultExpire   time.Duration    // lifetime of a message whose v1 push does not specify one
+	Namespaces      *namespace.Table // gives the lifetime of a message whose push does not specify one
+	OpenHistory     bool             // /1/msg/get needs no token; set by legacy_history = open
 
 	APIKeys *auth.APIKeys
 	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API

@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/auditlog"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/trust"
 )
 
@@ -63,11 +64,14 @@ type Config struct {
 	Now      func() time.Time
 }
 
-// Limits holds the size limits from the node's settings, in bytes.
+// Limits holds the limits from the node's settings. Sizes are in bytes.
 type Limits struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
 	MaxReplyBytes   [2]int // payload limit per reply: [0] for public, [1] for admin connections
+
+	// Namespaces gives the lifetime of a message that XADD adds without EXPIRE. It may be nil.
+	Namespaces *namespace.Table
 }
 
 // NodeInfo holds the values for INFO that do not come from Keys or Clients.

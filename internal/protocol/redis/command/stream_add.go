@@ -15,9 +15,12 @@ type xaddOptions struct {
 	trimOptions
 	idempotencyOption
 	noMkStream bool          // the option NOMKSTREAM was given
-	expire     time.Duration // lifetime of the message; math.MaxInt64 means that it never expires
+	expire     time.Duration // lifetime of the message; forever if EXPIRE was not given
 	ids        message.IDRange
 }
+
+// forever is the lifetime of a message that never expires.
+const forever time.Duration = math.MaxInt64
 
 // maxExpire is the largest value of EXPIRE: a hundred years.
 const maxExpire = 100 * 365 * 24 * time.Hour
@@ -30,7 +33,7 @@ const textIDAhead = "ERR The ID specified in XADD is more than an hour ahead of 
 //	     [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds]
 //	     *|id field value [field value ...]
 func xadd(c *call) {
-	a := xaddOptions{expire: math.MaxInt64}
+	a := xaddOptions{expire: forever}
 	at, problem := a.parseOptions(c.args)
 	fields := c.args[min(at+1, len(c.args)):]
 	switch {
@@ -52,6 +55,13 @@ func xadd(c *call) {
 	payload, form := encodePayload(fields)
 	p := message.Push{
 		Key: string(c.args[1]), Payload: payload, Form: form, Expire: a.expire, IDs: a.ids, Trim: a.pushTrim(), IdemKey: a.idempotencyKey(fields),
+	}
+	if policy := c.limits().Namespaces.For(p.Key); p.Expire == forever && policy.ExpireFrom.IsSet {
+		policy.SetExpire(&p)
+	}
+	if p.Expire == 0 && p.IDs != (message.IDRange{}) {
+		c.error("ERR The namespace of this key stores no messages, so XADD needs * as the ID, or the option EXPIRE")
+		return
 	}
 	if a.noMkStream {
 		c.addIfExists(p)
