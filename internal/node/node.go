@@ -152,7 +152,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 	o := &storeOpener{
 		cfg: cfg, driver: newStoreDriver(cfg, n.faults, partLogger(n.log, "store")), now: n.faults.now(), log: n.log,
-		process: describeProcess(cfg, n.sockets.addrs),
+		process: describeProcess(cfg, n.sockets.addrs), maxStored: n.settings.maxStored,
 	}
 	if cfg.ClusterRegistry != "" {
 		o.owns = func(key string) bool { return n.member.cluster.Owns(key) }

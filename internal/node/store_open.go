@@ -35,6 +35,7 @@ type storeOpener struct {
 	now         func() time.Time
 	owns        func(key string) bool // nil without a cluster; called only after the hub has started
 	hasOldNodes func() bool           // like owns
+	maxStored   func(key string) int
 	log         *slog.Logger
 
 	process store.Process // describes this node to other nodes that use the same store
@@ -88,7 +89,7 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 		}
 	}
 	hc := hubConfig(o.cfg, o.store, o.now, partLogger(o.log, "channel"))
-	hc.Owns, hc.HasOldNodes = o.owns, o.hasOldNodes
+	hc.Owns, hc.HasOldNodes, hc.MaxStored = o.owns, o.hasOldNodes, o.maxStored
 	if o.hub, err = channel.Open(ctx, hc); err != nil {
 		return fmt.Errorf("read mid limits: %w", err)
 	}
