@@ -1,0 +1,99 @@
+// Package events keeps the events for the backend, such as "user.online". An event is a stored JSON
+// message of the key [Key], so it is as durable as any message, and a backend can read it with any
+// protocol. Package webhook is one more reader of that key.
+//
+//	any node: Log.Append ──> link ──> the leader: hub ──> store ──> SSE, XREAD, webhook
+//
+// The leader is the node that owns the key. It is the only node that pushes events. They never
+// travel between nodes as pushes, so the hub can refuse all other pushes to the key, including
+// those that another node forwards.
+package events
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// The key that holds the events, and its retention.
+const (
+	Key       = "$gopush:events"
+	Retention = 7 * 24 * time.Hour
+	MaxStored = 1_000_000
+)
+
+// MaxBytes is the maximum size of an event as JSON.
+const MaxBytes = 512 << 10
+
+// ErrInvalid means that an event cannot be encoded or is too large. Repeating the call does not
+// help.
+var ErrInvalid = errors.New("invalid event")
+
+// Event is something that the backend is told about.
+type Event struct {
+	// ID identifies the event. Derive it with NewID from whatever makes the event unique, so that it
+	// is the same when the event is appended again, on any node.
+	ID   string
+	Type string
+	Time time.Time
+	// Fields has the other members of the event. It is nil, or a value that package json encodes as
+	// an object without the members "id", "type" and "time".
+	Fields any
+}
+
+// NewID returns an event ID that depends only on the given parts.
+func NewID(parts ...string) string {
+	var text []byte
+	for _, part := range parts {
+		text = append(binary.AppendUvarint(text, uint64(len(part))), part...)
+	}
+	sum := sha256.Sum256(text)
+	return "evt_" + hex.EncodeToString(sum[:16])
+}
+
+// FormatTime formats t as events do: in RFC 3339, in UTC, with milliseconds.
+func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// header has the members that all events share.
+type header struct {
+	ID   string `json:"id"`
+	Type string `json:"type"`
+	Time string `json:"time"`
+}
+
+// maxIDBytes is the maximum length of an ID, which also serves as an idempotency key.
+const maxIDBytes = 255
+
+// Encode returns the event as a JSON object on one line, or an error that wraps ErrInvalid.
+func (e *Event) Encode() ([]byte, error) {
+	if e.ID == "" || len(e.ID) > maxIDBytes || e.Type == "" {
+		return nil, fmt.Errorf("%w: it needs a type, and an ID of 1 to %d bytes", ErrInvalid, maxIDBytes)
+	}
+	text, err := json.Marshal(header{e.ID, e.Type, FormatTime(e.Time)})
+	if err != nil || e.Fields == nil {
+		return text, err
+	}
+	fields, err := json.Marshal(e.Fields)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	case fields[0] != '{':
+		return nil, fmt.Errorf("%w: its fields are not a JSON object", ErrInvalid)
+	case len(text)+len(fields) > MaxBytes:
+		return nil, fmt.Errorf("%w: it is larger than %d bytes", ErrInvalid, MaxBytes)
+	case len(fields) == len("{}"):
+		return text, nil
+	}
+	return append(append(text[:len(text)-1], ','), fields[1:]...), nil
+}
+
+// IsEvent reports whether payload is an encoded event. The key may hold other messages, which were
+// pushed while events were off.
+func IsEvent(payload []byte) bool {
+	var h header
+	return json.Unmarshal(payload, &h) == nil && h.ID != "" && h.Type != ""
+}

@@ -1,0 +1,129 @@
+package occupancy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/store"
+)
+
+// A hold gives clients time to return after they have lost their node. Until it ends, the names
+// that arrived before it began do not count as gone. When it ends, the decider sweeps. Holds are
+// kept in the store, so that they outlast the process that began them, and any leader.
+type hold struct {
+	Begins, Ends int64 // in Unix milliseconds
+}
+
+const holdSet = "occupancy:holds"
+
+// holdLinger is how long a hold stays in the store after its end, so that the decider notices it.
+const holdLinger = 10 * time.Minute
+
+// covers reports whether the hold protects a name that arrived at the given time.
+func (h hold) covers(arrived, now int64) bool { return arrived <= h.Begins && now < h.Ends }
+
+// readHolds returns the holds of all nodes.
+func readHolds(ctx context.Context, items store.Items) ([]hold, error) {
+	found, err := items.ListItems(ctx, holdSet, "", "", 0)
+	if err != nil {
+		return nil, fmt.Errorf("read from the store: %w", err)
+	}
+	var holds []hold
+	for _, item := range found {
+		var h hold
+		if json.Unmarshal(item.Value, &h) == nil {
+			holds = append(holds, h)
+		}
+	}
+	return holds, nil
+}
+
+// holdWriter stores the holds of this node. It has one for each cause: the start of the process, a
+// drain, and a roster that is full.
+type holdWriter struct {
+	cfg          Config
+	started      time.Time
+	isStartKnown atomic.Bool  // the hold for the start is stored
+	overflowedAt atomic.Int64 // when the roster last forgot a name, in Unix milliseconds
+	drain        atomic.Pointer[drain]
+
+	writing sync.Mutex      // lets only one goroutine write at a time, and guards "written"
+	written map[string]hold // by cause
+}
+
+// drain describes the node's latest drain.
+type drain struct {
+	began, ended time.Time     // "ended" is zero while the drain is in progress
+	wait         time.Duration // how long its clients are told to wait
+}
+
+// drainLease is how far the hold of a drain in progress reaches into the future. It is renewed
+// every second, and so ends soon if the node dies.
+const drainLease = 3 * time.Second
+
+func newHoldWriter(cfg Config) *holdWriter {
+	return &holdWriter{cfg: cfg, started: time.Now(), written: map[string]hold{}}
+}
+
+func (w *holdWriter) hasWrittenStart() bool { return w.isStartKnown.Load() }
+
+func (w *holdWriter) noteOverflow() { w.overflowedAt.Store(time.Now().UnixMilli()) }
+
+func (w *holdWriter) beginDrain(wait time.Duration) (end func()) {
+	began := time.Now()
+	w.drain.Store(&drain{began: began, wait: wait})
+	return func() { w.drain.Store(&drain{began, time.Now(), wait}) }
+}
+
+// wanted returns the holds that should be in the store, by cause.
+func (w *holdWriter) wanted() map[string]hold {
+	now, grace, holds := time.Now(), w.cfg.Grace(), map[string]hold{}
+	if !w.hasWrittenStart() {
+		// Clients back off while their node is down, so they need longer than after a page reload.
+		holds["start"] = hold{w.started.UnixMilli(), now.Add(2 * grace).UnixMilli()}
+	}
+	if at := w.overflowedAt.Load(); at != 0 {
+		holds["overflow"] = hold{at, at + grace.Milliseconds()}
+	}
+	if d := w.drain.Load(); d != nil {
+		end := d.ended
+		if end.IsZero() {
+			end = now.Truncate(time.Second).Add(drainLease)
+		}
+		holds["drain"] = hold{d.began.UnixMilli(), end.Add(d.wait + grace).UnixMilli()}
+	}
+	return holds
+}
+
+// write stores the holds that have changed.
+func (w *holdWriter) write(ctx context.Context) error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	for cause, h := range w.wanted() {
+		if w.written[cause] == h {
+			continue
+		}
+		if err := w.put(ctx, cause, h); err != nil {
+			return fmt.Errorf("write to the store: %w", err)
+		}
+		w.written[cause] = h
+	}
+	w.isStartKnown.Store(true)
+	return nil
+}
+
+func (w *holdWriter) put(ctx context.Context, cause string, h hold) error {
+	value, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.cfg.Timeout)
+	defer cancel()
+	return w.cfg.Items.PutItems(ctx, []store.Item{{
+		Set: holdSet, Name: cause + " " + w.cfg.Nodes.Self(), Value: value, Expires: time.UnixMilli(h.Ends).Add(holdLinger),
+	}})
+}

@@ -1,0 +1,147 @@
+// Package occupancy turns the connections of all nodes into the events user.online, user.offline,
+// key.occupied and key.vacated. Users and keys are treated alike, and both are called names here.
+//
+//	event loops ──> roster (each node) ── changes ──> decider (the leader) ──> events.Log
+//	                   ^──── "do you have this name?" ────┘    └──> store: the last event of each name
+//
+// A node keeps a name in its roster from the first connection until the grace period after the last
+// one has passed. A name is present in the cluster while any roster has it, so a client that
+// reconnects in time causes no event, whichever node it reaches.
+//
+// The decider runs on the leader of package events, and keeps no names in memory. It compares the
+// rosters with the last event of a name, which is in the store, and appends the next event if they
+// differ. So any node can take over at any time.
+//
+// A node that dies reports nothing. The decider therefore sweeps over all stored names after each
+// change of the members, and after each restart or drain. A hold delays that sweep, and all other
+// departures, until the clients have had time to return.
+package occupancy
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/events"
+	"gopush/internal/store"
+)
+
+// Appender stores events, as events.Log does.
+type Appender interface {
+	Append(ctx context.Context, events ...events.Event) error
+}
+
+// Config configures a Tracker. All fields are required.
+type Config struct {
+	Nodes  events.Nodes
+	Events Appender
+	Items  store.Items
+	Grace  func() time.Duration // must not block
+	// Timeout limits each step of the work: a report to the leader, or a page of a sweep.
+	Timeout time.Duration
+	Stats   *Stats
+	Log     *slog.Logger
+}
+
+// Tracker produces the events of one node's users and keys. It is safe for concurrent use.
+//
+// Online, Offline, Occupied and Vacated do not block. They count their calls: a name is on this
+// node until Offline has been called as often as Online, or Vacated as often as Occupied.
+type Tracker struct {
+	cfg     Config
+	roster  *roster
+	holds   *holdWriter
+	decider *decider
+	report  events.Procedure[[]change, struct{}]
+	// hasDrained means that the node may have left the cluster, although it had clients.
+	hasDrained atomic.Bool
+}
+
+// New returns a Tracker. It must be called before the node runs.
+func New(cfg Config) *Tracker {
+	t := &Tracker{cfg: cfg, roster: newRoster(cfg.Grace), holds: newHoldWriter(cfg)}
+	t.decider = newDecider(cfg, t.answer)
+	t.report = events.NewProcedure(cfg.Nodes, "occupancy.report", t.decider.handleReport)
+	return t
+}
+
+// Online records that a user's first connection to this node has opened.
+func (t *Tracker) Online(user string) { t.arrive(userPrefix + user) }
+
+// Offline records that a user's last connection to this node has closed.
+func (t *Tracker) Offline(user string) { t.leave(userPrefix + user) }
+
+// Occupied records that a key has got its first subscriber on this node.
+func (t *Tracker) Occupied(key string) { t.arrive(keyPrefix + key) }
+
+// Vacated records that a key has lost its last subscriber on this node.
+func (t *Tracker) Vacated(key string) { t.leave(keyPrefix + key) }
+
+func (t *Tracker) arrive(name string) {
+	if len(name) > store.MaxItemName {
+		t.cfg.Stats.Dropped.Add(1)
+		return
+	}
+	t.roster.arrive(name)
+}
+
+func (t *Tracker) leave(name string) {
+	if isKept := t.roster.leave(name); !isKept {
+		t.cfg.Stats.Dropped.Add(1)
+		t.holds.noteOverflow()
+	}
+}
+
+// BeginDrain records that the node is about to disconnect its clients, and tells them to wait for
+// the given time. The clients do not count as gone until they have had time to return. The caller
+// must call the result when the drain has ended.
+func (t *Tracker) BeginDrain(wait time.Duration) (end func()) {
+	t.hasDrained.Store(true)
+	return t.holds.beginDrain(wait)
+}
+
+// Run reports this node's changes, and decides about events while this node is the leader. It
+// returns when ctx ends. The store must stay open until then.
+func (t *Tracker) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { t.repeat(ctx, &t.cfg.Stats.holdErr, t.holds.write) })
+	wg.Go(func() { t.repeat(ctx, &t.cfg.Stats.reportErr, t.reportChanges) })
+	wg.Go(func() { t.repeat(ctx, &t.cfg.Stats.sweepErr, t.decider.sweepIfDue) })
+	wg.Wait()
+	// The drain may have ended just now, and the next process needs its hold.
+	if err := t.holds.write(context.WithoutCancel(ctx)); err != nil {
+		t.cfg.Log.Warn("clients that return late after this restart may cause events", "err", err)
+	}
+}
+
+// The pauses between the runs of a background job.
+const (
+	interval      = 100 * time.Millisecond
+	retryInterval = 500 * time.Millisecond
+)
+
+// repeat runs a job until ctx ends. It keeps the job's last error in "failure", and logs when the
+// job begins to fail and when it recovers.
+func (t *Tracker) repeat(ctx context.Context, failure *atomic.Pointer[error], job func(context.Context) error) {
+	for {
+		pause := interval
+		switch err := job(ctx); {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			pause = retryInterval
+			if failure.Swap(&err) == nil {
+				t.cfg.Log.Warn("events about users and keys are delayed", "err", err)
+			}
+		case failure.Swap(nil) != nil:
+			t.cfg.Log.Info("events about users and keys continue")
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}

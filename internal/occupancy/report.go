@@ -1,0 +1,88 @@
+package occupancy
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// change tells the decider that a name has entered or left the roster of a node. Names travel as
+// bytes, because JSON would alter a string that is not UTF-8.
+type change struct {
+	Name      []byte
+	IsPresent bool
+	Time      int64 // in Unix milliseconds; 0 if it is unknown
+}
+
+// A batch of changes ends with the name that takes it to one of these limits.
+const (
+	batchNames = 1000
+	batchBytes = 256 << 10
+)
+
+// batch collects changes for one request.
+type batch struct {
+	changes []change
+	bytes   int
+}
+
+func (b *batch) add(c change) { b.changes, b.bytes = append(b.changes, c), b.bytes+len(c.Name) }
+
+func (b *batch) isFull() bool { return len(b.changes) >= batchNames || b.bytes >= batchBytes }
+
+// reportChanges sends the changes of the roster to the leader. A change stays in the roster until
+// the leader has confirmed it.
+func (t *Tracker) reportChanges(ctx context.Context) error {
+	// The leader cannot ask a node that has not joined, and would take the node's names for gone.
+	if !t.hasDrained.Load() && !slices.Contains(t.cfg.Nodes.Members(), t.cfg.Nodes.Self()) {
+		return nil
+	}
+	for {
+		b := t.roster.changes()
+		if len(b.changes) == 0 {
+			return nil
+		}
+		if err := t.send(ctx, b.changes); err != nil {
+			return err
+		}
+		t.roster.confirm(b.changes)
+		if !b.isFull() {
+			return nil
+		}
+	}
+}
+
+func (t *Tracker) send(ctx context.Context, changes []change) error {
+	// The leader must find the hold of a drain before it learns of the departures.
+	if err := t.holds.write(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
+	defer cancel()
+	_, err := t.report.CallLeader(ctx, changes)
+	return err
+}
+
+// question is what the decider asks every member.
+type question struct {
+	Names     [][]byte // the answer says for each of them whether the roster has it
+	ReportAll bool     // the node must report all its names again
+}
+
+var errStarting = errors.New("the node has only just started")
+
+// answer answers a question of the decider.
+func (t *Tracker) answer(_ context.Context, q question) ([]bool, error) {
+	// Without the hold, the decider would not wait for the clients of this node's previous process.
+	if !t.holds.hasWrittenStart() {
+		return nil, errStarting
+	}
+	if q.ReportAll {
+		t.roster.markUnreported()
+	}
+	has := make([]bool, len(q.Names))
+	for i, name := range q.Names {
+		has[i] = t.roster.has(string(name))
+	}
+	return has, nil
+}

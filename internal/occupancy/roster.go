@@ -1,0 +1,180 @@
+package occupancy
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+)
+
+// roster holds the names that are on this node, or were until recently. It is divided into shards,
+// so that an event loop never waits long for a lock.
+type roster struct {
+	grace   func() time.Duration
+	started time.Time
+	seed    maphash.Seed
+	shards  [64]shard
+	next    int // the shard at which the method "changes" continues; only that method uses it
+}
+
+type shard struct {
+	mu      sync.Mutex
+	entries map[string]entry
+	// unsettled has all names that are unreported or have left. It may have others.
+	unsettled map[string]struct{}
+	leftBytes int // the memory of the entries that have left
+}
+
+type entry struct {
+	arrived, left int64         // in Unix milliseconds
+	graceEnds     time.Duration // since roster.started; valid if count is 0
+	count         int32         // arrivals minus departures
+	isReported    bool          // the leader has confirmed the arrival
+}
+
+// maxLeftBytes limits the memory that a shard uses for names that have left. All shards together
+// hold about 400,000 of them. Beyond the limit, a name is forgotten as soon as it leaves.
+const maxLeftBytes = 1 << 20
+
+func entryBytes(name string) int { return len(name) + 128 }
+
+// isGone reports whether the node no longer counts the name as present. A name that came and went
+// while the leader could not be reached stays present until it is reported, so that its visit still
+// causes events.
+func (e entry) isGone(now time.Duration) bool {
+	return e.count == 0 && e.isReported && now >= e.graceEnds
+}
+
+func newRoster(grace func() time.Duration) *roster {
+	r := &roster{grace: grace, started: time.Now(), seed: maphash.MakeSeed()}
+	for i := range r.shards {
+		r.shards[i].entries = map[string]entry{}
+	}
+	return r
+}
+
+func (r *roster) now() time.Duration { return time.Since(r.started) }
+
+// lock returns the shard of name, which the caller must unlock.
+func (r *roster) lock(name string) *shard {
+	s := &r.shards[maphash.String(r.seed, name)%uint64(len(r.shards))]
+	s.mu.Lock()
+	return s
+}
+
+func (s *shard) unsettle(name string) {
+	if s.unsettled == nil {
+		s.unsettled = map[string]struct{}{}
+	}
+	s.unsettled[name] = struct{}{}
+}
+
+func (s *shard) remove(name string) {
+	delete(s.entries, name)
+	delete(s.unsettled, name)
+}
+
+func (r *roster) arrive(name string) {
+	s := r.lock(name)
+	defer s.mu.Unlock()
+	e, exists := s.entries[name]
+	if exists && e.count == 0 {
+		s.leftBytes -= entryBytes(name)
+	}
+	if !exists || e.isGone(r.now()) {
+		e = entry{arrived: time.Now().UnixMilli()}
+		s.unsettle(name)
+	}
+	e.count++
+	s.entries[name] = e
+}
+
+// leave undoes one call of arrive. It returns false if it had to forget the name for lack of memory.
+func (r *roster) leave(name string) (isKept bool) {
+	s := r.lock(name)
+	defer s.mu.Unlock()
+	e := s.entries[name]
+	if e.count == 0 {
+		return true
+	}
+	if e.count--; e.count == 0 {
+		if s.leftBytes >= maxLeftBytes {
+			s.remove(name)
+			return false
+		}
+		e.left, e.graceEnds = time.Now().UnixMilli(), r.now()+r.grace()
+		s.leftBytes += entryBytes(name)
+		s.unsettle(name)
+	}
+	s.entries[name] = e
+	return true
+}
+
+// has reports whether name counts as present on this node.
+func (r *roster) has(name string) bool {
+	s := r.lock(name)
+	defer s.mu.Unlock()
+	e, exists := s.entries[name]
+	return exists && !e.isGone(r.now())
+}
+
+// changes returns a batch of the changes that the leader has not confirmed.
+func (r *roster) changes() (b batch) {
+	for i := 0; i < len(r.shards) && !b.isFull(); i++ {
+		r.shards[r.next].collect(&b, r.now())
+		r.next = (r.next + 1) % len(r.shards)
+	}
+	return b
+}
+
+func (s *shard) collect(b *batch, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.unsettled {
+		switch e := s.entries[name]; {
+		case b.isFull():
+			return
+		case !e.isReported:
+			b.add(change{[]byte(name), true, e.arrived})
+		case e.isGone(now):
+			b.add(change{[]byte(name), false, e.left})
+		case e.count > 0:
+			delete(s.unsettled, name)
+		}
+	}
+	if len(s.unsettled) == 0 {
+		s.unsettled = nil // A map keeps its memory when it becomes empty.
+	}
+}
+
+// confirm records that the leader has processed the changes.
+func (r *roster) confirm(changes []change) {
+	for _, c := range changes {
+		name := string(c.Name)
+		s := r.lock(name)
+		switch e, exists := s.entries[name]; {
+		case exists && c.IsPresent:
+			e.isReported = true
+			s.entries[name] = e
+		case exists && e.isGone(r.now()):
+			s.remove(name)
+			s.leftBytes -= entryBytes(name)
+		}
+		s.mu.Unlock()
+	}
+}
+
+// markUnreported makes the node report all connected names again.
+func (r *roster) markUnreported() {
+	for i := range r.shards {
+		s := &r.shards[i]
+		s.mu.Lock()
+		for name, e := range s.entries {
+			if e.count > 0 {
+				e.isReported = false
+				s.entries[name] = e
+				s.unsettle(name)
+			}
+		}
+		s.mu.Unlock()
+	}
+}

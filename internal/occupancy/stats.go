@@ -1,0 +1,40 @@
+package occupancy
+
+import (
+	"cmp"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Stats tells operators whether a Tracker works.
+type Stats struct {
+	Dropped atomic.Int64 // names that were too long, or did not fit into the roster
+
+	holdErr, reportErr, sweepErr atomic.Pointer[error] // the last error of each job, or nil
+}
+
+// Err returns why events are delayed, or nil if they are not.
+func (s *Stats) Err() error {
+	if err := cmp.Or(s.holdErr.Load(), s.reportErr.Load(), s.sweepErr.Load()); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Register registers the metrics.
+func (s *Stats) Register(reg prometheus.Registerer) {
+	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "gopush_events_delayed",
+		Help: "1 while this node cannot produce events about users and keys, because it cannot use the store or another node, otherwise 0. The log names the cause.",
+	}, func() float64 {
+		if s.Err() != nil {
+			return 1
+		}
+		return 0
+	}))
+	reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "gopush_events_names_dropped_total",
+		Help: "Users and keys whose visit may have caused no events, because too many had left recently or the name was longer than 64 KiB.",
+	}, func() float64 { return float64(s.Dropped.Load()) }))
+}

@@ -1,0 +1,105 @@
+package occupancy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/store"
+)
+
+const (
+	// checkInterval is how often the leader looks for holds that have ended.
+	checkInterval = 500 * time.Millisecond
+	// maxSweepInterval is the longest time between two sweeps. Such a sweep repairs what nothing
+	// else reveals, such as a store that has lost data.
+	maxSweepInterval = 10 * time.Minute
+)
+
+// schedule has the times from which the next sweep is derived. Only sweepIfDue uses it.
+type schedule struct {
+	checked time.Time // when the holds were last read
+	swept   time.Time // when the last complete sweep began; zero if this node has just become leader
+	ended   []hold    // the holds that had ended by then
+}
+
+// sweepIfDue sweeps if this node is the leader and departures may have gone unnoticed.
+func (d *decider) sweepIfDue(ctx context.Context) error {
+	s, now := &d.schedule, time.Now()
+	_, memberChange := d.observeMembers()
+	if !d.cfg.Nodes.IsLeader() {
+		*s = schedule{}
+		return nil
+	}
+	if now.Sub(s.checked) < checkInterval {
+		return nil
+	}
+	s.checked = now
+	ended, err := d.endedHolds(ctx, memberChange, now)
+	if err != nil {
+		return err
+	}
+	hasHoldEnded := slices.ContainsFunc(ended, func(h hold) bool { return !slices.Contains(s.ended, h) })
+	if !d.needsSweep.Swap(false) && !hasHoldEnded && now.Sub(s.swept) < maxSweepInterval {
+		return nil
+	}
+	if err := d.sweep(ctx); err != nil {
+		d.needsSweep.Store(true)
+		return err
+	}
+	s.swept, s.ended = now, ended
+	return nil
+}
+
+// endedHolds returns those of the stored holds and the given one that have ended.
+func (d *decider) endedHolds(ctx context.Context, memberChange hold, now time.Time) ([]hold, error) {
+	if _, err := d.cfg.Nodes.Leader(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
+	defer cancel()
+	holds, err := readHolds(ctx, d.cfg.Items)
+	return slices.DeleteFunc(append(holds, memberChange), func(h hold) bool { return h.Ends > now.UnixMilli() }), err
+}
+
+// sweep compares all records with the rosters, in both directions. It treats each stored name as if
+// a node had reported its departure. Then it tells the members to report their names again, because
+// a member may have been taken for dead while it kept its clients.
+func (d *decider) sweep(ctx context.Context) (err error) {
+	for from := lowestName; from != ""; {
+		if from, err = d.sweepPage(ctx, from); err != nil {
+			return err
+		}
+	}
+	members, _ := d.observeMembers()
+	_, err = d.askAll(ctx, members, question{ReportAll: true})
+	return err
+}
+
+// lowestName is not above any name.
+const lowestName = min(userPrefix, keyPrefix)
+
+// sweepPage decides about the names that begin at "from". It returns the name at which the next
+// page begins, or "" after the last page.
+func (d *decider) sweepPage(ctx context.Context, from string) (next string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
+	defer cancel()
+	items, err := d.cfg.Items.ListItems(ctx, recordSet, from, "", batchNames)
+	if err != nil {
+		return "", fmt.Errorf("read from the store: %w", err)
+	}
+	var b batch
+	for i := 0; i < len(items) && !b.isFull(); i++ {
+		if r := parseRecord(items[i].Name, &items[i]); r.isPresent() || !r.isAppended {
+			b.add(change{Name: []byte(r.name)})
+		}
+		next = store.NameAfter(items[i].Name)
+	}
+	if len(b.changes) == 0 {
+		return next, nil
+	}
+	undecided, err := d.decide(ctx, b.changes)
+	return next, cmp.Or(err, undecided)
+}

@@ -1,0 +1,180 @@
+// Package webhook sends the events of package events to the backend, in requests that follow the
+// Standard Webhooks specification.
+//
+// Only the leader of package events sends. It reads a batch of events after a position that is
+// saved in the store, repeats the request until the backend accepts it, and then saves the new
+// position. So events arrive in order and at least once, and any node can take over at any time.
+package webhook
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Endpoint is the receiver of the requests.
+type Endpoint struct {
+	URL     string        // if empty, nothing is sent
+	Keys    [][]byte      // a request has one signature for each key
+	Timeout time.Duration // for one request
+}
+
+// Store is the part of the store that a Sender uses.
+type Store interface {
+	store.Items
+	Info(ctx context.Context, key string) (store.Info, error)
+	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
+}
+
+// Config configures a Sender. All fields are required.
+type Config struct {
+	Endpoint     func() Endpoint // returns the current settings
+	Store        Store
+	StoreTimeout time.Duration
+	IsLeader     func() bool
+	Appended     <-chan struct{} // signals new events; without a signal they are found within a second
+	UserAgent    string
+	Stats        *Stats
+	Log          *slog.Logger
+}
+
+// Sender delivers events to the webhook.
+type Sender struct {
+	cfg      Config
+	client   *http.Client
+	reloaded chan struct{} // capacity 1
+
+	// Only Run uses the following fields.
+	position int64  // the ID of the last delivered message, which the store may not have yet
+	batch    *batch // kept until it is delivered, so that every attempt has the same ID and body
+	limit    int    // the most events in a batch
+	failures int    // consecutive failed attempts
+}
+
+// New returns a Sender. Call Run to start it.
+func New(cfg Config) *Sender {
+	return &Sender{cfg: cfg, client: newClient(), reloaded: make(chan struct{}, 1), limit: maxBatchEvents}
+}
+
+// Reload makes a sender that waits after a failure try again at once, with the current settings.
+func (s *Sender) Reload() {
+	select {
+	case s.reloaded <- struct{}{}:
+	default: // A signal is already pending.
+	}
+}
+
+// pollInterval is how often an idle sender checks whether it is the leader and has events to send.
+const pollInterval = time.Second
+
+// Run sends events while this node is the leader. It returns when ctx ends.
+func (s *Sender) Run(ctx context.Context) {
+	defer s.client.CloseIdleConnections()
+	for ctx.Err() == nil {
+		endpoint := s.cfg.Endpoint()
+		if endpoint.URL == "" || !s.cfg.IsLeader() {
+			s.standBy()
+			s.sleep(ctx, pollInterval, s.cfg.Appended)
+			continue
+		}
+		switch isIdle, err := s.sendNext(ctx, endpoint); {
+		case ctx.Err() != nil:
+		case err != nil:
+			s.backOff(ctx, err)
+		default:
+			s.noteSuccess()
+			if isIdle {
+				s.sleep(ctx, pollInterval, s.cfg.Appended)
+			}
+		}
+	}
+}
+
+// standBy forgets the state of a sender that is no longer in charge.
+func (s *Sender) standBy() {
+	s.batch, s.failures, s.limit = nil, 0, maxBatchEvents
+	s.cfg.Stats.failure.Store(nil)
+	s.cfg.Stats.oldest.Store(0)
+}
+
+// sendNext makes one attempt to deliver the next batch. It reports whether there was none.
+func (s *Sender) sendNext(ctx context.Context, endpoint Endpoint) (isIdle bool, err error) {
+	if err := s.prepareBatch(ctx); err != nil {
+		return false, err
+	}
+	b := s.batch
+	if b == nil {
+		s.cfg.Stats.oldest.Store(0)
+		return true, nil
+	}
+	s.cfg.Stats.oldest.Store(b.oldest.UnixMilli())
+	if len(b.events) == 0 { // The batch has only messages that are not events.
+		s.position, s.batch = b.last, nil
+		return false, s.save(ctx, nil)
+	}
+	attempt := &Attempt{Time: time.Now(), After: b.after, Last: b.last}
+	if attempt.Status, err = s.post(ctx, endpoint, b); err != nil {
+		s.cfg.Stats.Failed.Add(1)
+		attempt.Error = err.Error()
+		if attempt.Status == http.StatusRequestEntityTooLarge && len(b.events) > 1 {
+			s.batch, s.limit = nil, len(b.events)/2
+		}
+		_ = s.save(ctx, attempt) // The failed request is the error that matters.
+		return false, err
+	}
+	s.cfg.Stats.countDelivery(b)
+	if b.losses > 0 {
+		s.cfg.Log.Warn("events were removed before the webhook got them; it was sent events.lost")
+	}
+	s.position, s.batch = b.last, nil
+	return false, s.save(ctx, attempt)
+}
+
+func (s *Sender) noteSuccess() {
+	if s.failures > 0 {
+		s.cfg.Log.Info("the webhook works again", "failures", s.failures)
+	}
+	s.failures = 0
+	s.cfg.Stats.failure.Store(nil)
+}
+
+// The wait after a failure doubles from minBackoff to maxBackoff.
+const (
+	minBackoff = 500 * time.Millisecond
+	maxBackoff = 30 * time.Second
+)
+
+// backOff records a failure, and waits until the next attempt is due. It returns early after a
+// reload, or if this node is no longer the leader.
+func (s *Sender) backOff(ctx context.Context, err error) {
+	backoff := min(minBackoff<<min(s.failures, 10), maxBackoff)
+	wait := max(backoff/2+rand.N(backoff/2), requestedWait(err))
+	s.failures++
+	// Log the first failures and then ever fewer of them, and each new cause.
+	if before := s.cfg.Stats.failure.Swap(&err); s.failures&(s.failures-1) == 0 || (*before).Error() != err.Error() {
+		s.cfg.Log.Warn("events are not delivered to the webhook", "err", err, "failures", s.failures, "retry_in", wait.Round(time.Millisecond))
+	}
+	for due := time.Now().Add(wait); time.Now().Before(due) && s.cfg.IsLeader(); {
+		if !s.sleep(ctx, min(time.Until(due), pollInterval), nil) {
+			return
+		}
+	}
+}
+
+// sleep reports whether the given time has passed. It returns early if ctx ends, after a reload, or
+// if "wake" receives a value.
+func (s *Sender) sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+	case <-s.reloaded:
+	case <-wake:
+	}
+	return false
+}
