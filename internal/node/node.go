@@ -40,6 +40,7 @@ import (
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
 	"gopush/internal/records"
+	"gopush/internal/users"
 	"gopush/internal/web"
 )
 
@@ -68,6 +69,7 @@ type Node struct {
 	hub           *channel.Hub
 	keys          keyService // the cluster if there is one, otherwise hub
 	gateway       *gateway.Gateway
+	users         *users.Service
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -120,13 +122,17 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	if err = n.openKeys(ctx, cfg); err != nil {
 		return err
 	}
+	if err = n.openUsers(ctx, cfg); err != nil {
+		return err
+	}
 	if err = n.openTokens(ctx, cfg); err != nil {
 		return err
 	}
 	n.openRecords(cfg)
-	if n.gateway, err = gateway.New(n.gatewayConfig(cfg)); err != nil {
+	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}
+	n.connectUsers()
 	n.drain = &drain{name: n.name, gateway: n.gateway, member: n.member, settings: n.settings, log: n.log}
 	n.monitor = &monitor{
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,

@@ -51,6 +51,10 @@ const (
 /v1/stats/live              read     (read)   (admin)  (admin)  (admin)
 /v1/status                  read     (read)   (admin)  (admin)  (admin)
 /v1/sub/{key}               admin    (admin)  (admin)  (admin)  (admin)
+/v1/users/online            read     (read)   read     (admin)  (admin)
+/v1/users/{user}            read     (read)   (admin)  (admin)  (admin)
+/v1/users/{user}/connections (admin) (admin)  (admin)  (admin)  admin
+/v1/users/{user}/tokens     (admin)  (admin)  (admin)  (admin)  admin
 /v1/why                     read     (read)   (admin)  (admin)  (admin)
 `
 	opsRights = `

@@ -12,8 +12,9 @@ import (
 func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
+	routes := append(n.admin.Routes(), n.users.Routes(n.admin.ConnectionsOf)...)
 	// A subscription reveals payloads, so it needs the admin right.
-	return append(n.admin.Routes(), web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
+	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }
 
 // publicStreams returns the routes of the public listener ln for subscriptions that begin with a
