@@ -32,6 +32,9 @@ type Config struct {
 	// Messages are then stored without it. HasOldNodes may be nil, and must not block.
 	HasOldNodes func() bool
 
+	// ReservedKey, if not empty, is a key that accepts only pushes with message.Push.ByNode.
+	ReservedKey string
+
 	MaxKeyBytes          int           // default: message.MaxKeyBytes
 	MaxMessageBytes      int           // default: 1 MiB
 	MaxSubscribersPerKey int           // default: unlimited
@@ -96,6 +99,7 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 		initial, h.clock.epoch.invalidateClaims = notClaimed, h.table.invalidateClaims
 	}
 	h.table.init(h.clock.lowerBound.Load(), initial)
+	h.limits.reservedKey = cfg.ReservedKey
 	h.SetLimits(cfg.MaxKeyBytes, cfg.MaxMessageBytes, cfg.MaxSubscribersPerKey)
 	h.emitter.stats, h.emitter.patterns.maxPatterns = &h.Stats, cfg.MaxPatterns
 	h.loader.init(&cfg)

@@ -9,6 +9,8 @@ import (
 
 // limits contains the settings that may be reloaded while the hub runs.
 type limits struct {
+	reservedKey string // Config.ReservedKey; never changes
+
 	maxKeyBytes     atomic.Int64 // the setting max_key_bytes
 	maxMessageBytes atomic.Int64 // the setting max_message_bytes
 	maxSubscribers  atomic.Int64 // the setting max_subscribers_per_key; 0 means no limit
@@ -23,8 +25,14 @@ func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) 
 }
 
 func (l *limits) checkPush(p *message.Push) error {
+	if p.ByNode {
+		return nil // The limits are for backends and clients.
+	}
 	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
 		return err
+	}
+	if p.Key == l.reservedKey {
+		return fmt.Errorf("%w: only nodes may push to %s while events are on", message.ErrKey, p.Key)
 	}
 	if p.IDs != (message.IDRange{}) && p.Expire == 0 {
 		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrIDTooLow)
