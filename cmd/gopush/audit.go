@@ -49,6 +49,9 @@ func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		if e.More > 0 {
 			keys += fmt.Sprintf(" and %d more", e.More)
 		}
+		if e.User != "" {
+			keys = strings.TrimSpace(keys + " user " + e.User)
+		}
 		rows[i] = []string{e.Time.Local().Format(time.DateTime), e.By, e.Address, e.Node, e.Action, keys, e.Reason, formatResult(e.Result)}
 	}
 	if err := printTable(app.Stdout, []string{"TIME", "BY", "ADDRESS", "NODE", "ACTION", "KEYS", "REASON", "RESULT"}, rows); err != nil {

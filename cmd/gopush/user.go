@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/client"
+	"gopush/internal/message"
+	"gopush/internal/users"
+)
+
+type userCmd struct {
+	Status     userStatusCmd     `cmd:"" help:"Show whether a user is online, and list the user's connections."`
+	Disconnect userDisconnectCmd `cmd:"" help:"Close a user's connections on all nodes. The user's tokens stay valid."`
+	Revoke     userRevokeCmd     `cmd:"" help:"Revoke all tokens that a user has now, including JWTs, and close the user's connections."`
+}
+
+// Help returns the text that is printed after the command's description.
+func (*userCmd) Help() string {
+	return `A connection belongs to the user that its token names, for example in the claim sub of a JWT. Any node answers for the whole cluster.
+
+    gopush user status 42
+    gopush user disconnect 42
+    gopush user revoke 42
+
+Tokens that are issued after a revocation are valid. To ban a user, first make your backend stop issuing tokens to the user, and then revoke.
+`
+}
+
+// userArg is the argument of the commands below gopush user.
+type userArg struct {
+	User string `arg:"" help:"ID of the user."`
+}
+
+// Validate is called by kong.
+func (a *userArg) Validate() error { return message.CheckUser(a.User) }
+
+type userStatusCmd struct {
+	userArg    `embed:""`
+	queryFlags `embed:""`
+}
+
+// Run prints the status and the connections of the user.
+func (c *userStatusCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
+	var details users.Details
+	// Dots are encoded too, so that proxies do not take the user ".." for a part of the path.
+	path := "/v1/users/" + strings.ReplaceAll(url.PathEscape(c.User), ".", "%2E")
+	if printed, err := c.query(ctx, app, line, path, &details); printed || err != nil {
+		return err
+	}
+	if err := printUser(app.Stdout, &details, time.Now()); err != nil {
+		return err
+	}
+	return printIncompleteNote(app.Stderr, details.Missing, details.Next, "only the newest connections are listed")
+}
+
+func printUser(out io.Writer, d *users.Details, now time.Time) error {
+	state := "offline, and has not been seen recently"
+	switch {
+	case d.Online:
+		state = "online"
+	case d.LastSeen != nil:
+		state = fmt.Sprintf("offline, last seen %s ago (%s)", formatAge(now.Sub(*d.LastSeen)), d.LastSeen.Local().Format(time.DateTime))
+	case d.LastSeenError != "":
+		state = "offline; when the user was last seen is unknown: " + escapeCell(d.LastSeenError)
+	}
+	if _, err := fmt.Fprintf(out, "user %q is %s\n", d.User, state); err != nil || len(d.Connections) == 0 {
+		return err
+	}
+	return printConnections(out, d.Connections, now)
+}
+
+// userAction holds the argument and the flags of the commands that close a user's connections.
+type userAction struct {
+	userArg    `embed:""`
+	adminFlags `embed:""`
+}
+
+// call calls the given method of a publisher for the user.
+func (c *userAction) call(ctx context.Context, line commandLine, method func(*client.Publisher, context.Context, string) (client.Disconnection, error)) (client.Disconnection, error) {
+	if err := line.checkUTF8(); err != nil {
+		return client.Disconnection{}, err
+	}
+	publisher, err := newPublisher(c.Admin, c.APIKey, &c.TLS, -1)
+	if err != nil {
+		return client.Disconnection{}, err
+	}
+	done, err := method(publisher, ctx, c.User)
+	if isOlderNode(err) {
+		return done, fmt.Errorf("%w; an older version of gopush does not know about users", err)
+	}
+	return done, c.addAdvice(ctx, err)
+}
+
+type userDisconnectCmd struct {
+	userAction `embed:""`
+}
+
+// Run closes the connections of the user. It fails if some of them may still be open.
+func (c *userDisconnectCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
+	done, err := c.call(ctx, line, (*client.Publisher).DisconnectUser)
+	if err != nil {
+		return err
+	}
+	if _, err = fmt.Fprintf(app.Stdout, "closed %s\n", formatCount(done.Closed, "connection")); err == nil && len(done.Missing) > 0 {
+		err = errors.New("the user may still be connected to the nodes that have not answered: " + strings.Join(done.Missing, ", "))
+	}
+	return err
+}
+
+type userRevokeCmd struct {
+	userAction `embed:""`
+}
+
+// Run revokes the tokens of the user.
+func (c *userRevokeCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
+	done, err := c.call(ctx, line, (*client.Publisher).RevokeUser)
+	if err != nil {
+		return err
+	}
+	for _, node := range done.Missing {
+		fmt.Fprintf(app.Stderr, "gopush: node %s has not answered: it will read the revocation from the store\n", escapeCell(node))
+	}
+	_, err = fmt.Fprintf(app.Stdout, "revoked the tokens of user %q, closed %s\n", c.User, formatCount(done.Closed, "connection"))
+	return err
+}
