@@ -14,6 +14,7 @@ import (
 	"gopush/internal/fair"
 	"gopush/internal/gateway/poll"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/records"
 	"gopush/internal/trust"
 )
@@ -105,6 +106,9 @@ type Limits struct {
 	// MaxPublishFrame is the maximum size of a WebSocket message with which a client publishes. It
 	// is 0 if clients may not publish.
 	MaxPublishFrame int
+
+	// Namespaces gives each key's policy for slow clients, and its recovery mode. It may be nil.
+	Namespaces *namespace.Table
 
 	SlowConsumers []SlowConsumers // policies by key prefix; the default is SlowClose
 
