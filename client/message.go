@@ -23,6 +23,18 @@ type Message struct {
 	// Text is true if Payload is text, and false if it is a JSON value. A pushed JSON string, "hi",
 	// arrives as the text hi.
 	Text bool
+
+	Sender *Sender           // the client that published the message; nil if a backend pushed it
+	Tags   map[string]string // labels that a backend has set; nil if there are none
+}
+
+// Sender identifies the client that published a message. The server takes it from the client's
+// credentials, so a client cannot publish under another name.
+type Sender struct {
+	User    string          `json:"user"`               // empty for an anonymous client
+	Client  string          `json:"client"`             // the ID of the client's connection
+	Info    json.RawMessage `json:"info,omitempty"`     // from the client's connection token, or nil
+	KeyInfo json.RawMessage `json:"key_info,omitempty"` // from the client's token for the key, or nil
 }
 
 // Gap reports that stored messages were trimmed, expired or deleted before this client received
@@ -42,6 +54,9 @@ func decodeMessage(key string, data []byte) (Message, error) {
 		Mid  int64           `json:"mid"`
 		GID  int             `json:"gid"`
 		Prev int64           `json:"prev"`
+
+		Sender *Sender           `json:"sender"`
+		Tags   map[string]string `json:"tags"`
 	}
 	if err := json.Unmarshal(data, &wire); err != nil {
 		return Message{}, fmt.Errorf("%w: message: %w", errProtocol, err)
@@ -50,6 +65,7 @@ func decodeMessage(key string, data []byte) (Message, error) {
 		return Message{}, fmt.Errorf("%w: message without mid or msg", errProtocol)
 	}
 	m := Message{Key: key, ID: message.FormatID(wire.Mid), Mid: wire.Mid, Prev: wire.Prev, GID: wire.GID, Payload: wire.Msg}
+	m.Sender, m.Tags = wire.Sender, wire.Tags
 	if wire.Msg[0] != '"' {
 		return m, nil
 	}

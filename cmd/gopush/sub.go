@@ -21,18 +21,19 @@ import (
 	"gopush/client"
 	"gopush/internal/charset"
 	"gopush/internal/config"
+	"gopush/internal/message"
 )
 
 // maxWireBytes is enough for the largest message that a node can be configured to accept. That
-// message has 64 MiB, and JSON can encode each of its bytes as six bytes.
-const maxWireBytes = 6*64<<20 + 1<<10
+// message has 64 MiB besides its sender and tags, and JSON can encode each byte as six bytes.
+const maxWireBytes = 6*(64<<20+message.MaxMetaBytes) + 1<<10
 
 type subCmd struct {
 	Keys      []string        `arg:"" name:"key" help:"Keys to subscribe to. Each key uses its own connection."`
 	Addr      string          `default:"127.0.0.1:6969" placeholder:"ADDR" help:"Public listener of a node: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT (${default}). For a cluster, give several addresses separated by commas. If a node is unreachable, the command tries the next address."`
 	Token     string          `env:"GOPUSH_TOKEN" placeholder:"TOKEN" help:"Token for the keys, if the node requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 	After     string          `placeholder:"ID" help:"Begin after the message with this ID. With 0, begin with the oldest stored message. Default: only new messages."`
-	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload."`
+	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload, and with sender and tags if the message has them."`
 	Count     int             `short:"n" placeholder:"N" help:"Exit after N messages. 0 means no limit."`
 	Heartbeat config.Duration `default:"30s" help:"Time between heartbeats, 30s to 1d."`
 
@@ -179,10 +180,12 @@ func formatJSON(m client.Message) string {
 		payload = encodeJSON(string(m.Payload))
 	}
 	return string(encodeJSON(struct {
-		ID      string          `json:"id"`
-		Key     string          `json:"key"`
-		Payload json.RawMessage `json:"payload"`
-	}{m.ID, m.Key, payload}))
+		ID      string            `json:"id"`
+		Key     string            `json:"key"`
+		Payload json.RawMessage   `json:"payload"`
+		Sender  *client.Sender    `json:"sender,omitempty"`
+		Tags    map[string]string `json:"tags,omitempty"`
+	}{m.ID, m.Key, payload, m.Sender, m.Tags}))
 }
 
 // encodeJSON encodes v without HTML escaping. It panics if v cannot be encoded.

@@ -3,6 +3,8 @@ package message
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 )
@@ -12,6 +14,9 @@ import (
 //
 //	{"msg":PAYLOAD,"mid":MID,"gid":GID}
 //	{"msg":PAYLOAD,"mid":MID,"gid":GID,"prev":PREV}    if prev is set
+//
+// Unless asString is set, the members of Meta.AppendMembers follow. The oldest clients, which need
+// asString, get exactly the members that they know.
 //
 // PAYLOAD depends only on the payload, its form and asString. A payload that is exactly one JSON
 // value is compacted, and any other payload becomes a JSON string. A payload of form Fields becomes
@@ -29,6 +34,49 @@ func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
 	if prev {
 		dst = append(dst, `,"prev":`...)
 		dst = strconv.AppendInt(dst, m.Prev, 10)
+	}
+	if !asString {
+		dst = m.Meta.AppendMembers(dst)
+	}
+	return append(dst, '}')
+}
+
+// AppendMembers appends m as further members of a JSON object, each with a comma before it:
+//
+//	,"sender":{"user":"42","client":"…","info":JSON,"key_info":JSON},"tags":{"NAME":"VALUE"}
+//
+// It leaves out the sender, info, key_info and tags if they are empty. m may be nil.
+func (m *Meta) AppendMembers(dst []byte) []byte {
+	if m == nil {
+		return dst
+	}
+	return appendTags(appendSender(dst, m.Sender), m.Tags)
+}
+
+func appendSender(dst []byte, s *Sender) []byte {
+	if s == nil {
+		return dst
+	}
+	dst = appendString(append(dst, `,"sender":{"user":`...), []byte(s.User), false)
+	dst = appendString(append(dst, `,"client":`...), []byte(s.Client), false)
+	if s.Info != "" {
+		dst = appendValue(append(dst, `,"info":`...), []byte(s.Info), false)
+	}
+	if s.KeyInfo != "" {
+		dst = appendValue(append(dst, `,"key_info":`...), []byte(s.KeyInfo), false)
+	}
+	return append(dst, '}')
+}
+
+func appendTags(dst []byte, tags map[string]string) []byte {
+	if len(tags) == 0 {
+		return dst
+	}
+	separator := `,"tags":{`
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		dst = appendString(append(dst, separator...), []byte(name), false)
+		dst = appendString(append(dst, ':'), []byte(tags[name]), false)
+		separator = ","
 	}
 	return append(dst, '}')
 }

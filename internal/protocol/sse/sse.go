@@ -14,7 +14,9 @@ import (
 
 // appendMessage appends a message as a JSON object, without a newline:
 //
-//	{"id":"1797964219429-7236","key":"hello","msg":…}
+//	{"id":"1797964219429-7236","key":"hello","msg":…,"sender":{…},"tags":{…}}
+//
+// Most messages have neither a sender nor tags.
 func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	from := len(dst)
 	dst = append(dst, `{"id":"`...)
@@ -22,7 +24,7 @@ func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	dst = append(dst, `","key":`...)
 	dst = message.AppendKey(dst, key)
 	dst = append(dst, `,"msg":`...)
-	dst = m.AppendMsg(dst)
+	dst = m.Meta.AppendMembers(m.AppendMsg(dst))
 	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
