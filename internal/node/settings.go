@@ -104,7 +104,7 @@ func (s *settings) quotaLimits() quota.Limits {
 	cfg := s.config()
 	return quota.Limits{
 		Rate: cfg.ClientPublishRate, Bytes: int(cfg.ClientPublishBytes), Reserve: cfg.BackendReserve,
-		MaxMessageBytes: int(cfg.MaxMessageBytes),
+		MaxMessageBytes: int(cfg.MaxMessageBytes), Namespaces: s.namespaces(),
 	}
 }
 

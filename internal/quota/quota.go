@@ -5,7 +5,9 @@
 //	           └───────── of one client ─────────┘        └── of all clients ──┘
 //
 // All connections of a user count as one client, and so do all anonymous connections from one
-// address. Each node of a cluster applies the limits separately.
+// address. Each node of a cluster applies the limits separately. A namespace that has limits of its
+// own also counts separately, so that typing events, for example, cannot use up the allowance for
+// chat messages.
 package quota
 
 import (
@@ -18,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/fair"
+	"gopush/internal/namespace"
 )
 
 // The errors of Admit. All are temporary. Each names the setting that caused it.
@@ -45,6 +48,9 @@ type Limits struct {
 
 	// MaxMessageBytes is added to the burst of Bytes, so that the largest message can pass.
 	MaxMessageBytes int
+
+	// Namespaces overrides Rate and Bytes for the keys of some namespaces. It may be nil.
+	Namespaces *namespace.Table
 }
 
 // Config holds the dependencies of a Limiter. All fields are required.
@@ -64,7 +70,7 @@ type Publish struct {
 	User    string       // empty for an anonymous client
 	Address fair.Address // where the connection comes from
 	Key     string
-	Bytes   int  // size of the payload
+	Bytes   int  // size of the payload, the sender and the tags
 	Stored  bool // whether the message takes space in the store
 }
 
@@ -136,6 +142,10 @@ func (l *Limiter) AdmitGroupWrite() error {
 
 func (l *Limiter) charge(p Publish, limits Limits) error {
 	id, cost := l.clientID(p), p.Bytes+len(p.Key)+messageOverhead
+	if own := limits.Namespaces.For(p.Key).PublishLimits; own.From.IsSet {
+		limits.Rate, limits.Bytes = own.Rate, own.Bytes
+		id = maphash.Comparable(l.seed, clientInNamespace{id, own.From.Prefix})
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	u := l.clients.get(id).drained(time.Since(l.started), limits)
@@ -151,6 +161,12 @@ func (l *Limiter) charge(p Publish, limits Limits) error {
 		l.clients.put(id, u)
 	}
 	return err
+}
+
+// clientInNamespace identifies the usage of a client in a namespace with limits of its own.
+type clientInNamespace struct {
+	client uint64
+	prefix string
 }
 
 // clientID returns the ID under which the usage of p's client is kept. It is a hash, so that long
