@@ -72,6 +72,16 @@ type Config struct {
 	JWTAudience      string   `group:"jwt" name:"jwt.audience" reload:"yes" placeholder:"TEXT" help:"Audience (aud) that JWTs must have. If empty, this claim is not checked."`
 	JWTIssuer        string   `group:"jwt" name:"jwt.issuer" reload:"yes" placeholder:"TEXT" help:"Issuer (iss) that JWTs must have. If empty, this claim is not checked."`
 
+	// Events for the backend: docs/events.md.
+	Events               bool     `group:"events" help:"Store events for the backend, such as user.online, as messages of the key $gopush:events. Setting webhook.url also turns events on."`
+	EventsGrace          Duration `group:"events" default:"5s" min:"100ms" max:"1h" reload:"yes" help:"How long a user must have no connection before the event user.offline, and a key no subscriber before key.vacated. A client that returns within this time causes no event."`
+	WebhookURL           string   `group:"events" name:"webhook.url" reload:"yes" placeholder:"URL" help:"URL to which the events are sent, in signed POST requests (Standard Webhooks). If empty, no requests are sent. Turning events on or off needs a restart."`
+	WebhookSecret        Secret   `group:"events" name:"webhook.secret" reload:"yes" placeholder:"SECRET" help:"Secret with which requests to webhook.url are signed: whsec_ followed by the output of openssl rand -base64 32."`
+	WebhookSecretFile    string   `group:"events" name:"webhook.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of webhook.secret."`
+	WebhookOldSecret     Secret   `group:"events" name:"webhook.old-secret" reload:"yes" placeholder:"SECRET" help:"Previous value of webhook.secret. Requests carry a signature for each of the two secrets, so that you can change the secret without failed requests."`
+	WebhookOldSecretFile string   `group:"events" name:"webhook.old-secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of webhook.old_secret. It may be empty."`
+	WebhookTimeout       Duration `group:"events" name:"webhook.timeout" default:"15s" min:"10ms" max:"5m" reload:"yes" help:"How long the node waits for the response to a webhook request. After this time, it tries again."`
+
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist."`
 	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit) or redis (shared by the nodes of a cluster)."`

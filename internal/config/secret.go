@@ -43,6 +43,7 @@ func (f *Flags) readSecrets(l *loader) {
 	}
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
 	f.readClusterSecrets(l)
+	c.readWebhookSecrets(l)
 }
 
 // readClusterSecrets reads and normalizes the cluster secret, so that all nodes get the same bytes.

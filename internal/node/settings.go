@@ -45,7 +45,7 @@ func (s *settings) use(cfg *config.Config) {
 		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
 	}
 	s.trust.RequireKeyOnLoopback(cfg.APIKeysOnLoopback)
-	next.Namespaces = cfg.NamespaceTable()
+	next.Namespaces = cfg.NamespaceTable(eventNamespaces(cfg)...)
 	s.web.Store(next)
 	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
