@@ -10,8 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"gopush/internal/jwtkey"
+	"gopush/internal/message"
 )
 
 // claims holds the JWT claims that backends of Centrifuge clients put into tokens. All other claims
@@ -22,6 +24,7 @@ type claims struct {
 	Audience  audience
 	NotBefore *date
 	ExpiresAt *date
+	IssuedAt  date // 0 if the claim is missing or cannot be read
 	// If set, ExpireAt replaces exp as the time at which the connection or subscription ends. A
 	// value of 0 means never.
 	ExpireAt   *date
@@ -30,20 +33,26 @@ type claims struct {
 	Channel    jwtkey.Text // the key to subscribe to; only subscription tokens have this claim
 	Channels   stringList
 	Subs       subscriptions
+	Meta       json.RawMessage // only the hooks of the backend see it
+	Override   Override
 }
 
 // parseClaims reads the payload of a token.
 func parseClaims(payload []byte) (*claims, error) {
 	var members struct {
-		Sub, Iss, Aud, Nbf, Exp, Info, B64Info, Channel, Channels, Subs json.RawMessage
+		Sub, Iss, Aud, Nbf, Exp, Info, B64Info, Channel, Channels, Subs, Iat, Meta json.RawMessage
 
+		Override Override
 		ExpireAt json.RawMessage `json:"expire_at"`
 	}
 	if json.Unmarshal(payload, &members) != nil {
 		return nil, withDetail(ErrMalformed, "its payload is not a JSON object")
 	}
 	const text, seconds = "a string", "a time in seconds since 1970"
-	c := &claims{Info: members.Info}
+	c := &claims{Info: members.Info, Meta: members.Meta, Override: members.Override}
+	if members.Iat != nil {
+		_ = c.IssuedAt.UnmarshalJSON(members.Iat) // Like a missing iat, it counts as before every revocation.
+	}
 	for _, claim := range []struct {
 		name  string
 		value json.RawMessage
@@ -63,6 +72,15 @@ func parseClaims(payload []byte) (*claims, error) {
 	} {
 		if claim.value != nil && json.Unmarshal(claim.value, claim.into) != nil {
 			return nil, withDetail(ErrMalformed, "its claim %s is not %s", claim.name, claim.want)
+		}
+	}
+	// The decoder replaces invalid UTF-8, which could give different users the same ID.
+	if !utf8.Valid(members.Sub) {
+		return nil, withDetail(ErrMalformed, "its claim sub is not UTF-8")
+	}
+	if c.Subject != "" {
+		if err := message.CheckUser(string(c.Subject)); err != nil {
+			return nil, withDetail(ErrMalformed, "claim sub: %v", err)
 		}
 	}
 	return c, nil
@@ -157,33 +175,23 @@ func (c *claims) expires(now time.Time) (time.Time, error) {
 	return end.time(), nil
 }
 
-// channels returns the keys that the server subscribes the client to, each once.
+// channels returns the keys that the server subscribes the client to, sorted and each once. As in
+// Centrifugo, the claim subs replaces the claim channels.
 func (c *claims) channels() []string {
-	keys := slices.AppendSeq(slices.Clone([]string(c.Channels)), maps.Keys(c.Subs))
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	if len(c.Subs) > 0 {
+		return slices.Sorted(maps.Keys(c.Subs))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(c.Channels)))
 }
 
-// data returns the member "data" or "b64data" of each entry in the claim subs, as compact JSON, by
-// key.
-func (c *claims) data() (all map[string]json.RawMessage) {
+// options returns the options of each key in the claim subs, or nil if there are no keys.
+func (c *claims) options() map[string]Options {
+	if len(c.Subs) == 0 {
+		return nil
+	}
+	all := make(map[string]Options, len(c.Subs))
 	for key, text := range c.Subs {
-		var entry struct {
-			Data    json.RawMessage
-			B64Data string
-		}
-		if json.Unmarshal(text, &entry) != nil {
-			continue
-		}
-		if decoded, err := jwtkey.DecodeBase64(entry.B64Data); err == nil && len(decoded) > 0 {
-			entry.Data = decoded
-		}
-		if data := compactJSON(entry.Data); data != nil {
-			if all == nil {
-				all = map[string]json.RawMessage{}
-			}
-			all[key] = data
-		}
+		all[key] = parseOptions(text)
 	}
 	return all
 }
@@ -202,6 +210,9 @@ func (c *claims) info() (json.RawMessage, error) {
 
 // compactJSON returns value on one line, or nil if it is empty, null or not JSON.
 func compactJSON(value []byte) json.RawMessage {
+	if len(value) == 0 {
+		return nil
+	}
 	var line bytes.Buffer
 	if json.Compact(&line, value) != nil || line.String() == "null" {
 		return nil

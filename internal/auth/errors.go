@@ -24,8 +24,12 @@ var (
 	ErrTooEarly  = withDetail(message.ErrToken, "it is not valid yet")
 	ErrKind      = withDetail(message.ErrToken, "it is the wrong kind of token")
 	ErrOtherKey  = withDetail(message.ErrToken, "it is for another key")
-	ErrOtherUser = withDetail(message.ErrToken, "its claim sub is not the user of the connection")
+	ErrOtherUser = message.ErrOtherUser
+	ErrRevoked   = withDetail(message.ErrToken, "the tokens of its user were revoked")
 )
+
+// ErrNotAllowed means that the key is closed to the client, whatever token for the key it sends.
+var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the setting rules does not allow it")
 
 // ErrKeySet means that a token cannot be verified now, because the keys of the identity provider
 // are not available. It does not wrap message.ErrToken: the client may try again.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -37,15 +38,20 @@ type JWTConfig struct {
 	// OnWithdraw is called when a change of the signing keys, issuer or audience has invalidated
 	// tokens that were accepted before (see JWT.Trusts). It must not block.
 	OnWithdraw func()
+	// Revoked reports whether the tokens that were issued to user at the given Unix time have been
+	// revoked. It must not block, and may be nil. It also applies to the registered tokens of a
+	// Tokens that accepts these JWTs.
+	Revoked func(user string, issuedAt int64) bool
 }
 
 // JWT checks JSON Web Tokens with the claims that backends of Centrifuge clients use. Its keys can
 // be replaced while it is in use.
 type JWT struct {
-	now        func() time.Time // set by NewJWT and never changed, like the next three fields
+	now        func() time.Time // set by NewJWT and never changed, like the next four fields
 	client     *http.Client
 	log        *slog.Logger
 	onWithdraw func()
+	revoked    func(user string, issuedAt int64) bool
 
 	keys    atomic.Pointer[jwtKeys]
 	signers signers
@@ -54,7 +60,7 @@ type JWT struct {
 // NewJWT returns a JWT that checks tokens by cfg. It fails if cfg.PublicKey contains no key. It
 // does not fetch cfg.JWKSURL yet.
 func NewJWT(cfg JWTConfig) (*JWT, error) {
-	j := &JWT{now: cfg.Now, client: secureClient(cfg.Client), log: cfg.Log, onWithdraw: cfg.OnWithdraw}
+	j := &JWT{now: cfg.Now, client: secureClient(cfg.Client), log: cfg.Log, onWithdraw: cfg.OnWithdraw, revoked: cfg.Revoked}
 	if j.now == nil {
 		j.now = time.Now
 	}
@@ -88,8 +94,44 @@ type Connection struct {
 	Info   json.RawMessage
 	Signer Signer // identifies the signing key, issuer and audience of the token
 
+	IssuedAt int64              // in Unix seconds; 0 if the token does not say
+	Meta     json.RawMessage    // single-line JSON that only the backend's hooks see, or nil
+	Subs     map[string]Options // the options of those keys in Channels that have any
+
 	// Data maps each key in the claim subs to the member "data" of its entry, as compact JSON.
 	Data map[string]json.RawMessage
+}
+
+// Identity returns the identity of the client.
+func (c *Connection) Identity() message.Identity {
+	identity := message.Identity{User: c.User, Info: string(c.Info)}
+	if c.User != "" {
+		identity.IssuedAt = c.IssuedAt
+	}
+	return identity
+}
+
+// IsQuick reports whether checking token takes only microseconds and cannot block. That is true for
+// a short token that is signed with a shared secret.
+func (j *JWT) IsQuick(token string) bool {
+	const maxQuickBytes = 2 << 10
+	if len(token) > maxQuickBytes {
+		return false
+	}
+	// Nearly all libraries write one of these headers for HS256, which saves decoding it.
+	header, _, _ := strings.Cut(token, ".")
+	switch header {
+	case "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9", "eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzI1NiJ9", "eyJhbGciOiJIUzI1NiJ9":
+		return true
+	}
+	t, err := parseJWS(token)
+	return err != nil || t.isSymmetric()
+}
+
+// isRevoked reports whether the tokens that were issued to user at the given Unix time have been
+// revoked. j may be nil.
+func (j *JWT) isRevoked(user string, issuedAt int64) bool {
+	return j != nil && j.revoked != nil && user != "" && j.revoked(user, issuedAt)
 }
 
 // Connection checks a connection token. If the token is invalid, the error wraps message.ErrToken
@@ -103,7 +145,17 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 	if c.Channel != "" {
 		return Connection{}, withDetail(ErrKind, "it has the claim channel, so it is a subscription token and cannot connect")
 	}
-	connection := Connection{User: string(c.Subject), Channels: c.channels(), Signer: signer, Data: c.data()}
+	connection := Connection{User: string(c.Subject), Channels: c.channels(), Signer: signer, Subs: c.options()}
+	connection.IssuedAt, connection.Meta = max(int64(c.IssuedAt), 0), compactJSON(c.Meta)
+	for key, o := range connection.Subs {
+		if o.Data == nil {
+			continue
+		}
+		if connection.Data == nil {
+			connection.Data = map[string]json.RawMessage{}
+		}
+		connection.Data[key] = o.Data
+	}
 	for _, key := range connection.Channels {
 		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 			return Connection{}, withDetail(ErrMalformed, "claim channels or subs: %v", err)
@@ -123,6 +175,9 @@ type Subscription struct {
 	Expires time.Time       // when the subscription ends without a new token; zero means never
 	Info    json.RawMessage // single-line JSON that other clients may see about this client, or nil
 	Signer  Signer          // identifies the signing key, issuer and audience of the token
+
+	IssuedAt int64 // in Unix seconds; 0 if the token does not say
+	Override Override
 }
 
 // Subscription checks a subscription token. It returns the same errors as Connection. The caller
@@ -132,7 +187,7 @@ func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, err
 	if err != nil {
 		return Subscription{}, err
 	}
-	s := Subscription{User: string(c.Subject), Key: string(c.Channel), Signer: signer}
+	s := Subscription{User: string(c.Subject), Key: string(c.Channel), Signer: signer, IssuedAt: max(int64(c.IssuedAt), 0), Override: c.Override}
 	if s.Key == "" {
 		return Subscription{}, withDetail(ErrKind, "it has no claim channel, so it is a connection token and cannot subscribe")
 	}
@@ -158,13 +213,14 @@ func (j *JWT) Peek(token string) (s Subscription, ok bool) {
 	if err != nil {
 		return s, false
 	}
-	s.User, s.Key = string(c.Subject), string(c.Channel)
+	s.User, s.Key, s.Override = string(c.Subject), string(c.Channel), c.Override
+	s.Info, _ = c.info()
 	s.Expires, _ = c.expires(j.now())
 	return s, true
 }
 
 // verify makes the checks that connection tokens and subscription tokens have in common: the
-// signature, the claim nbf, the issuer and the audience. It does not check the expiry.
+// signature, the claim nbf, the issuer, the audience and revocations. It does not check the expiry.
 func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error) {
 	t, err := parseJWS(token)
 	if err != nil {
@@ -188,6 +244,9 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 	if errors.Is(err, ErrWithdrawn) {
 		j.updateSigners()
 		signer, err = j.signers.signerFor(from)
+	}
+	if err == nil && j.isRevoked(string(c.Subject), max(int64(c.IssuedAt), 0)) {
+		return nil, 0, ErrRevoked
 	}
 	return c, signer, err
 }

@@ -21,6 +21,9 @@ import (
 // signer costs no memory. The expiry is in Unix seconds. The checksum is a hash of the first 16
 // bytes, and distinguishes a JWT from a registered token. For a token that never expires, the field
 // is the token's SHA-256 hash with only the signer written into it.
+//
+// The passes for identities and for the answers of hooks have the same layout. Their message.Proof
+// takes the place of the digest.
 
 const (
 	passSignerOffset  = 4
@@ -46,10 +49,37 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.VerifiedTok
 	}
 	hash := sha256.Sum256([]byte(token))
 	binary.BigEndian.PutUint32(hash[passSignerOffset:], uint32(s.Signer))
-	if s.Expires.IsZero() {
-		return message.VerifiedToken{Hash: hash}, nil
+	pass := jwtPass(hash, s.Expires, j.now())
+	if s.User != "" || s.Info != nil {
+		pass.Bearer = &message.Bearer{Identity: message.Identity{User: s.User, IssuedAt: s.IssuedAt}, KeyInfo: string(s.Info)}
 	}
-	return jwtPass(hash, s.Expires, j.now()), nil
+	return pass, nil
+}
+
+// IdentityPass returns the pass of a client that is known from a connection token or from the
+// connect hook. The pass opens no key by itself, and ends when c does.
+func (j *JWT) IdentityPass(c *Connection) message.VerifiedToken {
+	var hash [sha256.Size]byte
+	message.IdentityProof.Mark(&hash)
+	binary.BigEndian.PutUint32(hash[passSignerOffset:], uint32(c.Signer))
+	pass := jwtPass(hash, c.Expires, j.now())
+	pass.Bearer = &message.Bearer{Identity: c.Identity(), Meta: string(c.Meta)}
+	return pass
+}
+
+// BackendPass returns the pass for a subscription that the subscribe hook has allowed until the
+// given time, or without a limit if that time is zero. The parameter "identity" is the result of
+// IdentityPass or the zero value. The new pass ends no later than that one.
+func (j *JWT) BackendPass(identity message.VerifiedToken, expires time.Time) message.VerifiedToken {
+	if end, ok := jwtExpiry(identity); ok && (expires.IsZero() || end.Before(expires)) {
+		expires = end
+	}
+	var hash [sha256.Size]byte
+	copy(hash[:passExpiresOffset], identity.Hash[:])
+	message.BackendProof.Mark(&hash)
+	pass := jwtPass(hash, expires, j.now())
+	pass.Bearer = identity.Bearer
+	return pass
 }
 
 // IsWithdrawn reports whether tag identifies a JWT that Admit accepted and whose signer is no
@@ -58,13 +88,16 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.VerifiedTok
 // has to subscribe again.
 func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
-// jwtPass returns the VerifiedToken for a JWT with the given digest and expiry. The expiry must be
-// in the future.
+// jwtPass returns the VerifiedToken for a JWT with the given digest and expiry. The zero time means
+// that the token never expires.
 func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.VerifiedToken {
+	if expires.IsZero() {
+		return message.VerifiedToken{Hash: digest}
+	}
 	binary.BigEndian.PutUint64(digest[passExpiresOffset:], uint64(expires.Unix()))
 	checksum := sha256.Sum256(digest[:passSealOffset])
 	copy(digest[passSealOffset:], checksum[:])
-	return message.VerifiedToken{Hash: digest, RecheckIn: min(expires.Sub(now), MaxLifetime)}
+	return message.VerifiedToken{Hash: digest, RecheckIn: min(max(expires.Sub(now), 1), MaxLifetime)}
 }
 
 // Extend checks a JWT again that Admit has accepted, and returns the result with a new time for the

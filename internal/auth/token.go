@@ -89,14 +89,24 @@ func NewSharedTokens(store Store, now func() time.Time, notify func(key string, 
 // Register generates a URL-safe token from 159 random bits. Registering an existing token renews it
 // and changes its lifetime.
 func (t *Tokens) Register(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error) {
+	switch {
+	case token == "":
+		token = generateToken()
+	case message.CheckKey(token, MaxTokenBytes) != nil:
+		return "", time.Time{}, fmt.Errorf("%w: a token is 1 to %d bytes of UTF-8 without control characters", ErrRegister, MaxTokenBytes)
+	case IsUserToken(token):
+		return "", time.Time{}, fmt.Errorf("%w: tokens that begin with %s name a user, and only the node creates them", ErrRegister, userTokenPrefix)
+	}
+	return t.put(ctx, key, token, lifetime)
+}
+
+// put checks the lifetime and stores a token. Its errors never contain the token.
+func (t *Tokens) put(ctx context.Context, key, token string, lifetime time.Duration) (string, time.Time, error) {
 	if lifetime == 0 {
 		lifetime = DefaultLifetime
 	}
-	if token == "" {
-		token = generateToken()
-	}
-	if err := checkRegistration(token, lifetime); err != nil {
-		return "", time.Time{}, err
+	if lifetime < time.Second || lifetime > MaxLifetime {
+		return "", time.Time{}, fmt.Errorf("%w: lifetime is 1 to %d seconds", ErrRegister, int64(MaxLifetime.Seconds()))
 	}
 	expires := t.now().Add(lifetime)
 	if err := t.store.PutToken(ctx, key, hashOf(key, token), lifetime, expires); err != nil {
@@ -111,17 +121,6 @@ func generateToken() string {
 	// Make the token begin with a letter. On a command line, a leading dash would look like a flag.
 	b[0] &= 0x7f
 	return base64.RawURLEncoding.EncodeToString(b)
-}
-
-// checkRegistration validates a token and its lifetime. Its errors never contain the token.
-func checkRegistration(token string, lifetime time.Duration) error {
-	if message.CheckKey(token, MaxTokenBytes) != nil {
-		return fmt.Errorf("%w: a token is 1 to %d bytes of UTF-8 without control characters", ErrRegister, MaxTokenBytes)
-	}
-	if lifetime < time.Second || lifetime > MaxLifetime {
-		return fmt.Errorf("%w: lifetime is 1 to %d seconds", ErrRegister, int64(MaxLifetime.Seconds()))
-	}
-	return nil
 }
 
 // Check is like Admit, but for a single request. It returns the token's tag, a short identifier
@@ -153,7 +152,8 @@ func (t *Tokens) Admit(ctx context.Context, key, token string) (message.Verified
 	return t.admitRegistered(ctx, key, token)
 }
 
-func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.VerifiedToken, error) {
+// lookUp checks a token in the cache or the store, and renews it.
+func (t *Tokens) lookUp(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	hash, now, revocations := hashOf(key, token), t.now(), t.cache.revocations.Load()
 	if recheckIn, isCached := t.cache.lookup(key, hash, now); isCached {
 		t.cachedChecks.Add(1)

@@ -1,0 +1,173 @@
+package auth
+
+import (
+	"strings"
+
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// Action is something that a client wants to do with a key.
+type Action uint8
+
+const (
+	Subscribe Action = iota // receive new messages, and resume after a message
+	Publish
+	History // read stored messages without subscribing
+	Presence
+)
+
+// Request describes a client of a public listener that wants to perform an action on a key.
+type Request struct {
+	Action     Action
+	Key        string
+	User       string        // empty for an anonymous client
+	Proof      message.Proof // what the client has shown for Key
+	Centrifuge bool          // the client speaks the Centrifuge protocol, so the setting rules applies
+}
+
+// Verdict is the decision about a Request.
+type Verdict uint8
+
+const (
+	Denied     Verdict = iota // no token for the key would help
+	NeedsToken                // denied, but a token for the key would change that
+	// AskBackend means that a hook decides: the publish hook for Publish, and the subscribe hook for
+	// the other actions.
+	AskBackend
+	Allowed
+)
+
+// Err returns the reason for refusing a client with this verdict. It is nil for Allowed, and wraps
+// message.ErrToken otherwise.
+func (v Verdict) Err() error {
+	switch v {
+	case Allowed:
+		return nil
+	case NeedsToken:
+		return message.ErrToken
+	}
+	return ErrNotAllowed
+}
+
+// Access decides what the clients of public listeners may do, on every protocol. It is immutable,
+// and a reload replaces it. With the zero value, clients need a token for every key.
+type Access struct {
+	Namespaces *namespace.Table
+	// OpenByDefault means that all clients may read the keys for which no namespace sets a class. It
+	// stands for auth = none. Otherwise clients need a token for these keys.
+	OpenByDefault bool
+	IgnoreMarkers bool // "$" and "#" have no special meaning in keys
+	// HasUsers means that Centrifuge clients can have a user. Without users, nobody could read a key
+	// such as "room#1", so the marker "#" is ignored in keys for which no class is set.
+	HasUsers bool
+	Sealed   string // a key that no client may use, whatever its token says; may be empty
+}
+
+// Decide decides a request. It does not block or allocate.
+func (a *Access) Decide(r Request) Verdict {
+	grant, hasMarkers := a.grantFor(r)
+	if grant.Class == namespace.Nobody || a.IsSealed(r.Key) {
+		return Denied
+	}
+	marker := unmarked
+	if hasMarkers {
+		marker = markerOf(r.Key, grant.Prefix, r.User)
+	}
+	switch {
+	case (marker == excluded || grant.Class == namespace.Token) && r.Proof != message.TokenProof:
+		return NeedsToken
+	case grant.Class == namespace.Users && r.User == "" && marker != excluded:
+		return Denied
+	// The publish hook checks the content of messages, so no credential replaces it.
+	case grant.Class == namespace.Backend && (r.Action == Publish || marker != listed && r.Proof < message.BackendProof):
+		return AskBackend
+	}
+	return Allowed
+}
+
+// IsSealed reports whether key is closed to all clients, even to those that the server subscribes.
+func (a *Access) IsSealed(key string) bool { return key == a.Sealed && key != "" }
+
+// IsDefault reports whether no namespace says who may read key, so that the setting auth alone
+// decides for clients of all protocols but Centrifuge's.
+func (a *Access) IsDefault(key string) bool {
+	p := a.Namespaces.For(key)
+	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset
+}
+
+// Class returns the class of clients that may perform the action of r on its key, apart from
+// markers. The result is never namespace.Unset.
+func (a *Access) Class(r Request) namespace.Class {
+	grant, _ := a.grantFor(r)
+	return grant.Class
+}
+
+// UsesToken reports whether a token for the key of r changes any verdict for that client. It
+// ignores the Action and the Proof of r.
+func (a *Access) UsesToken(r Request) bool {
+	for r.Action = range Presence + 1 {
+		r.Proof = message.NoProof
+		without := a.Decide(r)
+		if r.Proof = message.TokenProof; a.Decide(r) != without {
+			return true
+		}
+	}
+	return false
+}
+
+// grantFor returns the grant that applies to r, with the node's default if no namespace has one. It
+// also reports whether markers have a meaning for r.
+func (a *Access) grantFor(r Request) (grant namespace.Grant, hasMarkers bool) {
+	policy := a.Namespaces.For(r.Key)
+	grants := &policy.Access
+	if r.Centrifuge {
+		grants = &policy.Centrifuge
+	}
+	grant = *[...]*namespace.Grant{&grants.Subscribe, &grants.Publish, &grants.History, &grants.Presence}[r.Action]
+	switch {
+	case grant.Class != namespace.Unset:
+		return grant, !a.IgnoreMarkers
+	case r.Action == Publish || r.Action == Presence:
+		return namespace.Grant{Class: namespace.Nobody}, false
+	case !a.OpenByDefault || r.Centrifuge && strings.HasPrefix(r.Key, privateMarker):
+		return namespace.Grant{Class: namespace.Token}, false
+	}
+	return namespace.Grant{Class: namespace.Everybody}, r.Centrifuge && a.HasUsers && !a.IgnoreMarkers
+}
+
+// As in Centrifugo, the markers "$" and "#" reserve a key for certain clients. A key that begins
+// with "$" is reserved for clients with a token for it, unless the prefix that grants the right
+// begins with "$" too. A key such as "name#17,18" is reserved for the listed users, and for clients
+// with a token for it.
+const (
+	privateMarker = "$"
+	usersMarker   = '#'
+)
+
+// marker says what the markers of a key mean for a client.
+type marker uint8
+
+const (
+	unmarked marker = iota
+	listed          // the key lists the client's user
+	excluded        // the key is reserved for other clients
+)
+
+// markerOf returns what the markers of key mean for user. The parameter "prefix" is the prefix that
+// grants the right in question.
+func markerOf(key, prefix, user string) marker {
+	if strings.HasPrefix(key, privateMarker) && !strings.HasPrefix(prefix, privateMarker) {
+		return excluded
+	}
+	at := strings.LastIndexByte(key, usersMarker)
+	if at < 0 {
+		return unmarked
+	}
+	for name := range strings.SplitSeq(key[at+1:], ",") {
+		if name == user && user != "" {
+			return listed
+		}
+	}
+	return excluded
+}

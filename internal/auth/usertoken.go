@@ -1,0 +1,68 @@
+package auth
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// A registered token that belongs to a user contains the user and the time of its creation:
+//
+//	gpu~RANDOM~SECONDS~USER
+//
+// SECONDS is the Unix time in base 36, and USER is the ID in base64. The store holds the hash of
+// the whole text, so a client cannot change any part. Thus stores need no other format, a check
+// needs no other read, and nodes of earlier versions accept the token like any other.
+
+const (
+	userTokenPrefix    = "gpu~"
+	userTokenSeparator = "~"
+)
+
+// RegisterForUser is like Register, but always generates the token. Connections that use the token
+// belong to user. The token contains the user's ID, so it can be longer than MaxTokenBytes.
+func (t *Tokens) RegisterForUser(ctx context.Context, key, user string, lifetime time.Duration) (string, time.Time, error) {
+	if err := message.CheckUser(user); err != nil {
+		return "", time.Time{}, fmt.Errorf("%w: %w", ErrRegister, err)
+	}
+	parts := []string{generateToken(), strconv.FormatInt(t.now().Unix(), 36), base64.RawURLEncoding.EncodeToString([]byte(user))}
+	return t.put(ctx, key, userTokenPrefix+strings.Join(parts, userTokenSeparator), lifetime)
+}
+
+// IsUserToken reports whether token has the form that RegisterForUser generates. It does not check
+// whether the token is valid.
+func IsUserToken(token string) bool { return bearerOf(token) != nil }
+
+// bearerOf returns the user that a registered token names, or nil if it names none.
+func bearerOf(token string) *message.Bearer {
+	rest, isMarked := strings.CutPrefix(token, userTokenPrefix)
+	if !isMarked || strings.Count(rest, userTokenSeparator) != 2 {
+		return nil
+	}
+	parts := strings.Split(rest, userTokenSeparator)
+	issuedAt, timeErr := strconv.ParseInt(parts[1], 36, 64)
+	user, userErr := base64.RawURLEncoding.DecodeString(parts[2])
+	if timeErr != nil || userErr != nil || message.CheckUser(string(user)) != nil {
+		return nil
+	}
+	return &message.Bearer{Identity: message.Identity{User: string(user), IssuedAt: issuedAt}}
+}
+
+// admitRegistered checks a registered token, and adds the user that it names to the result.
+func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.VerifiedToken, error) {
+	bearer := bearerOf(token)
+	// This check comes first, so that attempts to use a revoked token do not renew it.
+	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
+		return message.VerifiedToken{}, ErrRevoked
+	}
+	pass, err := t.lookUp(ctx, key, token)
+	if err == nil {
+		pass.Bearer = bearer
+	}
+	return pass, err
+}
