@@ -30,6 +30,13 @@ type Join struct {
 	// observed.
 	Member []byte
 
+	// Notices means that the client gets the joins and leaves of the key, if Encoding is a
+	// NoticeEncoding. The protocol must have checked that the client has the right to presence.
+	Notices     bool
+	Info        string // compact JSON that describes the client to the key's other members, or ""
+	Unlisted    bool   // the client is left out of the key's presence
+	Unannounced bool   // the client's join and leave are not sent to anybody
+
 	Resume bool  // the client gets all stored messages with an ID above After
 	After  int64 // with Resume: the ID of the last message that the client has
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off

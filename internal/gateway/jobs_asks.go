@@ -1,0 +1,55 @@
+package gateway
+
+import (
+	"context"
+	"sync"
+)
+
+// maxAsks limits the jobs that wait for the application's backend. It is only a last resort:
+// package hooks has much lower limits for each hook, and ends every call after a timeout.
+const maxAsks = 1 << 16
+
+// askers runs the jobs that wait for the application's backend. Each job has its own goroutine, so
+// a backend that hangs takes no worker from the pool and no place from max_joining. The zero value
+// is ready to use.
+type askers struct {
+	wg sync.WaitGroup
+
+	mu      sync.Mutex // guards the following fields
+	running int
+	stopped bool
+	ctx     context.Context // created for the first job, and ended by stop
+	cancel  context.CancelFunc
+}
+
+// run starts job, and reports whether it did. It does not if too many jobs are running, or after
+// stop.
+func (a *askers) run(job func(context.Context)) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stopped || a.running >= maxAsks {
+		return false
+	}
+	if a.ctx == nil {
+		a.ctx, a.cancel = context.WithCancel(context.Background())
+	}
+	a.running++
+	ctx := a.ctx
+	a.wg.Go(func() {
+		job(ctx)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.running--
+	})
+	return true
+}
+
+// stop cancels the running jobs and waits for them.
+func (a *askers) stop() {
+	a.mu.Lock()
+	if a.stopped = true; a.cancel != nil {
+		a.cancel()
+	}
+	a.mu.Unlock()
+	a.wg.Wait()
+}
