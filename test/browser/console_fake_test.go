@@ -29,7 +29,8 @@ func serveTroubledConsole(t *testing.T, n *testkit.Node) string {
 		path := strings.TrimPrefix(r.URL.Path, "/v1/")
 		switch first, _, _ := strings.Cut(path, "/"); {
 		case r.Method != http.MethodGet:
-		case first == "status", first == "stats", first == "connections", first == "why", first == "audit", path == "keys", strings.HasSuffix(path, "/connections"), strings.HasSuffix(path, "/groups"):
+		case first == "status", first == "stats", first == "connections", first == "users", first == "why", first == "audit", path == "keys", strings.HasSuffix(path, "/connections"), strings.HasSuffix(path, "/groups"),
+			strings.HasSuffix(path, "/presence"):
 			operators.ServeHTTP(w, r)
 			return
 		}

@@ -17,7 +17,7 @@ func TestConsole(t *testing.T) {
 		"problems":   consoleShowsProblems,
 		"layout":     consoleLayout,
 		"first push": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "node unreachable": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phone samples": consolePhoneSamples,
-		"keyboard": consoleKeyboard, "cluster": consoleCluster,
+		"keyboard": consoleKeyboard, "cluster": consoleCluster, "simulated users": consoleSimulatedUsers, "users": consoleUsers,
 		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
 		"rewritten host": consoleWithRewrittenHost,
 	} {
@@ -52,7 +52,10 @@ func consoleShowsProblems(t *testing.T, b *browser) {
 	p.expectClean(console)
 }
 
-var consoleScreens = []string{"#/", "#/connections", "#/keys", "#/key/user-42", "#/key/" + url.PathEscape(strings.Repeat("long-", 50)), "#/try", "#/audit"}
+var consoleScreens = []string{
+	"#/", "#/connections", "#/keys", "#/key/user-42", "#/key/" + url.PathEscape(strings.Repeat("long-", 50)), "#/try", "#/audit",
+	"#/user/" + url.PathEscape(strings.Repeat("long-", 50)),
+}
 
 // No screen is wider than the viewport, and axe-core finds no accessibility violations.
 func consoleLayout(t *testing.T, b *browser) {

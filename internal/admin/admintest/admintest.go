@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ import (
 type fakeCluster struct{ at time.Time }
 
 // TroubledCluster returns a handler that answers GET requests for status, statistics, connections,
-// keys, consumer groups, explanations and the audit log with invented data. It needs no API key.
+// users, keys, presence, consumer groups, explanations and the audit log with invented data. It needs no API key.
 func TroubledCluster() http.Handler {
 	s := fakeCluster{time.Now().UTC().Truncate(time.Second)}
 	h := web.Admin(web.Config{
@@ -34,6 +35,8 @@ func TroubledCluster() http.Handler {
 			{Pattern: "GET /v1/stats", JSON: s.charts},
 			{Pattern: "GET /v1/stats/live", Serve: streamActivity},
 			{Pattern: "GET /v1/connections", JSON: s.connections},
+			{Pattern: "GET /v1/users/{user}", JSON: s.user},
+			{Pattern: "GET /v1/keys/{key}/presence", JSON: s.presence},
 			{Pattern: "GET /v1/keys", JSON: s.keys},
 			{Pattern: "GET /v1/keys/{key}/groups", JSON: s.groups},
 			{Pattern: "GET /v1/keys/{key}/connections", JSON: s.pastConnections},
@@ -118,7 +121,7 @@ func streamActivity(w http.ResponseWriter, r *http.Request) error {
 const MarkupKey = `<img src=x onerror=alert(1)>"'&\` + "\u202e\u2028"
 
 func (s fakeCluster) connections(r *http.Request) (any, error) {
-	page := admin.ConnectionPage{Missing: []string{}}
+	page, user := admin.ConnectionPage{Missing: []string{}}, r.FormValue("user")
 	for i := range intParameter(r, "limit", 100) {
 		c := admin.Connection{
 			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Protocol: admin.ProtocolNames()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
@@ -127,10 +130,41 @@ func (s fakeCluster) connections(r *http.Request) (any, error) {
 		if i == 3 {
 			c.Keys, c.Subscriptions = []string{MarkupKey, "room-7", "room-8"}, 42
 		}
-		page.Connections = append(page.Connections, c)
+		c.Client = fmt.Sprintf("k3f9a01zq%d", 7919*i)
+		if i < len(fakeUsers()) {
+			c.User = fakeUsers()[i]
+		}
+		if user == "" || user == c.User {
+			page.Connections = append(page.Connections, c)
+		}
 	}
-	page.Next = "more"
+	if user == "" {
+		page.Next = "more"
+	}
 	return page, nil
+}
+
+// fakeUsers returns the users of the first connections. The empty user is an anonymous client.
+func fakeUsers() []string {
+	return []string{"alice", "bob", "", MarkupKey, "alice", strings.Repeat("long-", 50)}
+}
+
+// user answers like a cluster in which carol is offline, and the users of fakeUsers are online.
+func (s fakeCluster) user(r *http.Request) (any, error) {
+	user := r.PathValue("user")
+	answer := map[string]any{"user": user, "online": slices.Contains(fakeUsers(), user)}
+	if user == "carol" {
+		answer["last_seen"] = s.ago(3 * time.Hour)
+	}
+	return answer, nil
+}
+
+func (s fakeCluster) presence(*http.Request) (any, error) {
+	var clients []map[string]any
+	for i, user := range fakeUsers() {
+		clients = append(clients, map[string]any{"client": fmt.Sprintf("k3f9a01zq%d", 7919*i), "user": user, "info": map[string]string{"name": user}})
+	}
+	return map[string]any{"clients": clients, "num_clients": 18240, "num_users": 15102}, nil
 }
 
 func (s fakeCluster) keys(r *http.Request) (any, error) {
@@ -181,11 +215,11 @@ func (s fakeCluster) pastConnections(*http.Request) (any, error) {
 	closed := s.ago(7 * time.Minute)
 	refused := s.ago(330 * time.Second)
 	return admin.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []admin.PastConnection{
-		{Node: "n3", Address: "203.0.113.80:40388", Protocol: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
+		{Node: "n3", User: "alice", Address: "203.0.113.80:40388", Protocol: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
 		{Node: "n2", Address: "203.0.113.80:40112", Protocol: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
 		// This client does not read its messages.
 		{Node: "n2", Address: "192.0.2.60:4000", Protocol: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)},
-		{Node: "n1", Address: "198.51.100.23:51922", Protocol: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
+		{Node: "n1", User: "alice", Address: "198.51.100.23:51922", Protocol: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
 	}}, nil
 }
 

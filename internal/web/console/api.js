@@ -1,6 +1,6 @@
 // Sends all requests, only to the node that the page comes from.
 
-import {setClock} from "./words.js";
+import {setClock, time} from "./words.js";
 import {base} from "./state.js";
 
 // Refusal is an answer that says why not. code is one of docs/reference/http.md, "Errors".
@@ -30,7 +30,7 @@ export const onRefusal = f => { refused = f; };
 // proxy.wantsSignIn is true if a proxy has answered the last request by asking the user to sign in.
 export const proxy = {wantsSignIn: false};
 
-const lists = ["problems", "nodes", "needs", "missing", "connections", "keys", "groups", "messages", "events", "entries"];
+const lists = ["problems", "nodes", "needs", "missing", "connections", "keys", "groups", "messages", "events", "entries", "clients"];
 
 const patience = 10_000; // ms that an answer may take
 
@@ -78,6 +78,12 @@ export const get = (path, query, signal) => call("GET", path, {query, signal});
 
 // keyPath returns the path of a key, whatever characters it has.
 export const keyPath = (key, more = "") => `/v1/keys/${encodeURIComponent(key)}${more}`;
+
+// userPath returns the path of a user, whatever characters the user's ID has.
+export const userPath = (user, more = "") => `/v1/users/${encodeURIComponent(user)}${more}`;
+
+// isKnownUser reports whether a user with this ID is online or has been seen. It never fails.
+export const isKnownUser = (user, signal) => get(userPath(user), {}, signal).then(found => Boolean(found.online || time(found.last_seen)), () => false);
 
 // listen calls each({event, id, data}) for each Server-Sent Event of path until the stream ends. EventSource cannot send the API key.
 // https://html.spec.whatwg.org/multipage/server-sent-events.html#event-stream-interpretation

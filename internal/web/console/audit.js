@@ -1,6 +1,6 @@
 // Audit: who changed what, from where, and why.
 
-import {empty, h, refill, table} from "./dom.js";
+import {empty, h, refill, table, userLink} from "./dom.js";
 import {get} from "./api.js";
 import {capital, count, many, trim, when} from "./words.js";
 import {link} from "./state.js";
@@ -31,7 +31,7 @@ export async function audit({query, signal}) {
 
 const row = e => h("tr", {class: "row"}, h("td", {class: "nowrap"}, when(Date.parse(e.time))), h("td", {}, e.by), h("td", {class: "w2 nowrap"}, e.address || "–"), h("td", {class: "w3"}, e.node),
   h("td", {class: "wrap"}, capital(e.action), e.result?.node ? ` of node ${e.result.node}` : "", (e.keys ?? []).map((key, i) => [i ? ", " : " of ", h("a", {class: "mono", href: link("key", key)}, key)]),
-    e.more_keys ? ` and ${count(e.more_keys)} more` : "", e.reason ? h("p", {class: "muted"}, `“${e.reason}”`) : null),
+    e.user ? [": user ", userLink(e.user)] : null, e.more_keys ? ` and ${count(e.more_keys)} more` : "", e.reason ? h("p", {class: "muted"}, `“${e.reason}”`) : null),
   h("td", {class: "w2 muted wrap"}, words(e.result)));
 
 // words writes the node's answer as text: {"deleted":14} is "14 deleted".

@@ -1,9 +1,10 @@
 // Connections: who is connected, and who is slow. The node searches and sorts; the browser has one page.
+// A user's page shows the connections of that user.
 
-import {choice, drawFoot, empty, h, meter, refill, table} from "./dom.js";
-import {get, keyPath} from "./api.js";
+import {choice, drawFoot, empty, h, meter, panel, refill, table, userLink} from "./dom.js";
+import {get, keyPath, userPath} from "./api.js";
 import {ask} from "./ask.js";
-import {ago, apart, bytes, clock, count, duration, isAddress, many, now, protocols, quoted, speaks, timeOfID, trim, when} from "./words.js";
+import {ago, apart, bytes, clock, count, duration, isAddress, many, now, protocols, quoted, speaks, time, timeOfID, trim, when} from "./words.js";
 import {pulse} from "./pulse.js";
 import {link, me} from "./state.js";
 
@@ -12,9 +13,9 @@ const muchQueued = 800_000; // bytes; a client is disconnected above max_pending
 
 export async function connections({query, signal}) {
   if (!me.nodes.length) me.nodes = (await get("/v1/status", {}, signal)).nodes;
-  const wanted = {find: query.get("address") ?? query.get("key") ?? "", node: query.get("node") ?? "", speaks: query.get("speaks") ?? "", show: query.get("show") ?? "all", sort: query.get("sort") ?? "pending"};
+  const wanted = {find: query.get("address") ?? query.get("key") ?? "", user: query.get("user") ?? "", node: query.get("node") ?? "", speaks: query.get("speaks") ?? "", show: query.get("show") ?? "all", sort: query.get("sort") ?? "pending"};
   let places = [""], page, open = ""; // where each page begins, up to the one that is shown
-  const filter = () => ({[isAddress(wanted.find) ? "address" : "key"]: wanted.find, node: wanted.node, speaks: wanted.speaks, show: wanted.show === "slow" ? "slow" : "", sort: wanted.sort === "connected" ? "connected" : ""});
+  const filter = () => ({[isAddress(wanted.find) ? "address" : "key"]: wanted.find, user: wanted.user, node: wanted.node, speaks: wanted.speaks, show: wanted.show === "slow" ? "slow" : "", sort: wanted.sort === "connected" ? "connected" : ""});
   const command = () => `gopush connections${Object.entries(filter()).filter(([, v]) => v).map(([name, v]) => name === "show" ? " --slow" : name === "sort" ? " --newest" : ` --${name} ${quoted(v)}`).join("")}`;
 
   const [list, rows] = table([]);
@@ -25,10 +26,10 @@ export async function connections({query, signal}) {
   };
   const sorted = (title, order, css) => h("th", {class: css, "aria-sort": wanted.sort === order ? "descending" : null}, h("button", {type: "button", onclick: () => change("sort", order)}, title));
   const draw = () => {
-    refill(head, h("th", {}, "Key"), h("th", {class: "w2"}, "Address"), h("th", {class: "w3"}, "Protocol"), h("th", {class: "w2"}, "Node"), sorted("Connected", "connected", "num w2"),
+    refill(head, h("th", {}, "Key"), h("th", {}, "User"), h("th", {class: "w2"}, "Address"), h("th", {class: "w3"}, "Protocol"), h("th", {class: "w2"}, "Node"), sorted("Connected", "connected", "num w2"),
       sorted("Queued", "pending", "num"), h("th", {class: "num w3"}, "Sent up to"), h("th", {class: "w2"}, h("span", {class: "hidden"}, "Actions")));
     refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, load, signal)));
-    if (!page.connections.length) refill(rows, h("tr", {}, h("td", {colspan: 8}, nobody(wanted))));
+    if (!page.connections.length) refill(rows, h("tr", {}, h("td", {colspan: 9}, nobody(wanted))));
     const first = (places.length - 1) * perPage;
     refill(pager, h("span", {}, page.connections.length ? `${count(first + 1)} to ${count(first + page.connections.length)}` : "None"), h("span", {class: "w2"}, `· as of ${clock(now())}`),
       page.missing.length ? h("span", {class: "warn"}, `· without ${page.missing.join(", ")}, which did not answer`) : null,
@@ -44,7 +45,7 @@ export async function connections({query, signal}) {
     history.replaceState(null, "", link("connections", "", {...filter()}));
     drawFoot(command());
     clearTimeout(typing);
-    typing = setTimeout(() => load().catch(error => refill(rows, h("tr", {}, h("td", {colspan: 8}, empty("Not found", error.message))))), name === "find" ? 250 : 0);
+    typing = setTimeout(() => load().catch(error => refill(rows, h("tr", {}, h("td", {colspan: 9}, empty("Not found", error.message))))), name === "find" || name === "user" ? 250 : 0);
   };
   const select = (name, all, options) => h("select", {"aria-label": all, onchange: e => change(name, e.target.value)}, h("option", {value: ""}, all),
     options.map(([value, text]) => h("option", {value, selected: wanted[name] === value}, text)));
@@ -52,12 +53,42 @@ export async function connections({query, signal}) {
   const total = pulse.latest?.connections;
   return {title: "Connections", command: command(), body: [h("h1", {}, "Connections"), h("section", {class: "panel", "aria-label": "Connections"},
     h("div", {class: "tools"}, h("input", {type: "search", "aria-label": "Key, address or network", placeholder: "Key, address or network", value: wanted.find, oninput: e => change("find", trim(e.target.value))}),
+      h("input", {type: "search", class: "short", "aria-label": "User", placeholder: "User", value: wanted.user, spellcheck: "false", oninput: e => change("user", trim(e.target.value))}),
       choice("Which", [["all", total ? `All ${count(total)}` : "All"], ["slow", "Slow"]], wanted.show, value => change("show", value)),
       select("node", "All nodes", me.nodes.map(n => [n.name, n.name])), select("speaks", "All protocols", Object.entries(protocols))),
     list, pager)]};
 }
 
-function nobody({find, show}) {
+export async function user({name, signal, show}) {
+  if (!name) return {title: "User", command: "gopush connections", body: [h("section", {class: "panel"}, empty("Which user?", "Type the ID of a user into the search field above."))]};
+  const [state, page] = await Promise.all([get(userPath(name), {}, signal), get("/v1/connections", {user: name, sort: "connected", limit: perPage}, signal)]);
+  const [list, rows] = table([["Key"], ["User"], ["Address", "w2"], ["Protocol", "w3"], ["Node", "w2"], ["Connected", "num w2"], ["Queued", "num"], ["Sent up to", "num w3"], ["Actions", "w2", true]]);
+  let open = "";
+  const draw = () => refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, show, signal)));
+  draw();
+  const seen = time(state.last_seen), missing = [...new Set([...page.missing, ...state.missing ?? []])];
+  return {title: `User ${name}`, command: `gopush connections --user ${quoted(name)}`, body: [
+    h("div", {class: "title"}, h("h1", {}, h("span", {class: "muted"}, "User "), h("bdi", {}, name)), h("div", {class: "end"}, userActions(name, show)),
+      h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : "Offline"), " · ",
+        state.online ? `${page.next ? "more than " : ""}${many(page.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently")),
+    panel("Connections of this user", missing.length ? h("span", {class: "warn small"}, `without ${missing.join(", ")}, which did not answer`) : page.next ? h("a", {href: link("connections", "", {user: name})}, "See all") : null,
+      page.connections.length ? list : empty("No open connections", "To see whether this user received a message, open the page of its key and enter the user there."))]};
+}
+
+function userActions(name, show) {
+  const again = text => { show(); return text; }, who = `user ${apart(name)}`;
+  const button = (text, question) => h("button", {type: "button", class: "act", disabled: !me.admin, onclick: () => ask(question)}, text);
+  return [
+    button("Disconnect…", {title: `Disconnect ${who}?`, action: "Disconnect", request: ["DELETE", userPath(name, "/connections")],
+      will: ["All connections of this user will be closed, on all nodes.", "The user's tokens stay valid, so the user can connect again.", "To keep the user out, revoke the tokens instead."],
+      done: ({closed}) => again(`Disconnected ${who}: ${many(closed, "connection")} closed.`)}),
+    button("Revoke tokens…", {title: `Revoke the tokens of ${who}?`, action: "Revoke", request: ["DELETE", userPath(name, "/tokens")],
+      will: ["All tokens of this user stop working, including the JWTs that were issued until now.", "All connections of this user will be closed.", "The user can connect again with a token that your backend issues later."],
+      done: () => again(`Revoked the tokens of ${who}.`)})];
+}
+
+function nobody({find, user, show}) {
+  if (user) return empty(`No connection of user ${apart(user)} matches`, h("a", {href: link("user", user)}, "See when the user was last online"));
   if (find && !isAddress(find)) return empty(`No client is connected for ${find}`, "A client may have been connected earlier: ", h("a", {href: link("key", find)}, "see the history of the key"));
   if (show === "slow") return empty("No slow clients", "All clients read their messages fast enough.");
   return empty("No connections", "Remove a filter to see more, or connect a client: ", h("a", {href: link("try")}, "Try it"), " has example code.");
@@ -73,11 +104,11 @@ function row(c, open, toggle, load, signal) {
   return [h("tr", {class: `row${open ? " open" : ""}`},
     h("td", {class: "cut"}, h("span", {class: "fold"}, h("button", {type: "button", class: "twist", "aria-expanded": String(open), "aria-label": `Details of ${at}`, onclick: toggle}),
       key === undefined ? h("span", {class: "muted"}, c.speaks === "http" ? "a backend" : "no key yet") : h("a", {class: "mono", href: link("key", key)}, key), more > 0 ? h("span", {class: "muted nowrap"}, `and ${count(more)} more`) : null)),
-    h("td", {class: "w2 nowrap"}, c.address), h("td", {class: "w3 nowrap"}, speaks(c.speaks), c.tls ? h("span", {class: "muted"}, " · TLS") : null), h("td", {class: "w2"}, c.node),
+    h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "w2 nowrap"}, c.address), h("td", {class: "w3 nowrap"}, speaks(c.speaks), c.tls ? h("span", {class: "muted"}, " · TLS") : null), h("td", {class: "w2"}, c.node),
     h("td", {class: "num w2"}, duration(now() - Date.parse(c.connected))),
     h("td", {class: "num"}, c.queued_bytes ? [meter(c.queued_bytes / 1048576, c.queued_bytes > muchQueued), h("span", {class: c.queued_bytes > muchQueued ? "warn" : ""}, bytes(c.queued_bytes))] : h("span", {class: "muted"}, "nothing")),
     h("td", {class: "num w3"}, c.sent_up_to ? ago(timeOfID(c.sent_up_to)) : h("span", {class: "muted"}, "nothing")), h("td", {class: "num w2"}, disconnect(""))),
-  open ? h("tr", {class: "open"}, h("td", {colspan: 8}, facts(c, signal), h("p", {class: "detail-actions"}, key === undefined ? null : h("a", {href: link("key", key)}, "See which messages it missed"), disconnect("narrow")))) : null];
+  open ? h("tr", {class: "open"}, h("td", {colspan: 9}, facts(c, signal), h("p", {class: "detail-actions"}, key === undefined ? null : h("a", {href: link("key", key, {user: c.user})}, "See which messages it missed"), disconnect("narrow")))) : null];
 }
 
 const position = id => id ? when(timeOfID(id), true) : "nothing";
@@ -86,7 +117,7 @@ const position = id => id ? when(timeOfID(id), true) : "nothing";
 function facts(c, signal) {
   const list = h("dl", {class: "facts"});
   const draw = past => refill(list, [
-    ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Protocol", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id],
+    ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Protocol", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id], ...c.client ? [["Client ID", c.client]] : [],
     ["Queued", c.queued_bytes ? `${many(c.queued_messages, "message")}, ${bytes(c.queued_bytes)}` : "nothing"], ["Sent up to", position(c.sent_up_to)],
     ...past ? [["Resumed after", past.resumed_after ? position(past.resumed_after) : "none (new subscription)"]] : [],
     ...past?.acknowledged_up_to ? [["Acknowledged up to", position(past.acknowledged_up_to)]] : [],

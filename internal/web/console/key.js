@@ -1,13 +1,14 @@
-// A key: its messages, what became of each, and its connections.
+// A key: its messages, what became of each, who is present, and its connections.
 
-import {drawFoot, empty, h, panel, refill, table} from "./dom.js";
-import {get, keyPath} from "./api.js";
+import {drawFoot, empty, h, panel, refill, table, userLink} from "./dom.js";
+import {get, isKnownUser, keyPath} from "./api.js";
 import {ask} from "./ask.js";
-import {ago, capital, count, duration, many, now, quoted, speaks, time, timeOfID, when, apart, why as whyEnded} from "./words.js";
+import {ago, capital, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
 import {timeline} from "./timeline.js";
 
 const shownMessages = 50;
+const shownMembers = 50;
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
 const outcomes = {
@@ -17,11 +18,13 @@ const outcomes = {
 export async function key({name, query, signal, show}) {
   if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
   const maybe = request => request.catch(error => ({error}));
-  const [info, why, stored, past, groups, owner] = await Promise.all([
-    get(keyPath(name), {}, signal), maybe(get("/v1/why", {key: name, limit: shownMessages}, signal)),
+  const user = query.get("user") ?? "", forUser = user ? ` --user ${quoted(user)}` : ""; // the outcomes may be those of one user
+  const [info, why, stored, past, groups, owner, presence, isUserToo] = await Promise.all([
+    get(keyPath(name), {}, signal), maybe(get("/v1/why", {key: name, user, limit: shownMessages}, signal)),
     me.admin ? maybe(get(keyPath(name, "/messages"), {reverse: 1, limit: shownMessages}, signal)) : {}, // only these see payloads
-    maybe(get(keyPath(name, "/connections"), {}, signal)), maybe(get(keyPath(name, "/groups"), {}, signal)),
-    me.nodes.length > 1 ? maybe(get("/v1/cluster/owner", {key: name}, signal)) : {}]);
+    maybe(get(keyPath(name, "/connections"), {user}, signal)), maybe(get(keyPath(name, "/groups"), {}, signal)),
+    me.nodes.length > 1 ? maybe(get("/v1/cluster/owner", {key: name}, signal)) : {},
+    maybe(get(keyPath(name, "/presence"), {limit: shownMembers}, signal)), isKnownUser(name, signal)]);
   const payloads = new Map((stored.messages ?? []).map(m => [m.id, m]));
   const messages = why.messages ?? (stored.messages ?? []).map(m => ({id: m.id, outcome: ""}));
   const connections = past.connections ?? [];
@@ -31,37 +34,38 @@ export async function key({name, query, signal, show}) {
   const answer = h("section", {class: "panel why", "aria-live": "polite", "aria-label": "Delivery of the message"}), list = h("ul", {class: "messages"});
   let asked = 0;
   const choose = id => {
-    history.replaceState(null, "", link("key", name, {id})); // a reload shows it again, and a colleague who gets the link sees it, too
+    history.replaceState(null, "", link("key", name, {id, user})); // a reload shows it again, and a colleague who gets the link sees it, too
     tell(id);
   };
   const tell = async id => {
     const question = ++asked;
     answer.hidden = false;
     for (const li of list.children) li.firstChild.setAttribute("aria-current", String(li.dataset.id === id));
-    drawFoot(`gopush why ${quoted(name)} ${id}`);
-    const explained = await maybe(get("/v1/why", {key: name, id}, signal));
+    drawFoot(`gopush why ${quoted(name)} ${id}${forUser}`);
+    const explained = await maybe(get("/v1/why", {key: name, id, user}, signal));
     if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(id), connections));
   };
   refill(list, messages.map(m => {
     const [words, css] = outcomes[m.outcome] ?? [m.outcome, ""];
     return h("li", {"data-id": m.id}, h("button", {type: "button", onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
-      h("span", {class: "text"}, preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
+      h("span", {class: "text"}, senderOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
   }));
   const wanted = query.get("id") ?? messages[0]?.id;
   if (wanted) tell(wanted);
   else answer.hidden = true;
 
   const facts = [info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
-  return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}`, body: [
-    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"))),
+  return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}${forUser}`, body: [
+    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
+      isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null)),
     me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
     h("div", {class: "split"},
       h("div", {class: "stack"},
-        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), list,
-          h("div", {class: "hint"}, h("p", {}, messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || connections.some(c => c.user) ? askForUser(name, user) : null, list,
+          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
-      h("div", {class: "stack"}, answer, panel("Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+      h("div", {class: "stack"}, answer, presence.clients ? presencePanel(presence) : null, panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
@@ -70,6 +74,24 @@ export async function key({name, query, signal, show}) {
 // askAbout is a field for the ID of any message, also one that is not stored.
 const askAbout = choose => h("form", {class: "line", onsubmit: e => { e.preventDefault(); const id = e.target.elements.id.value.trim(); if (id) choose(id); }},
   h("input", {name: "id", "aria-label": "Message ID", placeholder: "Message ID", spellcheck: "false", autocomplete: "off"}), h("button", {}, "Ask"));
+
+// askForUser is a field that restricts the page to one user.
+const askForUser = (name, user) => h("div", {class: "hint"}, h("form", {class: "line", onsubmit: e => { e.preventDefault(); location.hash = link("key", name, {user: trim(e.target.elements.user.value)}); }},
+  h("input", {name: "user", "aria-label": "User", placeholder: "All users", value: user, spellcheck: "false", autocomplete: "off"}), h("button", {}, "Filter")));
+
+function presencePanel({clients, num_clients: total, num_users: users}) {
+  const summary = `${many(users, "user")}, ${many(total, "connection")}${total > clients.length ? `; only ${count(clients.length)} are listed` : ""}`;
+  return panel("Presence", total ? h("span", {class: "muted small"}, summary) : null, !total ? empty("Nobody is present", "The subscribers of this key are listed here.")
+    : table([["User"], ["Client ID", "w2"], ["Info"]], clients.map(c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))))[0]);
+}
+
+const senderOf = m => m?.sender?.user ? [h("bdi", {class: "sender"}, m.sender.user), " "] : null;
+
+// metaOf returns the rows that describe the sender and the tags of a message.
+function metaOf({sender, tags = {}}) {
+  return [sender ? [h("dt", {}, "Sender"), h("dd", {}, userLink(sender.user), sender.client ? h("span", {class: "muted"}, ` · client ${sender.client}`) : null, sender.info === undefined ? null : [" · ", h("code", {}, JSON.stringify(sender.info))])] : null,
+    Object.keys(tags).length ? [h("dt", {}, "Tags"), h("dd", {}, Object.entries(tags).map(([tag, value], i) => [i ? ", " : "", h("code", {}, `${apart(tag)}: ${apart(value)}`)]))] : null];
+}
 
 function actions(name, show) {
   const path = (more = "") => keyPath(name, more);
@@ -106,7 +128,7 @@ function preview(m) {
 const links = keys => keys.map((k, i) => [i ? ", " : "", h("a", {class: "mono", href: link("key", k)}, k)]);
 
 function explain(id, why, message, connections) {
-  const facts = h("dl", {class: "payload"}, message ? [h("dt", {}, "Payload"), h("dd", {}, long(text(message))), h("dt", {}, "Stored until"), h("dd", {}, message.expires ? when(Date.parse(message.expires)) : "it is trimmed")] : null,
+  const facts = h("dl", {class: "payload"}, message ? [h("dt", {}, "Payload"), h("dd", {}, long(text(message))), metaOf(message), h("dt", {}, "Stored until"), h("dd", {}, message.expires ? when(Date.parse(message.expires)) : "it is trimmed")] : null,
     h("dt", {}, "ID"), h("dd", {}, h("code", {}, id)));
   if (why.error) return [h("h2", {}, "Not known"), h("p", {class: "because"}, why.error.message), facts];
   const [, title, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(why.text) ?? ["", why.text, ""];
@@ -125,9 +147,10 @@ function groupTable(groups) {
 function connectionTable(connections, missing) {
   if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not answer. No client has connected to the other nodes.`);
   if (!connections.length) return empty("No client has connected", "Current and past connections of this key are listed here.");
-  return table([["Address"], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
+  const hasUsers = connections.some(c => c.user);
+  return table([...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
-    return h("tr", {}, h("td", {class: "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
+    return h("tr", {}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
       h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : c.reason ? whyEnded(c.reason) : "ended"));
   }))[0];
 }

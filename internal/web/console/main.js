@@ -1,12 +1,12 @@
 // The frame around the screens: which is shown, who looks, and whether the node answers.
 
 import {$, drawFoot, empty, h, icons, refill, released, toast} from "./dom.js";
-import {apiKey, get, keep, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
+import {apiKey, get, isKnownUser, keep, keyPath, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
 import {capital, clock, duration, isAddress, now, trim} from "./words.js";
 import {pulse, start, watch} from "./pulse.js";
 import {link, me} from "./state.js";
 import {overview} from "./overview.js";
-import {connections} from "./connections.js";
+import {connections, user} from "./connections.js";
 import {keys} from "./keys.js";
 import {key} from "./key.js";
 import {tryIt} from "./try.js";
@@ -14,7 +14,7 @@ import {audit} from "./audit.js";
 
 // A screen gets {name, query, signal} from the URL and returns {title, command, body}. When another one is shown, signal ends what it has begun.
 // show runs it again.
-const screens = {"": overview, connections, keys, key, try: tryIt, audit};
+const screens = {"": overview, connections, user, keys, key, try: tryIt, audit};
 const menu = [["", "Overview"], ["connections", "Connections"], ["keys", "Keys"], ["try", "Try it"], ["audit", "Audit"]];
 
 function route() {
@@ -32,7 +32,7 @@ export async function show({focus = false} = {}) {
   current.abort();
   const ended = current = new AbortController();
   const {screen, ...at} = route();
-  chosen = screen === "key" ? "keys" : screen;
+  chosen = screen === "key" ? "keys" : screen === "user" ? "connections" : screen;
   drawMenu();
   $("main").setAttribute("aria-busy", "true");
   let shown;
@@ -135,11 +135,17 @@ function setTheme(name) {
 }
 function nextTheme() { setTheme(themes[(themes.indexOf(document.documentElement.dataset.theme) + 1) % themes.length]); }
 
-$("find").addEventListener("submit", e => {
+// screenOf returns the screen for a name. If both a key and a user have the name, the key's page links to the user.
+async function screenOf(name) {
+  if (!await isKnownUser(name)) return "key";
+  return get(keyPath(name)).then(info => info.last || info.subscribers ? "key" : "user", () => "user");
+}
+
+$("find").addEventListener("submit", async e => {
   e.preventDefault();
   const wanted = trim($("q").value);
   $("q").value = "";
-  if (wanted) location.hash = isAddress(wanted) ? link("connections", "", {address: wanted}) : link("key", wanted);
+  if (wanted) location.hash = isAddress(wanted) ? link("connections", "", {address: wanted}) : link(await screenOf(wanted), wanted);
 });
 
 addEventListener("keydown", e => {
