@@ -9,6 +9,8 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/config"
+	"gopush/internal/hooks"
+	"gopush/internal/namespace"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/records"
 )
@@ -22,7 +24,7 @@ func (n *Node) openRecords(cfg *config.Config) {
 	}
 	rc := records.Config{
 		Retention: time.Duration(cfg.RecordsKeep), MaxBytes: int64(cfg.RecordsMaxBytes), MinFreeBytes: int64(cfg.MinFreeBytes),
-		Detail: refusalDetail, FS: n.faults.disk(), Log: partLogger(n.log, "records"),
+		Detail: n.refusalReason, FS: n.faults.disk(), Log: partLogger(n.log, "records"),
 	}
 	if n.storage.traits.Durable {
 		rc.Dir = filepath.Join(cfg.Data, "records")
@@ -36,6 +38,20 @@ func (n *Node) openRecords(cfg *config.Config) {
 	counter("gopush_connection_records_dropped_total",
 		"Connection records that were not written, because more than 5,000 arrived per second or the disk was nearly full. gopush why may not know about these connections.",
 		n.records.Stats.Dropped.Load)
+}
+
+// refusalReason returns the specific reason for a refusal, or "". Namespaces and the setting rules
+// refuse with the same error, so it looks up which of the two applies.
+func (n *Node) refusalReason(r records.Refusal) string {
+	reason := refusalDetail(r.Err)
+	if reason != records.NotAllowed {
+		return reason
+	}
+	p := n.settings.namespaces().For(r.Key)
+	if r.Protocol == "centrifuge" && (p.Subscribe.Class == namespace.Unset || p.Centrifuge.Subscribe != p.Subscribe) {
+		return records.NotAllowed
+	}
+	return records.NamespaceRefused
 }
 
 // refusalDetail returns the reason to put in a connection record when a client was refused with
@@ -59,6 +75,10 @@ func refusalDetail(err error) string {
 		{auth.ErrOtherUser, records.TokenOtherUser},
 		{auth.ErrKeySet, records.KeySetUnavailable},
 		{centrifuge.ErrRules, records.NotAllowed},
+		{auth.ErrNotAllowed, records.NotAllowed},
+		{auth.ErrRevoked, records.UserRevoked},
+		{hooks.ErrRefused, records.BackendRefused},
+		{hooks.ErrFailed, records.BackendFailed},
 	} {
 		if errors.Is(err, detail.cause) {
 			return detail.reason

@@ -18,9 +18,9 @@ type Config struct {
 	// nothing is written while the disk has fewer free bytes; 0 disables the check
 	MinFreeBytes int64
 
-	// Detail returns the specific reason for a refusal caused by err, such as TokenExpired, or ""
+	// Detail returns the specific reason for a refusal whose Err is set, such as TokenExpired, or ""
 	// if there is none. Detail may be nil.
-	Detail func(err error) string
+	Detail func(r Refusal) string
 
 	FS  vfs.FS           // default: the local file system
 	Now func() time.Time // default: time.Now

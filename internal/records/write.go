@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"net/netip"
 	"strings"
 	"time"
@@ -128,13 +129,28 @@ type Refusal struct {
 	User     string // empty if the user is not known
 	Token    string // empty if the client sent none
 	Reason   string
-	Err      error // optional cause, passed to Config.Detail to refine Reason
+	Err      error // optional cause, which Config.Detail uses to refine Reason
+}
+
+// userError is an error that knows the user whose token it refuses.
+type userError interface {
+	error
+	RefusedUser() string
+}
+
+// user returns the value of Record.User for r. A client whose first token is refused has no user
+// yet, but the error may name the user of an authentic token that has expired or was revoked.
+func (r *Refusal) user() string {
+	if named := userError(nil); r.User == "" && errors.As(r.Err, &named) {
+		return UserOf(named.RefusedUser())
+	}
+	return UserOf(r.User)
 }
 
 // reasonOf returns the most exact reason that is known.
 func (s *Store) reasonOf(r *Refusal) string {
 	if r.Err != nil && s.cfg.Detail != nil {
-		if detail := s.cfg.Detail(r.Err); detail != "" {
+		if detail := s.cfg.Detail(*r); detail != "" {
 			return detail
 		}
 	}
@@ -159,7 +175,7 @@ const maxRefusals = 512
 // Refuse records a failed attempt to subscribe. Attempts with the same address, user, key and reason
 // are combined into one entry, which appears a minute later.
 func (s *Store) Refuse(r *Refusal) {
-	name, now := refusalKey{nameOf(r.Key), r.Address.Addr(), UserOf(r.User), indexOf(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
+	name, now := refusalKey{nameOf(r.Key), r.Address.Addr(), r.user(), indexOf(reasons, s.reasonOf(r))}, s.cfg.Now().UnixMilli()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.refusals[name]
