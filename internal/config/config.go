@@ -72,6 +72,21 @@ type Config struct {
 	JWTAudience      string   `group:"jwt" name:"jwt.audience" reload:"yes" placeholder:"TEXT" help:"Audience (aud) that JWTs must have. If empty, this claim is not checked."`
 	JWTIssuer        string   `group:"jwt" name:"jwt.issuer" reload:"yes" placeholder:"TEXT" help:"Issuer (iss) that JWTs must have. If empty, this claim is not checked."`
 
+	// Hooks, with which the node asks the backend about clients: docs/hooks.md.
+	HookConnect       string   `group:"hooks" name:"hooks.connect" reload:"yes" placeholder:"URL" help:"URL that the node asks who a client without a token is. If empty, such clients are anonymous."`
+	HookRefresh       string   `group:"hooks" name:"hooks.refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a Centrifuge connection may stay, at the time that the connect hook gave in expire_at."`
+	HookSubscribe     string   `group:"hooks" name:"hooks.subscribe" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a client may subscribe to a key of a namespace with subscribe = backend."`
+	HookSubRefresh    string   `group:"hooks" name:"hooks.sub-refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a subscription of a Centrifuge client may stay, at the time that the subscribe hook gave in expire_at."`
+	HookPublish       string   `group:"hooks" name:"hooks.publish" reload:"yes" placeholder:"URL" help:"URL that the node asks about each message that a client publishes to a key of a namespace with publish = backend."`
+	HookRPC           string   `group:"hooks" name:"hooks.rpc" reload:"yes" placeholder:"URL" help:"URL to which the node passes the calls (rpc) of Centrifuge clients. If empty, these calls fail."`
+	HookTimeout       Duration `group:"hooks" name:"hooks.timeout" default:"1s" min:"10ms" max:"1m" reload:"yes" help:"How long the node waits for the answer of a hook. After this time, the client gets a temporary error."`
+	HookHeaders       []string `group:"hooks" name:"hooks.headers" default:"Cookie" reload:"yes" placeholder:"NAME" help:"Headers of the request with which a client connects that the node passes to all hooks."`
+	HookStaticHeaders []Header `group:"hooks" name:"hooks.static-headers" reload:"yes" placeholder:"NAME:VALUE" help:"Headers that the node adds to every request to a hook, each as NAME:VALUE."`
+	HookSecret        Secret   `group:"hooks" name:"hooks.secret" reload:"yes" placeholder:"SECRET" help:"Secret that the node sends to hooks in the header Gopush-Secret, so that the backend can refuse other callers."`
+	HookSecretFile    string   `group:"hooks" name:"hooks.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of hooks.secret."`
+	HookMeta          bool     `group:"hooks" name:"hooks.include-meta" reload:"yes" help:"Send the meta of a connection, which comes from its JWT or from the connect hook, to the other hooks."`
+	HookBinary        bool     `group:"hooks" name:"hooks.binary" reload:"yes" help:"Always send the data of clients to hooks in base64, as b64data. By default, only data that is not JSON is sent in this way."`
+
 	// Events for the backend: docs/events.md.
 	Events               bool     `group:"events" help:"Store events for the backend, such as user.online, as messages of the key $gopush:events. Setting webhook.url also turns events on."`
 	EventsGrace          Duration `group:"events" default:"5s" min:"100ms" max:"1h" reload:"yes" help:"How long a user must have no connection before the event user.offline, and a key no subscriber before key.vacated. A client that returns within this time causes no event."`

@@ -34,6 +34,7 @@ func groups() []kong.Group {
 		{Key: "listen", Title: "Listeners:"},
 		{Key: "access", Title: "Access:"},
 		{Key: "jwt", Title: "JSON Web Tokens:"},
+		{Key: "hooks", Title: "Hooks:"},
 		{Key: "events", Title: "Events:"},
 		{Key: "store", Title: "Store:"},
 		{Key: "redis", Title: "Redis:"},

@@ -43,6 +43,7 @@ func (f *Flags) readSecrets(l *loader) {
 	}
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
 	f.readClusterSecrets(l)
+	_, c.HookSecret = l.readSecret("hooks.secret", c.HookSecret, c.HookSecretFile)
 	c.readWebhookSecrets(l)
 }
 

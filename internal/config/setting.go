@@ -85,6 +85,8 @@ func (s setting) printableValue(c *Config) any {
 		return masked
 	case s.name == "jwt.jwks_url" && c.JWKSURL != "":
 		return jwtkey.RedactURL(c.JWKSURL)
+	case s.Tag.Get("group") == "hooks" && s.Tag.Get("placeholder") == "URL" && s.value(c).String() != "":
+		return jwtkey.RedactURL(s.value(c).String())
 	case s.name == "webhook.url" && c.WebhookURL != "":
 		return jwtkey.RedactURL(c.WebhookURL)
 	}

@@ -37,6 +37,7 @@ func (c Config) Validate() Mistakes {
 	c.checkRules(add)
 	c.checkNamespaces(add)
 	c.checkJWT(add)
+	c.checkHooks(add)
 	c.checkEvents(add)
 	c.checkRedis(add)
 	c.checkCluster(add)

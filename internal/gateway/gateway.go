@@ -158,12 +158,15 @@ type Config struct {
 	// Authorize checks the token that a subscriber of key has sent. It may block. The gateway keeps
 	// the Tag of the result, to find the connection when the token is revoked. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken refuses the token, and other errors close the
-	// connection. If Authorize is nil, all clients may subscribe.
+	// connection. If Authorize and Guard are nil, all clients may subscribe.
 	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
-	// AuthorizeToken is like Authorize, but is used when Authorize is nil and a subscription needs
-	// a token anyway (see Join.Secret). If AuthorizeToken is nil too, those subscriptions are
-	// refused.
+	// Guard decides who may subscribe to which keys. If it is nil, every client whose token
+	// Authorize accepts may subscribe.
+	Guard Guard
+
+	// AuthorizeToken replaces Authorize for subscriptions that set Join.Secret. If it is nil,
+	// Authorize checks these too. If both are nil, these subscriptions are refused.
 	AuthorizeToken func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
 	// Extend checks a connection's token again when the RecheckIn time of the previous check has
@@ -212,6 +215,7 @@ type Gateway struct {
 	admission   admission
 	loops       []*loop
 	pool        *pool
+	askers      askers
 	replyBudget replyBudget   // memory budget for the replies of read commands
 	checks      chan struct{} // semaphore that limits how many subscriptions are checked at once
 
@@ -316,6 +320,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	g.wg.Wait()
 	g.handshakePool.stop()
 	g.pool.stop()
+	g.askers.stop()
 	stop()
 	wg.Wait()
 	for _, ln := range g.allListeners() {

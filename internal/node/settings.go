@@ -46,6 +46,7 @@ func (s *settings) use(cfg *config.Config) {
 	}
 	s.trust.RequireKeyOnLoopback(cfg.APIKeysOnLoopback)
 	next.Namespaces = cfg.NamespaceTable(eventNamespaces(cfg)...)
+	next.Access = newAccess(cfg, next.Namespaces)
 	s.web.Store(next)
 	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
@@ -53,6 +54,9 @@ func (s *settings) use(cfg *config.Config) {
 
 // namespaces returns the current policies of all keys.
 func (s *settings) namespaces() *namespace.Table { return s.web.Load().Namespaces }
+
+// access returns the current decisions about what clients may do.
+func (s *settings) access() *auth.Access { return s.web.Load().Access }
 
 // maxStored returns how many messages of key the store keeps, or 0 if max_stored_per_key applies.
 func (s *settings) maxStored(key string) int { return s.namespaces().For(key).MaxStored }

@@ -83,11 +83,17 @@ type ExcerptReader interface {
 // Config is shared by the handlers of all listeners. Fields that are not marked as required may be
 // nil.
 type Config struct {
-	Keys           Keys             // required
-	Excerpts       ExcerptReader    // nil if the store runs in this process
-	Settings       func() *Settings // required; returns the current settings, never nil
-	Tokens         *auth.Tokens     // nil if the setting auth is "none"
-	LegacyMessages LegacyMessages   // nil unless gopush-cluster runs alongside this node
+	Keys     Keys             // required
+	Excerpts ExcerptReader    // nil if the store runs in this process
+	Settings func() *Settings // required; returns the current settings, never nil
+	Tokens   *auth.Tokens     // nil if no tokens can be registered
+	// CheckHistory returns an error unless the client that sent r and token may read the stored
+	// messages of key. It may block. If it is nil, clients need a token from Tokens, if that is set.
+	CheckHistory func(r *http.Request, key, token string) (user string, err error)
+	// OnHistoryRead is called when a user has been sent the messages of key with IDs from first to
+	// last.
+	OnHistoryRead  func(r *http.Request, user, key string, first, last int64)
+	LegacyMessages LegacyMessages // nil unless gopush-cluster runs alongside this node
 	// Addresses returns the addresses at which clients subscribe to key, for /1/server/get. An
 	// empty result means that no node is available.
 	Addresses func(key string, p Protocol) []string
@@ -135,6 +141,8 @@ type Settings struct {
 	DefaultExpire   time.Duration    // lifetime of a message whose v1 push does not specify one
 	Namespaces      *namespace.Table // gives the lifetime of a message whose push does not specify one
 	OpenHistory     bool             // /1/msg/get needs no token; set by legacy_history = open
+
+	Access *auth.Access // what the clients of public listeners may do
 
 	APIKeys *auth.APIKeys
 	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API

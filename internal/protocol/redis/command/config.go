@@ -32,8 +32,11 @@ type Config struct {
 
 	// Authorize checks a client's token for key. It may block. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
-	// means that the check failed. If Authorize is nil, all clients may access every key.
+	// means that the check failed. If Authorize and Guard are nil, all clients may access every key.
 	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
+	// Guard decides which keys a client of a public listener may read. It needs Authorize. If Guard
+	// is nil, a client may read the keys for which Authorize has accepted its token.
+	Guard Guard
 	// Revocations returns a number that changes whenever a token is revoked. It is required if
 	// Authorize is set.
 	Revocations func() uint64
