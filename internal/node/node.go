@@ -11,6 +11,7 @@
 //	sockets       the listening sockets
 //	certificates  the TLS certificates, which it rereads
 //	jwtKeys       the keys for JWTs, which it rereads
+//	clientAccess  the hooks and the checks of tokens
 //	storage       the open store; store.go chooses and opens it
 //	membership    joining and leaving a cluster
 //	drain         the phases of a drain
@@ -58,6 +59,7 @@ type Node struct {
 	sockets  sockets
 	certs    *certificates
 	jwt      *jwtKeys
+	access   clientAccess
 	storage  *storage
 	member   *membership // nil on a single node
 	drain    *drain

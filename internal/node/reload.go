@@ -27,6 +27,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	if n.member != nil {
 		n.member.links.SetSecrets([]byte(cfg.ClusterSecret), []byte(cfg.ClusterOldSecret))
 	}
+	n.access.reload(&cfg)
 	n.settings.use(&cfg)
 	n.requestRecheck()
 	n.settings.reloadErr.Store(nil)
@@ -71,6 +72,7 @@ func (n *Node) recheckConnections(ctx context.Context) {
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
 		n.centrifuge.Recheck(ctx, n.gateway)
+		n.endForbidden(ctx)
 		if ended := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); ended > 0 {
 			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", ended)
 		}
