@@ -81,6 +81,26 @@ func (en *encoder) AppendMessage(l *loop, dst []byte, v variant, ch *channel.Cha
 		return e.Append(dst, ch.Key(), m)
 	}
 	en.payload = e.Append(en.payload[:0], ch.Key(), m)
+	return en.appendPayload(dst, v)
+}
+
+// AppendNotices appends notices of key to dst, with the encoding and framing that v specifies. It
+// appends nothing if the encoding has no format for notices.
+func (en *encoder) AppendNotices(l *loop, dst []byte, v variant, key string, notices []Notice) []byte {
+	e, ok := l.g.encodings.at(uint8(v)).(NoticeEncoding)
+	switch {
+	case !ok:
+		return dst
+	case flags(v)&isWebSocket == 0:
+		return e.AppendNotices(dst, key, notices)
+	}
+	en.payload = e.AppendNotices(en.payload[:0], key, notices)
+	return en.appendPayload(dst, v)
+}
+
+// appendPayload appends en.payload to dst as a WebSocket frame. It compresses the payload if v
+// allows that and the result is shorter.
+func (en *encoder) appendPayload(dst []byte, v variant) []byte {
 	payload, compressed := en.payload, false
 	if flags(v)&deflates != 0 {
 		if en.compressed = en.deflater.Append(en.compressed[:0], en.payload); len(en.compressed) < len(en.payload) {

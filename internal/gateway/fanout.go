@@ -167,7 +167,7 @@ func (pass *fanoutPass) takePending(b *inbox) {
 	pass.finish(b)
 	n, bytes := 0, 0
 	for n < len(pass.pending) && n < maxPassMessages && (n == 0 || bytes < maxPassBytes) {
-		bytes += len(pass.pending[n].Payload)
+		bytes += pass.pending[n].Size()
 		n++
 	}
 	pass.current = append(pass.current, pass.pending[:n]...)

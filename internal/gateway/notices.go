@@ -1,6 +1,10 @@
 package gateway
 
-import "gopush/internal/message"
+import (
+	"time"
+
+	"gopush/internal/message"
+)
 
 // Notice tells the subscribers of a key that a member has joined or left. Unlike a message, a
 // notice has no ID, is not stored, and may be dropped.
@@ -15,4 +19,177 @@ type NoticeEncoding interface {
 	// AppendNotices appends the notices of key to dst, in order. On a WebSocket, the appended bytes
 	// are sent as one message. A Prefixed encoding gets no prefix before notices.
 	AppendNotices(dst []byte, key string, notices []Notice) []byte
+}
+
+// noticeOverhead is the approximate number of bytes that a notice needs besides its texts, both in
+// memory and on the wire.
+const noticeOverhead = 72
+
+func (n *Notice) size() int {
+	m := &n.Member
+	return noticeOverhead + len(m.User) + len(m.Client) + len(m.Info) + len(m.KeyInfo)
+}
+
+// When all members of a room reconnect at once, the number of notices grows with the square of the
+// room's size. These limits keep that from using up a node.
+const (
+	// noticeRate limits the joins that a node sends in one room per second, and separately the
+	// leaves. A notice counts once for each listener. Each loop gets an equal part of the rate.
+	noticeRate = 2_000_000
+	// joinBurst and leaveBurst are how many seconds' worth of noticeRate may be used at once. Leaves
+	// get more, because all members of a node that has failed leave together.
+	joinBurst  = time.Second
+	leaveBurst = 15 * time.Second
+	// maxQueuedNoticeBytes limits the notices that wait in one loop. Further notices are dropped.
+	maxQueuedNoticeBytes = 16 << 20
+)
+
+// allowance limits a rate. Its value is the time until which the allowed rate has been used up.
+type allowance struct{ usedUntil time.Time }
+
+// take uses up the duration "cost" and returns true, unless more than the duration "burst" is
+// already used up in advance.
+func (a *allowance) take(now time.Time, cost, burst time.Duration) bool {
+	ahead := max(a.usedUntil.Sub(now), 0)
+	if ahead > burst {
+		return false
+	}
+	a.usedUntil = now.Add(ahead + cost)
+	return true
+}
+
+// noticeSender sends notices to the listeners of one loop. It runs as one task of the loop, however
+// many rooms have notices, and so after the messages of each turn.
+type noticeSender struct {
+	queues    map[string]*noticeQueue // by key
+	active    []*noticeQueue          // the queues that can be sent now, in rotation
+	isRunning bool                    // the task is among the loop's tasks
+	bytes     int                     // size of the notices in all queues
+}
+
+// noticeQueue holds the notices of one room until all listeners of the loop have been sent them.
+type noticeQueue struct {
+	key     string
+	notices []Notice
+	first   uint64 // how many notices have left the queue
+	// starts holds, by connection index, the number of the first notice for listeners that subscribed
+	// while the queue was not empty. The numbers count like the field "first".
+	starts map[uint32]uint64
+	pass   noticePass
+
+	joins, leaves allowance
+	isScheduled   bool // the queue is active, or will be after a pause
+	isExpiring    bool // a timer will call noticeSender.expire
+}
+
+// Enqueue queues notices for the loop's listeners of key, and drops those that exceed the limits.
+func (ns *noticeSender) Enqueue(l *loop, key string, notices []Notice) {
+	r := l.subs.Rooms.Of(key)
+	if !r.isListening() || l.drain.IsShuttingDown() {
+		return
+	}
+	q, now, stats := ns.queueOf(key), time.Now(), &l.subs.Rooms.all.NoticeStats
+	cost := time.Second * time.Duration(r.listeners) * time.Duration(len(l.g.loops)) / noticeRate
+	for _, n := range notices {
+		limit, burst, dropped := &q.joins, joinBurst, &stats.DroppedJoins
+		if n.Left {
+			limit, burst, dropped = &q.leaves, leaveBurst, &stats.DroppedLeaves
+		}
+		if ns.bytes > maxQueuedNoticeBytes || !limit.take(now, cost, burst) {
+			dropped.Add(int64(r.listeners))
+			continue
+		}
+		q.notices = append(q.notices, n)
+		ns.bytes += n.size()
+	}
+	if !q.isScheduled {
+		ns.schedule(l, q)
+	}
+}
+
+func (ns *noticeSender) queueOf(key string) *noticeQueue {
+	q := ns.queues[key]
+	if q == nil {
+		if q = (&noticeQueue{key: key}); ns.queues == nil {
+			ns.queues = map[string]*noticeQueue{}
+		}
+		ns.queues[key] = q
+	}
+	return q
+}
+
+// SkipEarlier keeps the notices that are queued for key from c, which has just become a listener.
+// If the client has subscribed again, one of them could be its own leave.
+func (ns *noticeSender) SkipEarlier(key string, c *conn) {
+	if q := ns.queues[key]; q != nil && len(q.notices) > 0 {
+		if q.starts == nil {
+			q.starts = map[uint32]uint64{}
+		}
+		q.starts[c.index] = q.first + uint64(len(q.notices))
+	}
+}
+
+// schedule makes q active if it has notices. The notices are not sent before the loop runs its
+// tasks, so that a client gets its own join after the answer to its subscription.
+func (ns *noticeSender) schedule(l *loop, q *noticeQueue) {
+	if q.isScheduled = len(q.notices) > 0; !q.isScheduled {
+		q.notices, q.starts = nil, nil
+		ns.expire(l, q)
+		return
+	}
+	if ns.active = append(ns.active, q); !ns.isRunning {
+		ns.isRunning = true
+		l.tasks = append(l.tasks, func(budget int) bool { return ns.run(l, budget) })
+		l.poll.wake() // The caller may be a publisher, and not the loop's own goroutine.
+	}
+}
+
+// expire removes the empty queue q as soon as its allowances are nearly restored.
+func (ns *noticeSender) expire(l *loop, q *noticeQueue) {
+	if q.isScheduled || q.isExpiring {
+		return
+	}
+	wait := max(time.Until(q.joins.usedUntil), time.Until(q.leaves.usedUntil))
+	if wait < 100*time.Microsecond {
+		ns.queues = without(ns.queues, q.key)
+		return
+	}
+	q.isExpiring = true
+	l.after(wait, func(l *loop) {
+		q.isExpiring = false
+		ns.expire(l, q)
+	})
+}
+
+// run continues the passes of the active queues in rotation, and reports whether any are left.
+func (ns *noticeSender) run(l *loop, budget int) (more bool) {
+	for budget > 0 && len(ns.active) > 0 {
+		q := ns.active[0]
+		ns.active[0], ns.active = nil, ns.active[1:]
+		used, isDone := q.advance(l, min(budget, turnBudget/2))
+		if budget -= used; isDone {
+			ns.endPass(l, q)
+		} else {
+			ns.active = append(ns.active, q)
+		}
+	}
+	ns.isRunning = len(ns.active) > 0
+	return ns.isRunning
+}
+
+// maxNoticePause is the longest pause between two passes of a room.
+const maxNoticePause = 100 * time.Millisecond
+
+// endPass removes the notices of the finished pass from q. After a long pass, the room pauses for as
+// long as the pass took, so that the next pass combines more notices in each write.
+func (ns *noticeSender) endPass(l *loop, q *noticeQueue) {
+	pass := q.pass
+	clear(q.notices[:pass.count])
+	q.notices, q.first, q.pass = q.notices[pass.count:], q.first+uint64(pass.count), noticePass{}
+	ns.bytes -= pass.bytes
+	if elapsed := time.Since(pass.started); elapsed >= minPassForPause && pass.bytes < maxNoticePassBytes {
+		l.after(min(elapsed, maxNoticePause), func(l *loop) { ns.schedule(l, q) })
+		return
+	}
+	ns.schedule(l, q)
 }

@@ -18,6 +18,9 @@ import (
 type subscriptions struct {
 	sets     slab.Slab[subscriberSet]
 	reserved uint32 // an unused subscriber set, reserved for the next new key
+
+	Rooms   loopRooms
+	Notices noticeSender
 }
 
 // Init prepares ss for use.
@@ -56,8 +59,9 @@ const (
 	// liveKinds are the kinds for which a key's messages are sent to the client as they are pushed.
 	liveKinds = kindSet(Live | Shard)
 	pattern   = kindSet(Pattern)
-	// observed means that the Observer was notified of the subscription, and must be notified of
-	// its end.
+	// listens means that the client wants the key's notices; see Join.Notices.
+	listens = kindSet(1 << 3)
+	// observed means that the subscription is counted in the room of its key.
 	observed = kindSet(1 << 4)
 	// recorded means that package records was notified of the subscription, and must be notified of
 	// its end.
@@ -70,7 +74,7 @@ const (
 	allKinds = ^kindSet(0)
 	// markFlags are the bits that only describe a subscription. A subscription that has no other
 	// bits left is removed.
-	markFlags = observed | recorded | relayed
+	markFlags = listens | observed | recorded | relayed
 )
 
 // subscriptionName identifies a key or a pattern. A connection has at most one subscription per
@@ -289,9 +293,10 @@ func (ss *subscriptions) subscribeAtHub(l *loop, name string, kinds kindSet) (ch
 func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet) {
 	ch := ss.sets.At(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.kinds
-	s.kinds &^= kinds
+	s.kinds &^= kinds &^ (observed | listens) // Rooms.Leave needs these two flags, and clears them.
 	removed := func(k kindSet) bool { return before&k != 0 && s.kinds&k == 0 }
 	if removed(liveKinds) {
+		ss.Rooms.Leave(l, c, s)
 		keys.Unsubscribe(l.id, ch)
 	}
 	if removed(pattern) {
@@ -299,9 +304,6 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	}
 	if removed(follows) {
 		keys.Unfollow(l.id, ch)
-	}
-	if before&observed != 0 && removed(liveKinds) {
-		ss.unobserve(l, c, s)
 	}
 	if s.kinds&^markFlags == 0 {
 		ref := s.ref

@@ -1,37 +1,140 @@
 package gateway
 
-// Observer is notified when subscriptions start and end, for example to track presence. It sees
-// only subscriptions to keys, not to patterns, and only those whose Join.Member is not nil.
+import (
+	"context"
+	"math/bits"
+	"sync"
+	"sync/atomic"
+
+	"gopush/internal/message"
+)
+
+// A room is a key whose subscriptions the gateway observes, and a listener is a subscriber that
+// gets the room's notices. The gateway keeps no list of members: it reads them from the subscriber
+// sets and the identities of the connections, so a member needs no memory of its own.
 //
-// Each call of Joined is followed by exactly one call of Left with the same connection and key,
-// however the subscription ends, and before Gateway.Run returns. The argument "conn" is the
-// connection's Session.Number.
+//	subscribe, unsubscribe ─> room of the loop ─┬─> listeners on all loops (notices.go)
+//	  (subscriptions_rooms.go)                  └─> Observer ─> other nodes ─> Rooms.Notify
+
+// Tracking is a bit set that says what is tracked of a key. If it is 0, the key is not a room.
+type Tracking uint8
+
+const (
+	TrackMembers   Tracking = 1 << iota // Rooms.Members lists the subscribers
+	TrackNotices                        // joins and leaves are sent to listeners
+	TrackOccupancy                      // Observer.Occupied is called
+)
+
+// Observer decides which keys are rooms, and is notified of what happens in them. It sees the
+// subscriptions of all protocols, except for patterns and blocking reads.
 //
-// The methods are called under the lock of the connection's event loop, so they must not block or
-// call the Gateway. Calls for one connection are in order. Calls from different loops are
-// concurrent.
+// The methods are called under the lock of an event loop, so they must not block or call the
+// gateway. Calls from different loops are concurrent.
 type Observer interface {
-	// Joined is called when a connection has subscribed to key, before the client gets its answer.
-	// It is not called again if the client repeats the subscription. The argument "member" is
-	// Join.Member, and must be copied if it is needed after the call.
-	Joined(conn uint64, key string, member []byte)
-	// Left is called when the subscription has ended. If the client uses several kinds of
-	// subscription to key (see Way), that is when the last of them has ended.
-	Left(conn uint64, key string)
+	// Tracking returns what is tracked of key. If the result changes, Rooms.Refresh must be called.
+	Tracking(key string) Tracking
+	// Announce is called when a client of this node joins or leaves a key with TrackNotices, however
+	// its subscription ends. A client that uses several kinds of subscription to key (see Way) joins
+	// with the first and leaves with the last. The gateway notifies this node's listeners itself.
+	Announce(key string, n Notice)
+	// Listening is called when a key with TrackNotices gets its first listener on this node, or
+	// loses its last. For each key, the calls alternate and are not concurrent.
+	Listening(key string, hasListeners bool)
+	// Occupied is like Listening, for the subscribers of a key with TrackOccupancy. Administrators
+	// who only watch do not count.
+	Occupied(key string, hasSubscribers bool)
 }
 
-// observe reports the subscription s of c to the Observer, if the request j asks for that and s has
-// not been reported yet.
-func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
-	if o := l.g.cfg.Observer; o != nil && j.Member != nil && j.Way != Pattern && s.kinds&observed == 0 {
-		s.kinds |= observed
-		o.Joined(Session{l, c}.Number(), j.Key, j.Member)
+// Rooms gives an Observer access to the rooms of all loops. It is safe for concurrent use.
+type Rooms struct {
+	NoticeStats NoticeStats
+
+	g        *Gateway
+	observer Observer
+
+	mu sync.Mutex // guards the following fields
+	// These maps hold bit sets of loop indexes by key. They have no entries for empty sets.
+	listening, occupied map[string]uint64
+}
+
+// NoticeStats counts notices. A notice counts once for each listener.
+type NoticeStats struct {
+	Sent          atomic.Int64
+	DroppedJoins  atomic.Int64 // joins above the limits of their room or loop
+	DroppedLeaves atomic.Int64 // leaves above the limits of their room or loop
+	DroppedSlow   atomic.Int64 // notices for clients that do not read fast enough
+}
+
+// Observe sets the gateway's Observer. It may be called only once, and before Run.
+func (g *Gateway) Observe(o Observer) *Rooms {
+	r := &Rooms{g: g, observer: o, listening: map[string]uint64{}, occupied: map[string]uint64{}}
+	for i, l := range g.loops {
+		l.subs.Rooms.all, l.subs.Rooms.loopBit = r, 1<<i
+	}
+	return r
+}
+
+// Notify sends notices from another node to this node's listeners of key. It does not block. The
+// caller must not change the slice afterwards.
+func (r *Rooms) Notify(key string, notices []Notice) { r.post(key, notices, 0) }
+
+// post passes notices to the loops that have listeners of key, apart from the loops in the bit set
+// "except".
+func (r *Rooms) post(key string, notices []Notice, except uint64) {
+	r.mu.Lock()
+	loops := r.listening[key] &^ except
+	r.mu.Unlock()
+	for ; loops != 0; loops &= loops - 1 {
+		l := r.g.loops[bits.TrailingZeros64(loops)]
+		l.inbox.put(inboxItem{do: func(l *loop) { l.subs.Notices.Enqueue(l, key, notices) }})
+		l.poll.wake()
 	}
 }
 
-// unobserve reports to the Observer that the observed subscription s of c no longer receives pushed
-// messages. A blocking read may still keep s in its subscriber set.
-func (ss *subscriptions) unobserve(l *loop, c *conn, s *subscription) {
-	s.kinds &^= observed
-	l.g.cfg.Observer.Left(Session{l, c}.Number(), ss.NameOf(s.ref).name)
+// toggle adds a loop to the set of key in the map "sets", or removes the loop if it is in the set.
+// It calls report if the set was empty or has become empty.
+func (r *Rooms) toggle(sets map[string]uint64, key string, loopBit uint64, report func(string, bool)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before := sets[key]
+	if before == loopBit {
+		delete(sets, key)
+		report(key, false)
+		return
+	}
+	if sets[key] = before ^ loopBit; before == 0 {
+		report(key, true)
+	}
+}
+
+// Members returns the members of key on this node, in no particular order. With TrackMembers, these
+// are the subscribers that are listed in presence. With TrackNotices, they are the subscribers whose
+// joins and leaves are announced. A client that joins or leaves during the call may be left out.
+func (r *Rooms) Members(ctx context.Context, key string, which Tracking) (all []message.Sender, err error) {
+	for _, l := range r.g.loops {
+		found, ok := askLoop(ctx, l, func(l *loop, answer chan<- []message.Sender) {
+			l.subs.Rooms.Collect(l, key, which, answer)
+		})
+		if !ok {
+			return nil, ctx.Err()
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// Refresh applies the current results of Observer.Tracking to all subscriptions, and reports whether
+// that has changed any room. It sends no notices. It returns early if ctx ends.
+func (r *Rooms) Refresh(ctx context.Context) (changed bool) {
+	for _, l := range r.g.loops {
+		found, _ := askLoop(ctx, l, func(l *loop, answer chan<- bool) {
+			changed := false
+			l.visitConns(func(c *conn) int {
+				changed = l.subs.Rooms.Refresh(l, c) || changed
+				return c.numSubscriptions()
+			}, func() { answer <- changed })
+		})
+		changed = changed || found
+	}
+	return changed
 }

@@ -11,30 +11,42 @@ import (
 	"gopush/internal/message"
 )
 
-// eventLog is an Observer that records its calls.
+// eventLog is an Observer that records the joins and leaves. All keys but "unobserved" are rooms.
 type eventLog []string
 
-func (e *eventLog) Joined(conn uint64, key string, member []byte) {
-	*e = append(*e, fmt.Sprintf("%d joined %s as %s", conn, key, member))
+func (*eventLog) Tracking(key string) Tracking {
+	if key == "unobserved" {
+		return 0
+	}
+	return TrackMembers | TrackNotices
 }
 
-func (e *eventLog) Left(conn uint64, key string) {
-	*e = append(*e, fmt.Sprintf("%d left %s", conn, key))
+func (e *eventLog) Announce(key string, n Notice) {
+	if n.Left {
+		*e = append(*e, fmt.Sprintf("%s left %s", n.Member.Client, key))
+	} else {
+		*e = append(*e, fmt.Sprintf("%s joined %s as %s", n.Member.Client, key, n.Member.KeyInfo))
+	}
 }
+
+func (*eventLog) Listening(string, bool) {}
+
+func (*eventLog) Occupied(string, bool) {}
 
 // observedClient is a connection to a loop that has an Observer.
 type observedClient struct {
 	*redisLoop
 	session Session
-	number  uint64
+	client  string
 	events  eventLog
 }
 
 func newObservedClient(t *testing.T) *observedClient {
 	f := &observedClient{redisLoop: newRedisLoop(t)}
-	f.g.loops, f.g.cfg.Observer = []*loop{f.loop}, &f.events
+	f.g.loops = []*loop{f.loop}
+	f.g.Observe(&f.events)
 	f.session = Session{f.loop, f.dial()}
-	f.number = f.session.Number()
+	f.client = f.session.ClientID()
 	f.setup.startSubscriber(f.loop, f.session.c, plainProtocol{}, new([]int64{0}), nil)
 	return f
 }
@@ -58,7 +70,7 @@ func (f *observedClient) join(j Join) {
 func (f *observedClient) wantEvents(want ...string) {
 	f.t.Helper()
 	for i := range want {
-		want[i] = fmt.Sprint(f.number, " ", want[i])
+		want[i] = fmt.Sprint(f.client, " ", want[i])
 	}
 	if !slices.Equal(f.events, want) {
 		f.t.Errorf("the observer got %q, want %q", f.events, want)
@@ -132,7 +144,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 	}
 }
 
-func TestEveryEndOfSubscriptionCallsLeftOnce(t *testing.T) {
+func TestEveryEndOfSubscriptionIsAnnouncedOnce(t *testing.T) {
 	t.Parallel()
 	for name, end := range subscriptionEndings() {
 		// The first subscription of a connection is stored differently from the others.
@@ -142,12 +154,15 @@ func TestEveryEndOfSubscriptionCallsLeftOnce(t *testing.T) {
 				if !isFirst {
 					f.join(Join{Key: "unobserved"})
 				}
-				f.join(Join{Key: "k", Member: []byte("ann")})
+				f.join(Join{Key: "k", Info: "ann"})
 				f.wantEvents("joined k as ann")
 				f.run(func() { end(f, f.loop, f.session.c) })
 				f.wantEvents("left k")
 				f.run(f.closeAll)
 				f.wantEvents()
+				if rooms := &f.subs.Rooms; rooms.byKey != nil || rooms.details != nil {
+					t.Errorf("the loop still has the rooms %v and the details %v", rooms.byKey, rooms.details)
+				}
 			})
 		}
 	}
@@ -157,7 +172,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
 	for _, way := range []Way{Live, Live, Shard} {
-		f.join(Join{Key: "k", Way: way, Member: []byte("ann")})
+		f.join(Join{Key: "k", Way: way, Info: "ann"})
 	}
 	f.wantEvents("joined k as ann")
 	f.run(func() { f.session.Unsubscribe("k", Live) })
@@ -168,16 +183,17 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &blockedRead{Wait: &Wait{Keys: []string{"k"}}}) })
 	f.run(func() { f.session.Unsubscribe("k", Shard) })
 	f.wantEvents("left k")
-	f.join(Join{Key: "k", Member: []byte("bob")})
+	f.join(Join{Key: "k", Info: "bob"})
 	f.run(f.closeAll)
 	f.wantEvents("joined k as bob", "left k")
 }
 
-func TestObserverIgnoresPatternsAndRefusedSubscriptions(t *testing.T) {
+func TestObserverIgnoresPatternsWatchersAndRefusedSubscriptions(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
-	f.join(Join{Key: "k*", Way: Pattern, Member: []byte("ann")})
-	f.join(Join{Key: "k", Secret: true, Token: "wrong", Member: []byte("ann")})
+	f.join(Join{Key: "k*", Way: Pattern, Info: "ann"})
+	f.join(Join{Key: "watched", Watch: true, Notices: true})
+	f.join(Join{Key: "k", Secret: true, Token: "wrong", Info: "ann"})
 	f.run(f.closeAll)
 	f.wantEvents()
 }
