@@ -40,6 +40,7 @@ func (c linkHandler) Down(name string, err error) {
 	}
 	c.cfg.Log.Log(context.Background(), level, "link down", "node", name, "err", err)
 	c.markRelaysDown(name)
+	c.forgetIfDeparted(name)
 }
 
 // Missed implements link.Handler.
@@ -47,6 +48,7 @@ func (c linkHandler) Missed(name string, n int) {
 	if p, ok := c.cfg.Registry.(StaticRegistry); ok && n >= maxMissedBeats {
 		p.MarkDead(name)
 	}
+	c.forgetIfDeparted(name)
 }
 
 // HelloChanged implements link.Handler.

@@ -163,9 +163,9 @@ func (v *view) buildRings() (full, owners *ring.Ring) {
 	return full, ring.New(ringNodes(v.peers))
 }
 
-// linkPeers returns the nodes to which this node needs links: those in the given lists and those in
-// the list of a static registry, except this node. If a name occurs twice, the first entry provides
-// the addresses.
+// linkPeers returns the nodes to which this node needs links: those in the given lists, those in the
+// list of a static registry, and former peers that still run, except this node. If a name occurs
+// twice, the first entry provides the addresses.
 func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
 	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		lists = append(lists, p.ListedNodes())
@@ -176,7 +176,7 @@ func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
 			peers = append(peers, link.Peer{Name: n.Name, Addrs: n.Admin})
 		}
 	}
-	return peers
+	return c.withDepartedPeers(peers)
 }
 
 // newLinkTimeout is how long to wait for the link to a new node. The previous view stays in use
