@@ -1,0 +1,223 @@
+package presence
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+)
+
+var (
+	// ErrNotKept means that the namespace of a key keeps no presence.
+	ErrNotKept = errors.New(`no presence is kept for this key; set "presence" in its namespace`)
+	// ErrTooMany means that a key has too many members for one answer.
+	ErrTooMany = errors.New("the key has too many members for one answer")
+)
+
+const (
+	// MaxPageBytes is the approximate limit for the members in a Page.
+	MaxPageBytes = 4 << 20
+	// queryTimeout is how long the nodes have to answer a query.
+	queryTimeout = 2 * time.Second
+)
+
+// Stats counts the members of a key.
+type Stats struct {
+	Clients int // connections
+	Users   int // different users; all anonymous clients count as one
+}
+
+// Query asks for some members of a key.
+type Query struct {
+	Key   string
+	After string // only members with a higher client ID are returned
+	Limit int    // maximum number of members
+	Count bool   // set Page.Stats.Users
+}
+
+// Page is the answer to a Query.
+type Page struct {
+	Members []message.Sender // sorted by client ID; shared, so the caller must not change it
+	More    bool             // further members follow
+	Stats   Stats            // of the whole key
+}
+
+// Members returns all members of key, sorted by client ID. The caller must not change the slice. If
+// there are more than limit members or MaxPageBytes, the error is ErrTooMany. Find has the other
+// errors.
+func (p *Presence) Members(ctx context.Context, key string, limit int) ([]message.Sender, error) {
+	page, err := p.Find(ctx, Query{Key: key, Limit: limit})
+	if page.More {
+		return nil, fmt.Errorf("%w: it has %d", ErrTooMany, page.Stats.Clients)
+	}
+	return page.Members, err
+}
+
+// Stats counts the members of key. It has the same errors as Find.
+func (p *Presence) Stats(ctx context.Context, key string) (Stats, error) {
+	page, err := p.Find(ctx, Query{Key: key, Count: true})
+	return page.Stats, err
+}
+
+// Find asks all nodes for the members of a key. It never returns an incomplete answer: if a node
+// does not answer, the error wraps message.ErrUnavailable and names the node. The other errors are
+// ErrNotKept and cluster.ErrOldNodes.
+func (p *Presence) Find(ctx context.Context, q Query) (Page, error) {
+	if !p.cfg.Namespaces().For(q.Key).KeepsPresence {
+		return Page{}, ErrNotKept
+	}
+	if p.cfg.Cluster != nil {
+		if err := p.cfg.Cluster.RequireNewNodes(); err != nil {
+			return Page{}, err
+		}
+	}
+	p.stats.queries.Add(1)
+	page, err := p.queries.do(ctx, q, p.askAll)
+	if err != nil {
+		p.reportFailure(q.Key, err)
+		return Page{}, fmt.Errorf("%w: presence is incomplete: %v", message.ErrUnavailable, err)
+	}
+	return page, nil
+}
+
+// part is one node's answer to a Query.
+type part struct {
+	members []message.Sender
+	users   []string // the different users, if the query counts them
+	partHeader
+}
+
+// membersRequest is a Query between nodes.
+type membersRequest struct {
+	Key   []byte `json:"key"`
+	After []byte `json:"after,omitempty"`
+	Limit int    `json:"limit,omitempty"`
+	Count bool   `json:"count,omitempty"`
+}
+
+// partHeader begins the answer to a membersRequest. It is followed by the members, and then by the
+// users.
+type partHeader struct {
+	Clients int  `json:"clients"` // number of all members on the node
+	Listed  int  `json:"listed"`  // number of members in the answer
+	More    bool `json:"more,omitempty"`
+}
+
+func (p *Presence) askAll(q Query) (Page, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	var nodes []string
+	if p.cfg.Cluster != nil {
+		nodes = p.cfg.Cluster.LivePeers()
+	}
+	parts, errs := make([]part, len(nodes)+1), make([]error, len(nodes)+1)
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() {
+			if parts[i], errs[i] = p.askNode(ctx, node, q); errs[i] != nil {
+				errs[i] = &nodeError{node, errs[i]}
+			}
+		})
+	}
+	parts[len(nodes)], errs[len(nodes)] = p.findLocal(ctx, q)
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return Page{}, err
+	}
+	return merge(parts, q.Limit), nil
+}
+
+// nodeError is the failure of another node. Its text leaves out the cause, because clients see the
+// text and the cause may contain internal addresses.
+type nodeError struct {
+	node  string
+	cause error
+}
+
+func (e *nodeError) Error() string { return fmt.Sprintf("node %q has not answered", e.node) }
+
+func (p *Presence) askNode(ctx context.Context, node string, q Query) (found part, err error) {
+	r := request{Members: &membersRequest{[]byte(q.Key), []byte(q.After), q.Limit, q.Count}}
+	texts, err := p.ask(ctx, node, r, &found.partHeader)
+	if err != nil {
+		return part{}, err
+	}
+	if found.Listed < 0 || found.Listed > len(texts) || found.More && found.Listed == 0 && q.Limit > 0 {
+		return part{}, errMalformed
+	}
+	found.users = texts[found.Listed:]
+	found.members, err = decodeMembers(texts[:found.Listed])
+	return found, err
+}
+
+func (p *Presence) answerMembers(ctx context.Context, r *membersRequest) ([]string, error) {
+	found, err := p.findLocal(ctx, Query{string(r.Key), string(r.After), r.Limit, r.Count})
+	if err != nil {
+		return nil, err
+	}
+	texts := []string{encodeJSON(found.partHeader)}
+	for _, m := range found.members {
+		texts = append(texts, encodeMember(m))
+	}
+	return append(texts, found.users...), nil
+}
+
+// findLocal answers q for this node.
+func (p *Presence) findLocal(ctx context.Context, q Query) (found part, err error) {
+	if !p.cfg.Namespaces().For(q.Key).KeepsPresence {
+		return part{}, ErrNotKept // This node has other namespaces than the one that asks.
+	}
+	members, err := p.rooms.Members(ctx, q.Key, gateway.TrackMembers)
+	if err != nil {
+		return part{}, err
+	}
+	if found.Clients = len(members); q.Count {
+		users := map[string]bool{}
+		for _, m := range members {
+			users[m.User] = true
+		}
+		found.users = slices.Collect(maps.Keys(users))
+	}
+	if q.Limit > 0 {
+		members = slices.DeleteFunc(members, func(m message.Sender) bool { return m.Client <= q.After })
+		found.members, found.More = firstPage(members, q.Limit)
+		found.Listed = len(found.members)
+	}
+	return found, nil
+}
+
+// firstPage sorts members, and returns as many of the first ones as fit into a page. It reports
+// whether it has left any out.
+func firstPage(members []message.Sender, limit int) (page []message.Sender, more bool) {
+	slices.SortFunc(members, func(a, b message.Sender) int { return cmp.Compare(a.Client, b.Client) })
+	n := 0
+	for bytes := 0; n < min(limit, len(members)) && bytes < MaxPageBytes; n++ {
+		bytes += sizeOf(members[n])
+	}
+	return members[:n], n < len(members)
+}
+
+// merge combines the answers of all nodes. Each node's page ends at the same limits as the combined
+// page, so the combined page cannot pass over a member that a node has left out.
+func merge(parts []part, limit int) (page Page) {
+	var members []message.Sender
+	users := map[string]bool{}
+	for _, found := range parts {
+		members = append(members, found.members...)
+		page.Stats.Clients += found.Clients
+		page.More = page.More || found.More
+		for _, user := range found.users {
+			users[user] = true
+		}
+	}
+	members, more := firstPage(members, limit)
+	page.Members, page.More, page.Stats.Users = members, page.More || more, len(users)
+	return page
+}

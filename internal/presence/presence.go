@@ -1,0 +1,185 @@
+// Package presence knows who subscribes to a key in a whole cluster, and carries joins and leaves
+// between the nodes.
+//
+// The members of a key exist only in the gateway of the node that has their connections. A query
+// asks all nodes, so presence needs no store, and the members of a node disappear with the node.
+//
+//	node A                                                         node B
+//	gateway ─> Announce ─> changeLog <── long poll ── mirror of A ─> gateway ─> listeners
+//	gateway <── Members, Stats, and snapshots for the mirror ──────────┘
+//
+// Each node reads the joins and leaves of every other node, and passes those of keys with local
+// listeners to its gateway. For these keys it also keeps a mirror: a copy of the other node's
+// members. If that node dies, the mirror says whose leaves to send. If changes were missed, the
+// mirror is compared with a new snapshot. The owner of a key plays no part in any of this.
+package presence
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// Cluster connects a node to the other nodes. *cluster.Cluster documents the methods.
+type Cluster interface {
+	LivePeers() []string
+	AskNode(ctx context.Context, node, topic, query string) ([]string, error)
+	RequireNewNodes() error
+}
+
+// Rooms is the gateway's side of presence. *gateway.Rooms implements it.
+type Rooms interface {
+	Members(ctx context.Context, key string, which gateway.Tracking) ([]message.Sender, error)
+	Notify(key string, notices []gateway.Notice)
+	Refresh(ctx context.Context) (changed bool)
+}
+
+// Config configures a Presence.
+type Config struct {
+	Namespaces func() *namespace.Table // returns the current namespaces
+	// Observe registers an observer at the gateway. New calls it once.
+	Observe func(gateway.Observer) Rooms
+	// Cluster is nil on a single node. Otherwise the caller must pass the queries of other nodes to
+	// Presence.Answer.
+	Cluster Cluster
+	// Occupied is called when a key with key events gets its first subscriber on this node, or
+	// loses its last. It must not block, and may be nil.
+	Occupied func(key string, hasSubscribers bool)
+	Log      *slog.Logger // nil disables logging
+}
+
+// Presence is one node's part of presence. It is safe for concurrent use.
+type Presence struct {
+	cfg     Config
+	rooms   Rooms
+	changes changeLog
+	mirrors mirrors
+	queries sharedQueries
+	stats   counters
+}
+
+// New returns a Presence that observes the gateway. Call it before the gateway runs.
+func New(cfg Config) *Presence {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	p := &Presence{cfg: cfg}
+	p.changes.restart()
+	p.rooms = cfg.Observe(observer{p})
+	return p
+}
+
+// peerCheckInterval is how often Run looks for nodes that have appeared or disappeared.
+const peerCheckInterval = 100 * time.Millisecond
+
+// Run reads the joins and leaves of the other nodes until ctx ends.
+func (p *Presence) Run(ctx context.Context) {
+	if p.cfg.Cluster == nil {
+		return
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	following := map[string]context.CancelFunc{}
+	tick := time.NewTicker(peerCheckInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick.C:
+			p.changes.trim(now)
+			p.followPeers(ctx, following, &wg)
+		}
+	}
+}
+
+// followPeers starts a goroutine for each new node, and stops those of nodes that are gone. The map
+// "following" holds the functions that stop the goroutines, by node name.
+func (p *Presence) followPeers(ctx context.Context, following map[string]context.CancelFunc, wg *sync.WaitGroup) {
+	wanted := map[string]bool{}
+	if p.sendsNotices() {
+		for _, node := range p.cfg.Cluster.LivePeers() {
+			wanted[node] = true
+		}
+	}
+	for node, stop := range following {
+		if !wanted[node] {
+			stop()
+			delete(following, node)
+		}
+	}
+	for node := range wanted {
+		if following[node] != nil {
+			continue
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		done := make(chan struct{})
+		wg.Go(func() {
+			defer close(done)
+			p.follow(ctx, node)
+		})
+		// Wait for the leaves of the node, so that they precede its joins if it returns.
+		following[node] = func() {
+			cancel()
+			<-done
+		}
+	}
+}
+
+// sendsNotices reports whether any namespace has joins and leaves.
+func (p *Presence) sendsNotices() bool {
+	for _, policy := range p.cfg.Namespaces().All() {
+		if hasNotices(policy) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasNotices(policy *namespace.Policy) bool {
+	return policy.KeepsPresence && policy.JoinLeave != namespace.JoinLeaveOff
+}
+
+// Refresh applies changed namespaces to the existing subscriptions.
+func (p *Presence) Refresh(ctx context.Context) {
+	if p.rooms.Refresh(ctx) {
+		// Members have appeared or disappeared without notices, so the other nodes need snapshots.
+		p.changes.restart()
+	}
+}
+
+// observer implements gateway.Observer.
+type observer struct{ *Presence }
+
+func (o observer) Tracking(key string) (t gateway.Tracking) {
+	policy := o.cfg.Namespaces().For(key)
+	if policy.KeepsPresence {
+		t |= gateway.TrackMembers
+	}
+	if hasNotices(policy) {
+		t |= gateway.TrackNotices
+	}
+	if policy.KeyEvents && o.cfg.Occupied != nil {
+		t |= gateway.TrackOccupancy
+	}
+	return t
+}
+
+func (o observer) Announce(key string, n gateway.Notice) {
+	if o.cfg.Cluster != nil {
+		o.changes.add(encodeChange(key, n))
+	}
+}
+
+func (o observer) Listening(key string, hasListeners bool) {
+	if o.cfg.Cluster != nil {
+		o.mirrors.setListening(key, hasListeners)
+	}
+}
+
+func (o observer) Occupied(key string, hasSubscribers bool) { o.cfg.Occupied(key, hasSubscribers) }
