@@ -21,17 +21,20 @@ type CentrifugeServer struct {
 
 // CentrifugeServers returns the functions that start gopush and the reference server. A server with
 // a secret requires a connection token, and a subscription token for keys that begin with $. With
-// or without a secret, clients may publish only to keys that begin with "chat:".
+// or without a secret, clients may publish only to keys that begin with "chat:". Keys that begin with
+// "room:" have presence, joins and leaves.
 func CentrifugeServers() map[string]func(t *testing.T, secret string) *CentrifugeServer {
 	return map[string]func(t *testing.T, secret string) *CentrifugeServer{"reference": startCentrifugeReference, "gopush": startCentrifugeGopush}
 }
 
 func startCentrifugeGopush(t *testing.T, secret string) *CentrifugeServer {
 	t.Helper()
-	return NewCentrifugeServer("gopush", StartNode(t, CentrifugeFlags(secret)...))
+	rooms := `[{"prefix":"room:","subscribe":"everybody","presence":"everybody"}]`
+	return NewCentrifugeServer("gopush", StartNode(t, append(CentrifugeFlags(secret), "--namespace", rooms)...))
 }
 
-// CentrifugeFlags returns the flags that make a node behave as CentrifugeServers describes.
+// CentrifugeFlags returns the flags that make a node behave as CentrifugeServers describes, apart
+// from presence.
 func CentrifugeFlags(secret string) []string {
 	flags := []string{"--max-stored-per-key", "100000", "--client-publish-rate", "0", "--rules", "chat:=subscribe:everybody publish:everybody"}
 	if secret != "" {

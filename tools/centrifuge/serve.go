@@ -127,7 +127,8 @@ func allowAnyOrigin(h http.Handler) http.Handler {
 
 // access decides what clients may do. If there is a secret, clients need a connection token, and a
 // subscription token for channels that begin with $. Otherwise they need no tokens. Clients may
-// publish only to channels that begin with "chat:".
+// publish only to channels that begin with "chat:". Channels that begin with "room:" have presence,
+// joins and leaves.
 type access struct{ secret []byte }
 
 // install installs the handlers with which node enforces these rules.
@@ -138,7 +139,7 @@ func (a access) install(node *centrifuge.Node) {
 		for _, channel := range c.Channels {
 			subs[channel] = centrifuge.SubscribeOptions{EnableRecovery: true}
 		}
-		user := &centrifuge.Credentials{UserID: c.User, ExpireAt: c.Expires}
+		user := &centrifuge.Credentials{UserID: c.User, ExpireAt: c.Expires, Info: c.Info}
 		return centrifuge.ConnectReply{Credentials: user, Subscriptions: subs, ClientSideRefresh: true}, err
 	})
 	node.OnConnect(func(client *centrifuge.Client) {
@@ -148,7 +149,17 @@ func (a access) install(node *centrifuge.Node) {
 		})
 		client.OnSubscribe(func(e centrifuge.SubscribeEvent, done centrifuge.SubscribeCallback) {
 			expires, err := a.checkSubscribe(client.UserID(), e.Channel, e.Token)
-			done(centrifuge.SubscribeReply{Options: centrifuge.SubscribeOptions{EnableRecovery: true, ExpireAt: expires}, ClientSideRefresh: true}, err)
+			options := centrifuge.SubscribeOptions{EnableRecovery: true, ExpireAt: expires}
+			if checkPresence(e.Channel) == nil {
+				options.EmitPresence, options.EmitJoinLeave, options.PushJoinLeave = true, true, e.JoinLeave
+			}
+			done(centrifuge.SubscribeReply{Options: options, ClientSideRefresh: true}, err)
+		})
+		client.OnPresence(func(e centrifuge.PresenceEvent, done centrifuge.PresenceCallback) {
+			done(centrifuge.PresenceReply{}, checkPresence(e.Channel))
+		})
+		client.OnPresenceStats(func(e centrifuge.PresenceStatsEvent, done centrifuge.PresenceStatsCallback) {
+			done(centrifuge.PresenceStatsReply{}, checkPresence(e.Channel))
 		})
 		client.OnSubRefresh(func(e centrifuge.SubRefreshEvent, done centrifuge.SubRefreshCallback) {
 			expires, err := a.checkSubscribe(client.UserID(), e.Channel, e.Token)
@@ -163,6 +174,14 @@ func (a access) install(node *centrifuge.Node) {
 			done(centrifuge.PublishReply{Options: centrifuge.PublishOptions{HistorySize: maxStored, HistoryTTL: time.Hour}}, nil)
 		})
 	})
+}
+
+// checkPresence returns an error if no presence is kept for channel.
+func checkPresence(channel string) error {
+	if !strings.HasPrefix(channel, "room:") {
+		return centrifuge.ErrorNotAvailable
+	}
+	return nil
 }
 
 // checkConnect verifies a connection token and returns its claims.

@@ -17,6 +17,8 @@ type claims struct {
 	Channel  string   `json:"channel"`
 	Channels []string `json:"channels"` // server-side subscriptions
 	Expires  int64    `json:"exp"`      // Unix time; 0 means no expiry
+
+	Info json.RawMessage `json:"info"` // describes the user to other clients
 }
 
 // verify checks the HS256 signature and the expiry of a JWT and returns its claims. Its errors can
