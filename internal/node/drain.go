@@ -33,6 +33,9 @@ type drain struct {
 	member   *membership // nil on a single node
 	settings *settings
 	log      *slog.Logger
+	// onDisconnecting, if not nil, is called when the node has stopped accepting subscribers, with the
+	// time for which it tells them to wait. Its result is called when the drain has ended.
+	onDisconnecting func(wait time.Duration) (end func())
 
 	transition sync.Mutex // held while a drain begins or ends
 
@@ -188,6 +191,9 @@ func (d *drain) run(ctx context.Context) {
 	timeout := time.Duration(cfg.DrainTimeout)
 	delay := d.reconnectDelay(cfg.DrainRate, timeout)
 	d.gateway.RejectSubscribers(d.retryPolicy(delay))
+	if d.onDisconnecting != nil {
+		defer d.onDisconnecting(delay)()
+	}
 	if d.member != nil {
 		d.member.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
 	}

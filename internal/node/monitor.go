@@ -26,6 +26,7 @@ type monitor struct {
 	jwt      *jwtKeys
 	gateway  *gateway.Gateway
 	drain    *drain
+	events   *backendEvents
 }
 
 // Status implements admin.Monitor.
@@ -91,6 +92,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	integer("gopush_draining", m.drain.activeFlag)
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
+	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
+	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 
 	s := &m.hub.Stats
 	for outcome, count := range map[string]func() int64{

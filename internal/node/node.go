@@ -66,6 +66,7 @@ type Node struct {
 	http     httpServers
 	audit    *auditLog
 	monitor  *monitor
+	events   *backendEvents
 
 	// The following fields are components from other packages.
 	hub           *channel.Hub
@@ -140,6 +141,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain,
 	}
+	n.openEvents(cfg)
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {
 		auditDir = cfg.Data

@@ -12,6 +12,9 @@ import (
 // node's configuration only in these settings. If Reload returns an error, nothing has changed; see
 // ReportReloadFailure.
 func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
+	if err := n.events.checkReload(&cfg); err != nil {
+		return err
+	}
 	read, err := n.http.readCertificates(&cfg)
 	if err != nil {
 		return err
@@ -29,6 +32,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	}
 	n.access.reload(&cfg)
 	n.settings.use(&cfg)
+	n.events.reloaded()
 	n.requestRecheck()
 	n.settings.reloadErr.Store(nil)
 	n.settings.reloadedAt.Store(time.Now().UnixMilli())

@@ -121,7 +121,7 @@ func (o *storeOpener) waitReason() error {
 
 func hubConfig(cfg *config.Config, s store.Backend, now func() time.Time, log *slog.Logger) channel.Config {
 	return channel.Config{
-		Store: s, Instant: s.Traits().Instant, Node: nodeName(cfg), Now: now, Log: log,
+		Store: s, Instant: s.Traits().Instant, Node: nodeName(cfg), Now: now, Log: log, ReservedKey: reservedKey(cfg),
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
 		MaxSubscribersPerKey: cfg.MaxSubscribersPerKey, MaxPatterns: cfg.MaxPatterns, StoreTimeout: time.Duration(cfg.StoreTimeout),
 	}

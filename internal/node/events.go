@@ -1,0 +1,152 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/config"
+	"gopush/internal/events"
+	"gopush/internal/occupancy"
+	"gopush/internal/webhook"
+)
+
+// backendEvents has the components that produce and deliver the events for the backend.
+type backendEvents struct {
+	// These fields are nil while events are off.
+	log       *events.Log
+	occupancy *occupancy.Tracker
+	webhook   *webhook.Sender
+
+	logStats       events.Stats
+	occupancyStats occupancy.Stats
+	webhookStats   webhook.Stats
+}
+
+// openEvents creates n.events. Call it when n.users, n.drain and n.monitor exist.
+func (n *Node) openEvents(cfg *config.Config) {
+	e := new(backendEvents)
+	n.events, n.monitor.events = e, e
+	e.logStats.Register(n.metrics)
+	e.occupancyStats.Register(n.metrics)
+	e.webhookStats.Register(n.metrics)
+	if !cfg.HasEvents() {
+		return
+	}
+	var nodes events.Nodes = singleNode(n.name)
+	if n.member != nil {
+		nodes = clusterNodes{n.name, n.member.cluster}
+	}
+	storeTimeout := time.Duration(cfg.StoreTimeout)
+	e.log = events.NewLog(n.hub, nodes, &e.logStats)
+	e.occupancy = occupancy.New(occupancy.Config{
+		Nodes: nodes, Events: e.log, Items: n.storage.store, Timeout: 2 * storeTimeout, Stats: &e.occupancyStats, Log: partLogger(n.log, "events"),
+		Grace: func() time.Duration { return time.Duration(n.settings.config().EventsGrace) },
+	})
+	e.webhook = webhook.New(webhook.Config{
+		Endpoint: n.settings.webhookEndpoint, Store: n.storage.store, StoreTimeout: storeTimeout, IsLeader: nodes.IsLeader,
+		Appended: e.log.Appended(), UserAgent: "gopush/" + Version, Stats: &e.webhookStats, Log: partLogger(n.log, "webhook"),
+	})
+	n.users.Observe(e.occupancy)
+	n.drain.onDisconnecting = e.occupancy.BeginDrain
+	n.tasks = append(n.tasks, e.occupancy.Run, e.webhook.Run)
+}
+
+func (s *settings) webhookEndpoint() webhook.Endpoint {
+	cfg := s.config()
+	return webhook.Endpoint{URL: cfg.WebhookURL, Keys: cfg.WebhookKeys(), Timeout: time.Duration(cfg.WebhookTimeout)}
+}
+
+// keyObserver returns the function to call when a key with key events gets its first subscriber on
+// this node or loses its last, or nil if events are off.
+func (e *backendEvents) keyObserver() func(key string, hasSubscribers bool) {
+	if e.occupancy == nil {
+		return nil
+	}
+	return func(key string, hasSubscribers bool) {
+		if hasSubscribers {
+			e.occupancy.Occupied(key)
+		} else {
+			e.occupancy.Vacated(key)
+		}
+	}
+}
+
+// checkReload returns an error if cfg would turn events on or off.
+func (e *backendEvents) checkReload(cfg *config.Config) error {
+	if cfg.HasEvents() != (e.log != nil) {
+		return errors.New("webhook.url: this change turns events on or off, which needs a restart; with events = true, a reload can set and remove the URL")
+	}
+	return nil
+}
+
+// reloaded is called when a new configuration is in use.
+func (e *backendEvents) reloaded() {
+	if e.webhook != nil {
+		e.webhook.Reload()
+	}
+}
+
+// singleNode implements events.Nodes for a node without a cluster. Its value is the node's name.
+type singleNode string
+
+func (s singleNode) Self() string            { return string(s) }
+func (s singleNode) Leader() (string, error) { return string(s), nil }
+func (s singleNode) IsLeader() bool          { return true }
+func (s singleNode) Members() []string       { return []string{string(s)} }
+
+func (s singleNode) Handle(string, func(context.Context, string) (string, error)) {}
+
+func (s singleNode) Call(context.Context, string, string, string) (string, error) {
+	return "", errors.New("there are no other nodes")
+}
+
+// clusterNodes implements events.Nodes for a node of a cluster.
+type clusterNodes struct {
+	name    string
+	cluster *cluster.Cluster
+}
+
+func (c clusterNodes) Self() string   { return c.name }
+func (c clusterNodes) IsLeader() bool { return c.cluster.Owns(events.Key) }
+
+// Leader fails while the cluster has old nodes. They neither report their clients nor protect the
+// key of the events.
+func (c clusterNodes) Leader() (string, error) {
+	name := c.cluster.OrderingNode(events.Key)
+	if name == "" {
+		return "", errors.New("the nodes of the cluster are not known yet")
+	}
+	return name, c.cluster.RequireNewNodes()
+}
+
+func (c clusterNodes) Members() (names []string) {
+	for _, n := range c.cluster.Nodes() {
+		if !n.Legacy {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (c clusterNodes) Handle(topic string, answer func(context.Context, string) (string, error)) {
+	c.cluster.HandleInquiry(topic, func(ctx context.Context, request string) ([]string, error) {
+		text, err := answer(ctx, request)
+		return []string{text}, err
+	})
+}
+
+func (c clusterNodes) Call(ctx context.Context, node, topic, request string) (string, error) {
+	var texts []string
+	c.cluster.Inquire(ctx, node, topic, request, func(answer []string) error {
+		texts = answer
+		return nil
+	})
+	if len(texts) != 1 {
+		return "", errors.New("it does not answer, cannot use the store, or has events off")
+	}
+	return texts[0], nil
+}
