@@ -161,7 +161,7 @@ func (s *subscriptions) UnmarshalJSON(value []byte) error {
 func (c *claims) expires(now time.Time) (time.Time, error) {
 	end := c.ExpiresAt
 	if end != nil && !now.Before(end.time()) {
-		return time.Time{}, withDetail(ErrExpired, "its claim exp is %v", *end)
+		return time.Time{}, userError{withDetail(ErrExpired, "its claim exp is %v", *end), string(c.Subject)}
 	}
 	if c.ExpireAt != nil {
 		end = c.ExpireAt
@@ -170,7 +170,7 @@ func (c *claims) expires(now time.Time) (time.Time, error) {
 	case end == nil || *end == 0:
 		return time.Time{}, nil
 	case !now.Before(end.time()):
-		return time.Time{}, withDetail(ErrExpired, "its claim expire_at is %v", *end)
+		return time.Time{}, userError{withDetail(ErrExpired, "its claim expire_at is %v", *end), string(c.Subject)}
 	}
 	return end.time(), nil
 }

@@ -35,6 +35,17 @@ var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the set
 // are not available. It does not wrap message.ErrToken: the client may try again.
 var ErrKeySet = errors.New("the keys of jwt.jwks_url are not available")
 
+// userError refuses an authentic token, so the user that the token names is known.
+type userError struct {
+	error
+	user string
+}
+
+func (e userError) Unwrap() error { return e.error }
+
+// RefusedUser returns the token's user, for the connection records.
+func (e userError) RefusedUser() string { return e.user }
+
 // withDetail returns an error that wraps cause and adds a detail.
 func withDetail(cause error, format string, args ...any) error {
 	return fmt.Errorf("%w: %s", cause, fmt.Sprintf(format, args...))

@@ -246,7 +246,7 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 		signer, err = j.signers.signerFor(from)
 	}
 	if err == nil && j.isRevoked(string(c.Subject), max(int64(c.IssuedAt), 0)) {
-		return nil, 0, ErrRevoked
+		return nil, 0, userError{ErrRevoked, string(c.Subject)}
 	}
 	return c, signer, err
 }
