@@ -2,13 +2,12 @@ package node
 
 import (
 	"runtime"
-	"slices"
 	"time"
 
-	"gopush/internal/auth"
 	"gopush/internal/cluster"
 	"gopush/internal/config"
 	"gopush/internal/gateway"
+	"gopush/internal/namespace"
 )
 
 func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
@@ -68,7 +67,7 @@ func newGatewayLimits(cfg *config.Config) gateway.Limits {
 		MaxJoining: cfg.MaxJoining, JoiningWait: time.Duration(cfg.JoiningWait),
 		MaxConnections: cfg.MaxConnections, MaxMemory: maxMemory(cfg),
 		MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
-		SlowConsumers:  slowConsumerPolicies(cfg),
+		Namespaces:     cfg.NamespaceTable(eventNamespaces(cfg)...),
 		TrustedProxies: cfg.TrustedProxies, RequireProxyHeader: cfg.ProxyProtocol == "required",
 		FirstPacketTimeout: time.Duration(cfg.FirstPacketTimeout), MinHeartbeat: time.Duration(cfg.MinHeartbeat),
 	}
@@ -79,23 +78,15 @@ func newGatewayLimits(cfg *config.Config) gateway.Limits {
 		l.MaxCommandBytes[gateway.Admin] = int(cfg.MaxCommandBytes)
 	}
 	l.MaxMessageBytes = int(cfg.MaxMessageBytes)
-	if slices.ContainsFunc(*newRules(cfg), func(r auth.Rule) bool { return r.Publish != auth.Nobody }) {
-		l.MaxPublishFrame = l.MaxMessageBytes + publishOverhead
+	for _, policy := range l.Namespaces.All() {
+		if policy.Centrifuge.Publish.Class > namespace.Nobody {
+			l.MaxPublishFrame = l.MaxMessageBytes + publishOverhead
+		}
 	}
 	if limit := descriptorLimit(); l.MaxConnections == 0 {
 		l.MaxConnections = max(limit-reservedDescriptors, limit/2)
 	}
 	return l
-}
-
-// slowConsumerPolicies returns the configured policies, by key prefix, for subscribers that do not
-// read their messages fast enough.
-func slowConsumerPolicies(cfg *config.Config) (all []gateway.SlowConsumers) {
-	policies := map[string]gateway.SlowPolicy{"close": gateway.SlowClose, "drop": gateway.SlowDrop, "latest": gateway.SlowLatest}
-	for _, s := range cfg.SlowConsumers {
-		all = append(all, gateway.SlowConsumers{Prefix: s.Prefix, Policy: policies[s.Policy]})
-	}
-	return all
 }
 
 // reservedDescriptors is the number of file descriptors that are kept for the store, the listeners
