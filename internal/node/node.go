@@ -36,6 +36,7 @@ import (
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/config"
 	"gopush/internal/gateway"
+	"gopush/internal/presence"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/redis"
 	"gopush/internal/protocol/redis/command"
@@ -73,6 +74,7 @@ type Node struct {
 	keys          keyService // the cluster if there is one, otherwise hub
 	gateway       *gateway.Gateway
 	users         *users.Service
+	presence      *presence.Presence
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -142,6 +144,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain,
 	}
 	n.openEvents(cfg)
+	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {
 		auditDir = cfg.Data

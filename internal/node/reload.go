@@ -75,6 +75,7 @@ func (n *Node) recheckConnections(ctx context.Context) {
 			n.log.Info("connections closed whose API key is none any more", "connections", closed)
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
+		n.presence.Refresh(ctx)
 		n.centrifuge.Recheck(ctx, n.gateway)
 		n.endForbidden(ctx)
 		if ended := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); ended > 0 {

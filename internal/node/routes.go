@@ -13,6 +13,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
 	routes := append(n.admin.Routes(), n.users.Routes(n.admin.ConnectionsOf)...)
+	routes = append(routes, n.presence.Routes()...)
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"gopush/internal/gateway"
+	"gopush/internal/presence"
+)
+
+// openPresence creates n.presence, which observes the gateway. Call it before the gateway and the
+// cluster run. The function "occupied" is presence.Config.Occupied.
+func (n *Node) openPresence(occupied func(key string, hasSubscribers bool)) {
+	var rooms *gateway.Rooms
+	cfg := presence.Config{
+		Namespaces: n.settings.namespaces, Occupied: occupied, Log: partLogger(n.log, "presence"),
+		Observe: func(o gateway.Observer) presence.Rooms {
+			rooms = n.gateway.Observe(o)
+			return rooms
+		},
+	}
+	if n.member != nil {
+		cfg.Cluster = n.member.cluster
+	}
+	n.presence = presence.New(cfg)
+	if n.member != nil {
+		n.member.cluster.HandleInquiry(presence.Topic, n.presence.Answer)
+	}
+	n.presence.Register(n.metrics, &rooms.NoticeStats)
+	n.tasks = append(n.tasks, n.presence.Run)
+}
