@@ -42,6 +42,7 @@ import (
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
 	"gopush/internal/records"
+	"gopush/internal/serverapi"
 	"gopush/internal/users"
 	"gopush/internal/web"
 )
@@ -83,6 +84,7 @@ type Node struct {
 	centrifuge    *centrifuge.Protocol
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
+	serverAPI     *serverapi.API
 
 	tasks   []task
 	ready   chan struct{} // closed by Run when the node has started serving
@@ -158,6 +160,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openCentrifuge()
 	n.registerMetrics()
 	n.openAdmin()
+	n.openServerAPI()
 	return n.listen()
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"slices"
 
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/sse"
@@ -12,8 +13,7 @@ import (
 func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
-	routes := append(n.admin.Routes(), n.users.Routes(n.admin.ConnectionsOf)...)
-	routes = append(routes, n.presence.Routes()...)
+	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.ConnectionsOf), n.presence.Routes(), n.serverAPI.Routes())
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }

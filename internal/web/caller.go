@@ -3,6 +3,8 @@ package web
 import (
 	"net/http"
 	"strings"
+
+	"gopush/internal/auditlog"
 )
 
 // Caller is the sender of a request to a Route's Serve function. A route needs it if one request
@@ -25,9 +27,18 @@ func (c *Caller) CheckRight(right string) error {
 	return c.listener.checkAccess(asking, apiKeyAccess)
 }
 
-// Audit writes a destructive action of the caller to the log and the audit log.
-func (c *Caller) Audit(action string, keys []string, result any) {
-	c.listener.writeAudit(c.request, action, keys, result, nil)
+// Audit writes a destructive action of the caller to the log and the audit log. The user and the
+// key that the action concerns may be empty.
+func (c *Caller) Audit(action, user, key string, result any) {
+	entry := auditlog.Action{Name: action, User: user, Result: result}
+	if key != "" {
+		entry.Keys = []string{key}
+	}
+	entry.By, entry.Address = c.listener.identifyAdministrator(c.request)
+	entry.Log(c.listener.cfg.Log)
+	if record := c.listener.cfg.RecordAction; record != nil {
+		record(entry)
+	}
 }
 
 // ReadBody returns the body of the request, which may be as large as that of POST /v1/push. The

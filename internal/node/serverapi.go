@@ -1,0 +1,29 @@
+package node
+
+import (
+	"crypto/rand"
+	"time"
+
+	"gopush/internal/admin"
+	"gopush/internal/serverapi"
+)
+
+// openServerAPI creates n.serverAPI, which serves Centrifugo's server API.
+func (n *Node) openServerAPI() {
+	instance := rand.Text()
+	cfg := serverapi.Config{
+		Node: n.name, Keys: n.keys, Items: n.storage.store, Gateway: n.gateway, Centrifuge: n.centrifuge,
+		Presence: n.presence, Namespaces: n.settings.namespaces,
+		Describe: func() serverapi.NodeInfo {
+			stats := admin.NodeStats(n.hub, n.gateway)
+			return serverapi.NodeInfo{
+				UID: instance, Name: n.name, Version: Version, Uptime: int64(time.Since(n.started) / time.Second),
+				Clients: stats.Connections, Users: n.gateway.NumUsers(), Keys: stats.Keys, Subscriptions: stats.Subscriptions,
+			}
+		},
+	}
+	if n.member != nil {
+		cfg.Cluster = n.member.cluster
+	}
+	n.serverAPI = serverapi.New(cfg)
+}

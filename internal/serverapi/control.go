@@ -1,0 +1,215 @@
+package serverapi
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/protocol/centrifuge"
+)
+
+// controlRequest holds the parameters of the methods that act on the connections of a user. The
+// node that gets such a command sends the request to all nodes, as JSON.
+type controlRequest struct {
+	Method methodName `json:"method"` // set by the node
+
+	// These fields select the connections. An empty User stands for all anonymous connections.
+	User    string   `json:"user"`
+	Client  string   `json:"client,omitempty"`
+	Session string   `json:"session,omitempty"`
+	Except  []string `json:"whitelist,omitempty"`
+
+	Channel    string               `json:"channel,omitempty"`
+	Info       json.RawMessage      `json:"info,omitempty"`
+	BinaryInfo []byte               `json:"b64info,omitempty"`
+	Data       json.RawMessage      `json:"data,omitempty"`
+	BinaryData []byte               `json:"b64data,omitempty"`
+	Since      *centrifuge.Position `json:"recover_since,omitempty"`
+	ExpireAt   int64                `json:"expire_at,omitempty"` // in Unix seconds; 0 means never
+	Expired    bool                 `json:"expired,omitempty"`
+	Disconnect struct {
+		Code   int    `json:"code"`
+		Reason string `json:"reason"`
+	} `json:"disconnect"`
+}
+
+// maxControlBytes limits the parameters of a controlRequest, so that they fit into a message
+// between nodes even after JSON has escaped every character.
+const maxControlBytes = 128 << 10
+
+// maxCloseReason is the longest reason that fits into a WebSocket close frame; see RFC 6455,
+// section 5.5.
+const maxCloseReason = 123
+
+func (a *API) subscribe(c *call) (any, error) {
+	return a.control(c, "subscribe", "subscribe a user", func(r *controlRequest) error {
+		if len(r.BinaryInfo) > 0 {
+			r.Info, r.BinaryInfo = r.BinaryInfo, nil
+		}
+		switch {
+		case len(r.Info) > 0 && !json.Valid(r.Info):
+			return newError(codeBadRequest, "b64info must encode JSON")
+		case len(r.Info) > message.MaxMetaBytes/4:
+			return newError(codeBadRequest, "info may have at most %d bytes", message.MaxMetaBytes/4)
+		case r.ExpireAt != 0 && r.ExpireAt < time.Now().Unix():
+			return newError(codeBadRequest, "expire_at is in the past")
+		}
+		return a.checkKey(r.Channel)
+	})
+}
+
+func (a *API) unsubscribe(c *call) (any, error) {
+	return a.control(c, "unsubscribe", "unsubscribe a user", func(r *controlRequest) error {
+		if r.Channel == "" {
+			return nil // All subscriptions end.
+		}
+		return a.checkKey(r.Channel)
+	})
+}
+
+func (a *API) disconnect(c *call) (any, error) {
+	return a.control(c, "disconnect", "disconnect a user", func(r *controlRequest) error {
+		if code := r.Disconnect.Code; code != 0 && (code < 3000 || code > 4999) {
+			return newError(codeBadRequest, "disconnect.code must be between 3000 and 4999")
+		}
+		if len(r.Disconnect.Reason) > maxCloseReason {
+			return newError(codeBadRequest, "disconnect.reason may have at most %d bytes", maxCloseReason)
+		}
+		return nil
+	})
+}
+
+func (a *API) refresh(c *call) (any, error) {
+	return a.control(c, "refresh", "", func(*controlRequest) error { return nil })
+}
+
+// outcome is what one node did for a controlRequest.
+type outcome struct {
+	Connections int               `json:"connections"`     // how many connections were selected
+	Error       *centrifuge.Error `json:"error,omitempty"` // why a subscription has failed
+}
+
+// control parses a command, validates it with check, and applies it on all nodes. If action is not
+// empty, the command is written to the audit log under that name.
+func (a *API) control(c *call, name methodName, action string, check func(*controlRequest) error) (any, error) {
+	r, err := parseControl(c.params)
+	if err != nil {
+		return nil, err
+	}
+	if err := check(r); err != nil {
+		return nil, err
+	}
+	if err := a.cfg.Cluster.RequireNewNodes(); err != nil {
+		return nil, err
+	}
+	r.Method = name
+	outcomes, missing, err := a.controls.Ask(c.ctx, "", *r)
+	var total outcome
+	for _, o := range outcomes {
+		if total.Connections += o.Connections; o.Error != nil {
+			total.Error = o.Error
+		}
+	}
+	if action != "" {
+		c.caller.Audit(action, r.User, r.Channel, map[string]int{"connections": total.Connections})
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(missing) > 0:
+		return nil, missingNodesError(missing)
+	case total.Error != nil:
+		return nil, fromProtocolError(total.Error)
+	}
+	return empty{}, nil
+}
+
+func parseControl(params []byte) (*controlRequest, error) {
+	if len(params) > maxControlBytes {
+		return nil, newError(codeBadRequest, "the parameters may have at most %d bytes", maxControlBytes)
+	}
+	r := new(controlRequest)
+	if err := parseParams(params, r); err != nil {
+		return nil, err
+	}
+	if r.Session != "" {
+		return nil, newError(codeNotAvailable, "gopush cannot select a connection by session; use client")
+	}
+	if r.User == "" {
+		return r, nil
+	}
+	return r, message.CheckUser(r.User)
+}
+
+func missingNodesError(names []string) error {
+	return newError(codeInternal, "these nodes did not answer: %s; try again", strings.Join(names, ", "))
+}
+
+// controlLocal applies r to the connections of this node.
+func (a *API) controlLocal(ctx context.Context, r controlRequest) ([]outcome, error) {
+	var result outcome
+	subscribing := newSubscribing()
+	apply := func(s gateway.Session) {
+		if id := s.ClientID(); r.Client != "" && r.Client != id || slices.Contains(r.Except, id) {
+			return
+		}
+		result.Connections++
+		switch r.Method {
+		case "subscribe":
+			subscribing.start(a.cfg.Centrifuge, s, &r)
+		case "unsubscribe":
+			a.endSubscriptions(s, r.Channel)
+		case "disconnect":
+			s.CloseForGood(gateway.CloseCode{Code: r.Disconnect.Code, Text: r.Disconnect.Reason})
+		case "refresh":
+			a.cfg.Centrifuge.Refresh(s, r.expiry())
+		}
+	}
+	if err := a.visit(ctx, r.User, apply); err != nil {
+		return nil, err
+	}
+	result.Error = subscribing.wait()
+	return []outcome{result}, nil
+}
+
+// visit calls f for each connection of user, or for each anonymous Centrifuge client if user is
+// empty. Anonymous connections of other protocols are left out, because backends are among them.
+func (a *API) visit(ctx context.Context, user string, f func(gateway.Session)) error {
+	if user != "" {
+		return a.cfg.Gateway.VisitUser(ctx, user, f)
+	}
+	a.cfg.Gateway.Visit(a.cfg.Centrifuge, func(s gateway.Session) (more bool) {
+		if s.User() == "" {
+			f(s)
+		}
+		return ctx.Err() == nil
+	})
+	return ctx.Err()
+}
+
+// endSubscriptions ends the subscription of s to key, or all its subscriptions if key is empty.
+func (a *API) endSubscriptions(s gateway.Session, key string) {
+	if isCentrifuge := a.cfg.Centrifuge.Unsubscribe(s, key); isCentrifuge {
+		return
+	}
+	for _, subscribed := range s.Names(gateway.Live) {
+		if key == "" || key == subscribed {
+			s.End(subscribed, gateway.Kicked)
+		}
+	}
+}
+
+// expiry returns the time at which a connection or subscription is to end, or zero for never.
+func (r *controlRequest) expiry() time.Time {
+	switch {
+	case r.Expired && r.Method == "refresh":
+		return time.Unix(1, 0)
+	case r.ExpireAt > 0:
+		return time.Unix(r.ExpireAt, 0)
+	}
+	return time.Time{}
+}

@@ -1,0 +1,135 @@
+package serverapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"unicode/utf8"
+
+	"gopush/internal/web"
+)
+
+// command is one call of a method, in any form of the API.
+type command struct {
+	ID     uint32          `json:"id"` // echoed by the form with one line for each command
+	Method methodName      `json:"method"`
+	Params json.RawMessage `json:"params"`
+}
+
+// methodName is the name of a method. Old libraries send the method's number instead.
+type methodName string
+
+// numberedMethods lists the methods in the order of their numbers.
+var numberedMethods = [...]methodName{
+	"publish", "broadcast", "unsubscribe", "disconnect", "presence", "presence_stats", "history",
+	"history_remove", "channels", "info", "rpc", "subscribe", "refresh",
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *methodName) UnmarshalJSON(text []byte) error {
+	if n, err := strconv.Atoi(string(text)); err == nil && 0 <= n && n < len(numberedMethods) {
+		*m = numberedMethods[n]
+		return nil
+	}
+	return json.Unmarshal(text, (*string)(m))
+}
+
+func badBody(format string, args ...any) error {
+	return &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: fmt.Sprintf(format, args...)}
+}
+
+// checkBody returns body without a byte order mark, or an error if body cannot be JSON.
+func checkBody(body []byte) ([]byte, error) {
+	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
+	switch {
+	case len(body) == 0:
+		return nil, badBody("the body is empty; send a JSON object, at least {}")
+	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
+		return nil, badBody("the body is not UTF-8; send JSON in UTF-8, and binary data as b64data")
+	}
+	return body, nil
+}
+
+// parseLines parses the body of POST /api, which is a sequence of commands.
+func parseLines(body []byte) (commands []command, err error) {
+	d := json.NewDecoder(bytes.NewReader(body))
+	for {
+		c := command{Method: numberedMethods[0]} // Libraries that use numbers omit the number 0.
+		switch err := d.Decode(&c); {
+		case err == io.EOF:
+			return commands, nil
+		case err != nil:
+			return nil, badBody("command %d: %s", len(commands)+1, describeJSONError(err))
+		case !isKnown(c.Method):
+			return nil, badBody("command %d: unknown method %.40q", len(commands)+1, c.Method)
+		case len(commands) == maxCommands:
+			return nil, errTooManyCommands
+		}
+		commands = append(commands, c)
+	}
+}
+
+// maxCommands limits the commands of one request, and the channels of a broadcast.
+const maxCommands = 100_000
+
+var errTooManyCommands = badBody("a request may have at most %d commands", maxCommands)
+
+// parseBatch parses the body of POST /api/batch. A command that names no known method gets an empty
+// Method, and fails alone.
+func parseBatch(body []byte) ([]command, error) {
+	var batch struct{ Commands []json.RawMessage }
+	if err := json.Unmarshal(body, &batch); err != nil {
+		return nil, badBody("%s", describeJSONError(err))
+	}
+	if len(batch.Commands) > maxCommands {
+		return nil, errTooManyCommands
+	}
+	commands := make([]command, len(batch.Commands))
+	for i, text := range batch.Commands {
+		var members map[methodName]json.RawMessage
+		if err := json.Unmarshal(text, &members); err != nil {
+			return nil, badBody("command %d: %s", i+1, describeJSONError(err))
+		}
+		for name, params := range members {
+			switch {
+			case !isKnown(name) || string(params) == "null":
+			case commands[i].Method != "":
+				return nil, badBody("command %d names several methods; make each a command of its own", i+1)
+			default:
+				commands[i] = command{Method: name, Params: params}
+			}
+		}
+	}
+	return commands, nil
+}
+
+// parseParams parses the parameters of a command into v. Unknown members are ignored.
+func parseParams(params []byte, v any) error {
+	if hasNoMembers(params) {
+		return nil
+	}
+	if err := json.Unmarshal(params, v); err != nil {
+		return newError(codeBadRequest, "%s", describeJSONError(err))
+	}
+	return nil
+}
+
+// hasNoMembers reports whether text is absent, or is the empty array with which PHP encodes an
+// empty object.
+func hasNoMembers(text []byte) bool { return len(text) == 0 || string(text) == "[]" }
+
+// describeJSONError describes an error of package json without the names of Go types.
+func describeJSONError(err error) string {
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Sprintf("%s cannot be a JSON %.40s", cmp.Or(e.Field, "the value"), e.Value)
+	}
+	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Sprintf("invalid JSON at byte %d: %v", e.Offset, e)
+	}
+	return err.Error()
+}

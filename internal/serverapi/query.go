@@ -1,0 +1,135 @@
+package serverapi
+
+import (
+	"cmp"
+	"slices"
+
+	"gopush/internal/protocol/centrifuge"
+	"gopush/internal/web"
+)
+
+// maxListed limits the members or channels of one reply. The API has no pages, so a longer list is
+// an error instead of being cut.
+const maxListed = 100_000
+
+// parseChannel returns the parameter "channel" of c.
+func (a *API) parseChannel(c *call) (key string, err error) {
+	var params struct {
+		Channel string `json:"channel"`
+	}
+	if err := parseParams(c.params, &params); err != nil {
+		return "", err
+	}
+	return params.Channel, a.checkKey(params.Channel)
+}
+
+func (a *API) presence(c *call) (any, error) {
+	key, err := a.parseChannel(c)
+	if err != nil {
+		return nil, err
+	}
+	members, err := a.cfg.Presence.Members(c.ctx, key, maxListed)
+	byClient := make(map[string]*centrifuge.ClientInfo, len(members))
+	for i := range members {
+		byClient[members[i].Client] = centrifuge.NewClientInfo(&members[i])
+	}
+	return map[string]any{"presence": byClient}, err
+}
+
+func (a *API) presenceStats(c *call) (any, error) {
+	key, err := a.parseChannel(c)
+	if err != nil {
+		return nil, err
+	}
+	stats, err := a.cfg.Presence.Stats(c.ctx, key)
+	return map[string]int{"num_clients": stats.Clients, "num_users": stats.Users}, err
+}
+
+func (a *API) history(c *call) (any, error) {
+	var r centrifuge.HistoryRequest
+	if err := parseParams(c.params, &r); err != nil {
+		return nil, err
+	}
+	if err := a.checkKey(r.Channel); err != nil {
+		return nil, err
+	}
+	result, failure := a.cfg.Centrifuge.History(c.ctx, &r, web.MaxBatchBytes)
+	switch {
+	case failure == nil:
+		return result, nil
+	case failure.Code == codeLimit:
+		return nil, newError(codeLimit, "the messages have more than %d bytes; set a lower limit, and continue with since", web.MaxBatchBytes)
+	}
+	return nil, fromProtocolError(failure)
+}
+
+// removeHistory deletes the messages of a key. Its position and its consumer groups stay.
+func (a *API) removeHistory(c *call) (any, error) {
+	key, err := a.parseChannel(c)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := a.cfg.Keys.Trim(c.ctx, key, 0, 0)
+	if err != nil {
+		c.caller.Audit("delete messages", "", key, err.Error())
+		return nil, err
+	}
+	c.caller.Audit("delete messages", "", key, map[string]int{"deleted": deleted})
+	return empty{}, nil
+}
+
+// channels lists the keys that have subscribers.
+func (a *API) channels(c *call) (any, error) {
+	var params struct {
+		Pattern string `json:"pattern"`
+	}
+	if err := parseParams(c.params, &params); err != nil {
+		return nil, err
+	}
+	if limit := a.cfg.Gateway.Limits().MaxKeyBytes; len(params.Pattern) > limit {
+		return nil, newError(codeBadRequest, "pattern may have at most %d bytes", limit)
+	}
+	keys, err := a.cfg.Keys.FindSubscribed(c.ctx, cmp.Or(params.Pattern, "*"), maxListed+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(keys) > maxListed {
+		return nil, newError(codeLimit, "more than %d channels match; use a narrower pattern", maxListed)
+	}
+	counts, err := a.cfg.Keys.CountSubscribers(c.ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	type channel struct {
+		Clients int `json:"num_clients"`
+	}
+	byKey := make(map[string]channel, len(keys))
+	for i, key := range keys {
+		if counts[i] > 0 {
+			byKey[key] = channel{counts[i]}
+		}
+	}
+	return map[string]any{"channels": byKey}, nil
+}
+
+// NodeInfo describes a node in the result of the method info.
+type NodeInfo struct {
+	UID           string `json:"uid"` // differs after each restart
+	Name          string `json:"name"`
+	Version       string `json:"version"`
+	Clients       int64  `json:"num_clients"`
+	Users         int    `json:"num_users"`
+	Keys          int64  `json:"num_channels"`
+	Subscriptions int64  `json:"num_subs"`
+	Uptime        int64  `json:"uptime"` // in seconds
+}
+
+// describeNodes lists the nodes that answer.
+func (a *API) describeNodes(c *call) (any, error) {
+	if err := a.cfg.Cluster.RequireNewNodes(); err != nil {
+		return nil, err
+	}
+	nodes, _, err := a.info.Ask(c.ctx, "", struct{}{})
+	slices.SortFunc(nodes, func(a, b NodeInfo) int { return cmp.Compare(a.Name, b.Name) })
+	return map[string]any{"nodes": nodes}, err
+}

@@ -1,0 +1,90 @@
+package serverapi
+
+import (
+	"context"
+	"encoding/json"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// repeatFilter drops the publications that the store cannot recognize as repeats by itself: those
+// with an outdated version, and unstored ones whose idempotency key was seen before.
+//
+// The filter reads an item, pushes the message, and then writes the item. Only a lock in this node
+// makes these steps atomic. So two publications that reach different nodes at the same time can
+// both pass, and a crash can cause a repeat. A publication is never dropped by mistake.
+type repeatFilter struct {
+	items store.Items
+	seed  maphash.Seed
+	locks [256]sync.Mutex // chosen by the hash of the key
+}
+
+// The sets of items, and how long their items are kept.
+const (
+	versionSet  = "api:version" // by key; the value is a lastVersion
+	versionKeep = 30 * 24 * time.Hour
+	unstoredSet = "api:unstored" // by key and idempotency key; no value
+	// unstoredKeep is as long as Centrifugo remembers an idempotency key.
+	unstoredKeep = 5 * time.Minute
+)
+
+// lastVersion describes the last publication with a version to a key.
+type lastVersion struct {
+	Version int64  `json:"version"`
+	Epoch   string `json:"epoch,omitempty"`
+	ID      int64  `json:"id,omitempty"` // 0 if the message was not stored
+}
+
+func (f *repeatFilter) init(items store.Items) { f.items, f.seed = items, maphash.MakeSeed() }
+
+// needsFilter reports whether push must be made through repeatFilter.publishOnce.
+func needsFilter(p *publishParams, push *message.Push) bool {
+	return p.Version > 0 || p.IdempotencyKey != "" && push.Expire == 0
+}
+
+// publishOnce pushes a message unless it is a repeat. It returns the ID of the stored message,
+// which is an earlier one for a repeat, or 0 if none was stored.
+func (f *repeatFilter) publishOnce(ctx context.Context, keys Keys, p *publishParams, push message.Push) (id int64, err error) {
+	mu := &f.locks[maphash.String(f.seed, push.Key)%uint64(len(f.locks))]
+	mu.Lock()
+	defer mu.Unlock()
+	item := store.Item{Set: versionSet, Name: push.Key, Expires: time.Now().Add(versionKeep)}
+	if p.Version == 0 {
+		item = store.Item{Set: unstoredSet, Name: push.Key + "\x00" + p.IdempotencyKey, Expires: time.Now().Add(unstoredKeep)}
+	}
+	found, err := f.items.GetItems(ctx, item.Set, []string{item.Name})
+	if err != nil {
+		return 0, err
+	}
+	if id, isRepeat := findRepeat(found[0], p); isRepeat {
+		return id, nil
+	}
+	receipt := keys.Publish(ctx, []message.Push{push})[0]
+	if receipt.Err != nil {
+		return 0, receipt.Err
+	}
+	if p.Version > 0 {
+		item.Value = encodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(receipt)})
+	}
+	// The message has been published, so reporting a failure here would only make the caller send it
+	// again.
+	_ = f.items.PutItems(ctx, []store.Item{item})
+	return storedID(receipt), nil
+}
+
+// findRepeat reports whether the stored item, which may be nil, makes p a repeat. If so, it also
+// returns the ID of the earlier message.
+func findRepeat(stored *store.Item, p *publishParams) (id int64, isRepeat bool) {
+	if stored == nil || p.Version == 0 {
+		return 0, stored != nil
+	}
+	var last lastVersion
+	if json.Unmarshal(stored.Value, &last) != nil || p.VersionEpoch != "" && p.VersionEpoch != last.Epoch {
+		return 0, false
+	}
+	return last.ID, p.Version <= last.Version
+}
