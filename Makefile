@@ -24,13 +24,17 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run build install screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run chat build install screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: build ## Build and start a node with its embedded store (ARGS="--log-level debug")
 	@exec bin/gopush serve $(ARGS)
+
+chat: build ## Start the example chat, with its own node (needs Node.js)
+	@sh tools/deps.sh examples >/dev/null
+	@exec node examples/chat/server.js
 
 build: ## Build bin/gopush as a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/gopush ./cmd/gopush
@@ -58,7 +62,7 @@ GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 # The tests of these packages start servers. They run without the race detector, which the tests of
 # the other packages apply to the same code. The packages that take longest come first.
 SERVERS := ./test/cluster ./test/browser ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
-	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access
+	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps
 
 # These packages begin first, so that the end of a run does not wait for one of them.
 LONGEST := ./internal/cluster/zookeeper ./internal/store/pebble ./internal/gateway ./internal/cluster/etcd ./internal/store/redis
@@ -93,7 +97,7 @@ check: lint test-all ## Run all checks that must pass before you push
 # Packages with files for make proof alone.
 PROOF := ./internal/fault ./internal/node
 
-lint: ## Check the formatting, and run go vet for three operating systems and staticcheck
+lint: ## Check the formatting, and run go vet for three operating systems, staticcheck, ESLint and tsc
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
 		{ echo "run 'go tool -modfile=tools/go.mod gofumpt -w .' for:" $$unformatted; exit 1; }
 	$(GO) vet ./...
@@ -105,6 +109,9 @@ lint: ## Check the formatting, and run go vet for three operating systems and st
 	$(TOOL) staticcheck -tags proof $(PROOF)
 	$(GO) -C tools vet ./...
 	$(GO) -C tools tool staticcheck ./...
+	@sh tools/deps.sh lint
+	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js .
+	tools/js/node_modules/.bin/tsc --project examples
 
 race: deps others ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 	$(RUN) $(GOTEST) -race -timeout 45m ./...

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints what the tests need besides Go, and installs what is missing: with apt-get where there
 # is one, else it says what to install. "deps.sh peers" does so for the servers that a node is
-# measured beside.
+# measured beside, and "deps.sh examples" and "deps.sh lint" for the examples and the linters.
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
@@ -26,12 +26,21 @@ need() {
 	missing="$missing $package"
 }
 
-need "C compiler for the race detector and the baseline of benchmarks" gcc cc gcc clang
-need "store of a cluster, reference for Redis clients, and peer in benchmarks" redis-server redis-server
-need "proxy in front of a node, and peer in benchmarks" nginx nginx
-need "peer in benchmarks" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so
-need "peer in benchmarks" mosquitto mosquitto
-if [ "${1:-}" != peers ]; then
+# needServers lists the servers that both the tests and the benchmarks need.
+needServers() {
+	need "C compiler for the race detector and the baseline of benchmarks" gcc cc gcc clang
+	need "store of a cluster, reference for Redis clients, and peer in benchmarks" redis-server redis-server
+	need "proxy in front of a node, and peer in benchmarks" nginx nginx
+	need "peer in benchmarks" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so
+	need "peer in benchmarks" mosquitto mosquitto
+}
+
+needJavaScript() {
+	need "JavaScript" nodejs node
+	need "JavaScript" npm npm
+}
+
+needTestTools() {
 	need "released versions" git git
 	need "commands of the manual" curl curl
 	need "TLS client" openssl openssl
@@ -42,8 +51,6 @@ if [ "${1:-}" != peers ]; then
 	need "Redis client redis-py" python3-redis /usr/lib/python3/dist-packages/redis/__init__.py
 	need "Redis client redis-rb" ruby-redis /usr/share/rubygems-integration/all/specifications/redis-*.gemspec
 	need "Redis client hiredis" libhiredis-dev /usr/include/hiredis/hiredis.h
-	need "JavaScript clients" nodejs node
-	need "JavaScript clients" npm npm
 	need "proxy in front of a node" haproxy haproxy
 	need "registry ZooKeeper" zookeeper /usr/share/java/zookeeper.jar
 	need "registry ZooKeeper" default-jre-headless java
@@ -53,11 +60,11 @@ if [ "${1:-}" != peers ]; then
 	need "network of the test lab" nftables nft
 	need "network of the test lab" util-linux nsenter
 	need "rpm package" rpm rpm
-fi
+}
 
-# modules installs the JavaScript clients of a folder of test/clients, which Debian does not have, as their lock file says.
+# modules installs the npm packages of a folder of the repository, as their lock file says.
 modules() {
-	clients=$(dirname "$0")/../test/clients/$1
+	clients=$(dirname "$0")/../$1
 	if [ -f "$clients/node_modules/.package-lock.json" ] && [ ! "$clients/package-lock.json" -nt "$clients/node_modules/.package-lock.json" ]; then
 		echo "found    $clients/node_modules ($2)"
 		return
@@ -80,9 +87,23 @@ install() {
 	$as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >/dev/null
 }
 
+case ${1:-tests} in
+peers) needServers ;;
+examples | lint) needJavaScript ;;
+tests)
+	needServers
+	needJavaScript
+	needTestTools
+	;;
+esac
 [ -z "$missing" ] || install
-[ "${1:-}" = peers ] || {
-	modules node "ioredis and node-redis"
-	modules centrifuge "centrifuge-js"
-	modules axe "axe-core, which checks the console"
-}
+[ "${1:-}" = peers ] || modules examples "the libraries of the examples"
+case ${1:-tests} in
+lint) modules tools/js "ESLint and TypeScript" ;;
+tests)
+	modules test/clients/node "ioredis, node-redis and other libraries for backends"
+	modules test/clients/centrifuge "centrifuge-js"
+	modules test/clients/cent "cent.js"
+	modules test/clients/axe "axe-core, which checks the console"
+	;;
+esac

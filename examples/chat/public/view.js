@@ -1,0 +1,143 @@
+// Draws the chat. Names and messages are always inserted as text, never as HTML.
+
+/** @typedef {import("./room.js").Room} Room */
+/** @typedef {import("./room.js").Person} Person */
+/** @typedef {import("./room.js").Message} Message */
+
+/** @param {string} id */
+export function byID(id) {
+  return /** @type {HTMLElement} */ (document.getElementById(id));
+}
+
+/**
+ * @param {string} tag
+ * @param {string} className
+ * @param {...(Node | string)} children
+ */
+function element(tag, className, ...children) {
+  const created = document.createElement(tag);
+  created.className = className;
+  created.append(...children);
+  return created;
+}
+
+/**
+ * Returns a person's initial on a colour that depends on the name.
+ * @param {string} name
+ */
+function avatar(name) {
+  const letters = [...name];
+  const created = element("span", "avatar", letters[0].toUpperCase());
+  created.style.setProperty("--hue", String(letters.reduce((hue, letter) => (hue * 31 + letter.charCodeAt(0)) % 360, 7)));
+  created.ariaHidden = "true";
+  return created;
+}
+
+/** @param {{name: string, isModerator: boolean}} person */
+export function describePerson({ name, isModerator }) {
+  return [avatar(name), element("span", "person", element("span", "name", name), isModerator ? element("small", "", "Moderator") : "")];
+}
+
+/** @type {WeakMap<HTMLElement, string>} what each list shows */
+const shown = new WeakMap();
+
+/**
+ * Replaces the items of a list, unless it already shows the given state. So the elements keep the
+ * focus and the selection while other parts of the page change.
+ * @param {string} id
+ * @param {unknown} state
+ * @param {() => HTMLElement[]} createItems
+ */
+function drawList(id, state, createItems) {
+  const list = byID(id);
+  if (shown.get(list) !== JSON.stringify(state)) {
+    shown.set(list, JSON.stringify(state));
+    list.replaceChildren(...createItems());
+  }
+}
+
+/**
+ * @param {Room[]} rooms
+ * @param {Room} current
+ */
+export function drawRooms(rooms, current) {
+  drawList("rooms", [current.name, rooms.map((room) => room.unread)], () =>
+    rooms.map((room) => {
+      const link = element("a", "", element("span", "hash", "#"), room.name, room.unread > 0 ? element("span", "badge", String(room.unread)) : "");
+      link.setAttribute("href", `#${room.name}`);
+      link.ariaCurrent = room === current ? "page" : null;
+      return element("li", "", link);
+    }),
+  );
+  byID("room-name").textContent = `# ${current.name}`;
+  byID("room-topic").textContent = current.topic;
+  byID("text").setAttribute("placeholder", `Message #${current.name}`);
+}
+
+/**
+ * @param {Person[]} members
+ * @param {(person: Person) => (() => void) | null} findRemove returns the action that removes a person, if allowed
+ */
+export function drawMembers(members, findRemove) {
+  byID("online").textContent = members.length > 0 ? `Online · ${members.length}` : "Online";
+  drawList("members", members, () =>
+    members.map((person) => {
+      const item = element("li", "", ...describePerson(person));
+      const remove = findRemove(person);
+      if (remove) {
+        const button = element("button", "", "Remove");
+        button.ariaLabel = `Remove ${person.name}`;
+        button.onclick = remove;
+        item.append(button);
+      }
+      return item;
+    }),
+  );
+}
+
+/** @param {string[]} names */
+export function drawTyping(names) {
+  const who = names.length > 2 ? "Several people" : names.join(" and ");
+  byID("typing").textContent = names.length === 0 ? "" : `${who} ${names.length === 1 ? "is" : "are"} typing…`;
+}
+
+const groupMilliseconds = 5 * 60 * 1000;
+
+/**
+ * @param {Message} message
+ * @param {Message | undefined} previous
+ */
+function messageItem({ text, sender, time }, previous) {
+  if (!sender) {
+    return element("li", "notice", element("p", "", text));
+  }
+  if (previous?.sender?.user === sender.user && time.getTime() - previous.time.getTime() < groupMilliseconds) {
+    return element("li", "continued", element("p", "", text));
+  }
+  const clock = element("time", "", time.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit" }));
+  return element("li", "", avatar(sender.name), element("div", "", element("span", "name", sender.name), clock), element("p", "", text));
+}
+
+/** @type {{room?: Room, firstID?: number}} */
+let drawn = {};
+
+/**
+ * Draws the messages of a room. The list follows new messages only while it is scrolled to its end,
+ * and stays in place when earlier messages are added.
+ * @param {Room} room
+ */
+export function drawMessages(room) {
+  const { messages } = room;
+  const scroller = byID("scroller");
+  const fromEnd = scroller.scrollHeight - scroller.scrollTop;
+  const isAtEnd = fromEnd - scroller.clientHeight < 40;
+  byID("earlier").hidden = !room.hasEarlier;
+  byID("beginning").hidden = room.hasEarlier;
+  drawList("messages", [room.name, messages.length, messages[0]?.id], () => messages.map((message, i) => messageItem(message, messages[i - 1])));
+  if (isAtEnd || room !== drawn.room) {
+    scroller.scrollTop = scroller.scrollHeight;
+  } else if (messages[0]?.id !== drawn.firstID) {
+    scroller.scrollTop = scroller.scrollHeight - fromEnd;
+  }
+  drawn = { room, firstID: messages[0]?.id };
+}

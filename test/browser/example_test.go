@@ -1,0 +1,43 @@
+package browser
+
+import (
+	"encoding/base64"
+	"flag"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+var screenshots = flag.Bool("screenshots", false, "write the screenshots of the examples")
+
+// startExample starts the backend and the node of an example, and returns the URL of its page.
+func startExample(t *testing.T, name string, variables ...string) string {
+	t.Helper()
+	node := testenv.Program(t, "node")
+	testenv.File(t, "the libraries of the examples", "../../examples/node_modules")
+	addr := testenv.FreeAddress(t)
+	_, port, _ := net.SplitHostPort(addr)
+	cmd := exec.Command(node, filepath.Join("../../examples", name, "server.js"))
+	cmd.Env = append(append(os.Environ(), "PORT="+port, "TMPDIR="+t.TempDir(), "EXAMPLE_GOPUSH="+testkit.BinaryPath()), variables...)
+	testkit.SetProcessGroup(cmd)
+	testkit.StartProcess(t, cmd).Expect("The " + name + " is at http://" + addr)
+	return "http://" + addr
+}
+
+// saveScreenshot replaces the screenshot of an example, if the flag -screenshots is set.
+func (p *tab) saveScreenshot(example string) {
+	p.t.Helper()
+	if !*screenshots || p.b.name != "chromium" {
+		return
+	}
+	var shot struct{ Data string }
+	p.call("browsingContext.captureScreenshot", nil, &shot)
+	image, err := base64.StdEncoding.DecodeString(shot.Data)
+	p.must(err)
+	p.must(os.WriteFile(filepath.Join("../../examples", example, "screenshot.png"), image, 0o644))
+}
