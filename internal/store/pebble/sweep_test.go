@@ -341,3 +341,31 @@ func waitUntil(t *testing.T, label string, condition func() bool) {
 		}
 	}
 }
+
+// On a full disk, the sweeper does not apply the store's limit to a key that has a limit of its
+// own.
+func TestFullDiskKeepsMessagesWithinTheirOwnLimit(t *testing.T) {
+	t.Parallel()
+	disk := &freeSpaceDisk{FS: vfs.NewMem()}
+	disk.free.Store(1000)
+	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk})
+	mustAppendChain(t, s, time.Now(), "usual", 10, time.Hour)
+	for id := range int64(10) {
+		e := store.Entry{Message: message.Message{Key: "own", ID: id + 1, Prev: id, Expires: message.Never}, MaxStored: 100}
+		if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	disk.free.Store(999)
+	s = mustOpen(t, pebble.Config{Dir: "data", FS: disk, MaxStoredPerKey: 2, MinFreeBytes: 1000, Tick: time.Millisecond})
+	waitUntil(t, "the key without a limit of its own is trimmed", func() bool {
+		info, _ := s.Info(t.Context(), "usual")
+		return info.Length == 2
+	})
+	if info, err := s.Info(t.Context(), "own"); info.Length != 10 || err != nil {
+		t.Errorf("the key with a limit of its own has %d messages, %v, want 10", info.Length, err)
+	}
+}

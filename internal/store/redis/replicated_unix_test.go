@@ -65,3 +65,27 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	replica.Resume()
 	wantOneMessage("k")
 }
+
+// While the replica is missing, no write of items reports success. That includes a CreateItem that
+// finds an item, because a failover could still lose that item.
+func TestItemsWaitForReplicas(t *testing.T) {
+	t.Parallel()
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
+	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
+	items := []store.Item{{Set: "test", Name: "a"}}
+	mustPutItems(t, s, items...)
+	replica.Pause()
+	defer replica.Resume()
+	for name, write := range map[string]func(context.Context) error{
+		"PutItems":    func(ctx context.Context) error { return s.PutItems(ctx, items) },
+		"CreateItem":  func(ctx context.Context) error { _, _, err := s.CreateItem(ctx, items[0]); return err },
+		"DeleteItems": func(ctx context.Context) error { return s.DeleteItems(ctx, []store.Item{{Set: "test"}}) },
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		if err := write(ctx); err == nil {
+			t.Errorf("%s without the replica succeeded", name)
+		}
+		cancel()
+	}
+}
