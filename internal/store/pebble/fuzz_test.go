@@ -34,8 +34,12 @@ func FuzzJournal(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+	mustPutItems(f, s, numberedItems(2, time.Now()))
 	for id := int64(4); id < 40; id += 4 {
 		m := message.Message{Key: "k", ID: id, Prev: id - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
+		if id == 8 {
+			m.Meta = entryWithSender().Meta
+		}
 		e := store.Entry{Message: m, IdemKey: []byte{byte(id)}}
 		if err := s.Append(f.Context(), []store.Entry{e})[0]; err != nil {
 			f.Fatal(err)
@@ -53,8 +57,11 @@ func FuzzJournal(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(written, false)
-	size := binary.LittleEndian.Uint32(written)
-	f.Add(written[8:8+size], true)
+	for rest, n := written, 0; n < 3; n++ { // The records have items, a message, and a message with a Meta.
+		end := 8 + binary.LittleEndian.Uint32(rest)
+		f.Add(rest[8:end], true)
+		rest = rest[end:]
+	}
 	f.Add([]byte{}, true)
 	// The header of this batch declares more entries than the batch contains.
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0, 0, 0, 0, 0}, true)
@@ -75,6 +82,7 @@ func FuzzJournal(f *testing.F) {
 		_, _ = s.Info(t.Context(), "k")
 		_, _ = s.Range(t.Context(), "k", 0, math.MaxInt64, false, 10, 1<<20)
 		_, _, _ = s.Keys(t.Context(), "", "", 10)
+		_, _ = s.ListItems(t.Context(), "test", "", "", 10)
 		_ = s.Close() // the store may have failed; only a panic is an error here
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // metaFieldPrefix begins the name of the field that holds a message's Meta. The encoded Meta is the
-// rest of the name, and the value is its size (message.Meta.Size). Nodes of version 0.3.0 and
+// rest of the name, and the value is its size (message.Meta.Size). Nodes of version 0.2.0 and
 // earlier refuse a value that is not a number, but ignore a name that they do not know. So they can
 // read such a message, without its Meta.
 const metaFieldPrefix = "m"
