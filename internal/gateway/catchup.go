@@ -44,7 +44,7 @@ type catchUp struct {
 	lastDropped int64
 	buffered    []*message.Message // buffered new messages, sorted by ID
 	newest      int64              // ID of the last message ever added to the buffer
-	bytes       int                // payload size of the buffered messages
+	bytes       int                // size of the buffered messages
 	reading     bool               // a page is being read
 	started     bool               // the first page has been read
 	// Page.Since of the last page; shows whether messages have expired between two pages
@@ -61,6 +61,7 @@ type catchUp struct {
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
 	isAnswered bool // the answer to the subscribe request contained all messages stored until then
+	newestOnly bool // the next page skips all missed messages but the newest; see catchup_cache.go
 }
 
 // Limits on the new messages that are buffered for one connection during catch-up. When a limit is
@@ -75,7 +76,7 @@ const (
 // IDs are above the given position. If the position is higher than any ID assigned so far, the
 // client gets a gap notice and then the messages that are pushed from now on.
 func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *catchUp {
-	r := &catchUp{ref: s.ref, position: position}
+	r := &catchUp{ref: s.ref, position: position, newestOnly: l.g.isCache(l.subs.Set(s.ref).channel.Key())}
 	if position > max(s.seen, l.g.cfg.Keys.HighestID()) {
 		r.position, r.isFutureID = s.seen, true
 	}
@@ -161,9 +162,14 @@ func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.started
 	var page channel.Page
 	var err error
+	newestOnly := r.newestOnly
 	short := l.g.cfg.Backlogs != nil && !r.isLong
 	cu.readInPool(l, c, l.g.pageReservation(short), func() (size int) {
-		page, err = l.g.readPage(key, position, first, short)
+		if newestOnly {
+			page, err = l.g.readNewest(key, position, short)
+		} else {
+			page, err = l.g.readPage(key, position, first, short)
+		}
 		return sizeOf(page.Messages)
 	}, func(c *conn, done bool) {
 		switch {
@@ -245,7 +251,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 	if promise.GapNotices.IsKept() && hasGap {
 		out, stays = cu.appendGap(l, out, c, s, Gap{First: page.From})
 	}
-	r.started, r.isFutureID, r.since = true, false, page.Since
+	r.started, r.isFutureID, r.newestOnly, r.since = true, false, false, page.Since
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		if promise.GapNotices.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
@@ -263,7 +269,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 
 // startsWithGap reports whether the client needs a gap notice before the messages of page.
 func (r *catchUp) startsWithGap(page *channel.Page) bool {
-	hasExpired := r.started && r.since <= r.position && r.position < page.Since
+	hasExpired := r.started && !r.newestOnly && r.since <= r.position && r.position < page.Since
 	return r.isFutureID || hasExpired || page.Gap && (r.covered == 0 || page.From > r.covered)
 }
 
@@ -281,7 +287,7 @@ func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription
 	n := 0
 	for ; n < len(r.buffered) && r.buffered[n].ID < messageID; n++ {
 		out = cu.appendMissed(l, out, c, s, r.buffered[n])
-		r.bytes -= len(r.buffered[n].Payload)
+		r.bytes -= r.buffered[n].Size()
 	}
 	r.buffered = slices.Delete(r.buffered, 0, n)
 	return out
@@ -313,7 +319,7 @@ func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Mes
 	for _, m := range messages {
 		if m.ID > r.newest {
 			r.newest = m.ID
-			r.bytes += len(m.Payload)
+			r.bytes += m.Size()
 			r.buffered = append(r.buffered, m)
 		}
 	}
@@ -327,7 +333,7 @@ func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Mes
 }
 
 // bufferedTotals returns the catch-up of c that has the most buffered messages. It also returns the
-// number and the payload size of the buffered messages of all of c's catch-ups.
+// number and the size of the buffered messages of all of c's catch-ups.
 func (c *conn) bufferedTotals() (largest *catchUp, messages, bytes int) {
 	for r := c.firstCatchUp(); r != nil; r = r.next {
 		messages += len(r.buffered)
@@ -342,7 +348,7 @@ func (c *conn) bufferedTotals() (largest *catchUp, messages, bytes int) {
 func (cu *catchUps) dropOldest(l *loop, c *conn, r *catchUp) {
 	dropped := r.buffered[0]
 	r.buffered = slices.Delete(r.buffered, 0, 1)
-	r.bytes -= len(dropped.Payload)
+	r.bytes -= dropped.Size()
 	if dropped.Stored() {
 		r.lastDropped = dropped.ID
 	} else {

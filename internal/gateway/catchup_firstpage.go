@@ -30,6 +30,8 @@ const (
 	maxEscaped = 6
 	// maxEnvelope is the maximum overhead, in bytes, of an encoded message of Join.Missed.
 	maxEnvelope = 48
+	// maxMetaEnvelope is the additional overhead of a message with a sender or tags.
+	maxMetaEnvelope = 80
 )
 
 // firstPage is what the gateway knows of the first missed messages of a Join.
@@ -114,7 +116,7 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 // success, and j.Why on failure. The counter "answered" is shared by all Join values of a request.
 // It holds the encoded size, in bytes, of the messages that have been kept for the answer so far.
 func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64, short bool) {
-	page, err := g.readPage(j.Key, j.After, true, short)
+	page, err := g.readFirst(j, short)
 	if errors.Is(err, channel.ErrNotShort) {
 		j.first.isLong = true
 		return
@@ -135,7 +137,9 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		j.HasGap = j.HasGap || i > 0 && m.Prev > page.Messages[i-1].ID
-		size += int64(maxEnvelope + maxEscaped*len(m.Payload))
+		if size += int64(maxEnvelope + maxEscaped*m.Size()); m.Meta != nil {
+			size += maxMetaEnvelope
+		}
 	}
 	oldest := &page.Messages[0]
 	j.first.start = max(oldest.Prev, (oldest.ID-1)&^(message.IDStep-1))
@@ -147,6 +151,17 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 	default:
 		j.first.messages, j.first.hasMore = page.Messages, !page.Last
 	}
+}
+
+// readFirst reads the messages for the answer to j. In cache mode, the answer reports a gap if the
+// key has no current value, as Centrifugo's does.
+func (g *Gateway) readFirst(j *Join, short bool) (channel.Page, error) {
+	if !g.isCache(j.Key) {
+		return g.readPage(j.Key, j.After, true, short)
+	}
+	page, err := g.readNewest(j.Key, j.After, short)
+	page.Gap = page.Gap || len(page.Messages) == 0 && (j.After == 0 || page.From == 0)
+	return page, err
 }
 
 // StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been
@@ -169,6 +184,7 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 		j.Missed, j.More = nil, true
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
+	r.newestOnly = r.newestOnly && j.More && len(j.Missed) == 0
 }
 
 // SkipAnswered advances the subscriptions of c past the messages in Join.Missed, because the answer

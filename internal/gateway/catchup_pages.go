@@ -77,7 +77,7 @@ func (g *Gateway) readPage(key string, position int64, first, short bool) (chann
 func sizeOf(messages []message.Message) int {
 	size := len(messages) * int(unsafe.Sizeof(message.Message{}))
 	for i := range messages {
-		size += len(messages[i].Payload)
+		size += messages[i].Size()
 	}
 	return size
 }

@@ -3,10 +3,10 @@ package gateway
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // When a connection already has pending output, the policy of the key decides what happens to new
@@ -21,36 +21,25 @@ import (
 // output has been written, like a client that reconnects.
 
 // SlowPolicy determines what happens to messages for a connection that reads too slowly.
-type SlowPolicy uint8
+type SlowPolicy = namespace.SlowPolicy
 
+// These are the values of SlowPolicy.
 const (
-	SlowClose SlowPolicy = iota
-	SlowDrop
-	SlowLatest
+	SlowClose  = namespace.SlowClose
+	SlowDrop   = namespace.SlowDrop
+	SlowLatest = namespace.SlowLatest
 )
 
-// SlowConsumers is the policy for keys, or patterns, that begin with a prefix.
-type SlowConsumers struct {
-	Prefix string
-	Policy SlowPolicy
-}
-
-// policyOf returns the policy with the longest prefix that matches the key or pattern of the set.
-func (fo *fanout) policyOf(l *loop, set *subscriberSet) (p SlowPolicy) {
-	longest := -1
-	for _, s := range l.g.limits.Load().SlowConsumers {
-		if len(s.Prefix) > longest && strings.HasPrefix(set.channel.Key(), s.Prefix) {
-			longest, p = len(s.Prefix), s.Policy
-		}
-	}
-	return p
+// policyOf returns the policy for the key or pattern of the set.
+func (fo *fanout) policyOf(l *loop, set *subscriberSet) SlowPolicy {
+	return l.g.limits.Load().Namespaces.For(set.channel.Key()).SlowConsumers
 }
 
 // latestMessages holds unstored messages outside a connection's output queue, at most one per
 // subscriber set.
 type latestMessages struct {
 	bySet map[uint32]latestMessage // the map key is the index of the subscriber set
-	bytes int                      // total payload size
+	bytes int                      // total size of the messages
 }
 
 type latestMessage struct {
@@ -132,11 +121,11 @@ func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message
 		q = &latestMessages{bySet: make(map[uint32]latestMessage, 1)}
 		c.aux.latest = q
 	}
-	if len(q.bySet) > 0 && (len(q.bySet) >= limits.MaxPendingMessages || q.bytes+len(m.Payload) > limits.MaxPendingBytes) {
+	if len(q.bySet) > 0 && (len(q.bySet) >= limits.MaxPendingMessages || q.bytes+m.Size() > limits.MaxPendingBytes) {
 		return false
 	}
 	q.bySet[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
-	q.bytes += len(m.Payload)
+	q.bytes += m.Size()
 	l.memory.Update(c)
 	return true
 }
@@ -156,7 +145,7 @@ func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
 	if dropped {
 		fo.countDropped(l, c)
 	}
-	q.bytes -= len(m.Payload)
+	q.bytes -= m.Size()
 	if delete(q.bySet, ref); len(q.bySet) == 0 {
 		c.aux.latest = nil
 	}

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // In this model test, connections read or stall at random. None may get a message twice or out of
@@ -25,7 +26,10 @@ func slowModel(t *rapid.T, policy SlowPolicy) {
 	f := newFakeLoop(t.Fatalf, "o")
 	f.loop.g.loops = []*loop{f.loop}
 	limits := *f.loop.g.limits.Load()
-	limits.SlowConsumers = []SlowConsumers{{Prefix: "other", Policy: SlowClose}, {Policy: policy}}
+	limits.Namespaces = namespace.New(namespace.Defaults{},
+		namespace.Namespace{Prefix: "other", SlowConsumers: new(SlowClose)},
+		namespace.Namespace{Prefix: "", SlowConsumers: new(policy)},
+	)
 	f.loop.g.SetLimits(limits)
 	k := f.keys.keys["o"]
 	post := func(t *rapid.T) { f.keys.post("o", rapid.IntRange(0, 3).Draw(t, "stored") == 0) }

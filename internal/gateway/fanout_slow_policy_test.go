@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/namespace"
 )
 
 // startWithPolicies starts a gateway with three policies for slow clients: SlowDrop for the key
@@ -16,7 +17,11 @@ import (
 func startWithPolicies(t *testing.T, engine gateway.Engine) *server {
 	return start(t, engine, func(cfg *gateway.Config) {
 		cfg.Limits.MaxPendingBytes = slowPending
-		cfg.Limits.SlowConsumers = []gateway.SlowConsumers{{Prefix: "d", Policy: gateway.SlowDrop}, {Prefix: "l", Policy: gateway.SlowLatest}, {Prefix: "lc", Policy: gateway.SlowClose}}
+		cfg.Limits.Namespaces = namespace.New(namespace.Defaults{},
+			namespace.Namespace{Prefix: "d", SlowConsumers: new(gateway.SlowDrop)},
+			namespace.Namespace{Prefix: "l", SlowConsumers: new(gateway.SlowLatest)},
+			namespace.Namespace{Prefix: "lc", SlowConsumers: new(gateway.SlowClose)},
+		)
 	})
 }
 
@@ -108,7 +113,10 @@ func TestSlowPoliciesForRedisClient(t *testing.T) {
 		limits := gateway.Limits{
 			MaxKeyBytes: 255, MaxCommandBytes: [3]int{64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10, MaxArguments: 1024, MaxConnections: 1000,
 			MaxPendingBytes: slowPending, MaxPendingMessages: 1024, FirstPacketTimeout: timeout,
-			SlowConsumers: []gateway.SlowConsumers{{Prefix: "l", Policy: gateway.SlowLatest}, {Prefix: "d", Policy: gateway.SlowDrop}},
+			Namespaces: namespace.New(namespace.Defaults{},
+				namespace.Namespace{Prefix: "l", SlowConsumers: new(gateway.SlowLatest)},
+				namespace.Namespace{Prefix: "d", SlowConsumers: new(gateway.SlowDrop)},
+			),
 		}
 		g.SetLimits(limits)
 		open := func(keys ...string) (*bufio.Reader, net.Conn) {

@@ -110,8 +110,6 @@ type Limits struct {
 	// Namespaces gives each key's policy for slow clients, and its recovery mode. It may be nil.
 	Namespaces *namespace.Table
 
-	SlowConsumers []SlowConsumers // policies by key prefix; the default is SlowClose
-
 	MaxPerAddress           int // connections of one address to public listeners; 0 means no limit
 	MaxHandshakesPerAddress int // new connections of one address per second; 0 means no limit
 

@@ -18,6 +18,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store/memory"
 )
@@ -45,7 +46,10 @@ func startStress(t *testing.T, row engineRow) *stressGateway {
 	}
 	limits := testLimits()
 	limits.MaxPendingBytes, limits.MaxMemory = 128<<10, 3<<20
-	limits.SlowConsumers = []SlowConsumers{{"d", SlowDrop}, {"l", SlowLatest}}
+	limits.Namespaces = namespace.New(namespace.Defaults{},
+		namespace.Namespace{Prefix: "d", SlowConsumers: new(SlowDrop)},
+		namespace.Namespace{Prefix: "l", SlowConsumers: new(SlowLatest)},
+	)
 	limits.MaxPerAddress, limits.MaxHandshakesPerAddress = 12, 500
 	limits.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	limits.MaxJoining, limits.JoiningWait = 3, 20*time.Millisecond
