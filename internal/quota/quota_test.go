@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/fair"
+	"gopush/internal/namespace"
 )
 
 // newLimiter returns a limiter whose store has no limit. The caller may change *limits.
@@ -161,5 +162,18 @@ func TestReserveHoldsBetweenMeasurements(t *testing.T) {
 				t.Errorf("AdmitGroupWrite with %d bytes free = %v, want %v", c.free, err, c.want)
 			}
 		}
+	})
+}
+
+func TestNamespaceWithItsOwnLimitsIsCountedSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimiter(&Limits{Rate: 1, Namespaces: namespace.New(namespace.Defaults{PublishRate: 1},
+			namespace.Namespace{Prefix: "typing:", PublishRate: new(5)}, namespace.Namespace{Prefix: "chat:", MaxStored: 1},
+		)})
+		wantAdmitted(t, l, Publish{User: "ada", Key: "typing:1"}, 50, ErrRate)
+		wantAdmitted(t, l, Publish{User: "ada", Key: "typing:2"}, 0, ErrRate)
+		wantAdmitted(t, l, Publish{User: "bob", Key: "typing:1"}, 50, ErrRate)
+		wantAdmitted(t, l, Publish{User: "ada", Key: "chat:1"}, 10, ErrRate)
+		wantAdmitted(t, l, Publish{User: "ada", Key: "other"}, 0, ErrRate)
 	})
 }
