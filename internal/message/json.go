@@ -50,22 +50,10 @@ func (m *Meta) AppendMembers(dst []byte) []byte {
 	if m == nil {
 		return dst
 	}
-	return appendTags(appendSender(dst, m.Sender), m.Tags)
-}
-
-func appendSender(dst []byte, s *Sender) []byte {
-	if s == nil {
-		return dst
+	if m.Sender != nil {
+		dst = m.Sender.AppendJSON(append(dst, `,"sender":`...))
 	}
-	dst = appendString(append(dst, `,"sender":{"user":`...), []byte(s.User), false)
-	dst = appendString(append(dst, `,"client":`...), []byte(s.Client), false)
-	if s.Info != "" {
-		dst = appendValue(append(dst, `,"info":`...), []byte(s.Info), false)
-	}
-	if s.KeyInfo != "" {
-		dst = appendValue(append(dst, `,"key_info":`...), []byte(s.KeyInfo), false)
-	}
-	return append(dst, '}')
+	return appendTags(dst, m.Tags)
 }
 
 func appendTags(dst []byte, tags map[string]string) []byte {
