@@ -2,6 +2,7 @@ package users
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -68,17 +69,15 @@ func (s *Service) recordIfOnline(user string) {
 // still has one of them saves the user as online again. Otherwise, if that node were killed, the
 // user would seem to have been absent since closing another connection.
 func (s *Service) announceLeft(ctx context.Context, users []string) {
-	if s.cfg.Cluster == nil {
-		return
-	}
 	for _, list := range splitUsers(users) {
 		// A node that does not answer corrects the items when it renews them.
-		_, _, _ = s.leftQuestion.Ask(ctx, "", list)
+		s.inquire(ctx, leftTopic, list, func([]string) error { return nil })
 	}
 }
 
-func (s *Service) leftLocal(_ context.Context, list userList) ([]struct{}, error) {
-	for _, user := range list.users() {
+// answerLeft handles the announceLeft of another node.
+func (s *Service) answerLeft(_ context.Context, query string) ([]string, error) {
+	for user := range strings.SplitSeq(query, userSeparator) {
 		s.recordIfOnline(user)
 	}
 	return nil, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"gopush/internal/message"
@@ -49,10 +48,7 @@ func (s *Service) Statuses(ctx context.Context, users []string) (Statuses, error
 		return Statuses{}, err
 	}
 	// Ask the nodes before the store. A sighting that is being saved is then found in one of them.
-	alive, err := s.addNodeStatuses(ctx, users, &result)
-	if err != nil {
-		return Statuses{}, err
-	}
+	alive := s.addNodeStatuses(ctx, users, &result)
 	if err := s.addStoredTimes(ctx, result.Users, alive); err != nil {
 		result.LastSeenError = err.Error()
 	}
@@ -61,22 +57,19 @@ func (s *Service) Statuses(ctx context.Context, users []string) (Statuses, error
 
 // addNodeStatuses adds to the result what the nodes know about the users. It returns the IDs of the
 // processes that answered.
-func (s *Service) addNodeStatuses(ctx context.Context, users []string, result *Statuses) (alive []string, err error) {
+func (s *Service) addNodeStatuses(ctx context.Context, users []string, result *Statuses) (alive []string) {
 	rest, now := result.Users, s.nowMilli()
 	for _, list := range splitUsers(users) {
-		answers, missing, err := s.statusQuestion.Ask(ctx, "", list)
-		if err != nil {
-			return nil, err
-		}
+		answers, missing := s.askStatus(ctx, list)
 		for _, answer := range answers {
-			answer.addTo(rest[:list.Count], now)
-			alive = append(alive, answer.Process)
+			answer.addTo(rest[:len(list)], now)
+			alive = append(alive, answer.process)
 		}
-		rest, result.Missing = rest[list.Count:], append(result.Missing, missing...)
+		rest, result.Missing = rest[len(list):], append(result.Missing, missing...)
 	}
 	slices.Sort(result.Missing)
 	result.Missing = slices.Compact(result.Missing)
-	return alive, nil
+	return alive
 }
 
 // addStoredTimes adds to the statuses of the offline users when the store has last seen them.
@@ -109,64 +102,3 @@ func (st *Status) seenAt(milli int64) {
 		st.LastSeen = new(time.UnixMilli(milli).UTC())
 	}
 }
-
-// nodeStatus is one node's answer about a userList.
-type nodeStatus struct {
-	Process string        `json:"process"`           // see lastSeen.process
-	Online  []byte        `json:"online"`            // 1 for each user who is online, 0 for the others
-	Unsaved map[int]int64 `json:"unsaved,omitempty"` // lastSeen.unsavedTime, by index in the list
-}
-
-func (s *Service) statusLocal(_ context.Context, list userList) ([]nodeStatus, error) {
-	users := list.users()
-	answer := nodeStatus{Process: s.lastSeen.process, Online: make([]byte, len(users)), Unsaved: map[int]int64{}}
-	for i, user := range users {
-		if s.gateway.HasUser(user) {
-			answer.Online[i] = 1
-		} else if at := s.lastSeen.unsavedTime(user); at != 0 {
-			answer.Unsaved[i] = at
-		}
-	}
-	return []nodeStatus{answer}, nil
-}
-
-// addTo adds the answer to the statuses of the users in the list. The time "now" is in Unix
-// milliseconds.
-func (a *nodeStatus) addTo(statuses []Status, now int64) {
-	for i := range min(len(statuses), len(a.Online)) {
-		if a.Online[i] != 0 {
-			statuses[i].Online = true
-			statuses[i].seenAt(now)
-		} else {
-			statuses[i].seenAt(a.Unsaved[i])
-		}
-	}
-}
-
-// userList is a list of users that fits into one frame of a link. The users are joined into one
-// value, which is several times faster to encode and decode than an array in JSON.
-type userList struct {
-	Count  int    `json:"count"`
-	Joined []byte `json:"joined"`
-}
-
-const (
-	userSeparator = "\xff" // does not occur in UTF-8
-	// maxListBytes leaves space for base64 in a frame of 1 MiB.
-	maxListBytes = 640 << 10
-)
-
-// splitUsers returns the given users as lists, in order.
-func splitUsers(users []string) (lists []userList) {
-	for len(users) > 0 {
-		count, size := 1, len(users[0])
-		for ; count < len(users) && size+1+len(users[count]) <= maxListBytes; count++ {
-			size += 1 + len(users[count])
-		}
-		lists = append(lists, userList{count, []byte(strings.Join(users[:count], userSeparator))})
-		users = users[count:]
-	}
-	return lists
-}
-
-func (l userList) users() []string { return strings.Split(string(l.Joined), userSeparator) }

@@ -168,8 +168,9 @@ func TestLongListsOfUsersAreSplitInOrder(t *testing.T) {
 		users = append(users, fmt.Sprint(i, "ÿ\x00\n", strings.Repeat("x", 1000)))
 	}
 	for _, list := range splitUsers(users) {
-		if got = append(got, list.users()...); len(list.Joined) > maxListBytes || list.Count != len(list.users()) {
-			t.Errorf("a list has %d bytes and %d users, and claims %d", len(list.Joined), len(list.users()), list.Count)
+		got = append(got, list...)
+		if size := len(strings.Join(list, userSeparator)); size > maxListBytes {
+			t.Errorf("a list has %d bytes", size)
 		}
 	}
 	if !slices.Equal(got, users) {

@@ -49,8 +49,6 @@ type Service struct {
 	observers   []gateway.UserObserver
 	onRevoke    []func(ctx context.Context, user string) error
 
-	statusQuestion     cluster.Question[userList, nodeStatus]
-	leftQuestion       cluster.Question[userList, struct{}]
 	disconnectQuestion cluster.Question[Selection, int]
 	revokeQuestion     cluster.Question[revocation, int]
 }
@@ -66,10 +64,12 @@ func Open(ctx context.Context, cfg Config) (*Service, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Service{cfg: cfg, revocations: newRevocations(&cfg), lastSeen: newLastSeen(&cfg)}
-	s.statusQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-status", s.statusLocal)
-	s.leftQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-left", s.leftLocal)
 	s.disconnectQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-disconnect", s.disconnectLocal)
 	s.revokeQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Node, "user-revoke", s.revokeLocal)
+	if cfg.Cluster != nil {
+		cfg.Cluster.HandleInquiry(statusTopic, s.answerStatus)
+		cfg.Cluster.HandleInquiry(leftTopic, s.answerLeft)
+	}
 	if err := s.revocations.load(ctx); err != nil {
 		return nil, fmt.Errorf("read the revocations of users: %w", err)
 	}
