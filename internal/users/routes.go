@@ -98,7 +98,7 @@ func (h handlers) serveOnline(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return toWebError(err)
 	}
-	web.SendJSON(w, statuses)
+	web.SendJSON(w, statuses.encode())
 	return nil
 }
 

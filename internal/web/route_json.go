@@ -18,5 +18,5 @@ func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	return parseJSON(body, v)
 }
 
-// SendJSON sends v as the successful response of a Route's Serve function.
-func SendJSON(w http.ResponseWriter, v any) { sendJSON(w, http.StatusOK, v) }
+// SendJSON sends body, which is JSON, as the successful response of a Route's Serve function.
+func SendJSON(w http.ResponseWriter, body []byte) { send(w, http.StatusOK, v1ContentType, body) }
