@@ -73,6 +73,12 @@ func rules() []rule {
 			"token_keys_fail", Warning, 0, detectFailingJWTKeys,
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
+			"webhook_fails", Warning, 0, detectFailingWebhook,
+			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for 7 days, and sends them when the backend accepts them again.",
+		}, {
+			"events_delayed", Warning, 0, detectDelayedEvents,
+			"Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.",
+		}, {
 			"reload_failed", Warning, 0, detectFailedReload,
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
@@ -209,6 +215,20 @@ func detectFailingJWTKeys(m *Metrics) string {
 		return ""
 	}
 	return withCause("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
+}
+
+func detectFailingWebhook(m *Metrics) string {
+	if m.Value("gopush_webhook_failing") != 1 {
+		return ""
+	}
+	return withCause("The webhook gets no events from {node}", m.reason("gopush_webhook_failing"))
+}
+
+func detectDelayedEvents(m *Metrics) string {
+	if m.Value("gopush_events_delayed") != 1 {
+		return ""
+	}
+	return withCause("Events about users and keys are delayed at {node}", m.reason("gopush_events_delayed"))
 }
 
 func detectFailedReload(m *Metrics) string {
