@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/records"
 )
 
@@ -93,7 +94,7 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 	if s == nil || s.kinds&recorded != 0 {
 		return
 	}
-	sub := records.Subscription{Key: j.Key, Token: uint32(s.tag >> 32), Resumed: j.Resume && !j.Now, From: s.seen}
+	sub := records.Subscription{Key: j.Key, Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen}
 	isOther := j.Way == Pattern || before >= maxRecorded
 	if isOther {
 		if c.reportFlags&hasOthers != 0 {
@@ -113,6 +114,15 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 		c.reportFlags |= isShared
 	}
 	r.BeginAdditional(info.ID, &sub)
+}
+
+// recordedToken returns the value of records.Record.Token for s. It is 0 if s has no token of its
+// own, for example because a hook has admitted the client.
+func recordedToken(s *subscription) uint32 {
+	if message.ProofOf(s.tag) != message.TokenProof {
+		return 0
+	}
+	return uint32(s.tag >> 32)
 }
 
 // ReportEnd reports the end of all of c's subscriptions to package records, unless it has already
@@ -204,7 +214,7 @@ func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
 	// The subscription may have ended since the scan found c.
 	if s := l.subs.ByName(c, subscriptionName{name: key}); s != nil {
-		r.Sent, r.Token, r.Confirmed = s.seen, uint32(s.tag>>32), ins.confirmed(l, c)
+		r.Sent, r.Token, r.Confirmed = s.seen, recordedToken(s), ins.confirmed(l, c)
 	}
 	return r
 }
