@@ -75,7 +75,7 @@ func (a *Access) Decide(r Request) Verdict {
 		marker = markerOf(r.Key, grant.Prefix, r.User)
 	}
 	switch {
-	case (marker == excluded || grant.Class == namespace.Token) && r.Proof != message.TokenProof:
+	case marker == excluded && r.Proof != message.TokenProof, grant.Class == namespace.Token && !r.holdsKey():
 		return NeedsToken
 	case grant.Class == namespace.Users && r.User == "" && marker != excluded:
 		return Denied
@@ -86,6 +86,13 @@ func (a *Access) Decide(r Request) Verdict {
 	return Allowed
 }
 
+// holdsKey reports whether the client belongs to the class namespace.Token. A subscriber that the
+// backend has admitted gets the other rights of that class too, so that they can be limited to
+// subscribers.
+func (r Request) holdsKey() bool {
+	return r.Proof == message.TokenProof || r.Proof == message.BackendProof && r.Action != Subscribe
+}
+
 // IsSealed reports whether key is closed to all clients, even to those that the server subscribes.
 func (a *Access) IsSealed(key string) bool { return key == a.Sealed && key != "" }
 
@@ -94,6 +101,12 @@ func (a *Access) IsSealed(key string) bool { return key == a.Sealed && key != ""
 func (a *Access) IsDefault(key string) bool {
 	p := a.Namespaces.For(key)
 	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset
+}
+
+// AcceptsRegistered reports whether registered tokens without a user have any use for key. With
+// auth = none, they have only if a namespace sets a class for the key.
+func (a *Access) AcceptsRegistered(key string) bool {
+	return !a.OpenByDefault || a.Namespaces.For(key).Access != namespace.Access{}
 }
 
 // Class returns the class of clients that may perform the action of r on its key, apart from

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -59,7 +58,6 @@ type Tokens struct {
 	now    func() time.Time                // set by NewTokens, never changed
 	notify func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
 	jwt    *JWT                            // set by AcceptJWTs; if nil, JWTs are refused
-	log    *slog.Logger                    // set by LogChecks, or nil
 	cache  cache
 
 	renewErrors  atomic.Uint64
@@ -127,15 +125,8 @@ func generateToken() string {
 // that is taken from the token's hash.
 func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err error) {
 	pass, err := t.Admit(ctx, key, token)
-	if err != nil && t.log != nil {
-		t.log.Debug("token refused", "key", key, "err", err)
-	}
 	return pass.Tag(), err
 }
-
-// LogChecks makes Check log the cause of each refusal at the debug level. It must be called before
-// t is used.
-func (t *Tokens) LogChecks(log *slog.Logger) { t.log = log }
 
 // Admit checks that token is valid for key, and renews the token. It fails with
 // message.ErrUnknownKey if key has no tokens at all, with message.ErrToken if the token is empty,
@@ -210,6 +201,11 @@ func (t *Tokens) renew(ctx context.Context, key string, hash [32]byte, now time.
 		return message.ErrToken
 	}
 	return err
+}
+
+// HasAny reports whether key has registered tokens, which may have expired.
+func (t *Tokens) HasAny(ctx context.Context, key string) (bool, error) {
+	return t.store.HasTokens(ctx, key)
 }
 
 // RenewErrors returns how often a valid token could not be renewed.

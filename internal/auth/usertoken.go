@@ -58,7 +58,7 @@ func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (messag
 	bearer := bearerOf(token)
 	// This check comes first, so that attempts to use a revoked token do not renew it.
 	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
-		return message.VerifiedToken{}, ErrRevoked
+		return message.VerifiedToken{}, userError{ErrRevoked, bearer.User}
 	}
 	pass, err := t.lookUp(ctx, key, token)
 	if err == nil {

@@ -53,3 +53,15 @@ func (a *askers) stop() {
 	a.mu.Unlock()
 	a.wg.Wait()
 }
+
+// RunHook runs job on a goroutine that may wait for the application's backend, and reports whether
+// it has started the job. The connection continues with its other requests; see Session.Defer. The
+// context ends when the gateway stops, so the job needs a timeout of its own.
+func (s Session) RunHook(job func(context.Context)) (started bool) { return s.l.g.askers.run(job) }
+
+// RunAsk is like RunRead for work that waits for the application's backend. It reserves no memory.
+func (jb *jobs) RunAsk(l *loop, work func(context.Context) jobResult, refused func(*loop)) {
+	if !l.g.askers.run(func(ctx context.Context) { l.do(work(ctx).apply) }) {
+		l.do(refused)
+	}
+}

@@ -52,8 +52,8 @@ type Confirming interface {
 
 // Step holds the immediate answer to a request and describes the work that the gateway must do for
 // the request. The requests of a connection start, and are answered, in order. A push starts
-// without waiting for earlier pushes. If a request sets Work, Join or Wait, the next request starts
-// only when that operation has finished.
+// without waiting for earlier pushes. If a request sets Work, Ask, Join or Wait, the next request
+// starts only when that operation has finished.
 type Step struct {
 	Reply []byte // the protocol appends its immediate answer here
 
@@ -68,6 +68,10 @@ type Step struct {
 	Work     func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
 	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
 	Busy     []byte // the answer if too many jobs are queued to run Work
+
+	// Ask is like Work, but for work that waits for the application's backend. It takes no worker
+	// from the store's reads, and its context has no timeout. MaxReply and Short do not apply.
+	Ask func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
 
 	// Short is tried before Work. It needs only a small reservation of memory, so many more calls
 	// can run at once. It may read at most ShortReply bytes of payload, and must have no side

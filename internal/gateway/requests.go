@@ -181,7 +181,7 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 	switch {
 	case n > 0:
 		c.lastRequest = l.seconds()
-	case do.Later || do.HandOver || do.Work != nil || do.Close != 0:
+	case do.Later || do.HandOver || do.Work != nil || do.Ask != nil || do.Close != 0:
 		next = retryAfterWork
 	default:
 		next = needInput
@@ -205,7 +205,7 @@ func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	switch {
 	case do.Push != nil:
 		rq.startPushes(l, c, do, n)
-	case do.Work != nil:
+	case do.Work != nil || do.Ask != nil:
 		rq.queueWork(l, c, do, n)
 	case do.Join != nil:
 		l.subs.Subscribe(l, c, do.Join)

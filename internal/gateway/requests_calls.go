@@ -40,6 +40,7 @@ type call struct {
 	reserved  int64 // bytes reserved for the reply in Gateway.replyBudget; 0 for a short reply
 	exclusive bool  // no other request of the connection starts while this call runs
 	rereads   bool  // after this call, Protocol.Read gets the same request again and answers it
+	asks      bool  // the field "work" waits for the backend; see Step.Ask
 	done      bool  // the result is available in the field "receipts" or "reply"
 
 	// The loop owns the fields "receipts", "reply" and "callback" once the field "done" is set.
@@ -300,14 +301,16 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	rq.addCall(c, call)
 }
 
-// queueWork schedules do.Work, which may block, to run in the pool. No other request of c starts
-// until it has finished.
+// queueWork schedules do.Work or do.Ask, which may block. No other request of c starts until it has
+// finished.
 func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	rq.effort += effortPerPush
 	call := rq.newCall(l)
 	call.conn, call.bytes, call.exclusive, call.rereads = c.id, n, true, n == 0
 	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
-	call.short = do.Short
+	if call.short = do.Short; do.Ask != nil {
+		call.work, call.asks, call.reserved, call.short = do.Ask, true, 0, nil
+	}
 	rq.addCall(c, call)
 	p := c.aux.requests
 	if p.exclusive = true; p.calls[0] == call {
@@ -324,13 +327,19 @@ func (rq *requests) startOldestWork(l *loop, p *requestState) {
 	}
 	work := call.work
 	call.work = nil
-	l.jobs.RunRead(l, call.conn, p, call.reserved, func(ctx context.Context) jobResult {
+	run := func(ctx context.Context) jobResult {
 		reply, then := work(ctx, nil)
 		return jobResult{func(l *loop) {
 			call.reply, call.callback = reply, then
 			call.complete(l)
 		}, len(reply) / resultBytesPerEffort}
-	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
+	}
+	refused := func(l *loop) { l.requests.refuseCall(l, p, call) }
+	if call.asks {
+		l.jobs.RunAsk(l, run, refused)
+	} else {
+		l.jobs.RunRead(l, call.conn, p, call.reserved, run, refused)
+	}
 }
 
 // startShortWork runs call.short, a quick attempt that needs little memory. If the attempt gives no

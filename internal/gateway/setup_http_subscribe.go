@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -19,6 +20,9 @@ import (
 // On success, the connection belongs to the gateway. Otherwise the error is a *Refusal, or means
 // that the client has disconnected.
 func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol, state any, joins []Join) error {
+	for i := range joins {
+		joins[i].Request = r
+	}
 	err := ln.takeOver(w, r, func(from fair.Address) error {
 		checked, err := ln.g.checkAll(r.Context(), from, joins)
 		if checked != nil {
@@ -27,14 +31,14 @@ func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol
 		return err
 	}, func(l *loop, c *conn) { l.setup.startSubscriber(l, c, p, state, joins) })
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
-		ln.g.reportRefusal(ln.g.clientOf(r), p, joins, refusal.why)
+		ln.g.reportRefusal(ln.g.ClientOf(r), p, joins, refusal.why)
 	}
 	return err
 }
 
-// clientOf returns the address of the client that sent r. The result is invalid if the address is
+// ClientOf returns the address of the client that sent r. The result is invalid if the address is
 // not known.
-func (g *Gateway) clientOf(r *http.Request) netip.AddrPort {
+func (g *Gateway) ClientOf(r *http.Request) netip.AddrPort {
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
 	peer = unmapped(peer)
 	limits := g.limits.Load()
@@ -158,23 +162,26 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 	}
 	select {
 	case checked := <-done:
-		return checked, refusalOfAny(checked)
+		if refusal := RefusalOfAny(checked); refusal != nil {
+			return checked, refusal
+		}
+		return checked, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// refusalOfAny returns a *Refusal for the first refused join, or nil if there is none.
-func refusalOfAny(joins []Join) error {
+// RefusalOfAny returns the HTTP error for the first refused join, or nil if there is none.
+func RefusalOfAny(joins []Join) *Refusal {
 	for i := range joins {
 		switch j := &joins[i]; j.Why {
 		case 0:
 		case TokenRefused, KeyUnknown:
-			return &Refusal{http.StatusForbidden, "token", "the token for this key is missing, wrong or expired", 0, j.Why}
+			return &Refusal{http.StatusForbidden, "token", cmp.Or(j.explanation(), "the token for this key is missing, wrong or expired"), 0, j.Why}
 		case WrongNode:
 			return &Refusal{http.StatusMisdirectedRequest, "wrong_node", j.Err.Error(), 0, WrongNode}
 		default:
-			return &Refusal{http.StatusServiceUnavailable, "unavailable", "the token cannot be checked now, try again later", time.Second, AuthFailed}
+			return &Refusal{http.StatusServiceUnavailable, "unavailable", cmp.Or(j.explanation(), "the token cannot be checked now") + ", try again later", max(j.Retry, time.Second), AuthFailed}
 		}
 	}
 	return nil

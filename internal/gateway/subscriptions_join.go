@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,18 +18,26 @@ import (
 //
 //	Step.Join ─> Subscribe ─┬─ nothing to check ────────────┬─> joinAll ─┬─> Protocol.Joined
 //	                        └─ pool: token, StartReceiving ─┘            └─> catch-up
+//
+// If a subscription depends on the application's backend, the backend is asked after the token
+// check, and the node starts receiving only afterwards. See subscriptions_join_guard.go.
 
 // Join is a subscription that a client asks for.
 type Join struct {
-	Key      string // a key, or a pattern if Way is Pattern
-	Token    string // "" if the client sent none
-	Secret   bool   // Token is required even if subscribers normally need none
-	Way      Way    // 0 means Live
+	Key    string // a key, or a pattern if Way is Pattern
+	Token  string // "" if the client sent none
+	Secret bool   // Token is required even if subscribers normally need none
+	// Request is the HTTP request that asks for the subscription, or nil. Only Config.Guard uses it.
+	Request *http.Request
+	// Ask replaces the token check. It runs on a goroutine of its own, and may wait for the
+	// application's backend. It may change the Join. Unless it calls Admit, the subscription gets
+	// message.BackendProof and never expires. An error that wraps message.ErrToken refuses the
+	// subscription with TokenRefused, and any other error with AuthFailed.
+	Ask func(context.Context, *Join) error
+
+	Way      Way // 0 means Live
 	Encoding Encoding
 	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
-	// Member describes the client to Config.Observer. If it is nil, the subscription is not
-	// observed.
-	Member []byte
 
 	// Notices means that the client gets the joins and leaves of the key, if Encoding is a
 	// NoticeEncoding. The protocol must have checked that the client has the right to presence.
@@ -65,6 +74,8 @@ type Join struct {
 	// "pass" holds the result of the protocol's own check.
 	admitted bool
 	checked  bool // all checks have been made
+	reviewed bool // Config.Guard has seen the subscription
+	asked    bool // Ask has been called
 	// revocations detects tokens that are revoked after their check. It is 1 plus the value that
 	// Config.Revocations returned at the time of the check, or 0 if the protocol checked the token.
 	revocations uint64
@@ -96,6 +107,8 @@ func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 	switch {
 	case !ss.areChecked(l, joins):
 		ss.checkInPool(l, c, joins)
+	case ss.review(l, c, joins):
+		ss.askBackend(l, c, joins)
 	case slices.ContainsFunc(joins, needsFirstPage):
 		l.catchUp.ReadFirstPages(l, c, joins)
 	default:
@@ -110,16 +123,21 @@ func (ss *subscriptions) checkInPool(l *loop, c *conn, joins []Join) {
 	id, from := c.id, l.peers.Address(l, c)
 	queued := l.jobs.RunSetup(l, c, func() jobResult {
 		l.g.checkJoins(from, joins)
-		return jobResult{func(l *loop) {
-			if c := l.find(id); c != nil && c.state == open {
-				l.subs.ContinueAfterCheck(l, c, joins)
-			}
-		}, effortPerResult * len(joins)}
+		return continueJoins(id, joins)
 	})
 	if !queued {
 		c.ensureRequestState().exclusive = false
 		ss.refuseAll(l, c, joins, AuthFailed, 0)
 	}
+}
+
+// continueJoins returns the result of a job after which a connection continues to subscribe.
+func continueJoins(id id, joins []Join) jobResult {
+	return jobResult{func(l *loop) {
+		if c := l.find(id); c != nil && c.state == open {
+			l.subs.ContinueAfterCheck(l, c, joins)
+		}
+	}, effortPerResult * len(joins)}
 }
 
 // ContinueAfterCheck continues subscribing c after the token checks or store reads have finished.
@@ -139,7 +157,7 @@ func (ss *subscriptions) areChecked(l *loop, joins []Join) bool {
 		case j.Why != 0:
 		case j.checked && j.revocations != 0 && j.revocations != found:
 			return false
-		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Way != Pattern && !l.g.cfg.Keys.Receiving(j.Key)):
+		case !j.checked && (l.g.tokenCheckFor(j) != nil || l.g.mustStartReceiving(j)):
 			return false
 		}
 	}
@@ -164,6 +182,8 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 		ss.refuseAll(l, c, joins, Draining, a.retryTime())
 		return
 	}
+	ss.refuseSealed(l, c, joins)
+	ss.identify(l, c, joins)
 	had := c.hasSubscriptions()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 {
@@ -224,7 +244,7 @@ func (ss *subscriptions) answerJoins(l *loop, c *conn, joins []Join) {
 	p := c.ensureRequestState()
 	for i := range joins {
 		if j := &joins[i]; j.Why != 0 {
-			p.why, p.retry = j.Why, j.Retry
+			p.why, p.retry, p.detail = j.Why, j.Retry, j.explanation()
 			return
 		}
 	}
@@ -264,7 +284,7 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	g.checks <- struct{}{}
 	defer func() { <-g.checks }()
 	err := g.authorize(j)
-	if err == nil && j.Way != Pattern && !g.cfg.Keys.Receiving(j.Key) {
+	if err == nil && g.mustStartReceiving(j) {
 		if err = g.startReceiving(j.Key); err == nil && j.revocations != 0 && 1+g.revocations() != j.revocations {
 			// A token was revoked while Gateway.startReceiving was running, so check this token
 			// again. Doing so here, instead of in another pool job, keeps the number of jobs small
@@ -295,15 +315,32 @@ func (g *Gateway) logCheckFailure(from fair.Address, key string, err error) {
 	}
 }
 
-// authorize checks the token of j, if it needs one.
-func (g *Gateway) authorize(j *Join) (err error) {
-	check := g.cfg.Authorize
-	if check == nil && j.Secret {
-		if check = g.cfg.AuthorizeToken; check == nil {
-			check = refuseToken
-		}
+// mustStartReceiving reports whether the node must start receiving the messages of j.Key. It does
+// not do so for a client that may still be refused.
+func (g *Gateway) mustStartReceiving(j *Join) bool {
+	return j.Way != Pattern && !g.cfg.Keys.Receiving(j.Key) && j.Ask == nil && (!g.isGuarded(j) || g.cfg.Guard.Allows(j.Key, j.pass))
+}
+
+// tokenCheckFor returns the function that checks the token of j, or nil if it needs no check.
+func (g *Gateway) tokenCheckFor(j *Join) func(ctx context.Context, key, token string) (message.VerifiedToken, error) {
+	switch {
+	case j.admitted || j.Ask != nil:
+		return nil
+	case j.Secret && g.cfg.AuthorizeToken != nil:
+		return g.cfg.AuthorizeToken
+	case j.Secret && g.cfg.Authorize == nil:
+		return refuseToken
+	case g.isGuarded(j) && !g.cfg.Guard.ChecksToken(j.Key, j.Token):
+		return nil
 	}
-	if check == nil || j.admitted {
+	return g.cfg.Authorize
+}
+
+// authorize checks the token of j, if it needs a check.
+func (g *Gateway) authorize(j *Join) (err error) {
+	check := g.tokenCheckFor(j)
+	if check == nil {
+		j.revocations = 0 // A reload can make a check unnecessary that was made before.
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)

@@ -1,20 +1,138 @@
 package gateway
 
-import "gopush/internal/message"
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
 
-// Guard decides who may subscribe to which keys. It judges the subscriptions whose protocol has set
-// neither Join.Secret nor Join.Admit. Its methods must not block.
+	"gopush/internal/message"
+)
+
+// Guard decides who may subscribe to which keys. It judges the subscriptions whose protocol has
+// used none of Join.Secret, Join.Ask and Join.Admit. Its methods must not block.
 type Guard interface {
 	// ChecksToken reports whether Config.Authorize must check token, which may be empty.
 	ChecksToken(key, token string) bool
-	// Allows reports whether a client may subscribe to key without any question to the backend. The
-	// arguments "user" and "proof" come from the client's credential for key.
-	Allows(key, user string, proof message.Proof) bool
-	// Review is called on the event loop if Allows refuses a subscription of a request, or if the
-	// request has headers for the backend. The tokens have been checked. Review refuses
-	// subscriptions by setting Join.Why, or sets Join.Ask.
+	// Allows reports whether a client with the given result of a token check may subscribe to key
+	// without a question to the backend.
+	Allows(key string, pass message.VerifiedToken) bool
+	// Review is called on the event loop when the tokens of a request have been checked. It refuses
+	// subscriptions by setting Join.Why, or sets Join.Ask. It is called again after every step that
+	// has blocked, so the last call sees the settings that are in force when the client subscribes.
 	Review(s Session, joins []Join)
-	// IsSealed reports whether key is closed to all clients of public listeners, even if their
-	// protocol has admitted them.
+	// IsSealed reports whether key is closed to all clients of public listeners, even to those that
+	// their protocol has admitted.
 	IsSealed(key string) bool
+}
+
+// Explained wraps an error in Join.Err whose text may be sent to the client.
+type Explained struct{ Err error }
+
+func (e Explained) Error() string { return e.Err.Error() }
+
+// Unwrap returns e.Err.
+func (e Explained) Unwrap() error { return e.Err }
+
+// explanation returns the reason for the refusal of j if the client may see it, and otherwise "".
+func (j *Join) explanation() string {
+	if e := (Explained{}); errors.As(j.Err, &e) {
+		return e.Error()
+	}
+	return ""
+}
+
+// Pass returns the result of the token check, or the value last passed to Admit.
+func (j *Join) Pass() message.VerifiedToken { return j.pass }
+
+// WasAsked reports whether Join.Ask has been called.
+func (j *Join) WasAsked() bool { return j.asked }
+
+// isGuarded reports whether Config.Guard judges j.
+func (g *Gateway) isGuarded(j *Join) bool {
+	return j.reviewed || g.cfg.Guard != nil && !j.admitted && !j.Secret && j.Ask == nil
+}
+
+// review lets the Guard judge the requested subscriptions of c, and reports whether the backend
+// must be asked about any of them. A protocol leaves either all or none of the subscriptions of a
+// request to the Guard.
+func (ss *subscriptions) review(l *loop, c *conn, joins []Join) (mustAsk bool) {
+	if len(joins) > 0 && l.g.isGuarded(&joins[0]) {
+		for i := range joins {
+			joins[i].reviewed = true
+		}
+		l.g.cfg.Guard.Review(Session{l, c}, joins)
+	}
+	return slices.ContainsFunc(joins, func(j Join) bool { return j.Ask != nil && j.Why == 0 })
+}
+
+// askBackend calls Join.Ask for the requested subscriptions, outside the worker pool. The loop then
+// continues with subscriptions.ContinueAfterCheck.
+func (ss *subscriptions) askBackend(l *loop, c *conn, joins []Join) {
+	c.ensureRequestState().exclusive = true
+	id, from := c.id, l.peers.Address(l, c)
+	started := l.g.askers.run(func(ctx context.Context) {
+		var all sync.WaitGroup
+		for i := range joins {
+			if j := &joins[i]; j.Ask != nil && j.Why == 0 {
+				all.Go(func() { j.askBackend(ctx) })
+			}
+		}
+		all.Wait()
+		l.do(func(l *loop) { l.jobs.QueueResult(from, continueJoins(id, joins)) })
+	})
+	if !started {
+		c.ensureRequestState().exclusive = false
+		ss.refuseAll(l, c, joins, AuthFailed, 0)
+	}
+}
+
+// askBackend calls j.Ask, and records the result in j.
+func (j *Join) askBackend(ctx context.Context) {
+	ask := j.Ask
+	j.Ask, j.asked, j.admitted, j.checked, j.revocations = nil, true, true, false, 0
+	if !j.reviewed {
+		message.BackendProof.Mark(&j.pass.Hash)
+	}
+	switch j.Err = ask(ctx, j); {
+	case j.Err == nil:
+	case isRefusal(j.Err):
+		j.Why = TokenRefused
+	default:
+		j.Why = AuthFailed
+	}
+}
+
+// refuseSealed refuses the requested subscriptions to keys that the Guard has sealed.
+func (ss *subscriptions) refuseSealed(l *loop, c *conn, joins []Join) {
+	if l.g.cfg.Guard == nil || c.kind() != Public {
+		return
+	}
+	for i := range joins {
+		if j := &joins[i]; j.Why == 0 && l.g.cfg.Guard.IsSealed(j.Key) {
+			j.Why, j.Err = TokenRefused, message.ErrToken
+		}
+	}
+}
+
+// identify gives an anonymous connection the user that the token of a requested subscription names.
+// A connection has only one user, so it refuses the subscriptions whose tokens name another one.
+func (ss *subscriptions) identify(l *loop, c *conn, joins []Join) {
+	for i := range joins {
+		j, s := &joins[i], Session{l, c}
+		bearer := j.pass.Bearer
+		if j.Why != 0 || bearer == nil {
+			continue
+		}
+		switch user := s.User(); {
+		case bearer.User == "" || bearer.User == user:
+		case user == "":
+			s.SetIdentity(bearer.Identity)
+		default:
+			j.Why, j.Err = TokenRefused, message.ErrOtherUser
+		}
+		if j.Info == "" {
+			j.Info = bearer.KeyInfo
+		}
+	}
 }

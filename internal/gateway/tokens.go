@@ -149,7 +149,7 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 		case isRefusal(k.err):
 			l.subs.End(l, c, s, refusalReason(k.err))
 		default:
-			l.g.cfg.Log.Debug("token could not be checked again", "peer", l.peers.AddrText(l, c), "key", k.name.name, "err", k.err)
+			l.g.cfg.Log.Debug("token could not be checked again", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", k.name.name, "err", k.err)
 			tc.checkWithin(l, c, tokenRetryDelay)
 		}
 	}

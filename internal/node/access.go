@@ -2,11 +2,19 @@ package node
 
 import (
 	"context"
+	"errors"
+	"net/http"
 
 	"gopush/internal/auth"
 	"gopush/internal/config"
 	"gopush/internal/events"
+	"gopush/internal/fair"
+	"gopush/internal/guard"
+	"gopush/internal/hooks"
+	"gopush/internal/message"
 	"gopush/internal/namespace"
+	"gopush/internal/records"
+	"gopush/internal/web"
 )
 
 // newAccess returns the access decisions for cfg, whose namespaces are in table.
@@ -19,4 +27,37 @@ func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 }
 
 // endForbidden ends the subscriptions that the current namespaces do not allow.
-func (n *Node) endForbidden(context.Context) {}
+// Package centrifuge checks its own clients, because the setting rules applies to them too.
+func (n *Node) endForbidden(ctx context.Context) {
+	if ended := n.gateway.EndForbidden(ctx, n.centrifuge, n.access.guard.Rights); ended > 0 {
+		n.log.Info("subscriptions ended that the namespaces no longer allow", "subscriptions", ended)
+	}
+}
+
+// checkRead returns the function that checks whether an HTTP request to a public listener may
+// perform the action on a key. See web.Config.CheckHistory.
+func (n *Node) checkRead(action auth.Action) func(r *http.Request, key, token string) (user string, err error) {
+	return func(r *http.Request, key, token string) (string, error) {
+		user, err := n.access.guard.CheckRead(r.Context(), guard.ReadRequest{
+			Action: action, Key: key, Token: token,
+			Address: fair.AddressOf(n.gateway.ClientOf(r).Addr()), IsOpen: n.settings.web.Load().OpenHistory,
+		})
+		return user, explainHookFailure(err)
+	}
+}
+
+// explainHookFailure converts a temporary error of a hook to an HTTP error. It returns other errors
+// unchanged.
+func explainHookFailure(err error) error {
+	if errors.Is(err, message.ErrToken) || !errors.Is(err, hooks.ErrFailed) && !errors.Is(err, hooks.ErrRefused) {
+		return err
+	}
+	return &web.Error{
+		Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error() + ", try again later", Header: map[string]string{"Retry-After": "1"},
+	}
+}
+
+// recordHistoryRead implements web.Config.OnHistoryRead.
+func (n *Node) recordHistoryRead(r *http.Request, user, key string, first, last int64) {
+	n.records.AddRead(&records.Connection{Address: n.gateway.ClientOf(r), Protocol: "http", User: user}, key, first, last)
+}

@@ -21,10 +21,9 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	} else {
 		gc.Readers = 2 * runtime.GOMAXPROCS(0)
 	}
-	gc.AuthorizeToken, gc.Extend, gc.Revocations = n.jwt.verifier.Admit, n.jwt.verifier.Extend, n.jwt.verifier.Withdrawals
-	if n.tokens != nil {
-		gc.Authorize, gc.Extend, gc.Revocations = n.tokens.Admit, n.tokens.Extend, n.tokens.Revocations
-	}
+	guard := n.access.guard
+	gc.Guard, gc.Authorize, gc.AuthorizeToken = guard, guard.Authorize, guard.AuthorizeSecret
+	gc.Extend, gc.Revocations = guard.Tokens.Extend, guard.Tokens.Revocations
 	return gc
 }
 

@@ -9,6 +9,7 @@ import (
 	"gopush/internal/auth"
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
+	"gopush/internal/guard"
 	"gopush/internal/message"
 	"gopush/internal/protocol/redis"
 	"gopush/internal/protocol/redis/command"
@@ -30,9 +31,8 @@ func (n *Node) redisConfig() command.Config {
 	if n.member != nil {
 		rc.Remote = n.member.cluster
 	}
-	if n.tokens != nil {
-		rc.Authorize, rc.Revocations = redisTokens{n.tokens, n.records, n.log}.admit, n.tokens.Revocations
-	}
+	guard := n.access.guard
+	rc.Guard, rc.Authorize, rc.Revocations = guard, redisTokens{guard, n.records, n.log}.admit, guard.Tokens.Revocations
 	return rc
 }
 
@@ -53,7 +53,7 @@ func (n *Node) redisInfo() command.NodeInfo {
 
 // redisTokens checks the tokens of Redis clients.
 type redisTokens struct {
-	tokens  *auth.Tokens
+	guard   *guard.Guard
 	records *records.Store // nil if records_keep = 0
 	log     *slog.Logger
 }
@@ -61,7 +61,7 @@ type redisTokens struct {
 // admit checks the token of a Redis client. The gateway does not see these checks, so
 // admit logs and records their failures. It does not know the address of the client.
 func (t redisTokens) admit(ctx context.Context, key, token string) (message.VerifiedToken, error) {
-	pass, err := t.tokens.Admit(ctx, key, token)
+	pass, err := t.guard.Authorize(ctx, key, token)
 	if err == nil {
 		return pass, nil
 	}

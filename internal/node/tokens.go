@@ -5,12 +5,13 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/config"
+	"gopush/internal/guard"
 )
 
-// openTokens creates the verifier of JWTs and, with auth = token, the registry of tokens.
+// openTokens creates the verifier of JWTs, the registry of tokens, the client for hooks, and the
+// guard that uses them.
 func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
-	now := n.faults.now()
-	verifier, err := auth.NewJWT(auth.JWTConfig{Now: now, Log: partLogger(n.log, "jwt"), OnWithdraw: n.requestRecheck})
+	verifier, err := auth.NewJWT(auth.JWTConfig{Now: n.faults.now(), Log: partLogger(n.log, "jwt"), OnWithdraw: n.requestRecheck, Revoked: n.users.Revoked})
 	if err != nil {
 		return err
 	}
@@ -19,24 +20,29 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 	if err := n.jwt.reload(ctx, cfg); err != nil {
 		return err
 	}
-	switch {
-	case cfg.Auth != "token":
-		return nil
-	case n.member != nil:
-		n.tokens = auth.NewSharedTokens(n.storage.store, now, n.member.cluster.Revoked)
-	case n.storage.traits.Shared:
-		n.tokens = auth.NewSharedTokens(n.storage.store, now, nil)
-	default:
-		n.tokens = auth.NewTokens(n.storage.store, now)
+	// The registry is needed with auth = none too, for namespaces and for tokens that name a user.
+	tokens := n.newTokens()
+	tokens.AcceptJWTs(verifier)
+	if cfg.Auth == "token" {
+		n.tokens = tokens
 	}
-	n.tokens.AcceptJWTs(verifier)
-	n.tokens.LogChecks(partLogger(n.log, "tokens"))
+	n.openHooks(cfg)
+	n.access.guard = &guard.Guard{Access: n.settings.access, Tokens: tokens, JWT: verifier, Hooks: n.access.hooks, Log: partLogger(n.log, "tokens")}
 	return nil
+}
+
+func (n *Node) newTokens() *auth.Tokens {
+	switch now := n.faults.now(); {
+	case n.member != nil:
+		return auth.NewSharedTokens(n.storage.store, now, n.member.cluster.Revoked)
+	case n.storage.traits.Shared:
+		return auth.NewSharedTokens(n.storage.store, now, nil)
+	default:
+		return auth.NewTokens(n.storage.store, now)
+	}
 }
 
 // forgetRevokedTokens forgets tokens that another node has revoked.
 func (n *Node) forgetRevokedTokens(key string, tags []uint64) {
-	if n.tokens != nil {
-		n.tokens.Forget(key, tags...)
-	}
+	n.access.guard.Tokens.Forget(key, tags...)
 }

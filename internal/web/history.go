@@ -71,7 +71,7 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 			return nil, nil
 		}
 		if page := h.encode(e.Messages, true); len(page) <= smallPageBytes {
-			h.singlePage, h.length = page, int64(len(page))
+			h.singlePage, h.length, h.lastID = page, int64(len(page)), e.Messages[len(e.Messages)-1].ID
 			return h, nil
 		}
 	}

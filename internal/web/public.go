@@ -96,13 +96,11 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	if l.isDNSRebinding(r) {
 		return nil, errHostNotAllowed
 	}
-	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
-		// The query parameter takes precedence, because the Authorization header may be meant for a
-		// proxy.
-		token := cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization")))
-		if _, err := l.cfg.Tokens.Check(r.Context(), key, token); err != nil {
-			return nil, err
-		}
+	// The query parameter takes precedence, because the Authorization header may be meant for a
+	// proxy.
+	user, err := l.checkHistory(r, key, cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization"))))
+	if err != nil {
+		return nil, err
 	}
 	if l.cfg.LegacyMessages != nil {
 		id = l.cfg.LegacyMessages.StoredID(id)
@@ -111,7 +109,22 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	if h == nil || err != nil {
 		return nil, err // Without messages, the response has no data field.
 	}
+	if user != "" && l.cfg.OnHistoryRead != nil {
+		l.cfg.OnHistoryRead(r, user, key, h.firstID, h.lastID)
+	}
 	return h, nil
+}
+
+// checkHistory returns an error unless the client that sent r and token may read the stored
+// messages of key. It also returns the client's user, if that is known.
+func (l *listener) checkHistory(r *http.Request, key, token string) (user string, err error) {
+	if l.cfg.CheckHistory != nil {
+		return l.cfg.CheckHistory(r, key, token)
+	}
+	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
+		_, err = l.cfg.Tokens.Check(r.Context(), key, token)
+	}
+	return "", err
 }
 
 // parseLastID parses an ID like message.ParseWholeID. It also accepts a signed number, as

@@ -1,12 +1,14 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"time"
 
 	"gopush/internal/auth"
 	"gopush/internal/charset"
+	"gopush/internal/jwtkey"
 )
 
 // maxTokenBody is the largest body that registers or revokes a token, in bytes.
@@ -18,6 +20,8 @@ var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Messag
 // path, because proxies log paths.
 type registerRequest struct {
 	Token string `json:"token"` // if empty, the node generates a token
+	// User is the user that the token's connections belong to. A number stands for its digits.
+	User *jwtkey.Text `json:"user"`
 	// Lifetime is how many seconds the token stays valid after its last use. The default is 30
 	// days.
 	Lifetime *uint32 `json:"lifetime"`
@@ -34,6 +38,13 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 	if _, err := l.readTokenBody(w, r, &request); err != nil {
 		return nil, err
 	}
+	key := r.PathValue("key")
+	if request.User == nil && !l.acceptsRegistered(key) {
+		return nil, errTokensOff
+	}
+	if request.User != nil && request.Token != "" {
+		return nil, badBody("a token with a user contains the user's ID, so the node chooses its text: leave token out")
+	}
 	if err := charset.CheckSecret(request.Token); err != nil {
 		return nil, fmt.Errorf("%w: the token differs unseen from what a person types: %w", auth.ErrRegister, err)
 	}
@@ -43,11 +54,21 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 			return nil, badBody("lifetime 0: give 1 second or more, or leave it out")
 		}
 	}
-	token, expires, err := l.cfg.Tokens.Register(r.Context(), r.PathValue("key"), request.Token, lifetime)
+	register, text := l.cfg.Tokens.Register, request.Token
+	if request.User != nil {
+		register, text = l.cfg.Tokens.RegisterForUser, string(*request.User)
+	}
+	token, expires, err := register(r.Context(), key, text, lifetime)
 	if err != nil {
 		return nil, err
 	}
 	return registerResponse{Token: token, Expires: expires.UTC()}, nil
+}
+
+// acceptsRegistered reports whether tokens without a user have any use for key.
+func (l *listener) acceptsRegistered(key string) bool {
+	access := l.cfg.Settings().Access
+	return access == nil || access.AcceptsRegistered(key)
 }
 
 // revokeRequest is the body of a request to revoke a token.
@@ -70,6 +91,12 @@ func (l *listener) serveRevokeTokens(w http.ResponseWriter, r *http.Request) (an
 		}
 	}
 	key := r.PathValue("key")
+	if !l.acceptsRegistered(key) && !auth.IsUserToken(request.Token) {
+		// The key may still have tokens with a user.
+		if has, err := l.cfg.Tokens.HasAny(r.Context(), key); !has {
+			return nil, cmp.Or(err, error(errTokensOff))
+		}
+	}
 	tags, revoked, err := l.cfg.Tokens.Revoke(r.Context(), key, tokens...)
 	if err != nil {
 		return nil, err

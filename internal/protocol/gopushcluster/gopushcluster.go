@@ -104,6 +104,7 @@ func (p Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) {
 		return
 	}
 	subscribe(s, &sub, sub.Variant()|wire.Bare, do)
+	do.Join[0].Request = r
 }
 
 // Subprotocol implements gateway.WebSocket. This protocol uses no WebSocket subprotocol.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/wire/resp"
@@ -27,13 +28,18 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 			do.Answer = step.Answer
 		}
 	case command.Work, command.Check:
-		p.scheduleWork(c, step, do)
+		if step.Ask != nil {
+			p.scheduleAsk(s, c, step, do)
+		} else {
+			p.scheduleWork(c, step, do)
+		}
 	case command.Subscribe:
 		p.subscribe(s, c, step, do)
 	case command.Unsubscribe:
 		unsubscribe(s, c, step, do)
 	case command.Reset:
 		s.UnsubscribeAll()
+		s.SetIdentity(message.Identity{})
 		c.Subscriptions = command.Subscriptions{}
 		c.updateEncoding(s)
 	case command.Wait:
@@ -61,21 +67,35 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 			// The command may have been HELLO with AUTH, which can switch between RESP2 and RESP3.
 			c.updateEncoding(s)
 			p.resetDeadline(s, c)
-			if isCheck && c.hasRevokedSubscription(s) {
+			if isCheck && p.hasRevokedSubscription(s, c) {
 				s.Disconnect()
 			}
 		}
 	}
 }
 
+// scheduleAsk tells the gateway to ask the backend about the keys of a command.
+func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step, do *gateway.Step) {
+	ask, from := step.Ask, hooks.Caller{Client: s.ClientID(), Transport: "redis", Address: s.Address()}
+	do.Busy = p.busyReply
+	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		then := ask(ctx, from)
+		return dst, func(s gateway.Session) {
+			then(c.Session)
+			p.renewPasses(s, c)
+		}
+	}
+}
+
 // renewPasses gives the gateway the latest verified token for each key that c subscribes to. Each
-// subscription then lasts as long as that token is valid, instead of ending with an older token.
+// subscription then lasts as long as that token is valid, instead of ending with an older token. It
+// also gives the connection the user that the tokens name.
 func (p *Protocol) renewPasses(s gateway.Session, c *client) {
-	if !c.NeedsTokens() {
+	if s.SetIdentity(c.Identity()); !c.UsesTokens() {
 		return
 	}
 	for _, key := range s.Names(gateway.Live | gateway.Shard) {
-		if c.HasOpened(key) {
+		if p.server.MaySubscribe(c.Session, key) {
 			s.Admit(key, p.server.Pass(c.Session, key))
 		}
 	}
@@ -83,8 +103,8 @@ func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 
 // hasRevokedSubscription reports whether c subscribes to a key that it may no longer access,
 // because the key's token was revoked.
-func (c *client) hasRevokedSubscription(s gateway.Session) bool {
-	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.HasOpened(key) })
+func (p *Protocol) hasRevokedSubscription(s gateway.Session, c *client) bool {
+	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !p.server.MaySubscribe(c.Session, key) })
 }
 
 // updateEncoding tells the gateway to use a new encoding for the subscriptions of c if the
@@ -249,7 +269,7 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *ga
 			return short(ctx, dst, after, maxBytes)
 		}
 	}
-	if c.NeedsTokens() {
+	if c.UsesTokens() {
 		do.Wait.Passes = make([]message.VerifiedToken, len(w.Keys))
 		for i, key := range w.Keys {
 			do.Wait.Passes[i] = p.server.Pass(c.Session, key)

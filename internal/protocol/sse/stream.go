@@ -99,12 +99,16 @@ const (
 
 // Joined sends the headers, and begins the body.
 func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
+	st := s.State().(*stream)
 	for i := range joins {
-		if joins[i].Why != 0 {
+		if why := joins[i].Why; why != 0 {
+			// EventSource does not reconnect after an error status, so Bye ends its response instead.
+			if _, isLines := p.format.(lineFormat); why == gateway.TokenRefused || why == gateway.AuthFailed && isLines {
+				dst = st.refuse(dst, gateway.RefusalOfAny(joins))
+			}
 			return dst, false
 		}
 	}
-	st := s.State().(*stream)
 	for i := range joins {
 		if j := &joins[i]; j.HasGap {
 			if st.unreported == nil {
@@ -170,6 +174,9 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 // Bye ends the response.
 func (p protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
 	st := s.State().(*stream)
+	if st.isRefused() {
+		return dst
+	}
 	if st.headers != nil {
 		// The headers have not been sent, so the subscription was refused. The response repeats the
 		// positions that the client asked for, so that the client reconnects with them.

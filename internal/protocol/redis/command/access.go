@@ -19,7 +19,7 @@ const (
 func (c *call) checkAccess() bool {
 	rights := c.command.rights
 	switch {
-	case !rights.has(beforeAuth) && !c.server.isAuthenticated(c.session):
+	case !rights.has(beforeAuth) && !c.server.isAuthenticated(c.session) && !c.namesGuardedKeys():
 		c.error(textNoAuth)
 	case rights.has(adminOnly) && !c.session.is(admin):
 		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.fullName)
@@ -97,15 +97,20 @@ func (s *Server) CloseRevoked(ctx context.Context) int {
 func (c *call) checkKeys() bool {
 	var stale []authorizedKey
 	maxBytes := c.limits().MaxKeyBytes
-	for i, end, step := c.command.keyRange(c.args); i < end; i += step {
-		if !c.checkKey(c.args[i], maxBytes) || c.session.is(needsTokens) && !c.checkOpened(c.args[i], &stale) {
+	first, end, step := c.command.keyRange(c.args)
+	for i := first; i < end; i += step {
+		if !c.checkKey(c.args[i], maxBytes) || !c.checkOpened(c.args[i], &stale) {
 			return false
 		}
 	}
+	if first < end && !c.checkEntry(c.session.keyring().entry(identityKey), &stale) {
+		return false
+	}
 	if len(stale) > 0 {
 		c.scheduleTokenCheck(stale)
+		return false
 	}
-	return len(stale) == 0
+	return !c.session.is(guarded) || c.checkGuardedKeys()
 }
 
 // checkKey reports whether key is valid and has at most maxBytes bytes. If not, it writes an error

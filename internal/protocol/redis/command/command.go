@@ -16,6 +16,7 @@ import (
 	"context"
 	"time"
 
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 )
 
@@ -145,6 +146,10 @@ type Step struct {
 	// Work appends the reply to dst, and may block. If Work returns a function, the code that
 	// serves the connection must call that function afterwards to update the session.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
+
+	// Ask replaces Work in a step of the kind Check that waits for the application's backend. Like
+	// Work, it returns a function that updates the session.
+	Ask func(ctx context.Context, from hooks.Caller) (then func(*Session))
 
 	SubscriptionKind SubscriptionKind
 	// Names holds the channels or patterns. Its elements point into the command's arguments.

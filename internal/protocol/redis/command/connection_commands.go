@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"strconv"
+
+	"gopush/internal/message"
 )
 
 const (
@@ -22,7 +24,7 @@ func connectionCommands() []definition {
 	return []definition{
 		{
 			name: "auth", arity: -2, flags: flagsAlways, categories: aclFast, rights: beforeAuth,
-			docs: group("Opens a key with a token; with an API key on an admin listener", "1.0.0"), run: auth,
+			docs: group("Opens a key with a token; with an API key on an admin listener", "1.0.0"), run: authCommand,
 		},
 		{
 			name: "hello", arity: -1, flags: flagsAlways, categories: aclFast, rights: beforeAuth,
@@ -83,7 +85,7 @@ func quit(c *call) {
 func reset(c *call) {
 	s := c.session
 	from := s.caller()
-	*s = Session{id: s.id, Subscriptions: s.Subscriptions, state: s.state & (admin | needsTokens | mutedOnce), lastCommand: s.lastCommand}
+	*s = Session{id: s.id, Subscriptions: s.Subscriptions, state: s.state & (admin | needsTokens | guarded | mutedOnce), lastCommand: s.lastCommand}
 	if s.is(admin) {
 		s.ensureExtra().caller = from
 	}
@@ -107,8 +109,9 @@ const (
 	textName   = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
-// auth implements AUTH KEY TOKEN on public listeners, and AUTH [NAME] APIKEY on admin listeners.
-func auth(c *call) {
+// authCommand implements AUTH KEY TOKEN and AUTH JWT on public listeners, and AUTH [NAME] APIKEY on
+// admin listeners.
+func authCommand(c *call) {
 	name, secret := "", string(c.args[len(c.args)-1])
 	switch {
 	case len(c.args) > 3:
@@ -116,7 +119,7 @@ func auth(c *call) {
 		return
 	case len(c.args) == 3:
 		name = string(c.args[1])
-	case c.session.is(needsTokens):
+	case c.session.is(needsTokens) && !c.isConnectionToken(name, secret):
 		c.error("ERR a key is opened with its name and a token: AUTH KEY TOKEN")
 		return
 	}
@@ -128,7 +131,11 @@ func auth(c *call) {
 // an API key. If the secret is valid, authenticate calls writeReply. It also calls the function in
 // the parameter named then, unless that is nil, to update the session.
 func (c *call) authenticate(name, secret string, writeReply func(*reply), then func(*Session)) {
-	if c.session.is(needsTokens) {
+	if c.isConnectionToken(name, secret) {
+		c.checkToken(identityKey, secret, writeReply, then)
+		return
+	}
+	if c.session.is(needsTokens) || c.session.is(guarded) && name != "" && c.server.cfg.Guard.ChecksToken(name, secret) {
 		c.openKey(name, secret, writeReply, then)
 		return
 	}
@@ -140,6 +147,12 @@ func (c *call) authenticate(name, secret string, writeReply func(*reply), then f
 	if then != nil {
 		then(c.session)
 	}
+}
+
+// isConnectionToken reports whether a client has sent a connection token instead of a token for a
+// key. Client libraries send the name "default" if they have only a password.
+func (c *call) isConnectionToken(name, secret string) bool {
+	return c.session.is(guarded) && (name == "" || name == "default") && c.server.cfg.Guard.IsConnectionToken(secret)
 }
 
 // authenticateAPIKey authenticates c with an API key, and reports whether the API key is valid.
@@ -170,10 +183,19 @@ func (c *call) openKey(key, token string, writeReply func(*reply), then func(*Se
 			return
 		}
 	}
-	server := c.server
+	c.checkToken(key, token, writeReply, then)
+}
+
+// checkToken schedules the check of a token, and adds the token to the keyring if it is valid. It
+// replies as openKey does.
+func (c *call) checkToken(key, token string, writeReply func(*reply), then func(*Session)) {
+	server, user := c.server, c.session.Identity().User
 	c.scheduleThen(func(ctx context.Context, r *reply) func(*Session) {
 		o := authorizedKey{key: key, token: token}
 		switch server.authorize(ctx, &o); {
+		case user != "" && o.pass.User() != "" && o.pass.User() != user:
+			r.error("WRONGPASS the token names another user than the earlier tokens of this connection")
+			return nil
 		case o.checkErr == nil:
 			writeReply(r)
 		case isTokenRefused(o.checkErr):
@@ -182,6 +204,9 @@ func (c *call) openKey(key, token string, writeReply func(*reply), then func(*Se
 		default:
 			r.errorReply(o.checkErr)
 			return nil
+		}
+		if o.pass.Proof() == message.IdentityProof {
+			o.key = identityKey // A connection token counts for all keys.
 		}
 		return func(s *Session) {
 			s.ensureExtra().keyring.put(o)

@@ -26,6 +26,9 @@ type authorizedKey struct {
 	// checkErr is the error of the token's last check. The next command that uses the key replies
 	// with this error and clears it.
 	checkErr error
+	// isUnverified means that the token proves nothing to the node. It is kept for the subscribe
+	// hook.
+	isUnverified bool
 }
 
 // tokenCheck records when a token was last found valid.
@@ -62,6 +65,19 @@ func (k keyring) findBytes(key []byte) (at int, found bool) {
 	})
 }
 
+// entry returns the entry for key, or nil.
+func (k keyring) entry(key string) *authorizedKey {
+	if at, found := k.find(key); found {
+		return &k[at]
+	}
+	return nil
+}
+
+// hasVerified reports whether k has a token that the node has verified.
+func (k keyring) hasVerified() bool {
+	return slices.ContainsFunc(k, func(o authorizedKey) bool { return !o.isUnverified })
+}
+
 // put adds o, or replaces the entry with the same key.
 func (k *keyring) put(o authorizedKey) {
 	at, found := k.find(o.key)
@@ -77,28 +93,50 @@ func (k *keyring) remove(key string) {
 	if at, found := k.find(key); found {
 		*k = slices.Delete(*k, at, at+1)
 	}
+	if key == identityKey {
+		k.forgetAnswers()
+	}
 }
 
-// checkOpened reports whether the session has sent a valid token for key. If not, it writes an
-// error reply. If the token must be checked again, checkOpened returns true, and appends the key
-// and its token to the slice that the parameter "stale" points to.
+// checkOpened reports whether the session has sent a valid token for key, if it needs one. It
+// treats the token as checkEntry does. With a Guard, a missing token is not an error yet.
 func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
-	if !found {
+	switch {
+	case found:
+		return c.checkEntry(&ring[at], stale)
+	case c.session.is(needsTokens) && !c.session.is(guarded):
 		c.error(c.noPermissionText())
 		return false
 	}
-	o := &ring[at]
-	if err := o.checkErr; err != nil {
+	return true
+}
+
+// checkEntry reports whether the last check of o has succeeded. If not, it writes an error reply. If
+// the token must be checked again, checkEntry returns true, and appends o to the slice that the
+// parameter "stale" points to. o may be nil.
+func (c *call) checkEntry(o *authorizedKey, stale *[]authorizedKey) bool {
+	switch {
+	case o == nil:
+	case o.checkErr != nil:
+		c.errorReply(o.checkErr)
 		o.checkErr = nil
-		c.errorReply(err)
 		return false
-	}
-	if c.server.needsRecheck(o) {
+	case o.isFromBackend():
+		if c.server.isRecheckDue(o) {
+			o.pass, o.isUnverified = message.VerifiedToken{}, true // The backend is asked again.
+			o.lastCheck, o.recheckAt = c.server.newTokenCheck(), time.Time{}
+		}
+	case c.server.needsRecheck(o):
 		*stale = append(*stale, *o)
 	}
 	return true
+}
+
+// newTokenCheck describes a check that begins now.
+func (s *Server) newTokenCheck() tokenCheck {
+	return tokenCheck{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
 }
 
 // noPermissionText returns the error text for a key for which the session has no valid token.
@@ -130,8 +168,9 @@ func (c *call) scheduleTokenCheck(stale []authorizedKey) {
 
 // authorize checks the token of o and stores the result in o.
 func (s *Server) authorize(ctx context.Context, o *authorizedKey) {
-	o.lastCheck = tokenCheck{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
+	o.lastCheck = s.newTokenCheck()
 	o.pass, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
+	o.isUnverified = s.cfg.Guard != nil && o.checkErr == nil && o.pass == message.VerifiedToken{}
 	s.setRecheckTime(o)
 }
 
@@ -167,16 +206,8 @@ func (s *Session) Tag(key string) uint64 {
 	return 0
 }
 
-// NeedsTokens reports whether s must send a token for a key before it may read the key.
-func (s *Session) NeedsTokens() bool { return s.is(needsTokens) }
-
-// HasOpened reports whether the session may read key. That is true if the session needs no tokens,
-// or if it has sent a valid token for key that no later check has refused. HasOpened does not check
-// the token again.
-func (s *Session) HasOpened(key string) bool {
-	_, found := s.keyring().find(key)
-	return found || !s.is(needsTokens)
-}
+// UsesTokens reports whether s has sent a token, or must send one before it may read a key.
+func (s *Session) UsesTokens() bool { return s.is(needsTokens) || len(s.keyring()) > 0 }
 
 func (s *Session) keyring() keyring {
 	if s.extra == nil {
@@ -185,17 +216,24 @@ func (s *Session) keyring() keyring {
 	return s.extra.keyring
 }
 
-// Pass returns the result of verifying the token that the session c sent for key. It returns the
-// zero value if c has no token for key, for example because c needs no tokens.
+// Pass returns the result of verifying the token with which the session c may subscribe to key. It
+// returns the zero value if there is no such token, for example because c needs none.
 func (s *Server) Pass(c *Session, key string) message.VerifiedToken {
-	ring := c.keyring()
-	at, found := ring.find(key)
-	if !found {
-		return message.VerifiedToken{}
+	if c.is(guarded) {
+		_, pass := s.decide(c, key, needs{subscribe: true})
+		return pass
 	}
-	pass := ring[at].pass
-	if recheckAt := ring[at].recheckAt; !recheckAt.IsZero() {
-		pass.RecheckIn = max(recheckAt.Sub(s.cfg.Now()), 1)
+	if o := c.keyring().entry(key); o != nil {
+		return s.currentPass(o)
+	}
+	return message.VerifiedToken{}
+}
+
+// currentPass returns o.pass, with the time that is left until its next check.
+func (s *Server) currentPass(o *authorizedKey) message.VerifiedToken {
+	pass := o.pass
+	if !o.recheckAt.IsZero() {
+		pass.RecheckIn = max(o.recheckAt.Sub(s.cfg.Now()), 1)
 	}
 	return pass
 }

@@ -39,6 +39,8 @@ const (
 	// receivingStarted means that the current command has already called Remote.StartReceiving for
 	// its keys. When the command is repeated, it must not make these calls again.
 	receivingStarted
+	guarded  // a public client about which Config.Guard decides
+	admitted // Config.Guard has allowed a command with keys
 )
 
 // sessionExtra holds the session fields that few connections use.
@@ -49,6 +51,9 @@ type sessionExtra struct {
 	name, library, version string // set by CLIENT SETNAME and CLIENT SETINFO
 	apiKey                 presentedAPIKey
 	keyring                keyring
+	// The field askErr is set if the backend has not allowed the current command. When the command
+	// is repeated, it replies with this error.
+	askErr error
 	// The field pipeline holds a Pipeline that has run, until all its requests have been removed
 	// from the connection's input. It is nil at other times.
 	pipeline *Pipeline
@@ -70,7 +75,8 @@ type presentedAPIKey struct {
 func (s *Server) NewSession(id int64, trust Trust) *Session {
 	c := &Session{id: id}
 	c.set(admin, trust.Admin)
-	c.set(needsTokens, !trust.Admin && s.cfg.Authorize != nil)
+	c.set(needsTokens, !trust.Admin && s.cfg.Authorize != nil && (s.cfg.Guard == nil || s.cfg.Guard.NeedsTokens()))
+	c.set(guarded, !trust.Admin && s.cfg.Guard != nil)
 	if trust.Admin {
 		c.ensureExtra().caller = trust.From
 	}
@@ -118,7 +124,7 @@ func (c *Session) Anonymous() bool {
 	if c.is(admin) {
 		return c.is(revoked) || !c.is(apiKey) && c.caller().NeedsKey()
 	}
-	return c.is(needsTokens) && len(c.keyring()) == 0
+	return c.is(needsTokens) && !c.keyring().hasVerified() && !c.is(admitted)
 }
 
 // AppendSubscribed appends the confirmation of one subscription, or of its end if unsubscribing is

@@ -1,0 +1,201 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"gopush/internal/auth"
+	"gopush/internal/gateway"
+	"gopush/internal/hooks"
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// Allows implements gateway.Guard.
+func (g *Guard) Allows(key string, pass message.VerifiedToken) bool {
+	return g.Decide(auth.Subscribe, key, pass) == auth.Allowed
+}
+
+// IsSealed implements gateway.Guard.
+func (g *Guard) IsSealed(key string) bool { return g.Access().IsSealed(key) }
+
+// Rights implements gateway.Rights with the current settings.
+func (g *Guard) Rights(s gateway.Subscriber) (stays, getsNotices bool) {
+	access := g.Access()
+	allows := func(action auth.Action) bool {
+		return access.Decide(auth.Request{Action: action, Key: s.Key, User: s.User, Proof: s.Proof}) == auth.Allowed
+	}
+	return allows(auth.Subscribe) && (!s.Reads || allows(auth.History)), g.notifiesAll(s.Key) || allows(auth.Presence)
+}
+
+// notifiesAll reports whether the joins and leaves of key are for all its subscribers.
+func (g *Guard) notifiesAll(key string) bool {
+	return g.Access().Namespaces.For(key).JoinLeave == namespace.JoinLeaveAll
+}
+
+// Review implements gateway.Guard. These protocols refuse a request as a whole, so if one
+// subscription is refused, all are.
+func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
+	needsConnect, needsBackend := g.needsConnectHook(joins), false
+	for i := range joins {
+		j := &joins[i]
+		switch verdict := g.Decide(auth.Subscribe, j.Key, j.Pass()); {
+		case j.Why != 0:
+		case verdict == auth.Allowed:
+			g.limitNotices(j)
+		case !j.WasAsked() && (verdict == auth.AskBackend || needsConnect && g.userCouldSubscribe(j.Key)):
+			needsBackend = true
+		case verdict == auth.NeedsToken:
+			j.Why, j.Err = gateway.TokenRefused, verdict.Err()
+		default:
+			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: verdict.Err()}
+		}
+	}
+	if refused := g.firstRefused(joins); refused != nil {
+		for i := range joins {
+			joins[i].Why, joins[i].Err, joins[i].Retry = refused.Why, refused.Err, refused.Retry
+		}
+	} else if needsConnect || needsBackend {
+		g.ask(s, joins, needsConnect)
+	}
+}
+
+// firstRefused returns the first subscription that has been refused, or nil. It also refuses a
+// subscription whose signer was withdrawn while the backend was being asked, or whose user differs
+// from that of an earlier one.
+func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
+	firstUser := ""
+	for i := range joins {
+		j := &joins[i]
+		switch user := j.Pass().User(); {
+		case j.Why != 0:
+		case j.WasAsked() && g.JWT.IsWithdrawn(j.Pass().Tag()):
+			j.Why, j.Err = gateway.TokenRefused, auth.ErrWithdrawn
+		case firstUser == "":
+			firstUser = user
+		case user != "" && user != firstUser:
+			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: auth.ErrOtherUser}
+		}
+		if j.Why != 0 {
+			return j
+		}
+	}
+	return nil
+}
+
+// limitNotices withholds joins and leaves from a subscriber that may not know who is present.
+func (g *Guard) limitNotices(j *gateway.Join) {
+	if j.Notices && !g.notifiesAll(j.Key) {
+		j.Notices = g.Decide(auth.Presence, j.Key, j.Pass()) == auth.Allowed
+	}
+}
+
+// needsConnectHook reports whether the connect hook must identify the client. It is asked only
+// about HTTP requests without a token. If a request also has no headers for the backend, and all its
+// keys are open, the client does not depend on the backend.
+func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
+	r := joins[0].Request
+	if r == nil || !g.Hooks.Has(hooks.Connect) || slices.ContainsFunc(joins, func(j gateway.Join) bool { return j.Token != "" || j.WasAsked() }) {
+		return false
+	}
+	return g.Hooks.Forwarded(r) != "" || slices.ContainsFunc(joins, func(j gateway.Join) bool { return !g.Allows(j.Key, j.Pass()) })
+}
+
+// userCouldSubscribe reports whether knowing the client's user could open key.
+func (g *Guard) userCouldSubscribe(key string) bool {
+	return g.Access().Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token
+}
+
+// ask sets Join.Ask for the subscriptions that depend on the backend. If needsConnect is true,
+// those are all, and they share one call of the connect hook.
+func (g *Guard) ask(s gateway.Session, joins []gateway.Join, needsConnect bool) {
+	q := &question{guard: g, from: g.callerOf(s, &joins[0])}
+	for i := range joins {
+		j := &joins[i]
+		if needsConnect {
+			q.connectKeys = append(q.connectKeys, j.Key)
+		}
+		if needsConnect || !g.Allows(j.Key, j.Pass()) {
+			j.Ask = q.ask
+		}
+	}
+	s.SetDue(0) // The client is not late, and hooks.timeout limits the wait.
+}
+
+// callerOf describes the connection of s, which has requested j, to the hooks.
+func (g *Guard) callerOf(s gateway.Session, j *gateway.Join) hooks.Caller {
+	from := hooks.Caller{Client: s.ClientID(), Address: s.Address(), Transport: "tcp"}
+	switch {
+	case j.Request == nil:
+		return from
+	case s.IsWebSocket():
+		from.Transport = "websocket"
+	case strings.Contains(j.Request.Header.Get("Accept"), "text/event-stream"):
+		from.Transport = "sse"
+	default:
+		from.Transport = "http_stream"
+	}
+	from.Headers = g.Hooks.Forwarded(j.Request)
+	return from
+}
+
+// question holds what the subscriptions of one request share while the backend is asked.
+type question struct {
+	guard       *Guard
+	from        hooks.Caller
+	connectKeys []string // the keys of the request; nil if the connect hook is not needed
+
+	connectOnce sync.Once // guards the results of the connect hook in the following fields
+	identity    message.VerifiedToken
+	connectErr  error
+}
+
+// ask is the Join.Ask of each subscription. Review judges the resulting pass afterwards.
+func (q *question) ask(ctx context.Context, j *gateway.Join) error {
+	pass := j.Pass()
+	if q.connectKeys != nil {
+		if q.connectOnce.Do(func() { q.connect(ctx) }); q.connectErr != nil {
+			return explain(j, q.connectErr)
+		}
+		pass = q.identity
+	}
+	if q.guard.Decide(auth.Subscribe, j.Key, pass) == auth.AskBackend {
+		var (
+			options auth.Options
+			err     error
+		)
+		if pass, options, err = q.guard.AskSubscribe(ctx, q.from, j.Key, j.Token, pass); err != nil {
+			return explain(j, err)
+		}
+		isOff := func(setting *bool) bool { return setting != nil && !*setting }
+		j.Info, j.Unlisted, j.Unannounced = string(options.Info), isOff(options.Override.Presence), isOff(options.Override.JoinLeave)
+	}
+	j.Admit(pass)
+	return nil
+}
+
+func (q *question) connect(ctx context.Context) {
+	answer, err := q.guard.Hooks.Connect(ctx, q.from, hooks.ConnectRequest{Channels: q.connectKeys})
+	switch {
+	case err != nil:
+		q.connectErr = err
+	case hasPassed(answer.Expires):
+		q.connectErr = auth.ErrExpired
+	default:
+		q.identity = q.guard.JWT.IdentityPass(&answer.Connection)
+	}
+}
+
+// explain marks the error of a hook as fit for the client. If the error is temporary, it also sets
+// a random retry time, so that clients do not return to a failing backend all at once.
+func explain(j *gateway.Join, err error) error {
+	if !errors.Is(err, message.ErrToken) {
+		j.Retry = time.Second + rand.N(2*time.Second)
+	}
+	return gateway.Explained{Err: err}
+}
