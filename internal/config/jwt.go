@@ -151,7 +151,7 @@ func (c Config) AccessWarnings() (found Mistakes) {
 		rights := []string{r.Subscribe, r.Publish, r.History}
 		switch {
 		case c.HasJWT():
-		case slices.Contains(rights, "users"):
+		case slices.Contains(rights, "users") && c.HookConnect == "":
 			add("rules", fmt.Sprintf("the rule for %q grants rights to users, but no client is a user without a key for JWTs; "+setJWTKeyAdvice, r.Prefix))
 		case slices.Contains(rights, "token") && c.Auth == "none":
 			add("rules", fmt.Sprintf("the rule for %q needs a token, but no token is valid with auth = none and without a key for JWTs; "+setJWTKeyAdvice, r.Prefix))

@@ -109,6 +109,9 @@ func namespaceFields() []setting { return settingsOf(reflect.TypeFor[Namespace](
 // value is valid. Numbers and booleans may also be given as strings.
 func (n *Namespace) set(field setting, value any) string {
 	target, text := reflect.New(field.Type.Elem()), fmt.Sprint(value)
+	if field.name != "prefix" { // Every character of a prefix may be intentional.
+		text = charset.Trim(text)
+	}
 	var err error
 	switch parsed := target.Interface().(type) {
 	case encoding.TextUnmarshaler:

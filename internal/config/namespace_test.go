@@ -110,6 +110,7 @@ func TestMistakesInNamespacesNameTheirPlace(t *testing.T) {
 		start + "prefix = 1":                            `namespace number 2: prefix = 1 (FILE:4): must be text in quotes`,
 		start + "prefix = 'a'":                          `namespace "a" (FILE): the prefix is given twice`,
 		start + `prefix = "a\n"`:                        `no key begins with this prefix`,
+		start + "prefix = 'b'\npublish = 'backend'":     `hooks.publish: missing`,
 		start + "publish = 'users'":                     `namespace number 2 (FILE:3): prefix is missing`,
 		"[namespace]\nprefix = 'a'":                     `namespace (FILE:1): each namespace begins with the line [[namespace]]`,
 		"[[namespaces]]\nprefix = 'a'":                  `namespaces (FILE:1): no such setting; did you mean namespace?`,
@@ -127,6 +128,9 @@ func TestMistakesInNamespacesNameTheirPlace(t *testing.T) {
 func TestDoubtfulNamespacesCauseWarnings(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{
+		`{"prefix":"a","key_events":true}`:                                        "while events are off",
+		`{"prefix":"a","publish":"users"}`:                                        "no client can be a user",
+		`{"prefix":"a","subscribe":"token"}`:                                      "no token is valid",
 		`{"prefix":"chat:*"}`:                                                     "leave the * out",
 		`{"prefix":"a","recovery":"cache","expire":"0s"}`:                         "only pushes with their own expire are stored",
 		`{"prefix":"a","join_leave":"all"}`:                                       "no effect without presence",

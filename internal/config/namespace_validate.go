@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -41,12 +42,32 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		if n.JoinLeave != nil && p.JoinLeave != namespace.JoinLeaveOff && !p.KeepsPresence {
 			add("join_leave has no effect without presence; set presence to the clients that may see the members")
 		}
+		if valueOrZero(n.KeyEvents) && !c.HasEvents() {
+			add("key_events has no effect while events are off; set events = true or webhook.url")
+		}
+		if problem := c.describeEmptyClass(&n); problem != "" {
+			add(problem)
+		}
 		if n.Subscribe != nil && n.History == nil && isWider(p.History.Class, p.Subscribe.Class) {
 			add(fmt.Sprintf("it inherits history = %q from %s, so clients that may not subscribe can read its messages; set history here, too",
 				p.History.Class, namespaceLabel(p.History.Prefix)))
 		}
 	}
 	return found
+}
+
+// describeEmptyClass returns a warning if n grants a right to a class to which no client can belong,
+// and "" otherwise.
+func (c *Config) describeEmptyClass(n *Namespace) string {
+	classes := []string{valueOrZero(n.Subscribe), valueOrZero(n.Publish), valueOrZero(n.History), valueOrZero(n.Presence)}
+	switch {
+	case c.HasJWT() || c.Auth == "token":
+	case slices.Contains(classes, "users") && c.HookConnect == "":
+		return "it grants rights to users, but no client can be a user; " + setJWTKeyAdvice + ", or hooks.connect, or auth = token"
+	case slices.Contains(classes, "token"):
+		return "it needs a token, but no token is valid with auth = none and without a key for JWTs; " + setJWTKeyAdvice + ", or auth = token"
+	}
+	return ""
 }
 
 // isWider reports whether class a admits clients without asking for what class b demands.

@@ -192,7 +192,6 @@ type Config struct {
 	UserRevoked func(user string, issuedAt int64) bool
 
 	Users        UserObserver   // is notified of each user's first and last connection; may be nil
-	Observer     Observer       // is notified of subscriptions that set Join.Member; may be nil
 	Records      *records.Store // keeps the history of connections; may be nil
 	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
 	ReadTimeout  time.Duration  // time for a push request to arrive completely; 0 means 1 minute
