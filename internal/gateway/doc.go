@@ -32,7 +32,8 @@
 //	peers*.go         client addresses, their limits, and connections without a credential
 //	tls*.go           TLS handshakes and decryption
 //	requests*.go      starting requests and answering them in order
-//	subscriptions*.go subscribing and unsubscribing, subscriber sets, the [Observer]
+//	subscriptions*.go subscribing and unsubscribing, subscriber sets, rooms and the [Observer]
+//	notices*.go       sending joins and leaves, which belongs to the part for subscriptions
 //	tokens*.go        ending subscriptions whose tokens have expired
 //	users*.go         the identities of connections, and the connections of each user
 //	catchup*.go       sending missed messages from the store

@@ -28,6 +28,26 @@ func (p *Presence) Routes() []web.Route {
 	}}}
 }
 
+// PublicRoute returns the route of the public listeners. The function "authorize" returns an error
+// unless the client that sent the request and the token may see the members of the key. Its other
+// result is ignored.
+func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string) (user string, err error)) web.Route {
+	return web.Route{Pattern: "GET /v1/presence/{key}", JSON: func(r *http.Request) (any, error) {
+		params, err := web.ParseQuery(r, "limit", "after", "token")
+		if err != nil {
+			return nil, err
+		}
+		key := r.PathValue("key")
+		if !p.cfg.Namespaces().For(key).KeepsPresence {
+			return nil, toResponse(ErrNotKept)
+		}
+		if _, err := authorize(r, key, web.ClientToken(r)); err != nil {
+			return nil, err
+		}
+		return p.servePage(r, params)
+	}}
+}
+
 // servePage answers a request for the members of the key in the path of r.
 func (p *Presence) servePage(r *http.Request, params url.Values) (pageResponse, error) {
 	q := Query{Key: r.PathValue("key"), After: params.Get("after"), Limit: defaultPageSize, Count: true}

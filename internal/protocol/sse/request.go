@@ -39,8 +39,8 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 		return nil, badParameter("the query cannot be read; percent-encode its values")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"key", "token", "after"}, name) && !isPolyfillParameter(name) {
-			return nil, badParameter("unknown parameter %q; there are key, token and after", name)
+		if !slices.Contains([]string{"key", "token", "after", "join_leave"}, name) && !isPolyfillParameter(name) {
+			return nil, badParameter("unknown parameter %q; there are key, token, after and join_leave", name)
 		}
 	}
 	keys, err := requestedKeys(r, q)
@@ -55,12 +55,16 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 	if err != nil {
 		return nil, err
 	}
+	notices := q.Get("join_leave") == "1"
+	if q.Has("join_leave") && !notices && q.Get("join_leave") != "0" {
+		return nil, badParameter("join_leave is 1 or 0")
+	}
 	joins := make([]gateway.Join, len(keys))
 	for i, key := range keys {
 		if err := message.CheckKey(key, maxKeyBytes); err != nil {
 			return nil, &requestError{"bad_key", err.Error()}
 		}
-		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == ""}
+		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == "", Notices: notices}
 		if after[i] == "" {
 			continue
 		}
