@@ -154,6 +154,26 @@ groups:
             "gopush top" names the cause. Repair the key file or the identity provider. The node then recovers without a restart.
           manual: docs/jwt.md#change-keys
 
+      - alert: GopushWebhookFails
+        expr: gopush_webhook_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot deliver events to the webhook'
+          description: >-
+            "gopush top" names the cause. Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for 7 days, and sends them when the backend accepts them again.
+          manual: docs/events.md#failures
+
+      - alert: GopushEventsDelayed
+        expr: gopush_events_delayed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Events about users and keys are delayed at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.
+          manual: docs/events.md#failures
+
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
         for: 5m
