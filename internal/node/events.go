@@ -140,13 +140,12 @@ func (c clusterNodes) Handle(topic string, answer func(context.Context, string) 
 }
 
 func (c clusterNodes) Call(ctx context.Context, node, topic, request string) (string, error) {
-	var texts []string
-	c.cluster.Inquire(ctx, node, topic, request, func(answer []string) error {
-		texts = answer
-		return nil
-	})
-	if len(texts) != 1 {
-		return "", errors.New("it does not answer, cannot use the store, or has events off")
+	texts, err := c.cluster.AskNode(ctx, node, topic, request)
+	switch {
+	case err != nil:
+		return "", err
+	case len(texts) != 1:
+		return "", errors.New("malformed answer")
 	}
 	return texts[0], nil
 }
