@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
@@ -13,8 +12,9 @@ import (
 // openCentrifuge creates n.centrifuge, the protocol that serves the Centrifuge SDKs.
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
-		Keys: n.keys, JWT: n.jwt.verifier, Rules: n.settings.rules, Expire: func() time.Duration { return n.settings.web.Load().DefaultExpire }, Node: n.name,
-		Quota: n.quota, Log: partLogger(n.log, "centrifuge"),
+		Keys: n.keys, Publish: n.keys.Publish, JWT: n.jwt.verifier, Access: n.settings.access, Hooks: n.access.hooks,
+		Presence: n.presence, PersonalPrefix: func() string { return n.settings.config().PersonalKeyPrefix },
+		Node: n.name, Quota: n.quota, Log: partLogger(n.log, "centrifuge"),
 	}
 	if n.storage.traits.Shared {
 		cfg.Backlog = backlogReader{n.hub}.read

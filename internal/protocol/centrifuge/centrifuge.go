@@ -2,7 +2,7 @@
 // phones and backends. The SDKs work without changes. docs/reference/centrifuge.md lists the
 // supported features.
 //
-//	{"connect":…}    ─> token ─> client ID, time between pings
+//	{"connect":…}    ─> token, or connect hook ─> client ID, time between pings
 //	{"subscribe":…}  ─> gateway.Join ─> position
 //	                 ─> {"push":{"channel":KEY,"pub":{"data":…,"offset":ID}}} …
 //
@@ -10,6 +10,9 @@
 // last offset that it has seen. The first missed messages are part of the answer, and the others
 // follow as ordinary pushes, however many there are. Connections use JSON or protobuf, over
 // WebSocket, or over HTTP where WebSocket is unavailable.
+//
+// The package decides nothing about access itself. It asks auth.Access, and the backend through
+// package hooks. server.go has the operations with which a backend acts on a connection.
 package centrifuge
 
 import (
@@ -24,6 +27,7 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 	"gopush/internal/quota"
 	"gopush/internal/wire/ws"
@@ -48,12 +52,19 @@ type Config struct {
 	// JWT verifies the tokens that clients send when they connect. While JWT.Enabled is false,
 	// these tokens are ignored.
 	JWT    *auth.JWT
-	Rules  func() auth.Rules    // returns the current access rules
-	Expire func() time.Duration // returns how long published messages are stored
-	Ping   time.Duration        // time between pings; 0 means 25 s
-	Node   string               // this node's name in the cluster
-	Quota  *quota.Limiter       // limits what clients publish; nil: no limits
-	Log    *slog.Logger         // nil: nothing is logged
+	Access func() *auth.Access // returns the current access rules and namespaces
+	Hooks  *hooks.Client       // nil: there are no hooks
+	// Publish pushes the messages that the publish hook has approved, and waits for the receipts.
+	Publish  func(ctx context.Context, pushes []message.Push) []message.Receipt
+	Presence Presence
+	// PersonalPrefix returns the text that precedes a user's ID in the user's personal key, or "" if
+	// users have no personal keys.
+	PersonalPrefix func() string
+
+	Ping  time.Duration  // time between pings; 0 means 25 s
+	Node  string         // this node's name in the cluster
+	Quota *quota.Limiter // limits what clients publish; nil: no limits
+	Log   *slog.Logger   // nil: nothing is logged
 
 	// Forward sends commands to an HTTP connection on another node, and reports whether that
 	// connection exists. The parameter session identifies the connection (see httpStream.session).
@@ -63,9 +74,9 @@ type Config struct {
 
 // Protocol implements gateway.WebSocket for Centrifuge clients. It must not be copied.
 type Protocol struct {
-	cfg           Config
-	startPosition int64     // the result of Keys.Position when New was called
-	warnJoinsOnce sync.Once // warns once that join and leave events are not supported
+	cfg              Config
+	startPosition    int64     // the result of Keys.Position when New was called
+	warnPersonalOnce sync.Once // warns once of a user who cannot have a personal key
 }
 
 // New returns a Protocol that uses cfg, with defaults for Ping and Log.
@@ -105,12 +116,13 @@ func (*Protocol) MaxMessage(limits *gateway.Limits) int {
 }
 
 // Opened implements gateway.WebSocket.
-func (*Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
+func (p *Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
 	c := &client{format: frameJSON}
 	if ws.Offers(r, subprotocol) || r.URL.RawQuery != "" && r.URL.Query().Get("format") == "protobuf" {
 		c.format = frameProtobuf
 		s.SetBinary()
 	}
+	c.setHeaders(p.cfg.Hooks.Forwarded(r))
 	s.SetState(c)
 }
 
@@ -138,7 +150,7 @@ func (c *client) parseNext(in []byte) (cmd command, n int, err error) {
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c := s.State().(*client)
 	cmd, n, err := c.parseNext(in)
-	if err != nil || !c.isConnected && cmd.Connect == nil && c.format.isFrame() {
+	if err != nil || !c.isConnected && cmd.Connect == nil {
 		do.Close = gateway.BadCommand
 		return len(in)
 	}
@@ -169,13 +181,17 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		}
 		return p.publish(s, c, cmd, do), true
 	case cmd.History != nil:
-		return p.history(s, c, cmd, do), true
+		return p.history(s, c, cmd, do)
 	case cmd.Refresh != nil:
 		return p.refresh(s, c, cmd, do)
 	case cmd.SubRefresh != nil:
 		return p.refreshSubscription(s, c, cmd, do), true
-	case cmd.RPC != nil, cmd.Presence != nil, cmd.PresenceStats != nil:
-		return &reply{Error: ErrNotAvailable}, true
+	case cmd.RPC != nil:
+		return p.rpc(s, c, cmd), true
+	case cmd.Presence != nil:
+		return p.presence(s, c, cmd.ID, cmd.Presence.Channel, p.readMembers, do)
+	case cmd.PresenceStats != nil:
+		return p.presence(s, c, cmd.ID, cmd.PresenceStats.Channel, p.readStats, do)
 	case cmd.Send == nil: // An empty command is the client's answer to a ping.
 		s.ShortenDelays(delayAfterPong)
 		if c.pinged {

@@ -1,11 +1,11 @@
 package centrifuge
 
 import (
-	"slices"
 	"time"
 
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 )
 
 // client is the state of a connection. It is kept small because most connections are idle. The
@@ -13,6 +13,7 @@ import (
 type client struct {
 	format      format
 	isConnected bool // the connect command has succeeded
+	hasTried    bool // the client has sent a connect command
 	pinged      bool // the client has not answered the last ping
 	// serverRefreshes means that the client is not told when the connection expires. The server
 	// asks the backend at that time.
@@ -20,12 +21,12 @@ type client struct {
 	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
 	signer          auth.Signer // the signer of the token; 0 without a token
 
-	// verified holds the result of a token check until the command that started the check is
-	// repeated. It is nil at other times.
-	verified *verifiedToken
-	pending  *pendingBatch // subscriptions in progress, or nil
-	stream   *httpStream   // state of the HTTP transport; nil for a WebSocket
-	extra    *extra        // nil for most connections
+	// checked holds the result of a token check or of the connect hook, until the command that asked
+	// for it is repeated. It is nil at other times.
+	checked *credentials
+	pending *pendingBatch // subscriptions in progress, or nil
+	stream  *httpStream   // state of the HTTP transport; nil for a WebSocket
+	extra   *extra        // nil for most connections
 
 	// A client's position is the message ID up to which it has been sent messages. The following
 	// two positions are tracked only for a client with exactly one subscription, and are 0
@@ -37,17 +38,15 @@ type client struct {
 
 // extra is the state that only some connections need.
 type extra struct {
-	subscriptions []subscriptionState
-	end           *endReason // the close code and text, if the gateway's reason does not imply them
-}
+	headers hooks.Headers // of the connection's first request; sent to every hook
+	meta    string        // from the connection token or the connect hook; only hooks see it
 
-// subscriptionState is kept only for a subscription that has a value for one of its fields.
-type subscriptionState struct {
-	key  string
-	info string // the subscriber's chan_info
-	// expires is the time that a backend has set for the end of the subscription, in Unix seconds.
-	// 0 means never. The expiry of a subscription token is the gateway's concern.
-	expires uint32
+	// expiries holds, by key, the Unix times that a backend has set for the end of subscriptions. The
+	// gateway handles the expiry of subscription tokens.
+	expiries   map[string]int64
+	publishes  []heldPublish // in order; the publish hook has been called for the first one
+	permission *permission   // like client.checked, but for Protocol.authorizeRead
+	end        *endReason    // the close code and text, if the gateway's reason does not imply them
 }
 
 func (c *client) ensureExtra() *extra {
@@ -57,38 +56,36 @@ func (c *client) ensureExtra() *extra {
 	return c.extra
 }
 
-// subscriptionStates returns the states of those subscriptions that have one.
-func (c *client) subscriptionStates() []subscriptionState {
-	if c.extra == nil {
-		return nil
+func (c *client) setHeaders(headers hooks.Headers) {
+	if headers != "" {
+		c.ensureExtra().headers = headers
 	}
-	return c.extra.subscriptions
 }
 
-// stateOf returns the state of the subscription to key, or nil.
-func (c *client) stateOf(key string) *subscriptionState {
-	all := c.subscriptionStates()
-	for i := range all {
-		if all[i].key == key {
-			return &all[i]
+func (c *client) setMeta(meta []byte) {
+	if len(meta) > 0 || c.extra != nil {
+		c.ensureExtra().meta = string(meta)
+	}
+}
+
+// setExpiry sets the end of the subscription to key. The zero time means never. If the end is
+// earlier than before, the caller must then call client.schedule.
+func (c *client) setExpiry(key string, expires time.Time) {
+	switch {
+	case !expires.IsZero():
+		if c.ensureExtra().expiries == nil {
+			c.extra.expiries = map[string]int64{}
 		}
-	}
-	return nil
-}
-
-// keepState saves the state of a new subscription, unless it is empty.
-func (c *client) keepState(key, info string, expires time.Time) {
-	if info != "" || !expires.IsZero() {
-		c.ensureExtra().subscriptions = append(c.subscriptionStates(), subscriptionState{key, info, unixSeconds(expires)})
+		c.extra.expiries[key] = expires.Unix()
+	case c.extra != nil:
+		delete(c.extra.expiries, key)
 	}
 }
 
 // forget drops what c knows about its subscription to key, which has ended.
 func (c *client) forget(key string) {
 	c.pingPosition, c.confirmed = 0, 0
-	if c.extra != nil {
-		c.extra.subscriptions = slices.DeleteFunc(c.extra.subscriptions, func(s subscriptionState) bool { return s.key == key })
-	}
+	c.setExpiry(key, time.Time{})
 }
 
 // unsubscribe ends the subscription to key, and reports whether there was one.

@@ -1,9 +1,11 @@
 package centrifuge
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
+	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -11,13 +13,15 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 )
 
-// verifiedToken is the result of checking a connection token.
-type verifiedToken struct {
-	auth.Connection
-	err error
+// credentials is the result of checking a connection token, or of asking the connect hook.
+type credentials struct {
+	hooks.Connected
+	byHook bool
+	err    error
 }
 
 // connect answers the first command of a client.
@@ -26,30 +30,49 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		do.Close = gateway.BadCommand
 		return nil, true
 	}
-	v, ok := p.verify(s, c, cmd.Connect.Token, do)
+	v, ok := p.authenticate(s, c, cmd.Connect, do)
 	switch {
 	case !ok:
 		return nil, false
+	case v == nil:
+		do.Close = gateway.BadCommand
+		return nil, true
 	case v.err != nil:
-		return refuseToken(s, v, cmd.Connect.Token, do), true
+		return c.refuseCredentials(s, v, cmd.Connect.Token, do), true
 	}
-	s.SetIdentity(message.Identity{User: v.User, Info: string(v.Info)})
-	c.isConnected, c.signer, c.expires = true, v.Signer, unixSeconds(v.Expires)
-	if s.SetListenOnly(); v.Signer != 0 {
+	c.isConnected = true
+	if s.SetListenOnly(); v.Signer != 0 || v.User != "" {
 		s.Prove()
 	}
 	setNextPing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
-	c.schedule(s)
-	r := &connectResult{Client: s.ClientID(), Version: serverVersion, Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame()}
-	r.Expires, r.TTL = refreshTTL(v.Expires)
+	r := &connectResult{
+		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(v.Data),
+		Ping: uint32(p.cfg.Ping / time.Second), Pong: c.format.isFrame(),
+	}
+	r.Expires, r.TTL = p.useCredentials(s, c, v)
 	if c.stream != nil {
 		r.Session, r.Node = c.stream.session(s), p.cfg.Node
 	}
-	return p.syncServerSubscriptions(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, &reply{ID: cmd.ID, Connect: r}, do), true
+	p.addTokenSubscriptions(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, do)
+	p.addPersonalSubscription(s, c, cmd.Connect.Subs, do)
+	return c.answerAfterJoins(&reply{ID: cmd.ID, Connect: r}, do), true
 }
 
-// refresh replaces the connection token. The client keeps only those server-side subscriptions that
-// the new token names.
+// useCredentials gives the connection the identity and the expiry in v. It returns what the client
+// is told about the expiry.
+func (p *Protocol) useCredentials(s gateway.Session, c *client, v *credentials) (expires bool, ttl uint32) {
+	s.SetIdentity(v.Identity())
+	c.setMeta(v.Meta)
+	c.signer, c.expires = v.Signer, unixSeconds(v.Expires)
+	c.serverRefreshes = v.byHook || p.cfg.Hooks.Has(hooks.Refresh)
+	if c.schedule(s); c.serverRefreshes {
+		return false, 0
+	}
+	return refreshTTL(v.Expires)
+}
+
+// refresh replaces the connection token. Of the subscriptions that the old token named, the client
+// keeps only those that the new token names too.
 func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
 	token := cmd.Refresh.Token
 	if token == "" {
@@ -60,112 +83,123 @@ func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gatew
 	case !ok:
 		return nil, false
 	case v.err != nil:
-		return refuseToken(s, v, token, do), true
+		return c.refuseCredentials(s, v, token, do), true
+	// A token that the node has ignored must not replace what a backend has decided.
+	case v.Signer == 0 && (c.expires != 0 || c.serverRefreshes):
+		return &reply{Error: ErrNotAvailable}, true
 	case v.User != s.User():
 		s.ReportRefusal(v.Channels, token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: ErrDenied}, true
 	}
-	c.signer, c.expires = v.Signer, unixSeconds(v.Expires)
 	r := &refreshResult{Client: s.ClientID(), Version: serverVersion}
-	r.Expires, r.TTL = refreshTTL(v.Expires)
-	return p.syncServerSubscriptions(s, c, token, v, nil, &reply{ID: cmd.ID, Refresh: r}, do), true
+	r.Expires, r.TTL = p.useCredentials(s, c, v)
+	c.endOmittedSubscriptions(s, v.Channels, do)
+	p.addTokenSubscriptions(s, c, token, v, nil, do)
+	return c.answerAfterJoins(&reply{ID: cmd.ID, Refresh: r}, do), true
 }
+
+// authenticate finds out who a connecting client is. It works like verify, but asks the connect
+// hook about a client that has no token which the node could check. A connection may ask the hook
+// only once. The result of a second attempt is nil.
+func (p *Protocol) authenticate(s gateway.Session, c *client, r *connectRequest, do *gateway.Step) (v *credentials, ok bool) {
+	hasToken, isFirst := r.Token != "" && p.cfg.JWT.Enabled(), !c.hasTried
+	c.hasTried = true
+	switch {
+	case c.checked != nil && c.checked.byHook:
+		v, c.checked = c.checked, nil
+		v.checkChannels(s.Limits())
+		return v, true
+	// Checking such a token costs less than passing it to a worker. Only the first token is checked
+	// here, so that a client cannot keep the event loop busy.
+	case hasToken && isFirst && p.cfg.JWT.IsQuick(r.Token):
+		c.checked = p.checkToken(context.Background(), r.Token)
+	case !hasToken && p.cfg.Hooks.Has(hooks.Connect):
+		if c.checked = nil; isFirst {
+			p.askConnectHook(s, c, r, do)
+		}
+		return nil, !isFirst
+	}
+	return p.verify(s, c, r.Token, do)
+}
+
+func (p *Protocol) askConnectHook(s gateway.Session, c *client, r *connectRequest, do *gateway.Step) {
+	from := c.caller(s)
+	request := hooks.ConnectRequest{Name: r.Name, Version: r.Version, Data: bytes.Clone(r.Data), Channels: slices.Sorted(maps.Keys(r.Subs))}
+	s.SetDue(maxConnectHookWait) // It is no longer the client that the connection waits for.
+	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		found := &credentials{byHook: true}
+		found.Connected, found.err = p.cfg.Hooks.Connect(ctx, from, request)
+		return dst, func(s gateway.Session) {
+			c.checked = found
+			s.SetDue(s.Limits().FirstPacketTimeout) // This ends a refused client that stays.
+		}
+	}
+}
+
+// maxConnectHookWait exceeds the longest timeout that a hook can have.
+const maxConnectHookWait = 2 * time.Minute
 
 // verify checks a connection token. The check may block, so the first call starts it and returns
 // false. The gateway then passes the same command again, and the second call returns the result.
-func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gateway.Step) (v *verifiedToken, ok bool) {
-	v, c.verified = c.verified, nil
+func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gateway.Step) (v *credentials, ok bool) {
+	v, c.checked = c.checked, nil
 	switch {
-	case v != nil && v.err != nil:
-		return v, true
 	// This case accepts a finished token check only if the token's signer is still trusted. If the
 	// JWT keys changed during the check and the signer is no longer trusted, the code below checks
 	// the token again.
-	case v != nil && p.cfg.JWT.Trusts(v.Signer):
-		v.err = checkChannels(v.Channels, s.Limits())
+	case v != nil && (v.err != nil || p.cfg.JWT.Trusts(v.Signer)):
+		v.checkChannels(s.Limits())
 		return v, true
 	case token == "" || !p.cfg.JWT.Enabled():
-		return &verifiedToken{}, true
+		return &credentials{}, true
 	}
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		found := new(verifiedToken)
-		found.Connection, found.err = p.cfg.JWT.Connection(ctx, token)
-		return dst, func(gateway.Session) { c.verified = found }
+		found := p.checkToken(ctx, token)
+		return dst, func(gateway.Session) { c.checked = found }
 	}
 	return nil, false
 }
 
-// checkChannels returns an error if a connection token names more channels than a connection may
-// subscribe to, or a channel that is not a valid key.
-func checkChannels(channels []string, limits *gateway.Limits) error {
-	if limit := limits.MaxSubscriptions; limit > 0 && len(channels) > limit {
-		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), limit)
-	}
-	for _, key := range channels {
-		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {
-			return fmt.Errorf("%w: claim channels or subs: %v", auth.ErrMalformed, err)
-		}
-	}
-	return nil
+func (p *Protocol) checkToken(ctx context.Context, token string) *credentials {
+	found := new(credentials)
+	found.Connection, found.err = p.cfg.JWT.Connection(ctx, token)
+	return found
 }
 
-// refuseToken answers a client whose connection token was not accepted, and records the cause. If
-// the answer is error 109 (token expired), the client fetches a new token.
-func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.Step) *reply {
+// checkChannels makes valid credentials invalid if they name more channels than a connection may
+// subscribe to, or a channel that is not a valid key.
+func (v *credentials) checkChannels(limits *gateway.Limits) {
+	if v.err != nil {
+		return
+	}
+	if limit := limits.MaxSubscriptions; limit > 0 && len(v.Channels) > limit {
+		v.err = fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(v.Channels), limit)
+		return
+	}
+	for _, key := range v.Channels {
+		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {
+			v.err = fmt.Errorf("%w: claim channels or subs: %v", auth.ErrMalformed, err)
+			return
+		}
+	}
+}
+
+// refuseCredentials answers a client that its token or the connect hook has not admitted, and
+// records the cause. If the answer is error 109 (token expired), the client fetches a new token.
+func (c *client) refuseCredentials(s gateway.Session, v *credentials, token string, do *gateway.Step) *reply {
 	f, reason := tokenError(v.err), gateway.TokenRefused
 	if f.Temporary {
 		reason = gateway.AuthFailed
 	}
 	s.ReportRefusal(v.Channels, token, reason, v.err)
-	if f == ErrDenied {
+	switch {
+	case errors.Is(v.err, hooks.ErrRefused):
+		return c.refuse(v.err, do)
+	case f == ErrDenied:
 		do.Close = gateway.TokenRefused
 		return nil
 	}
 	return &reply{Error: f}
-}
-
-// syncServerSubscriptions subscribes c to the keys that its connection token names (server-side
-// subscriptions), and ends the server-side subscriptions to all other keys. The token grants access
-// to its keys, so the access rules are not checked. New subscriptions start at the positions that
-// the client has sent.
-//
-// The parameter "answer" is the reply to the connect or refresh command. If there are no new
-// subscriptions, that reply is returned. Otherwise the result is nil, and Joined sends the reply
-// later.
-func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
-	for _, key := range s.Names(gateway.Live) {
-		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {
-			c.endSubscription(s, key, endUnsubscribed, do)
-		}
-	}
-	if len(v.Channels) == 0 {
-		return answer
-	}
-	c.pending = &pendingBatch{answer: answer}
-	pass := message.VerifiedToken{Hash: sha256.Sum256([]byte(token))}
-	for _, key := range v.Channels {
-		if s.Subscribes(key, gateway.Live) {
-			if s.Ref(key) == byServer {
-				s.Admit(key, pass)
-			}
-			continue
-		}
-		r := positions[key]
-		if r == nil {
-			r = &subscribeRequest{}
-		}
-		j := gateway.Join{Key: key, Ref: byServer}
-		j.Admit(pass)
-		if atSubscriptionLimit(s, do) {
-			j.Why = gateway.SubscriberLimit
-		}
-		p.addJoin(c, &j, pendingSubscription{data: v.Data[key]}, r, do)
-	}
-	if len(do.Join) == 0 {
-		c.pending = nil
-		return answer
-	}
-	return nil
 }
 
 // unixSeconds returns t in Unix seconds, or 0 if t is zero or too far in the future.

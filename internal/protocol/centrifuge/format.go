@@ -23,6 +23,17 @@ const (
 func (f format) isFrame() bool    { return f == frameJSON || f == frameProtobuf }
 func (f format) isProtobuf() bool { return f == frameProtobuf || f == lineProtobuf }
 
+// transport returns the name by which hooks know the transport.
+func (f format) transport() string {
+	switch f {
+	case eventJSON:
+		return "sse"
+	case lineJSON, lineProtobuf:
+		return "http_stream"
+	}
+	return "websocket"
+}
+
 // Append appends a published message. In JSON, it looks like this:
 //
 //	{"push":{"channel":"k","pub":{"data":…,"offset":17976529800000404}}}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 )
@@ -26,15 +27,16 @@ const (
 
 // history answers a history command with the stored messages after the requested position. If the
 // request sets reverse, it answers with the messages before that position.
-func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
+func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) (*reply, bool) {
 	r, id, encoding := cmd.History, cmd.ID, c.format
-	switch {
-	case message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil:
-		return &reply{Error: ErrBadRequest}
-	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, s.User()).History, r.Channel):
-		return &reply{Error: ErrDenied}
-	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
-		return &reply{Error: ErrUnrecoverable}
+	if message.CheckKey(r.Channel, s.Limits().MaxKeyBytes) != nil {
+		return &reply{Error: ErrBadRequest}, true
+	}
+	if allowed, answer, ok := p.authorizeRead(s, c, auth.History, r.Channel, do); !allowed {
+		return answer, ok
+	}
+	if r.Since != nil && !isOurEpoch(r.Since.Epoch) {
+		return &reply{Error: ErrUnrecoverable}, true
 	}
 	maxBytes, report := s.Limits().MaxPendingBytes, s.ReadReport()
 	answer := func(result *HistoryResult, fits bool, err error) *reply {
@@ -59,7 +61,7 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 			return encoding.appendReply(dst, answer(result, fits, err)), true
 		}
 	}
-	return nil
+	return nil, true
 }
 
 // History answers a history request of a backend, with payloads in JSON. The messages of the

@@ -209,6 +209,6 @@ func (r *presenceResult) encode() []byte {
 	return e
 }
 
-// validUTF8 replaces the bytes of text that are not UTF-8. Protobuf libraries reject a whole message
-// if one of its strings has such bytes.
+// validUTF8 replaces the bytes of text that are not UTF-8. Protobuf libraries reject a whole
+// message if one of its strings has such bytes.
 func validUTF8(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }

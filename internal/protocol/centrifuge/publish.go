@@ -2,47 +2,122 @@ package centrifuge
 
 import (
 	"bytes"
+	"context"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 	"gopush/internal/quota"
 )
 
 // publish pushes a message of a client. It returns the reply if the publish is refused.
 func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
-	r, expire := cmd.Publish, p.cfg.Expire()
-	if f := p.checkPublish(s, c, r, expire > 0); f != nil {
-		return &reply{Error: f}
+	r, limits := cmd.Publish, s.Limits()
+	if message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0 {
+		return &reply{Error: ErrBadRequest}
+	}
+	verdict := p.decide(s, auth.Publish, r.Channel)
+	switch {
+	case verdict != auth.Allowed && verdict != auth.AskBackend:
+		return &reply{Error: ErrDenied}
+	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
+		return &reply{Error: ErrMessageTooLarge}
+	}
+	push := message.Push{Key: r.Channel, Payload: r.Data, Meta: senderMeta(s, r.Channel)}
+	p.cfg.Access().Namespaces.For(r.Channel).SetExpire(&push)
+	// The quota is checked last, because its error is temporary and would make the client retry a
+	// publish that can never succeed.
+	if !p.chargeQuota(s, &push) {
+		return &reply{Error: errBusy}
+	}
+	push.Payload = bytes.Clone(push.Payload)
+	if verdict == auth.AskBackend {
+		p.queuePublish(s, c, heldPublish{cmd.ID, push, s.Defer(len(push.Key) + push.Size())})
+		return nil
 	}
 	id, encoding := cmd.ID, c.format
-	do.Push = []message.Push{{Key: r.Channel, Payload: bytes.Clone(r.Data), Expire: expire}}
+	do.Push = []message.Push{push}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
-		if err := receipts[0].Err; err != nil {
-			return encoding.appendReply(dst, &reply{ID: id, Error: PushError(err)})
-		}
-		return encoding.appendReply(dst, &reply{ID: id, Publish: &empty{}})
+		return encoding.appendReply(dst, publishReply(id, receipts[0].Err))
 	}
 	return nil
 }
 
-// checkPublish returns an error if c may not publish r. Otherwise it charges r to the quota of c
-// and returns nil. The quota is checked last, because its error is temporary and would make the
-// client retry a publish that can never succeed.
-func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *Error {
-	limits := s.Limits()
-	switch {
-	case message.CheckKey(r.Channel, limits.MaxKeyBytes) != nil || len(r.Data) == 0:
-		return ErrBadRequest
-	case !c.isAllowed(s, p.cfg.Rules().ForUser(r.Channel, s.User()).Publish, r.Channel):
-		return ErrDenied
-	case limits.MaxMessageBytes > 0 && len(r.Data) > limits.MaxMessageBytes:
-		return ErrMessageTooLarge
-	case p.cfg.Quota == nil:
-		return nil
+// senderMeta returns the Meta of a message that the client publishes to key.
+func senderMeta(s gateway.Session, key string) *message.Meta {
+	identity := s.Identity()
+	return &message.Meta{Sender: &message.Sender{User: identity.User, Client: s.ClientID(), Info: identity.Info, KeyInfo: s.KeyInfo(key)}}
+}
+
+// chargeQuota counts a push towards the client's limits, and reports whether they allow it.
+func (p *Protocol) chargeQuota(s gateway.Session, push *message.Push) bool {
+	if p.cfg.Quota == nil {
+		return true
 	}
-	publish := quota.Publish{User: s.User(), Address: s.Address(), Key: r.Channel, Bytes: len(r.Data), Stored: stored}
-	if p.cfg.Quota.Admit(publish) != nil {
-		return errBusy
+	return p.cfg.Quota.Admit(quota.Publish{User: s.User(), Address: s.Address(), Key: push.Key, Bytes: push.Size(), Stored: push.Expire > 0}) == nil
+}
+
+// publishReply returns the answer to a publish whose push has ended with err.
+func publishReply(id uint32, err error) *reply {
+	if err != nil {
+		return &reply{ID: id, Error: PushError(err)}
 	}
-	return nil
+	return &reply{ID: id, Publish: &empty{}}
+}
+
+// heldPublish is a publish that needs the approval of the publish hook.
+type heldPublish struct {
+	id      uint32
+	push    message.Push
+	request gateway.Deferred
+}
+
+// queuePublish passes a publish to the hook. The hook gets the publishes of a connection one at a
+// time, so that their messages keep their order. The gateway limits the length of the queue.
+func (p *Protocol) queuePublish(s gateway.Session, c *client, held heldPublish) {
+	extra := c.ensureExtra()
+	if extra.publishes = append(extra.publishes, held); len(extra.publishes) == 1 {
+		p.startOldestPublish(s, c)
+	}
+}
+
+func (p *Protocol) startOldestPublish(s gateway.Session, c *client) {
+	held, from := c.extra.publishes[0], c.caller(s)
+	thenNext := func(answer step) step {
+		return func(s gateway.Session, do *gateway.Step) {
+			answer(s, do)
+			c.extra.publishes[0] = heldPublish{}
+			if c.extra.publishes = c.extra.publishes[1:]; len(c.extra.publishes) == 0 {
+				c.extra.publishes = nil
+			} else if do.Close == 0 {
+				p.startOldestPublish(s, c)
+			}
+		}
+	}
+	callHook(s, held.request, func(ctx context.Context) step {
+		result, err := p.cfg.Hooks.Publish(ctx, from, held.push.Key, held.push.Payload)
+		if err != nil {
+			return thenNext(c.answerStep(held.id, nil, err))
+		}
+		// This goroutine pushes the message, so that an approved message is pushed even if its
+		// client has gone. The backend may already have saved it.
+		receipts := p.cfg.Publish(ctx, []message.Push{approvedPush(held.push, &result)})
+		return thenNext(c.answerStep(held.id, publishReply(held.id, receipts[0].Err), nil))
+	}, thenNext(c.answerStep(held.id, nil, errOverloaded)))
+}
+
+// approvedPush returns push with the changes that the publish hook has made.
+func approvedPush(push message.Push, result *hooks.Published) message.Push {
+	if len(result.Data) > 0 {
+		push.Payload = result.Data
+	}
+	if result.SkipHistory {
+		push.Expire = 0
+	}
+	if push.Expire > 0 && result.IdempotencyKey != "" {
+		push.IdemKey = []byte(result.IdempotencyKey)
+	}
+	push.Meta = &message.Meta{Sender: push.Meta.Sender, Tags: result.Tags}
+	return push
 }

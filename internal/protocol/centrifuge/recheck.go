@@ -3,7 +3,9 @@ package centrifuge
 import (
 	"context"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/namespace"
 )
 
 // Recheck applies the current JWT keys and rules to the clients that are connected to g. It closes
@@ -25,13 +27,25 @@ func (p *Protocol) recheck(s gateway.Session, c *client) {
 		return
 	}
 	for _, key := range s.Names(gateway.Live) {
-		if s.Ref(key) == byClient && !p.maySubscribe(s, c, key) {
+		switch {
+		case !p.mayStay(s, key):
 			s.End(key, gateway.TokenRefused)
+		case s.HasNotices(key) && !p.mayKeepNotices(s, key):
+			s.StopNotices(key)
 		}
 	}
 }
 
-// maySubscribe reports whether the current access rules allow c to subscribe to key.
-func (p *Protocol) maySubscribe(s gateway.Session, c *client, key string) bool {
-	return c.isAllowed(s, p.cfg.Rules().ForUser(key, s.User()).Subscribe, key)
+// mayStay reports whether the current access rules allow the client's subscription to key.
+func (p *Protocol) mayStay(s gateway.Session, key string) bool {
+	if originOf(s.Ref(key)) != byClient {
+		return !p.cfg.Access().IsSealed(key)
+	}
+	return p.decide(s, auth.Subscribe, key) == auth.Allowed
+}
+
+// mayKeepNotices reports whether the client may still get the joins and leaves of key.
+func (p *Protocol) mayKeepNotices(s gateway.Session, key string) bool {
+	return s.Ref(key)&forcedNotices != 0 || p.cfg.Access().Namespaces.For(key).JoinLeave == namespace.JoinLeaveAll ||
+		p.decide(s, auth.Presence, key) == auth.Allowed
 }

@@ -3,6 +3,7 @@ package centrifuge
 import (
 	"time"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 )
@@ -21,11 +22,12 @@ func connectedClient(s gateway.Session) *client {
 
 // Subscription is a subscription that a backend starts. The access rules do not apply to it.
 type Subscription struct {
-	Key     string
-	Info    string    // JSON that other clients see as chan_info; may be empty
-	Data    []byte    // sent to the client with the notification; may be empty
-	Expires time.Time // zero means never
-	Since   *Position // if not nil, the client first gets the stored messages after this position
+	Key      string
+	Info     string // JSON that other clients see as chan_info; may be empty
+	Data     []byte // sent to the client with the notification; may be empty
+	Override auth.Override
+	Expires  time.Time // zero means never
+	Since    *Position // if not nil, the client first gets the stored messages after this position
 
 	// Done is called on the event loop when the subscription has started or failed, so it must not
 	// block. A client that is already subscribed is not a failure. Done is not called if the
@@ -53,10 +55,10 @@ func (p *Protocol) Subscribe(s gateway.Session, sub *Subscription) bool {
 			if sub.Since != nil {
 				r.Recover, r.Offset, r.Epoch = true, sub.Since.Offset, sub.Since.Epoch
 			}
-			j := gateway.Join{Key: sub.Key, Ref: byAPI}
+			j := gateway.Join{Key: sub.Key, Ref: byServer}
 			j.Admit(message.VerifiedToken{})
-			c.pending = nil
-			p.addJoin(c, &j, pendingSubscription{data: sub.Data, info: sub.Info, endsAt: sub.Expires, done: sub.finish}, r, do)
+			options := auth.Options{Data: sub.Data, Info: []byte(sub.Info), Override: sub.Override}
+			p.addServerJoin(s, c, &j, pendingSubscription{Options: options, endsAt: sub.Expires, done: sub.finish}, r, do)
 		}
 	})
 	return true

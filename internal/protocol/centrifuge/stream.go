@@ -52,6 +52,7 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 		case r.Header.Get("Content-Type") == "application/octet-stream":
 			c.format, contentType = lineProtobuf, "application/octet-stream"
 		}
+		c.setHeaders(p.cfg.Hooks.Forwarded(r))
 		rand.Read(c.stream.secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)
 		if refusal := (*gateway.Refusal)(nil); errors.As(err, &refusal) {

@@ -1,14 +1,15 @@
 package centrifuge
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
+	"bytes"
+	"context"
 	"time"
 
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // pendingSubscription is a subscription that a client has asked for.
@@ -19,13 +20,12 @@ type pendingSubscription struct {
 	knownEpoch bool // the position that the client sent came from gopush; see isOurEpoch
 	// wantsState means that the client wants an error if messages were lost, so that it can reload
 	// its state from the application's backend.
-	wantsState bool
-	offset     int64
-	expires    time.Time    // when the token expires
-	endsAt     time.Time    // when a backend wants the subscription to end; zero means never
-	data       []byte       // from the backend; sent to the client with the confirmation of the subscription
-	info       string       // the subscriber's chan_info
-	done       func(*Error) // called with the outcome of a subscription that Protocol.Subscribe started
+	wantsState   bool
+	offset       int64
+	expires      time.Time    // when the token expires
+	endsAt       time.Time    // when a backend wants the subscription to end; zero means never
+	done         func(*Error) // called with the outcome of a subscription that Protocol.Subscribe started
+	auth.Options              // from a token or a backend
 }
 
 // pendingBatch is a batch of subscriptions that are checked together.
@@ -36,13 +36,19 @@ type pendingBatch struct {
 	answer *reply
 }
 
-// These constants say whether the client or the server started a subscription. They are stored in
-// gateway.Join.Ref.
+// These constants say who has started a subscription. They are stored in gateway.Join.Ref, together
+// with the bit forcedNotices.
 const (
 	byClient = iota // the client sent a subscribe command; the access rules apply
-	byServer        // the server subscribed the client, because its connection token names the key
-	byAPI           // a backend subscribed the client; see Protocol.Subscribe
+	byToken         // the client's connection token, or the connect hook, names the key
+	byServer        // the key is the user's personal key, or a backend called Protocol.Subscribe
+
+	// forcedNotices means that a backend has granted joins and leaves to this subscription.
+	forcedNotices = 1 << 2
 )
+
+// originOf returns who has started the subscription with the given gateway.Join.Ref.
+func originOf(ref uint16) uint16 { return ref &^ forcedNotices }
 
 // hasState is a bit in subscribeRequest.Flag. A client sets it if, after losing messages, it can
 // reload the state of the channel from the application's backend.
@@ -51,7 +57,6 @@ const hasState = 1 << 1
 // subscribe handles the subscribe command cmd, which occupies the first n bytes of in, and the
 // subscribe commands that directly follow it. It returns the number of bytes consumed.
 func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []byte, n int, do *gateway.Step) int {
-	c.pending = nil
 	for used, commands := n, 1; ; commands++ {
 		if f := p.requestSubscription(s, c, cmd.ID, cmd.Subscribe, do); f != nil {
 			do.Reply = c.format.appendReply(do.Reply, &reply{ID: cmd.ID, Error: f})
@@ -86,50 +91,88 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	case atSubscriptionLimit(s, do):
 		return ErrLimit
 	}
-	if r.JoinLeave {
-		p.warnJoinsOnce.Do(func() {
-			p.cfg.Log.Warn("a client asked for joins and leaves, which are not supported: it receives only messages", "key", key)
-		})
+	j, a := gateway.Join{Key: key}, pendingSubscription{id: id}
+	if err := p.admit(s, c, &j, &a, r); err != nil {
+		j.Admit(message.VerifiedToken{}) // The gateway checks nothing, and only records the refusal.
+		j.Why, j.Err = gateway.TokenRefused, err
 	}
-	j := gateway.Join{Key: key, Token: r.Token, Secret: true}
-	rule := p.cfg.Rules().ForUser(key, s.User())
-	switch {
-	case !rule.Subscribe.Includes(s.User(), true):
-		p.deny(c, &j, ErrRules, id, r, do)
-		return nil
-	case !rule.Subscribe.Includes(s.User(), r.Token != ""):
-		p.deny(c, &j, message.ErrToken, id, r, do)
-		return nil
-	}
-	if r.Token == "" || !rule.UsesToken() {
-		j.Admit(message.VerifiedToken{})
-		p.addJoin(c, &j, pendingSubscription{id: id}, r, do)
-		return nil
-	}
-	claims, isJWT := p.peekClaims(r.Token)
-	if isJWT && claims.User != s.User() {
-		p.deny(c, &j, auth.ErrOtherUser, id, r, do)
-		return nil
-	}
-	p.addJoin(c, &j, pendingSubscription{id: id, expires: claims.Expires}, r, do)
+	p.addJoin(c, &j, a, r, do)
 	return nil
 }
 
-// ErrRules is the error for a subscription that the access rules forbid, whatever token the client
-// sends. It wraps message.ErrToken.
-var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
+// admit tells the gateway how to check the subscription r: not at all, by its token, or by asking
+// the backend. It returns an error if the subscription is refused without any check.
+func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendingSubscription, r *subscribeRequest) error {
+	access := p.cfg.Access()
+	request := auth.Request{Action: auth.Subscribe, Key: j.Key, User: s.User(), Centrifuge: true}
+	j.Token = r.Token
+	claims, isJWT := p.peekClaims(r.Token)
+	// A token that makes no difference is not checked.
+	if r.Token != "" && (claims.Info != nil || claims.Override != auth.Override{} || access.UsesToken(request)) {
+		request.Proof = message.TokenProof
+	}
+	switch verdict := access.Decide(request); {
+	case verdict == auth.AskBackend:
+		p.askSubscribeHook(s, c, j, r)
+		return nil
+	case verdict != auth.Allowed:
+		return verdict.Err()
+	case request.Proof == message.NoProof:
+		j.Admit(message.VerifiedToken{})
+	case isJWT && claims.User != request.User:
+		return auth.ErrOtherUser
+	default:
+		j.Secret, a.expires, a.Options = true, claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
+	}
+	p.applyOptions(j, &a.Options, r.JoinLeave, presenceRequest(s, j.Key, request.Proof))
+	return nil
+}
+
+// askSubscribeHook makes the gateway ask the backend about j, which must be the next subscription
+// that is passed to addJoin.
+func (p *Protocol) askSubscribeHook(s gateway.Session, c *client, j *gateway.Join, r *subscribeRequest) {
+	batch, from := c.ensurePending(), c.caller(s)
+	index, wantsNotices, presence := len(batch.subscriptions), r.JoinLeave, presenceRequest(s, j.Key, message.BackendProof)
+	request := hooks.SubscribeRequest{Key: j.Key, Token: r.Token, Data: bytes.Clone(r.Data)}
+	j.Ask = func(ctx context.Context, j *gateway.Join) error {
+		result, err := p.cfg.Hooks.Subscribe(ctx, from, request)
+		if err == nil {
+			// The event loop does not use the batch until the gateway calls Joined.
+			a := &batch.subscriptions[index]
+			a.Options, a.endsAt = result.Options, result.Expires
+			p.applyOptions(j, &a.Options, wantsNotices, presence)
+		}
+		return err
+	}
+}
+
+// presenceRequest describes to auth.Access that a client wants the joins and leaves of a key to
+// which it is about to subscribe with the given proof.
+func presenceRequest(s gateway.Session, key string, proof message.Proof) auth.Request {
+	return auth.Request{Action: auth.Presence, Key: key, User: s.User(), Proof: proof, Centrifuge: true}
+}
+
+// applyOptions sets how the subscription j takes part in presence. A client that wants joins and
+// leaves gets them if the request "presence" is allowed.
+func (p *Protocol) applyOptions(j *gateway.Join, o *auth.Options, wantsNotices bool, presence auth.Request) {
+	access := p.cfg.Access()
+	isOff := func(flag *bool) bool { return flag != nil && !*flag }
+	j.Info, j.Unlisted, j.Unannounced = string(o.Info), isOff(o.Override.Presence), isOff(o.Override.JoinLeave)
+	switch force := o.Override.ForcePushJoinLeave; {
+	case force != nil && *force:
+		j.Notices, j.Ref = true, j.Ref|forcedNotices
+	case force == nil && access.Namespaces.For(j.Key).JoinLeave == namespace.JoinLeaveAll:
+		j.Notices = true
+	default:
+		j.Notices = wantsNotices && access.Decide(presence) == auth.Allowed
+	}
+}
 
 // atSubscriptionLimit reports whether the connection's current subscriptions, together with those
 // requested in do.Join, reach the limit of subscriptions.
 func atSubscriptionLimit(s gateway.Session, do *gateway.Step) bool {
 	limit := s.Limits().MaxSubscriptions
 	return limit > 0 && s.Subscriptions()+len(do.Join) >= limit
-}
-
-// deny tells the gateway to refuse a subscription and to record the reason.
-func (p *Protocol) deny(c *client, j *gateway.Join, reason error, id uint32, r *subscribeRequest, do *gateway.Step) {
-	j.Why, j.Err = gateway.TokenRefused, reason
-	p.addJoin(c, j, pendingSubscription{id: id}, r, do)
 }
 
 func containsKey(joins []gateway.Join, key string) bool {
@@ -141,11 +184,6 @@ func containsKey(joins []gateway.Join, key string) bool {
 	return false
 }
 
-// isAllowed reports whether c belongs to the class of clients that is allowed for key.
-func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key string) bool {
-	return allowed.Includes(s.User(), s.HasToken(key))
-}
-
 // isOurEpoch reports whether a client's position with the epoch e came from gopush, so that its
 // offset is a message ID. Positions from other servers, such as Centrifugo, have other epochs.
 func isOurEpoch(e string) bool { return e == "" || e == Epoch }
@@ -155,90 +193,33 @@ func isOurEpoch(e string) bool { return e == "" || e == Epoch }
 func (p *Protocol) addJoin(c *client, j *gateway.Join, a pendingSubscription, r *subscribeRequest, do *gateway.Step) {
 	a.recovers, a.offset, a.wantsState = r.Recover, int64(r.Offset), r.Flag&hasState != 0
 	a.knownEpoch = isOurEpoch(r.Epoch)
-	if c.pending == nil {
-		c.pending = new(pendingBatch)
+	if !a.knownEpoch && p.isCache(j.Key) {
+		a.knownEpoch, a.offset = true, 0 // The newest message is all that the client needs.
 	}
 	j.Encoding = c.format
 	if a.recovers && a.knownEpoch {
 		j.Resume, j.Check, j.After = true, true, a.offset
 	}
-	c.pending.subscriptions = append(c.pending.subscriptions, a)
+	batch := c.ensurePending()
+	batch.subscriptions = append(batch.subscriptions, a)
 	do.Join = append(do.Join, *j)
 }
 
+// ensurePending returns the batch to which the current step adds subscriptions. Joined ends it.
+func (c *client) ensurePending() *pendingBatch {
+	if c.pending == nil {
+		c.pending = new(pendingBatch)
+	}
+	return c.pending
+}
+
+// isCache reports whether a client that resumes gets only the newest message of key.
+func (p *Protocol) isCache(key string) bool { return p.cfg.Access().Namespaces.For(key).Cache }
+
 // peekClaims returns the claims of a JWT without checking its signature.
 func (p *Protocol) peekClaims(token string) (claims auth.Subscription, isJWT bool) {
-	if !p.cfg.JWT.Enabled() {
+	if token == "" || !p.cfg.JWT.Enabled() {
 		return claims, false
 	}
 	return p.cfg.JWT.Peek(token)
-}
-
-func joinError(j *gateway.Join) *Error {
-	switch j.Why {
-	case gateway.SubscriberLimit:
-		return ErrLimit
-	case gateway.TokenRefused, gateway.KeyUnknown:
-		return tokenError(j.Err)
-	case gateway.Busy:
-		return errBusy
-	case gateway.WrongNode:
-		// Another node owns the key, and this node does not relay the messages of other nodes. The
-		// Centrifuge protocol cannot redirect the client to the owner.
-		return ErrNotAvailable
-	}
-	return ErrInternal
-}
-
-// tokenError converts the error of a token check to a protocol error.
-func tokenError(err error) *Error {
-	switch {
-	case errors.Is(err, auth.ErrExpired):
-		return errExpired
-	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):
-		return ErrDenied
-	}
-	return ErrInternal
-}
-
-// refreshSubscription handles a new token for a subscription. Some SDKs omit the channel from the
-// command. In that case, the channel is taken from the token.
-func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
-	r := cmd.SubRefresh
-	claims, isJWT := p.peekClaims(r.Token)
-	key := cmp.Or(r.Channel, claims.Key)
-	switch {
-	case !s.Subscribes(key, gateway.Live):
-		return &reply{Error: ErrBadRequest}
-	case r.Token == "":
-		s.ReportRefusal([]string{key}, "", gateway.TokenRefused, message.ErrToken)
-		return &reply{Error: ErrDenied}
-	case isJWT && claims.User != s.User():
-		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
-		return &reply{Error: ErrDenied}
-	}
-	c.pending = &pendingBatch{subscriptions: []pendingSubscription{{id: cmd.ID, isRefresh: true, expires: claims.Expires}}}
-	do.Join = []gateway.Join{{Key: key, Token: r.Token, Secret: true, Encoding: c.format}}
-	return nil
-}
-
-func subRefreshReply(j *gateway.Join, a *pendingSubscription) *reply {
-	if j.Why != 0 {
-		return &reply{ID: a.id, Error: joinError(j)}
-	}
-	r := &refreshResult{}
-	r.Expires, r.TTL = refreshTTL(a.expires)
-	return &reply{ID: a.id, SubRefresh: r}
-}
-
-// Ended tells the client that its subscription to key has ended and that it should subscribe again.
-// If the subscription's token is no longer valid or an admin has kicked the client, Ended uses the
-// unsubscribe code 2501, which makes the client fetch a new token first.
-func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
-	c, end := s.State().(*client), endInsufficientState
-	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown || reason == gateway.Kicked {
-		end = endTokenExpired
-	}
-	c.forget(key)
-	return c.format.appendReply(dst, &reply{Push: &push{Channel: key, Unsubscribe: end}}), true
 }

@@ -1,9 +1,11 @@
 package centrifuge
 
 import (
+	"errors"
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/hooks"
 	"gopush/internal/message"
 )
 
@@ -23,13 +25,19 @@ const (
 // Joined answers the commands that requested the subscriptions in joins.
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	c := s.State().(*client)
-	batch, delayed := c.pending, false
+	batch, delayed, expires := c.pending, false, false
+	c.pending, c.pingPosition, c.confirmed = nil, 0, 0
 	for i := range joins {
 		j, a := &joins[i], &batch.subscriptions[i]
+		if end := disconnectOf(j.Err); end != nil {
+			c.setEnd(end)
+			return dst, false
+		}
 		if mustReconnect(j, a) {
 			return dst, false
 		}
 		r := p.answerJoin(s, c, j, a)
+		expires = expires || !a.endsAt.IsZero()
 		if a.done != nil {
 			a.done(r.Error)
 		}
@@ -42,7 +50,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		case batch.answer != nil && batch.answer.Connect != nil:
 			batch.answer.Connect.addSub(j.Key, r.Subscribe)
 		default:
-			dst = c.format.appendReply(dst, &reply{Push: &push{Channel: j.Key, Subscribe: r.Subscribe}})
+			dst = c.format.appendSubscribePush(dst, j, r.Subscribe)
 		}
 		if r.Subscribe != nil && (j.More || len(j.Missed) > 0 && c.format.isProtobuf()) {
 			s.Delay(j.Key, c.format.delay())
@@ -55,8 +63,23 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	if delayed && c.format.isFrame() {
 		dst = c.format.appendReply(dst, nil)
 	}
-	c.pending, c.pingPosition, c.confirmed = nil, 0, 0
+	if expires {
+		c.schedule(s)
+	}
 	return dst, true
+}
+
+// appendSubscribePush appends the push that announces a server-side subscription to a client that
+// is already connected. That push cannot contain messages, so the first missed messages follow it.
+func (f format) appendSubscribePush(dst []byte, j *gateway.Join, r *subscribeResult) []byte {
+	r.Publications = nil
+	dst = f.appendReply(dst, &reply{Push: &push{Channel: j.Key, Subscribe: r}})
+	for i := range j.Missed {
+		if dst = f.Append(dst, j.Key, &j.Missed[i]); f == frameJSON {
+			dst = append(dst, '\n')
+		}
+	}
+	return dst
 }
 
 // delay returns the longest time for which messages are held back after the answer to a
@@ -77,7 +100,7 @@ func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 	case gateway.Draining, gateway.Shutdown:
 		return true
 	case gateway.Busy, gateway.AuthFailed, gateway.ResumeFailed:
-		return a.id == 0 && j.Ref != byAPI
+		return a.id == 0 && a.done == nil
 	}
 	return false
 }
@@ -88,22 +111,22 @@ func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *pendingSubscription) *reply {
 	switch {
 	case a.isRefresh:
-		return subRefreshReply(j, a)
+		return subRefreshReply(s, j, a)
 	case j.Why != 0:
 		return &reply{ID: a.id, Error: joinError(j)}
 	// The access rules allowed the subscription when it was requested, but they have changed since
 	// then and now forbid it.
-	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key):
+	case !p.mayStay(s, j.Key):
 		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: ErrDenied}
-	case j.Ref == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch):
+	case originOf(j.Ref) == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch) && !p.isCache(j.Key):
 		// Messages may have been lost. After the error below, the client application reloads its
 		// state from its backend and subscribes again.
 		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: ErrUnrecoverable}
 	}
 	r := &subscribeResult{
-		Recoverable: true, Positioned: true, Epoch: Epoch, Offset: j.From, Data: c.format.data(a.data),
+		Recoverable: true, Positioned: true, Epoch: Epoch, Offset: j.From, Data: c.format.data(a.Data),
 		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.HasGap,
 		Publications: c.format.publications(j.Missed),
 	}
@@ -115,9 +138,7 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 		r.Offset = max(r.Offset, p.earliestPosition())
 	}
 	r.Expires, r.TTL = refreshTTL(a.expires)
-	if c.keepState(j.Key, a.info, a.endsAt); !a.endsAt.IsZero() {
-		c.schedule(s)
-	}
+	c.setExpiry(j.Key, a.endsAt)
 	return &reply{ID: a.id, Subscribe: r}
 }
 
@@ -140,4 +161,24 @@ func (p *Protocol) earliestPosition() int64 {
 // subscription. The client reconnects, subscribes again, and learns of the gap from that answer.
 func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, keepOpen bool) {
 	return dst, false
+}
+
+// joinError returns the error for a subscription that the gateway has refused.
+func joinError(j *gateway.Join) *Error {
+	if errors.Is(j.Err, hooks.ErrRefused) || errors.Is(j.Err, hooks.ErrFailed) {
+		return tokenError(j.Err)
+	}
+	switch j.Why {
+	case gateway.SubscriberLimit:
+		return ErrLimit
+	case gateway.TokenRefused, gateway.KeyUnknown:
+		return tokenError(j.Err)
+	case gateway.Busy:
+		return errBusy
+	case gateway.WrongNode:
+		// Another node owns the key, and this node does not relay the messages of other nodes. The
+		// Centrifuge protocol cannot redirect the client to the owner.
+		return ErrNotAvailable
+	}
+	return ErrInternal
 }
