@@ -24,9 +24,16 @@ type WireClient struct {
 
 // WireReply is a reply or a push of the Centrifuge protocol.
 type WireReply struct {
-	ID        int
-	Error     struct{ Code int }
-	Connect   struct{ Subs map[string]WireResult }
+	ID    int
+	Error struct {
+		Code      int
+		Message   string
+		Temporary bool
+	}
+	Connect struct {
+		Subs map[string]WireResult
+		TTL  int
+	}
 	Subscribe WireResult
 	History   WireResult
 	Push      struct {
@@ -36,13 +43,15 @@ type WireReply struct {
 		Unsubscribe *struct{ Code int }
 	}
 
-	IsClosed bool // the connection ended before a reply arrived
+	IsClosed  bool // the connection ended before a reply arrived
+	CloseCode int  // with IsClosed: the code of the close frame, or -1
 }
 
 // WireResult is the result of a subscribe or history command.
 type WireResult struct {
 	Offset       int64
 	Recovered    bool
+	TTL          int
 	Publications []WirePublication
 	Data         json.RawMessage
 }
@@ -104,7 +113,7 @@ func (c *WireClient) Next() (r WireReply) {
 			if ctx.Err() != nil || err != nil && strings.Contains(err.Error(), "read limited") {
 				c.T.Fatalf("reading the next frame: %v", err)
 			} else if err != nil {
-				return WireReply{IsClosed: true}
+				return WireReply{IsClosed: true, CloseCode: int(websocket.CloseStatus(err))}
 			}
 			c.unread = strings.Split(strings.TrimSpace(string(frame)), "\n")
 		}
