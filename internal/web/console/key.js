@@ -65,7 +65,7 @@ export async function key({name, query, signal, show}) {
           h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
-      h("div", {class: "stack"}, answer, presence.clients ? presencePanel(presence) : null, panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+      h("div", {class: "stack"}, answer, presence.error?.code === "no_presence" ? null : presencePanel(presence), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
@@ -79,7 +79,8 @@ const askAbout = choose => h("form", {class: "line", onsubmit: e => { e.preventD
 const askForUser = (name, user) => h("div", {class: "hint"}, h("form", {class: "line", onsubmit: e => { e.preventDefault(); location.hash = link("key", name, {user: trim(e.target.elements.user.value)}); }},
   h("input", {name: "user", "aria-label": "User", placeholder: "All users", value: user, spellcheck: "false", autocomplete: "off"}), h("button", {}, "Filter")));
 
-function presencePanel({clients, num_clients: total, num_users: users}) {
+function presencePanel({clients, num_clients: total, num_users: users, error}) {
+  if (error) return panel("Presence", null, empty("Not known", error.message));
   const summary = `${many(users, "user")}, ${many(total, "connection")}${total > clients.length ? `; only ${count(clients.length)} are listed` : ""}`;
   return panel("Presence", total ? h("span", {class: "muted small"}, summary) : null, !total ? empty("Nobody is present", "The subscribers of this key are listed here.")
     : table([["User"], ["Client ID", "w2"], ["Info"]], clients.map(c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))))[0]);
