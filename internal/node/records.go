@@ -11,7 +11,6 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/hooks"
 	"gopush/internal/namespace"
-	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/records"
 )
 
@@ -74,7 +73,6 @@ func refusalDetail(err error) string {
 		{auth.ErrOtherKey, records.TokenOtherKey},
 		{auth.ErrOtherUser, records.TokenOtherUser},
 		{auth.ErrKeySet, records.KeySetUnavailable},
-		{centrifuge.ErrRules, records.NotAllowed},
 		{auth.ErrNotAllowed, records.NotAllowed},
 		{auth.ErrRevoked, records.UserRevoked},
 		{hooks.ErrRefused, records.BackendRefused},
