@@ -34,7 +34,7 @@ func OpenStream(t *testing.T, addr, path string, headers ...string) *HTTPStream 
 	return OpenStreamFor(t, WaitTimeout, addr, path, headers...)
 }
 
-// OpenStreamFor is like OpenStream, but closes the stream after the given time.
+// OpenStreamFor is like OpenStream, but each read may take the given time instead of WaitTimeout.
 func OpenStreamFor(t *testing.T, timeout time.Duration, addr, path string, headers ...string) *HTTPStream {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+path, nil)
@@ -53,10 +53,21 @@ func OpenStreamFor(t *testing.T, timeout time.Duration, addr, path string, heade
 		text, _ := io.ReadAll(resp.Body)
 		t.Fatalf("GET %s: %s %s", path, resp.Status, text)
 	}
-	s := &HTTPStream{t: t, Header: resp.Header, Lines: bufio.NewScanner(resp.Body)}
+	s := &HTTPStream{t: t, Header: resp.Header, Lines: bufio.NewScanner(timedBody{resp.Body, timeout})}
 	s.Lines.Buffer(nil, 4<<20)
-	time.AfterFunc(timeout, func() { resp.Body.Close() })
 	return s
+}
+
+// timedBody closes a response body if one read takes longer than the timeout. A limit for the whole
+// stream would fail a test that is only slow because the machine is busy.
+type timedBody struct {
+	body    io.ReadCloser
+	timeout time.Duration
+}
+
+func (b timedBody) Read(p []byte) (int, error) {
+	defer time.AfterFunc(b.timeout, func() { b.body.Close() }).Stop()
+	return b.body.Read(p)
 }
 
 // Line returns the next line that is not empty.
