@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"gopush/internal/admin"
 	"gopush/internal/auth"
@@ -25,9 +24,8 @@ type settings struct {
 	log   *slog.Logger
 	trust trust.Rule // decides which callers need an API key
 
-	cfg         atomic.Pointer[config.Config]
-	web         atomic.Pointer[web.Settings] // derived from cfg
-	clientRules atomic.Pointer[auth.Rules]   // derived from cfg
+	cfg atomic.Pointer[config.Config]
+	web atomic.Pointer[web.Settings] // derived from cfg
 
 	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it succeeded
 	reloadedAt atomic.Int64          // time of the last successful reload in Unix milliseconds, or 0
@@ -48,7 +46,6 @@ func (s *settings) use(cfg *config.Config) {
 	next.Namespaces = cfg.NamespaceTable(eventNamespaces(cfg)...)
 	next.Access = newAccess(cfg, next.Namespaces)
 	s.web.Store(next)
-	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
 }
 
@@ -60,9 +57,6 @@ func (s *settings) access() *auth.Access { return s.web.Load().Access }
 
 // maxStored returns how many messages of key the store keeps, or 0 if max_stored_per_key applies.
 func (s *settings) maxStored(key string) int { return s.namespaces().For(key).MaxStored }
-
-// rules returns the current access rules for clients of the Centrifuge protocol.
-func (s *settings) rules() auth.Rules { return *s.clientRules.Load() }
 
 // apiKey returns the API key whose secret has the given SHA-256 hash, or nil if there is none.
 func (s *settings) apiKey(hash [sha256.Size]byte) command.APIKey {
@@ -148,8 +142,8 @@ func (s *settings) maxConnections() int {
 func newWebSettings(cfg *config.Config) *web.Settings {
 	return &web.Settings{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
-		DefaultExpire: time.Duration(cfg.DefaultExpire), OpenHistory: cfg.LegacyHistory == "open",
-		APIKeys: newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
+		OpenHistory: cfg.LegacyHistory == "open",
+		APIKeys:     newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
 		Pages:           trust.OriginPolicy{Allowed: cfg.AllowedOrigins, BlockRemoteSites: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
 		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
 		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
@@ -167,26 +161,4 @@ func secretsByName(keys []config.APIKey) map[string]string {
 		secrets[k.Name] = k.Secret
 	}
 	return secrets
-}
-
-// newRules returns the access rules of cfg, followed by the default rules for keys that none of
-// them matches.
-func newRules(cfg *config.Config) *auth.Rules {
-	audiences := map[string]auth.ClientClass{"nobody": auth.Nobody, "token": auth.TokenHolders, "users": auth.Users, "everybody": auth.Everybody}
-	var rules auth.Rules
-	for _, r := range cfg.Rules {
-		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: audiences[r.Subscribe], Publish: audiences[r.Publish], History: audiences[r.History]})
-	}
-	defaults := auth.DefaultRules(cfg.Auth)
-	for i := range defaults {
-		// A key such as "room#1" is normally restricted to the users named after the "#". Without
-		// JWTs, clients have no user ID, so no client could read such a key. The marker is
-		// therefore ignored.
-		defaults[i].IgnoreMarkers = !cfg.HasJWT()
-	}
-	rules = rules.WithFallback(defaults)
-	for i := range rules {
-		rules[i].IgnoreMarkers = rules[i].IgnoreMarkers || cfg.RulesIgnoreMarkers
-	}
-	return &rules
 }

@@ -138,7 +138,6 @@ type Refusal interface {
 type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	DefaultExpire   time.Duration    // lifetime of a message whose v1 push does not specify one
 	Namespaces      *namespace.Table // gives the lifetime of a message whose push does not specify one
 	OpenHistory     bool             // /1/msg/get needs no token; set by legacy_history = open
 
