@@ -122,21 +122,28 @@ const (
 	retryInterval = 500 * time.Millisecond
 )
 
-// repeat runs a job until ctx ends. It keeps the job's last error in "failure", and logs when the
-// job begins to fail and when it recovers.
+// toleratedFailures is how often a job may fail in a row before operators are told. A few failures
+// are normal while a node starts or the leader changes.
+const toleratedFailures = 4
+
+// repeat runs a job until ctx ends. While the job keeps failing, its last error is in "failure".
+// The beginning and the end of that time are logged.
 func (t *Tracker) repeat(ctx context.Context, failure *atomic.Pointer[error], job func(context.Context) error) {
-	for {
+	for failures := 0; ; {
 		pause := interval
 		switch err := job(ctx); {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			pause = retryInterval
-			if failure.Swap(&err) == nil {
+			pause, failures = retryInterval, failures+1
+			if failures > toleratedFailures && failure.Swap(&err) == nil {
 				t.cfg.Log.Warn("events about users and keys are delayed", "err", err)
 			}
-		case failure.Swap(nil) != nil:
-			t.cfg.Log.Info("events about users and keys continue")
+		default:
+			failures = 0
+			if failure.Swap(nil) != nil {
+				t.cfg.Log.Info("events about users and keys continue")
+			}
 		}
 		select {
 		case <-ctx.Done():

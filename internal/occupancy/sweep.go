@@ -20,7 +20,7 @@ const (
 
 // schedule has the times from which the next sweep is derived. Only sweepIfDue uses it.
 type schedule struct {
-	checked time.Time // when the holds were last read
+	checked time.Time // when sweepIfDue last succeeded
 	swept   time.Time // when the last complete sweep began; zero if this node has just become leader
 	ended   []hold    // the holds that had ended by then
 }
@@ -36,20 +36,20 @@ func (d *decider) sweepIfDue(ctx context.Context) error {
 	if now.Sub(s.checked) < checkInterval {
 		return nil
 	}
-	s.checked = now
 	ended, err := d.endedHolds(ctx, memberChange, now)
 	if err != nil {
 		return err
 	}
 	hasHoldEnded := slices.ContainsFunc(ended, func(h hold) bool { return !slices.Contains(s.ended, h) })
 	if !d.needsSweep.Swap(false) && !hasHoldEnded && now.Sub(s.swept) < maxSweepInterval {
+		s.checked = now
 		return nil
 	}
 	if err := d.sweep(ctx); err != nil {
 		d.needsSweep.Store(true)
 		return err
 	}
-	s.swept, s.ended = now, ended
+	s.checked, s.swept, s.ended = now, now, ended
 	return nil
 }
 
