@@ -26,6 +26,10 @@ func Public(cfg Config) http.Handler {
 	l.handle("/time/get", openAccess, old.get(old.getTime))
 	l.handleStream("/sub", methodHandlers{http.MethodGet: l.cfg.Subscribe})
 	for _, stream := range cfg.Streams {
+		if stream.JSON != nil {
+			l.addPublicRoute(stream)
+			continue
+		}
 		h := l.withErrorResponse(stream.Serve)
 		method, path, _ := strings.Cut(stream.Pattern, " ")
 		l.handleStream(path, methodHandlers{method: h, http.MethodOptions: h})
