@@ -102,7 +102,8 @@ type Config struct {
 
 	// Streams are the routes, besides /sub, at which clients subscribe on public listeners. They
 	// need no API key, and only their fields Pattern and Serve are used. Serve subscribes the
-	// client or returns a Refusal. It is also registered for the method OPTIONS.
+	// client or returns a Refusal. It is also registered for the method OPTIONS. A route with a JSON
+	// function is an ordinary request instead, and must check the client's credential itself.
 	Streams []Route
 
 	// OnOriginRefused is called when a public listener refuses a web page, so that the node can log
