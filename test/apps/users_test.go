@@ -113,7 +113,7 @@ func TestRevocationOfUserCoversAllProtocolsAndSurvivesKill(t *testing.T) {
 	n := testkit.StartNode(t, flags...)
 	jwt, registered := signUserJWT(t, "42"), n.RegisterToken("k", `{"user":"42"}`)
 	sdk, other := testkit.ConnectRawCentrifuge(t, n, jwt), testkit.ConnectRawCentrifuge(t, n, signUserJWT(t, "43"))
-	conns, stream := n.OpenTokenConns("k", registered), testkit.OpenStream(t, n.Public[0], "/v1/sub/k?token="+registered)
+	conns, stream := n.OpenTokenConns("k", registered), testkit.OpenStream(t, n.Public[0], "/v1/sub/k?token="+registered, "Accept", "text/event-stream")
 	stream.ReadStart()
 
 	deleteOfUser(n, "42", "/tokens?reason=spam", `{"closed":6}`)
