@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/sse"
 	"gopush/internal/web"
@@ -19,7 +20,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 }
 
 // publicStreams returns the routes of the public listener ln for subscriptions that begin with a
-// request to net/http.
+// request to net/http, and for presence.
 func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 	events, socket := n.sseConfig(ln), ln.WebSocket(centrifugePath)
 	return []web.Route{
@@ -31,6 +32,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		}},
 		{Pattern: "POST /connection/http_stream", Serve: n.centrifuge.Stream(ln)},
 		{Pattern: "GET /connection/sse", Serve: n.centrifuge.Stream(ln)},
+		n.presence.PublicRoute(n.checkRead(auth.Presence)),
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 	}
 }
