@@ -2,7 +2,9 @@ package apps
 
 import (
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -173,6 +175,24 @@ func TestWhyNamesNamespacesAndActionsOnUsers(t *testing.T) {
 	n.ExpectWhy("chat:a", missed, "waiting", "its token was revoked by", `reason: "spam"`)
 	n.CentrifugeConnectReply(whyToken(t, user))
 	whyExpectCommand(n, 1, "the tokens of its user had been revoked", "chat:a", missed, "--user", user)
+}
+
+func TestWhyNamesRefusalsAndFailuresOfHooks(t *testing.T) {
+	t.Parallel()
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "room:broken") {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		io.WriteString(w, `{"error":{"code":403,"message":"not a member"}}`)
+	}))
+	t.Cleanup(backend.Close)
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `[{"prefix":"room:","subscribe":"backend"}]`,
+		"--hooks.subscribe", backend.URL, "--hooks.timeout", "1m")
+	c := testkit.ConnectRawCentrifuge(t, n, whyToken(t, "bob"))
+	for key, cause := range map[string]string{"room:closed": "the backend refused it", "room:broken": "the backend did not answer a hook"} {
+		c.Ask("subscribe", fmt.Sprintf(`{"channel":%q}`, key))
+		n.ExpectWhy(key, n.PushID(key, "1", ""), "waiting", cause, `user "bob" at`)
+	}
 }
 
 // A node of the released version ignores the filter for a user, and answers with all connections.

@@ -125,7 +125,8 @@ func (f *Facts) traceCache(d *delivery, m *target) {
 	}
 }
 
-// wasReplacedAt reports whether the key is a cache that had a newer message than m at the given time.
+// wasReplacedAt reports whether the key is a cache that had a newer message than m at the given
+// time.
 func (f *Facts) wasReplacedAt(m *target, at time.Time) bool {
 	return f.Policy.IsCache && len(m.later) > 0 && message.IDTime(m.later[0].ID).Before(at)
 }
