@@ -97,9 +97,6 @@ type Connection struct {
 	IssuedAt int64              // in Unix seconds; 0 if the token does not say
 	Meta     json.RawMessage    // single-line JSON that only the backend's hooks see, or nil
 	Subs     map[string]Options // the options of those keys in Channels that have any
-
-	// Data maps each key in the claim subs to the member "data" of its entry, as compact JSON.
-	Data map[string]json.RawMessage
 }
 
 // Identity returns the identity of the client.
@@ -147,15 +144,6 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 	}
 	connection := Connection{User: string(c.Subject), Channels: c.channels(), Signer: signer, Subs: c.options()}
 	connection.IssuedAt, connection.Meta = max(int64(c.IssuedAt), 0), compactJSON(c.Meta)
-	for key, o := range connection.Subs {
-		if o.Data == nil {
-			continue
-		}
-		if connection.Data == nil {
-			connection.Data = map[string]json.RawMessage{}
-		}
-		connection.Data[key] = o.Data
-	}
 	for _, key := range connection.Channels {
 		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 			return Connection{}, withDetail(ErrMalformed, "claim channels or subs: %v", err)

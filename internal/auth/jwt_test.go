@@ -94,7 +94,9 @@ func TestConnectionToken(t *testing.T) {
 		`{"exp":1767225601,"expire_at":0}`: {},
 		`{"exp":1767225601,"expire_at":1767229200}`:                  {Expires: at(1767229200)},
 		`{"nbf":1767225600,"aud":"any","iss":"any"}`:                 {},
-		`{"channels":["b","a","b"],"subs":{"c":{"info":{}},"a":{}}}`: {Channels: []string{"a", "b", "c"}},
+		`{"channels":["b","a","b"],"subs":{"c":{"info":{}},"a":{}}}`: {Channels: []string{"a", "c"}, Subs: map[string]auth.Options{"a": {}, "c": {Info: []byte("{}")}}},
+		`{"channels":["b","a","b"]}`:                                 {Channels: []string{"a", "b"}},
+		`{"iat":1767225000,"meta":{"a": 1}}`:                         {IssuedAt: 1767225000, Meta: []byte(`{"a":1}`)},
 		`{"info":{"name":"Ann"}}`:                                    {Info: json.RawMessage(`{"name":"Ann"}`)},
 		`{"info":null}`:                                              {},
 		`{"info":1,"b64info":"eyAiYSI6CiAxIH0="}`:                    {Info: json.RawMessage(`{"a":1}`)},
@@ -109,11 +111,11 @@ func TestConnectionToken(t *testing.T) {
 		`{"exp":1e300}`:                                  {Expires: at(253402300799)},
 		`{"subs":[],"channels":{},"aud":[]}`:             {},
 		`{"channels":{"0":"a","2":17}}`:                  {Channels: []string{"17", "a"}},
-		`{"subs":{"a":[],"b":null}}`:                     {Channels: []string{"a", "b"}},
+		`{"subs":{"a":[],"b":null}}`:                     {Channels: []string{"a", "b"}, Subs: map[string]auth.Options{"a": {}, "b": {}}},
 		`{"b64info":"eyJhIjoxfQ"}`:                       {Info: json.RawMessage(`{"a":1}`)},
 		`{"sub":null,"iss":null,"aud":null,"exp":null,"nbf":null,"expire_at":null,"b64info":null,"channel":null,"channels":null,"subs":null}`: {},
 		`{"subs":{"a":{"data":{"n": 1}},"b":{"b64data":"WzJd"},"c":{"data":null}}}`: {
-			Channels: []string{"a", "b", "c"}, Data: map[string]json.RawMessage{"a": []byte(`{"n":1}`), "b": []byte(`[2]`)},
+			Channels: []string{"a", "b", "c"}, Subs: map[string]auth.Options{"a": {Data: []byte(`{"n":1}`)}, "b": {Data: []byte(`[2]`)}, "c": {}},
 		},
 	} {
 		want.Signer = 1
