@@ -18,20 +18,23 @@ import (
 
 // jwtFlags are the flags of gopush token that create a JWT.
 type jwtFlags struct {
-	JWT        bool   `name:"jwt" help:"Sign a JSON Web Token locally, without contacting a node. Without KEY, this is a connection token for Centrifuge clients. With KEY, it is a subscription token for any client."`
-	User       string `placeholder:"ID" help:"With --jwt: the user that the token is for. Default: none."`
+	JWT        bool   `name:"jwt" help:"Sign a JSON Web Token locally, without contacting a node. Without KEY, this is a connection token, which only names the user. With KEY, it is a subscription token for any client."`
+	User       string `placeholder:"ID" help:"User that the connections with this token belong to. Default: none."`
 	SecretFile string `name:"hmac-secret-file" placeholder:"FILE" help:"With --jwt: file with the secret of the nodes' jwt.hmac_secret. Default: the variable GOPUSH_JWT_HMAC_SECRET."`
 }
 
-// check returns an error if a JWT flag is given without --jwt.
+// check returns an error if the user is invalid, or if the secret is given without --jwt.
 func (f *jwtFlags) check() error {
-	if !f.JWT && f.User+f.SecretFile != "" {
-		return errors.New("--user and --hmac-secret-file are for JWTs: add --jwt")
+	if !f.JWT && f.SecretFile != "" {
+		return errors.New("--hmac-secret-file is for JWTs: add --jwt")
+	}
+	if f.User != "" {
+		return message.CheckUser(f.User)
 	}
 	return nil
 }
 
-// jwtLifetime is the default lifetime of a JWT. It is short because a JWT cannot be revoked.
+// jwtLifetime is the default lifetime of a JWT. It is short because a single JWT cannot be revoked.
 const jwtLifetime = config.Duration(time.Hour)
 
 // sign returns a subscription JWT for key, or a connection JWT if key is empty. It reads the
@@ -53,7 +56,8 @@ func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
 	if settings.JWTSecret == "" {
 		return "", errors.New("there is no secret to sign with: set GOPUSH_JWT_HMAC_SECRET or --hmac-secret-file to that of the nodes, jwt.hmac_secret")
 	}
-	claims := jwt.MapClaims{"sub": f.User, "exp": time.Now().Add(time.Duration(lifetime)).Unix()}
+	now := time.Now()
+	claims := jwt.MapClaims{"sub": f.User, "iat": now.Unix(), "exp": now.Add(time.Duration(lifetime)).Unix()}
 	for name, value := range map[string]string{"channel": key, "aud": settings.JWTAudience, "iss": settings.JWTIssuer} {
 		if value != "" {
 			claims[name] = value
@@ -90,7 +94,7 @@ func (t *tokenCmd) printJWTWithExamples(out io.Writer, token string, lifetime co
 	if t.Key == "" {
 		_, err := fmt.Fprintf(out, `%s
 
-With it, %s can connect for %s. Keep it secret: it cannot be revoked.
+With it, %s can connect for %s. Keep it secret.
 Connect in JavaScript, with the package centrifuge:
   new Centrifuge("%s/connection/websocket", {token: "%s"}).connect()
 `, token, user, lifetime, webSocketURL(t.publicAddr()), token)
@@ -98,7 +102,7 @@ Connect in JavaScript, with the package centrifuge:
 	}
 	_, err := fmt.Fprintf(out, `%s
 
-With it, %s can subscribe to the key %q for %s. Keep it secret: it cannot be revoked.
+With it, %s can subscribe to the key %q for %s. Keep it secret.
 Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in JavaScript, with the package centrifuge:

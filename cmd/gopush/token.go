@@ -42,6 +42,7 @@ func (*tokenCmd) Help() string {
     gopush token alice
     GOPUSH_TOKEN=$(gopush token alice) gopush sub alice
     gopush token alice --lifetime 12h
+    gopush token chat:general --user 42
     gopush token alice --revoke
 
 With --jwt, the command signs the token itself, as your backend would for the Centrifuge SDKs. The nodes need the same secret:
@@ -57,7 +58,9 @@ func (t *tokenCmd) Validate() error {
 	t.Key = string(t.KeyArg)
 	switch {
 	case t.JWT && t.Revoke:
-		return errors.New("JWTs cannot be revoked: they expire")
+		return errors.New("JWTs cannot be revoked one by one; to revoke all tokens of a user, see gopush user --help")
+	case t.Revoke && t.User != "":
+		return errors.New("--revoke is for the tokens of a key; to revoke all tokens of a user, see gopush user --help")
 	case t.Key == "" && !t.JWT:
 		return errors.New("name the key that the token opens, or add --jwt for a connection token")
 	case t.Token != nil && !t.Revoke:
@@ -85,7 +88,7 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		return t.addAdvice(ctx, t.revoke(ctx, publisher, app.Stdout))
 	}
 	t.Lifetime = cmp.Or(t.Lifetime, tokenLifetime)
-	token, err := publisher.CreateToken(ctx, t.Key, time.Duration(t.Lifetime))
+	token, err := t.create(ctx, publisher)
 	if err != nil {
 		return t.addAdvice(ctx, err)
 	}
@@ -95,6 +98,13 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	}
 	token.Text = string(appendEscaped(nil, []byte(token.Text)))
 	return t.printWithExamples(app.Stdout, token)
+}
+
+func (t *tokenCmd) create(ctx context.Context, publisher *client.Publisher) (client.Token, error) {
+	if t.User != "" {
+		return publisher.CreateUserToken(ctx, t.Key, t.User, time.Duration(t.Lifetime))
+	}
+	return publisher.CreateToken(ctx, t.Key, time.Duration(t.Lifetime))
 }
 
 // isQuiet reports whether to print only the token, because --quiet is set or the output is not

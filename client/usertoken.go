@@ -1,0 +1,28 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// CreateUserToken is like CreateToken, but the connections that use the token belong to user. It
+// also works if the server has auth = none. The text of the token contains the user's ID.
+func (p *Publisher) CreateUserToken(ctx context.Context, key, user string, lifetime time.Duration) (Token, error) {
+	input := map[string]any{"user": user}
+	if lifetime != 0 {
+		input["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
+	}
+	var token Token
+	err := message.CheckUser(user)
+	if err == nil {
+		err = p.callTokens(ctx, http.MethodPost, key, input, &token)
+	}
+	if err != nil {
+		return Token{}, fmt.Errorf("create a token for %q: %w", key, err)
+	}
+	return token, nil
+}
