@@ -70,6 +70,3 @@ func tokenError(err error) *Error {
 	}
 	return ErrInternal
 }
-
-// ErrRules is the error for a subscription that the access rules forbid.
-var ErrRules = auth.ErrNotAllowed

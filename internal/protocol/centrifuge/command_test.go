@@ -38,6 +38,9 @@ func TestJSONAndProtobufCommandsAreEqual(t *testing.T) {
 		{`{"id":7,"unsubscribe":{"channel":"room"}}`, appendField(id, 6, appendField(nil, 1, "room"))},
 		{`{"id":7,"publish":{"channel":"room","data":[1]}}`, appendField(id, 7, appendField(appendField(nil, 1, "room"), 2, "[1]"))},
 		{`{"id":7,"history":{"channel":"room","limit":-1,"since":{"offset":9,"epoch":"e"},"reverse":true}}`, appendField(id, 10, appendField(appendField(appendField(appendField(nil, 1, "room"), 7, -1), 8, appendField(appendField(nil, 1, 9), 2, "e")), 9, 1))},
+		{`{"id":7,"connect":{"data":[1],"name":"js","version":"2"}}`, appendField(id, 4, appendField(appendField(appendField(nil, 2, "[1]"), 4, "js"), 5, "2"))},
+		{`{"id":7,"subscribe":{"data":[1],"join_leave":true}}`, appendField(id, 5, appendField(appendField(nil, 8, "[1]"), 11, 1))},
+		{`{"id":7,"rpc":{"data":[1],"method":"sum"}}`, appendField(id, 13, appendField(appendField(nil, 1, "[1]"), 2, "sum"))},
 		{`{"id":7,"refresh":{"token":"t"}}`, appendField(id, 14, appendField(nil, 1, "t"))},
 		{`{"id":7,"sub_refresh":{"channel":"room","token":"t"}}`, appendField(id, 15, appendField(appendField(nil, 1, "room"), 2, "t"))},
 	} {
