@@ -97,6 +97,18 @@ type Config struct {
 	WebhookOldSecretFile string   `group:"events" name:"webhook.old-secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of webhook.old_secret. It may be empty."`
 	WebhookTimeout       Duration `group:"events" name:"webhook.timeout" default:"15s" min:"10ms" max:"5m" reload:"yes" help:"How long the node waits for the response to a webhook request. After this time, it tries again."`
 
+	// Web Push: docs/webpush.md.
+	WebPushContact        string   `group:"webpush" name:"webpush.contact" placeholder:"URL" help:"Address at which the operators of push services can reach you, as mailto:NAME@DOMAIN or an https URL. Setting it turns Web Push on."`
+	WebPushPrivateKey     Secret   `group:"webpush" name:"webpush.private-key" placeholder:"SECRET" help:"VAPID key with which the node signs its requests to push services, as gopush webpush-key prints it. It must be the same on all nodes. If empty, the nodes create a key and keep it in the store."`
+	WebPushPrivateKeyFile string   `group:"webpush" name:"webpush.private-key-file" placeholder:"FILE" help:"File that contains the value of webpush.private_key."`
+	WebPushServices       []string `group:"webpush" name:"webpush.services" default:"well-known" placeholder:"HOST[:PORT]" help:"Push services to which the node may send, over HTTPS. well-known stands for the services of Chrome, Edge, Firefox and Safari, and *.example.com for all subdomains. Only a host that is listed with its full name may have a private address."`
+	WebPushTLSCA          string   `group:"webpush" name:"webpush.tls-ca" placeholder:"FILE" help:"CA certificates (PEM) with which to verify push services, in addition to the system's CA certificates."`
+	WebPushTimeout        Duration `group:"webpush" name:"webpush.timeout" default:"15s" min:"10ms" max:"5m" reload:"yes" help:"How long the node waits for the response of a push service. After this time, it tries again."`
+	WebPushTTL            Duration `group:"webpush" name:"webpush.ttl" default:"1d" min:"0s" max:"28d" reload:"yes" help:"How long a push service keeps a notification for a browser that is offline, unless the message expires earlier. With 0, only browsers that are online get notifications."`
+	WebPushUrgency        string   `group:"webpush" name:"webpush.urgency" default:"high" oneof:"very-low,low,normal,high" reload:"yes" help:"Urgency of notifications. A device that saves power may delay those below high."`
+	WebPushKeep           Duration `group:"webpush" name:"webpush.keep" default:"30d" min:"1s" max:"3650d" reload:"yes" help:"How long a Web Push subscription lasts unless the browser registers it again."`
+	WebPushMaxPerUser     int      `group:"webpush" name:"webpush.max-per-user" default:"1000" min:"1" max:"100000" reload:"yes" help:"Maximum number of Web Push subscriptions of one user. A browser has one subscription for each key."`
+
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist."`
 	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit) or redis (shared by the nodes of a cluster)."`

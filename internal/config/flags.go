@@ -36,6 +36,7 @@ func groups() []kong.Group {
 		{Key: "jwt", Title: "JSON Web Tokens:"},
 		{Key: "hooks", Title: "Hooks:"},
 		{Key: "events", Title: "Events:"},
+		{Key: "webpush", Title: "Web Push:"},
 		{Key: "store", Title: "Store:"},
 		{Key: "redis", Title: "Redis:"},
 		{Key: "cluster", Title: "Cluster:"},

@@ -39,6 +39,7 @@ func (c Config) Validate() Mistakes {
 	c.checkJWT(add)
 	c.checkHooks(add)
 	c.checkEvents(add)
+	c.checkWebPush(add)
 	c.checkRedis(add)
 	c.checkCluster(add)
 	return found
