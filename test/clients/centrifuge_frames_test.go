@@ -12,6 +12,7 @@ import (
 func TestCentrifugeFrames(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--rules", "=subscribe:everybody publish:everybody")
+	field := func(tag byte, value string) string { return string([]byte{tag, byte(len(value))}) + value }
 	// Each entry holds the SDK's first two commands: connect, and subscribe to "room".
 	for sdk, opening := range map[string][]string{
 		// These SDKs set flags that offer optional features, which gopush does not use.
@@ -26,10 +27,11 @@ func TestCentrifugeFrames(t *testing.T) {
 			t.Parallel()
 			c := testkit.DialProtobuf(t, n, strings.NewReplacer("room", sdk[:4]))
 			c.Send(opening...)
-			if got := c.Next(); !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
+			connected := c.Next()
+			if got := connected; !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
 				// The reply must have the client's ID, the server's name, a ping interval of 25 s,
 				// and the flag that pings must be answered.
-				t.Errorf("connect answers %q", got)
+				t.Fatalf("connect answers %q", got)
 			}
 			if got := c.Next(); !strings.HasPrefix(got, "\b\x022") || !strings.Contains(got, "\x18\x012\x01g") || !strings.HasSuffix(got, "P\x01") {
 				// The reply must have the flags "recoverable" and "positioned" and the epoch "g".
@@ -41,7 +43,11 @@ func TestCentrifugeFrames(t *testing.T) {
 			if strings.HasPrefix(answer, `"`) {
 				answer, push = push, answer
 			}
-			if answer != "\b\x03B\x00" || !strings.HasPrefix(push, "\"\x17\x12\x04"+sdk[:4]+"\"\x0f\"\x04\"hi\"0") {
+			// The publication names its sender by the ID from the reply to connect. It ends with an
+			// offset of 8 bytes.
+			id := connected[6 : 6+connected[5]]
+			publication := field('"', `"hi"`) + field('*', field(0x12, id)) + "0" + push[max(len(push)-8, 0):]
+			if answer != "\b\x03B\x00" || push != field('"', field(0x12, sdk[:4])+field('"', publication)) {
 				t.Errorf("publish answers %q and pushes %q", answer, push)
 			}
 			c.Send("\n\b\x042\x06\n\x04room")
