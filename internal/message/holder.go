@@ -1,0 +1,62 @@
+package message
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Holder says whose position in a key is meant. A position is the highest message ID that its
+// holder has acknowledged. Exactly one of User and Token is set.
+type Holder struct {
+	User   string
+	Token  uint64 // the tag of a registered token that names no user
+	Device string // empty for the read marker
+}
+
+// IsReadMarker reports whether h stands for the read marker, which belongs to no device.
+func (h Holder) IsReadMarker() bool { return h.Device == "" }
+
+// DefaultDevice is the device as which a client acknowledges if it has not named one, but its
+// acknowledgements are needed to cancel wake-ups.
+const DefaultDevice = "default"
+
+// MaxDeviceBytes is the maximum length of a device name.
+const MaxDeviceBytes = 128
+
+// Errors with which a request about a position can be refused.
+var (
+	// ErrDevice is wrapped by the errors of CheckDevice.
+	ErrDevice = errors.New("invalid device name")
+	// ErrAnonymous means that the client cannot have a position.
+	ErrAnonymous = errors.New("an anonymous client has no saved position: it needs a user or a token from gopush")
+	// ErrNotIssued means that a client has acknowledged a message that does not exist yet.
+	ErrNotIssued = errors.New("the ID is above that of the key's newest message")
+)
+
+// CheckDevice returns an error that wraps ErrDevice unless name is 1 to MaxDeviceBytes bytes of
+// UTF-8 without control characters. The error does not contain the name.
+func CheckDevice(name string) error {
+	switch {
+	case name == "":
+		return fmt.Errorf("%w: it is empty", ErrDevice)
+	case len(name) > MaxDeviceBytes:
+		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrDevice, len(name), MaxDeviceBytes)
+	case !utf8.ValidString(name):
+		return fmt.Errorf("%w: it is not UTF-8", ErrDevice)
+	case strings.ContainsFunc(name, unicode.IsControl):
+		return fmt.Errorf("%w: it has a control character", ErrDevice)
+	}
+	return nil
+}
+
+// ReadMarker reports that a user's read marker in a key has moved. Reports from different nodes may
+// overtake each other, so the one with the highest ID counts.
+type ReadMarker struct {
+	Key, User string
+	ID        int64
+	Unread    int    // the number of stored messages after ID that the user has not sent
+	Client    string // the ID of the connection that has moved the marker, or empty
+}

@@ -1,0 +1,119 @@
+package receipts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Ack is a client's request to move a position.
+type Ack struct {
+	Key    string
+	Holder message.Holder
+	ID     int64
+	Client string // the ID of the connection that sent the request, or empty
+}
+
+// Receipt describes a position.
+type Receipt struct {
+	message.Holder
+	Acknowledged int64     // the position; 0 if nothing was acknowledged
+	Time         time.Time // when that ID was acknowledged; zero if nothing was
+	// Unread is the number of stored messages after the position, except those that the user has sent.
+	Unread int
+	// MoreUnread means that Unread is only a lower bound, because there were too many messages.
+	MoreUnread bool
+}
+
+func newReceipt(h message.Holder, p position) Receipt {
+	if p.id == 0 {
+		return Receipt{Holder: h}
+	}
+	return Receipt{Holder: h, Acknowledged: p.id, Time: time.UnixMilli(p.time)}
+}
+
+// Acknowledge moves a position forward to a.ID, and returns when the position is durable. A lower ID
+// changes nothing, and is not an error. The error is message.ErrNotIssued if the key has not had a
+// message with such a high ID. After any other error, the caller should repeat the request.
+func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
+	id, err := s.checkID(ctx, a.Key, a.ID)
+	if err != nil {
+		return Receipt{}, err
+	}
+	at := slot{a.Key, a.Holder}
+	old, owned, err := s.load(ctx, at)
+	if err != nil {
+		return Receipt{}, err
+	}
+	current := old.merge(position{id: id, time: s.cfg.Now().UnixMilli()})
+	if err := s.save(ctx, at, current, owned); err != nil {
+		return Receipt{}, fmt.Errorf("save a position: %w", err)
+	}
+	s.stats.acknowledged.Add(1)
+	receipt, err := s.describe(ctx, at, current)
+	if err == nil && current.id > old.id && a.Holder.IsReadMarker() && a.Holder.User != "" {
+		s.markers.announce(ctx, message.ReadMarker{Key: a.Key, User: a.Holder.User, ID: current.id, Unread: receipt.Unread, Client: a.Client})
+	}
+	return receipt, err
+}
+
+// save writes a position unless it is stored already. The map "owned" is the result of load.
+func (s *Service) save(ctx context.Context, at slot, p position, owned map[message.Holder]record) error {
+	stored, isStored := owned[at.holder]
+	switch {
+	case !isStored:
+		return s.registry.register(ctx, at, p, len(owned) == 0)
+	case p.id > stored.id:
+		return s.cfg.Store.PutItems(ctx, s.registry.appendItems(nil, at, p, s.cfg.Now()))
+	}
+	s.renew(at, owned)
+	return nil
+}
+
+// Status returns a position without moving or registering it.
+func (s *Service) Status(ctx context.Context, key string, h message.Holder) (Receipt, error) {
+	if !h.IsReadMarker() { // Read markers are written at once.
+		s.peers.flushIfResponsive(ctx)
+	}
+	at := slot{key, h}
+	current, owned, err := s.load(ctx, at)
+	if err != nil {
+		return Receipt{}, err
+	}
+	s.renew(at, owned)
+	return s.describe(ctx, at, current)
+}
+
+func (s *Service) describe(ctx context.Context, at slot, p position) (Receipt, error) {
+	receipts := []Receipt{newReceipt(at.holder, p)}
+	err := s.counter.count(ctx, at.key, receipts)
+	return receipts[0], err
+}
+
+// checkID returns the position that results from acknowledging id, or message.ErrNotIssued.
+//
+// A client cannot tell which messages were stored, so it may acknowledge an unstored one. Only the
+// nodes that have emitted such a message know of it. The position is then the last stored ID.
+func (s *Service) checkID(ctx context.Context, key string, id int64) (int64, error) {
+	info, err := s.cfg.Store.Info(ctx, key)
+	if err != nil || id <= info.Last {
+		return id, err
+	}
+	for _, node := range []string{s.cfg.Node, ""} { // Ask this node first, and then all.
+		marks, _, _ := s.highWater.Ask(ctx, node, key)
+		if len(marks) > 0 && id <= slices.Max(marks) {
+			return info.Last, nil
+		}
+	}
+	return 0, message.ErrNotIssued
+}
+
+func (s *Service) answerHighWater(_ context.Context, key string) ([]int64, error) {
+	if s.cfg.HighWater == nil {
+		return nil, nil
+	}
+	return []int64{s.cfg.HighWater(key)}, nil
+}

@@ -1,0 +1,89 @@
+package receipts
+
+import (
+	"context"
+	"encoding/json"
+
+	"gopush/internal/cluster"
+	"gopush/internal/message"
+)
+
+const (
+	markersTopic = "read-markers"
+	// maxQueuedMarkers limits the read markers that wait to be sent to the other nodes. Further ones
+	// are saved, but the user's connections to other nodes are not notified.
+	maxQueuedMarkers = 16_384
+	// maxMarkersBytes is the size above which no more markers are added to one request.
+	maxMarkersBytes = 256 << 10
+)
+
+// markers tells all nodes about moved read markers. Nothing is repeated, because a client that has
+// missed a notice can ask for the marker.
+type markers struct {
+	cluster *cluster.Cluster // nil on a single node
+	stats   *stats
+	queue   chan *message.ReadMarker
+	notify  func(context.Context, message.ReadMarker)
+}
+
+func newMarkers(c *cluster.Cluster, st *stats) *markers {
+	m := &markers{cluster: c, stats: st, notify: func(context.Context, message.ReadMarker) {}}
+	if c != nil {
+		m.queue = make(chan *message.ReadMarker, maxQueuedMarkers)
+		c.HandleInquiry(markersTopic, m.receive)
+	}
+	return m
+}
+
+// OnRead sets the function that is called on every node when a user's read marker has moved. Calls
+// may be concurrent. The function should return at once if the node does not have the user. Call
+// OnRead before the node serves.
+func (s *Service) OnRead(notify func(context.Context, message.ReadMarker)) { s.markers.notify = notify }
+
+func (m *markers) announce(ctx context.Context, marker message.ReadMarker) {
+	if m.cluster != nil {
+		select {
+		case m.queue <- &marker:
+		default:
+			m.stats.noticesDropped.Add(1)
+		}
+	}
+	m.notify(ctx, marker)
+}
+
+// run sends the queued markers to the other nodes until ctx ends.
+func (m *markers) run(ctx context.Context) {
+	for {
+		select {
+		case first := <-m.queue:
+			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+			m.cluster.Inquire(ctx, "", markersTopic, m.takeBatch(first), func([]string) error { return nil })
+			cancel()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// takeBatch returns a JSON array of the given marker and of some that are queued.
+func (m *markers) takeBatch(marker *message.ReadMarker) string {
+	batch := []byte{'['}
+	for {
+		text, _ := json.Marshal(marker) // Strings and numbers can always be encoded.
+		if batch = append(batch, text...); len(batch) > maxMarkersBytes || len(m.queue) == 0 {
+			return string(append(batch, ']'))
+		}
+		batch, marker = append(batch, ','), <-m.queue
+	}
+}
+
+func (m *markers) receive(ctx context.Context, query string) ([]string, error) {
+	var batch []message.ReadMarker
+	if err := json.Unmarshal([]byte(query), &batch); err != nil {
+		return nil, err
+	}
+	for _, marker := range batch {
+		m.notify(ctx, marker)
+	}
+	return nil, nil
+}

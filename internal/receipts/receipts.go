@@ -1,0 +1,178 @@
+// Package receipts keeps positions: the highest message ID that a device, or a user on any device,
+// has acknowledged in a key. It also counts unread messages, and reports moved read markers.
+//
+//	pongs, XACK ── Confirm ──> writer ── twice a second ──┐
+//	HTTP, rpc ──── Acknowledge ───────────────────────────┼──> store ──> Position, List, Highest
+//	subscription ─ Position (a new device) ───────────────┘
+//
+// The positions of a key are one set of store.Items. An item's version is the position, so the store
+// itself ensures that positions only move forward, and nodes need no locks. A node keeps only the
+// positions that wait to be written. Before it reads positions, it asks the other nodes to write
+// theirs.
+//
+// Losing a position is safe: the device then gets messages again, and never skips any. So every
+// limit in this package is enforced by forgetting positions, and not by refusing clients.
+package receipts
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Store is the part of store.Backend that the package uses.
+type Store interface {
+	store.Items
+	Info(ctx context.Context, key string) (store.Info, error)
+	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
+}
+
+// Limits holds the settings that can be reloaded. All must be positive.
+type Limits struct {
+	Keep       time.Duration // how long an unused position is kept
+	MaxDevices int           // the devices of one user or token in one key
+	MaxKeys    int           // the keys in which one user has positions
+}
+
+// Config holds the settings and the parts of the node that a Service needs.
+type Config struct {
+	Node         string           // this node's name
+	Cluster      *cluster.Cluster // nil on a single node
+	Store        Store
+	StoreTimeout time.Duration
+	Limits       func() Limits
+
+	// HighWater returns an ID that no message of key that this node has emitted is above. It may be
+	// nil, and then only stored messages can be acknowledged.
+	HighWater func(key string) int64
+	// AdmitNew returns an error if the store has no room for new positions. It may be nil.
+	AdmitNew func() error
+
+	Now func() time.Time // nil means time.Now
+	Log *slog.Logger     // nil disables logging
+}
+
+// Service is one node's part of the feature. It is safe for concurrent use.
+type Service struct {
+	cfg      Config
+	stats    stats
+	registry *registry
+	writer   *writer
+	peers    *peers
+	markers  *markers
+	counter  *counter
+
+	highWater cluster.Question[string, int64]
+}
+
+// New returns a Service. Call it before the cluster runs.
+func New(cfg Config) *Service {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	s := &Service{cfg: cfg, counter: newCounter(cfg.Store)}
+	s.registry = newRegistry(&s.cfg, &s.stats)
+	s.writer = newWriter(&s.cfg, &s.stats, s.registry)
+	s.peers = newPeers(cfg.Cluster, s.writer)
+	s.markers = newMarkers(cfg.Cluster, &s.stats)
+	s.highWater = cluster.NewQuestion(cfg.Cluster, cfg.Node, "high-water", s.answerHighWater)
+	return s
+}
+
+// Run does the background work until ctx ends. Stop the gateway first, so that Run can write the
+// last positions before it returns.
+func (s *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	if s.cfg.Cluster != nil {
+		wg.Go(func() { s.peers.run(ctx) })
+		wg.Go(func() { s.markers.run(ctx) })
+	}
+	s.writer.run(ctx)
+	wg.Wait()
+}
+
+// HolderOf returns the holder for a client's device, or for its read marker if device is empty. The
+// parameter "user" is the user of the client's connection, if any, and pass is the client's token
+// for the key. The error wraps message.ErrDevice or message.ErrAnonymous. HolderOf does not block.
+func (s *Service) HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error) {
+	if device != "" {
+		if err := message.CheckDevice(device); err != nil {
+			return message.Holder{}, err
+		}
+	}
+	if user == "" {
+		user = pass.User()
+	}
+	switch {
+	case user != "":
+		return message.Holder{User: user, Device: device}, nil
+	case pass.Proof() == message.TokenProof:
+		return message.Holder{Token: pass.Tag(), Device: device}, nil
+	}
+	return message.Holder{}, message.ErrAnonymous
+}
+
+// Position returns the ID after which a subscription of the device h starts. For a new device it
+// returns 0, and registers the device. It may block, and fails only if the store cannot be read.
+func (s *Service) Position(ctx context.Context, key string, h message.Holder) (int64, error) {
+	at := slot{key, h}
+	s.peers.flushIfResponsive(ctx)
+	current, owned, err := s.load(ctx, at)
+	if err != nil {
+		return 0, err
+	}
+	if _, isStored := owned[h]; !isStored && s.registry.register(ctx, at, current, len(owned) == 0) != nil {
+		s.writer.add(at, current) // The writer tries again, and reports what fails.
+	}
+	s.renew(at, owned)
+	return current.id, nil
+}
+
+// Confirm moves the position of the device h forward to id. The caller must know that id is the ID
+// of a message of key. Confirm never blocks, and the position is written within a second.
+func (s *Service) Confirm(key string, h message.Holder, id int64) {
+	s.stats.confirmed.Add(1)
+	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()})
+}
+
+// load returns the current position in a slot, which may not have been written yet. It also returns
+// all stored positions that the slot's user or token has in the key.
+func (s *Service) load(ctx context.Context, at slot) (current position, owned map[message.Holder]record, err error) {
+	// In this order, the position cannot be missed while it moves from the writer to the store.
+	unwritten := s.writer.lookup(at)
+	if owned, err = s.registry.loadOwned(ctx, at); err != nil {
+		return position{}, nil, fmt.Errorf("read a position: %w", err)
+	}
+	return owned[at.holder].merge(unwritten), owned, nil
+}
+
+// renew postpones the expiry of a position that is in use, and of the read marker that belongs to
+// it. It skips those that were written recently, so that reconnecting rarely causes a write.
+func (s *Service) renew(at slot, owned map[message.Holder]record) {
+	keep := s.cfg.Limits().Keep
+	fresh := s.cfg.Now().Add(keep - min(keep/16, time.Hour))
+	for h, r := range owned {
+		if (h == at.holder || h.IsReadMarker()) && r.expires.Before(fresh) {
+			s.writer.add(slot{at.key, h}, r.position)
+		}
+	}
+}
+
+// Sync returns when the positions that any node has accepted before the call are in the store. It
+// fails if this node cannot write its own. It waits only briefly for other nodes, and ignores those
+// that do not answer, because their positions may well be lost.
+func (s *Service) Sync(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.peers.flush(ctx) })
+	return s.writer.flush(ctx)
+}

@@ -1,0 +1,105 @@
+package receipts
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sort"
+
+	"gopush/internal/message"
+)
+
+const (
+	// A count stops after this many messages, or bytes of messages.
+	maxCounted      = 10_000
+	maxCountedBytes = 64 << 20
+
+	// Most counts need only a first, small page.
+	firstPage, firstPageBytes = 128, 64 << 10
+	laterPage, laterPageBytes = 1024, 1 << 20
+	// maxLongCounts limits the concurrent reads of later pages. Other long counts wait.
+	maxLongCounts = 4
+)
+
+// counter counts unread messages. It reads the messages instead of keeping numbers, so the result
+// is right after messages have expired or were deleted, and a push costs nothing.
+type counter struct {
+	store Store
+	long  chan struct{} // has an element for each read of a later page
+}
+
+func newCounter(s Store) *counter {
+	return &counter{store: s, long: make(chan struct{}, maxLongCounts)}
+}
+
+// newest holds the IDs of the newest messages of a key, in descending order.
+type newest struct {
+	all    []int64
+	sentBy map[string][]int64 // the IDs of the messages that each user has sent
+	isCut  bool               // there are older messages that were asked for, but not read
+}
+
+// count sets the number of unread messages in each receipt. It reads the messages only once.
+func (c *counter) count(ctx context.Context, key string, receipts []Receipt) error {
+	if len(receipts) == 0 {
+		return nil
+	}
+	lowest := int64(math.MaxInt64 - 1)
+	for i := range receipts {
+		lowest = min(lowest, receipts[i].Acknowledged)
+	}
+	found, err := c.readAfter(ctx, key, lowest)
+	if err != nil {
+		return fmt.Errorf("count unread messages: %w", err)
+	}
+	for i := range receipts {
+		r := &receipts[i]
+		n := countAbove(found.all, r.Acknowledged)
+		r.Unread = n - countAbove(found.sentBy[r.User], r.Acknowledged)
+		r.MoreUnread = found.isCut && n == len(found.all) && r.Acknowledged < found.all[n-1]
+	}
+	return nil
+}
+
+func countAbove(descending []int64, id int64) int {
+	return sort.Search(len(descending), func(i int) bool { return descending[i] <= id })
+}
+
+// readAfter reads the messages of key that have an ID above the given one, newest first.
+func (c *counter) readAfter(ctx context.Context, key string, after int64) (newest, error) {
+	found, bytes := newest{sentBy: map[string][]int64{}}, 0
+	page, err := c.store.Range(ctx, key, after+1, math.MaxInt64, true, firstPage, firstPageBytes)
+	for err == nil && len(page) > 0 {
+		for i := range page {
+			if found.isCut = len(found.all) == maxCounted || bytes > maxCountedBytes; found.isCut {
+				return found, nil
+			}
+			found.add(&page[i])
+			bytes += page[i].Size()
+		}
+		oldest := &page[len(page)-1]
+		if oldest.Prev <= after {
+			break
+		}
+		page, err = c.readLaterPage(ctx, key, after+1, oldest.ID-1)
+	}
+	return found, err
+}
+
+func (c *counter) readLaterPage(ctx context.Context, key string, from, to int64) ([]message.Message, error) {
+	select {
+	case c.long <- struct{}{}:
+		defer func() { <-c.long }()
+		return c.store.Range(ctx, key, from, to, true, laterPage, laterPageBytes)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (n *newest) add(m *message.Message) {
+	n.all = append(n.all, m.ID)
+	if m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User != "" {
+		user := m.Meta.Sender.User
+		n.sentBy[user] = append(n.sentBy[user], m.ID)
+	}
+}

@@ -1,0 +1,203 @@
+package receipts
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/parallel"
+	"gopush/internal/store"
+)
+
+const (
+	// writeInterval is how long a position waits to be written, unless somebody needs it earlier.
+	writeInterval = 500 * time.Millisecond
+	// maxUnwritten limits the positions in writer.pending, for example during an outage of the store.
+	// Further positions are dropped, and their devices get some messages again.
+	maxUnwritten = 250_000
+	// batchSize is the number of positions that must be written within one store timeout.
+	batchSize = 2048
+	// maxStoreCalls is the number of concurrent calls with which the latency of the store is hidden.
+	maxStoreCalls = 64
+)
+
+// writer collects positions and writes them in batches.
+type writer struct {
+	cfg       *Config
+	stats     *stats
+	registry  *registry
+	rounds    *rounds
+	isFailing bool // owned by run
+
+	mu      sync.Mutex
+	pending map[slot]position // nil if it is empty, so that a burst leaves no large map behind
+	writing map[slot]position // the positions of the write in progress; never modified
+}
+
+type update struct {
+	slot
+	position
+}
+
+func newWriter(cfg *Config, st *stats, r *registry) *writer {
+	return &writer{cfg: cfg, stats: st, registry: r, rounds: newRounds()}
+}
+
+// add queues a position.
+func (w *writer) add(at slot, p position) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	old, isQueued := w.pending[at]
+	switch {
+	case isQueued:
+		w.pending[at] = old.merge(p)
+	case w.pending == nil:
+		w.pending = map[slot]position{at: p}
+	case len(w.pending) < maxUnwritten:
+		w.pending[at] = p
+	default:
+		w.stats.dropped.Add(1)
+	}
+}
+
+// lookup returns the position of a slot that has not been written yet, or the zero value.
+func (w *writer) lookup(at slot) position {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.writing[at].merge(w.pending[at])
+}
+
+// unwritten returns the number of positions that have not been written yet.
+func (w *writer) unwritten() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.pending) + len(w.writing)
+}
+
+// flush returns when the positions that were queued before the call have been written.
+func (w *writer) flush(ctx context.Context) error {
+	if w.unwritten() == 0 {
+		return nil
+	}
+	return w.rounds.await(ctx)
+}
+
+// run writes the queued positions until ctx ends, and then once more.
+func (w *writer) run(ctx context.Context) {
+	ticker := time.NewTicker(writeInterval)
+	defer ticker.Stop()
+	for isLast := false; !isLast; {
+		wanted := w.rounds.wanted
+		if w.isFailing {
+			wanted = nil // Callers must not cause more retries.
+		}
+		select {
+		case <-ticker.C:
+		case <-wanted:
+		case <-ctx.Done():
+			isLast = true
+		}
+		w.report(w.rounds.perform(func() error { return w.writeAll(context.WithoutCancel(ctx)) }))
+	}
+}
+
+// report counts failed writes, and logs when they begin and end.
+func (w *writer) report(err error) {
+	if err != nil {
+		w.stats.writeErrors.Add(1)
+	}
+	switch {
+	case err != nil && !w.isFailing:
+		w.cfg.Log.Warn("cannot save the positions of devices; they may get messages again", "err", err)
+	case err == nil && w.isFailing:
+		w.cfg.Log.Info("the positions of devices are saved again")
+	}
+	w.isFailing = err != nil
+}
+
+// writeAll writes all queued positions. After a failure, it queues the rest again.
+func (w *writer) writeAll(ctx context.Context) (err error) {
+	w.mu.Lock()
+	taken := w.pending
+	w.pending, w.writing = nil, taken
+	w.mu.Unlock()
+
+	// Positions that need a check take longer, so they must not delay the others.
+	checked, unchecked, now := make([]update, 0, len(taken)), []update(nil), w.cfg.Now()
+	for at, p := range taken {
+		if w.registry.isChecked(at, now) {
+			checked = append(checked, update{at, p})
+		} else {
+			unchecked = append(unchecked, update{at, p})
+		}
+	}
+	writeBatches := func(updates []update, write func(context.Context, []update) error) {
+		for batch := range slices.Chunk(updates, batchSize) {
+			if err == nil {
+				ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
+				err = write(ctx, batch)
+				cancel()
+			}
+			if err != nil {
+				w.requeue(batch)
+			}
+		}
+	}
+	writeBatches(checked, w.write)
+	writeBatches(unchecked, w.checkAndWrite)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.writing = nil
+	return err
+}
+
+func (w *writer) requeue(batch []update) {
+	for _, u := range batch {
+		w.add(u.slot, u.position)
+	}
+}
+
+// write writes positions that are known to be registered.
+func (w *writer) write(ctx context.Context, batch []update) error {
+	items, expires := make([]store.Item, len(batch)), w.cfg.Now().Add(w.cfg.Limits().Keep)
+	for i, u := range batch {
+		items[i] = newItem(u.slot, u.position, expires)
+	}
+	return w.cfg.Store.PutItems(ctx, items)
+}
+
+// checkAndWrite writes positions, and registers those that are not in the store.
+func (w *writer) checkAndWrite(ctx context.Context, batch []update) error {
+	isStored := make([]bool, len(batch))
+	err := parallel.Each(len(batch), maxStoreCalls, func(i int) error {
+		u := &batch[i]
+		owned, err := w.registry.loadOwned(ctx, u.slot)
+		if err != nil {
+			return err
+		}
+		if r, ok := owned[u.holder]; ok {
+			isStored[i], u.position = true, r.merge(u.position)
+			return nil
+		}
+		if err = w.registry.register(ctx, u.slot, u.position, len(owned) == 0); errors.Is(err, errNoRoom) {
+			w.stats.dropped.Add(1)
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var items []store.Item
+	now := w.cfg.Now()
+	for i, u := range batch {
+		if isStored[i] {
+			items = w.registry.appendItems(items, u.slot, u.position, now)
+			w.registry.markChecked(u.slot, now)
+		}
+	}
+	return w.cfg.Store.PutItems(ctx, items)
+}
