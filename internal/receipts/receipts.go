@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"gopush/internal/auth"
 	"gopush/internal/cluster"
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -115,7 +116,7 @@ func (s *Service) HolderOf(user string, pass message.VerifiedToken, device strin
 	switch {
 	case user != "":
 		return message.Holder{User: user, Device: device}, nil
-	case pass.Proof() == message.TokenProof:
+	case auth.IsRegistered(pass): // A JWT is replaced when it expires, so it identifies nobody.
 		return message.Holder{Token: pass.Tag(), Device: device}, nil
 	}
 	return message.Holder{}, message.ErrAnonymous
