@@ -61,6 +61,8 @@ type Config struct {
 	// consumers or pending entries to the store. It returns an error to refuse the write. It does
 	// not block. If AdmitGroupWrite is nil, these writes are always allowed.
 	AdmitGroupWrite func() error
+	// Receipts is told what clients with a user or token acknowledge with XACK. It may be nil.
+	Receipts Receipts
 
 	Limits   func() Limits
 	NodeInfo func() NodeInfo // returns the values for INFO and CONFIG GET

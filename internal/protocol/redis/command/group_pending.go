@@ -15,6 +15,8 @@ func xack(c *call) {
 		return
 	}
 	ids, ok := parseMessageIDs(c.args[3:])
+	receipts := c.server.cfg.Receipts
+	holder, hasHolder := c.holderOf(&g)
 	c.schedule(func(ctx context.Context, r *reply) {
 		switch {
 		case !ok:
@@ -25,6 +27,9 @@ func xack(c *call) {
 			n, err := g.groups.Ack(ctx, g.key, g.group, ids...)
 			if isMissing(err) {
 				n, err = 0, nil
+			}
+			if hasHolder && n > 0 && err == nil {
+				receipts.Confirm(g.key, holder, g.highestAcknowledged(ctx, ids, n))
 			}
 			r.intOrError(n, err)
 		}

@@ -1,0 +1,53 @@
+package command
+
+import (
+	"context"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// Receipts keeps the positions of devices. *receipts.Service implements it, and documents the
+// methods. They do not block.
+type Receipts interface {
+	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
+	Confirm(key string, h message.Holder, id int64)
+}
+
+// holderOf returns the holder whose position an XACK for the group g moves. The group's name is the
+// device. ok is false for backends and anonymous clients, which have no position.
+func (c *call) holderOf(g *groupRef) (h message.Holder, ok bool) {
+	receipts := c.server.cfg.Receipts
+	if receipts == nil || len(c.session.keyring()) == 0 {
+		return h, false
+	}
+	var pass message.VerifiedToken
+	if o := c.session.keyring().entry(g.key); o != nil {
+		pass = o.pass
+	}
+	device := g.group
+	if message.CheckDevice(device) != nil {
+		device = message.DefaultDevice
+	}
+	h, err := receipts.HolderOf(c.session.Identity().User, pass, device)
+	return h, err == nil
+}
+
+// highestAcknowledged returns the highest of the IDs of an XACK, of which the given number were
+// pending. The store does not say which ones, so IDs above the key's last message are left out. The
+// result is 0 if that cannot be done.
+func (g *groupRef) highestAcknowledged(ctx context.Context, ids []int64, pending int) (highest int64) {
+	if pending == len(ids) {
+		return slices.Max(ids)
+	}
+	infos, err := g.keys.Infos(ctx, []string{g.key})
+	if err != nil {
+		return 0
+	}
+	for _, id := range ids {
+		if id <= infos[0].Last {
+			highest = max(highest, id)
+		}
+	}
+	return highest
+}
