@@ -136,7 +136,8 @@ func (b *batch) body() batchBody {
 	for n, i := range b.remaining {
 		push := &b.pushes[i]
 		items[n] = batchItem{
-			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), Expire: push.expireSeconds(), IdempotencyKey: push.IdempotencyKey,
+			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), IdempotencyKey: push.IdempotencyKey,
+			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter),
 		}
 	}
 	return batchBody{items}
@@ -151,6 +152,7 @@ type batchItem struct {
 	Key            string `json:"key"`
 	Base64         string `json:"base64"` // base64 preserves arbitrary bytes
 	Expire         *int64 `json:"expire,omitempty"`
+	WakeAfter      *int64 `json:"wake_after,omitempty"`
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 }
 

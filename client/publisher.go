@@ -26,6 +26,10 @@ const maxResponseBytes = 64 << 20
 // clients that are connected when it is pushed.
 const LiveOnly time.Duration = -1
 
+// NoWake is the WakeAfter value for a message that wakes nobody, even if its namespace sets
+// wake_after.
+const NoWake time.Duration = -1
+
 // PublisherConfig describes the server to push to. The zero value selects a node on this machine
 // with default settings.
 type PublisherConfig struct {
@@ -136,6 +140,10 @@ type Push struct {
 	IdempotencyKey string
 	// Once disables retries for this push.
 	Once bool
+	// WakeAfter is the time within which users must acknowledge the message, rounded up to whole
+	// seconds. For those who do not, the backend gets the event message.unacknowledged, and browsers
+	// get a Web Push notification. Zero means the wake_after of the key's namespace. See also NoWake.
+	WakeAfter time.Duration
 }
 
 // PushOption is an option of Publisher.Push.
@@ -146,6 +154,9 @@ func Expire(d time.Duration) PushOption { return func(p *Push) { p.Expire = d } 
 
 // IdempotencyKey sets the idempotency key of a push, see Push.IdempotencyKey.
 func IdempotencyKey(key string) PushOption { return func(p *Push) { p.IdempotencyKey = key } }
+
+// WakeAfter sets the time within which users must acknowledge a message, see Push.WakeAfter.
+func WakeAfter(d time.Duration) PushOption { return func(p *Push) { p.WakeAfter = d } }
 
 // Once disables retries for a push, see Push.Once.
 func Once() PushOption { return func(p *Push) { p.Once = true } }
@@ -214,14 +225,14 @@ func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context
 	return p.retry(ctx, try)
 }
 
-// expireSeconds returns Expire in whole seconds, as the server expects it, or nil for the server's
-// default.
-func (p *Push) expireSeconds() *int64 {
-	if p.Expire == 0 {
+// wholeSeconds rounds Push.Expire or Push.WakeAfter up to seconds, as the server expects them. It
+// returns nil for the server's default.
+func wholeSeconds(d time.Duration) *int64 {
+	if d == 0 {
 		return nil
 	}
-	s := int64(max(0, p.Expire) / time.Second)
-	if p.Expire%time.Second > 0 {
+	s := int64(max(0, d) / time.Second)
+	if d%time.Second > 0 {
 		s++
 	}
 	return &s
@@ -240,9 +251,14 @@ func withKey(u *url.URL, key string) *url.URL {
 
 func pushURL(base *url.URL, push *Push) *url.URL {
 	u := withKey(pushEndpoint(base), push.Key)
-	if s := push.expireSeconds(); s != nil {
-		u.RawQuery = "expire=" + strconv.FormatInt(*s, 10)
+	var parameters []string
+	if s := wholeSeconds(push.Expire); s != nil {
+		parameters = append(parameters, "expire="+strconv.FormatInt(*s, 10))
 	}
+	if s := wholeSeconds(push.WakeAfter); s != nil {
+		parameters = append(parameters, "wake_after="+strconv.FormatInt(*s, 10))
+	}
+	u.RawQuery = strings.Join(parameters, "&")
 	return u
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -30,6 +31,7 @@ type appender struct {
 	// returned. They may still store their messages.
 	abandoned     atomic.Int32
 	inlineBuffers sync.Pool // contains *inlineBuffers; used if Config.Instant is set
+	deadlines     Deadlines // nil if messages get no deadlines
 }
 
 // start starts the appender goroutines.
@@ -75,7 +77,8 @@ const minAppendDivisor = 4
 type batch struct {
 	keys       []keyBatch
 	entries    []store.Entry
-	oldestPush time.Time // arrival time of the oldest push to be stored
+	deadlines  []message.Deadline // of the entries that have one
+	oldestPush time.Time          // arrival time of the oldest push to be stored
 	bytes      int
 	timer      appendTimer
 
@@ -99,10 +102,11 @@ func (b *batch) reset(isRetained bool) {
 	clear(b.keys)
 	b.keys = b.keys[:0]
 	if isRetained || cap(b.entries) > maxSpareEntries {
-		b.entries = nil
+		b.entries, b.deadlines = nil, nil
 	}
 	clear(b.entries)
-	b.entries = b.entries[:0]
+	clear(b.deadlines)
+	b.entries, b.deadlines = b.entries[:0], b.deadlines[:0]
 }
 
 // keyBatch is the part of a batch that belongs to one channel.
@@ -150,9 +154,9 @@ func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 		w.location = h.table.locate(c)
 		h.Flush(a.buildKeyBatch(h, b, w))
 	}
-	if entries := b.entries; len(entries) > 0 {
+	if entries, deadlines := b.entries, b.deadlines; len(entries) > 0 {
 		ctx := b.beginAppend(h) // from here on, another appender may take over b
-		results := h.cfg.Store.Append(ctx, entries)
+		results := a.store(ctx, h.cfg.Store, entries, deadlines)
 		if !b.endAppend(ctx) {
 			a.abandoned.Add(-1)
 			return false

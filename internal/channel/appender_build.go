@@ -125,6 +125,9 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored in
 			Meta: meta,
 		},
 	})
+	if p.wakeAfter > 0 {
+		b.deadlines = append(b.deadlines, message.Deadline{Key: p.push.Key, ID: p.id, Delay: p.wakeAfter})
+	}
 	if p.arrived.Before(b.oldestPush) {
 		b.oldestPush = p.arrived
 	}

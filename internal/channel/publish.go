@@ -24,12 +24,13 @@ var errNoIDBelowUnknown = fmt.Errorf("%w: the store does not say whether a messa
 
 // pendingPush is a push in progress.
 type pendingPush struct {
-	call     *call
-	push     *message.Push    // belongs to the caller of Start or Publish, which must not modify it
-	receipt  *message.Receipt // points into call.receipts
-	previous *pendingPush     // previous push to this key in the same Start or Publish call, or nil
-	arrived  time.Time        // when the push was added to the channel's queue
-	id       int64            // message ID; 0 until it is assigned
+	call      *call
+	push      *message.Push    // belongs to the caller of Start or Publish, which must not modify it
+	receipt   *message.Receipt // points into call.receipts
+	previous  *pendingPush     // previous push to this key in the same Start or Publish call, or nil
+	arrived   time.Time        // when the push was added to the channel's queue
+	id        int64            // message ID; 0 until it is assigned
+	wakeAfter time.Duration    // the time until the message's deadline, or 0 if it has none
 	// isForPatternsOnly means that the message goes only to clients that subscribe to a pattern
 	// that matches the key. It is set only for a message that needs no storing and got its ID while
 	// the key itself had no subscribers. Such an ID ignores the key's other IDs, and may be out of
@@ -106,7 +107,11 @@ func (h *Hub) startPushes(c *call, pushes []message.Push) (posted SinkSet) {
 
 // startPush emits p if that is possible at once, and otherwise queues it.
 func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
-	if err := h.limits.checkPush(p.push); err != nil {
+	err := h.limits.checkPush(p.push)
+	if err == nil {
+		err = h.appender.setDelay(p)
+	}
+	if err != nil {
 		p.fail(err)
 		return 0
 	}

@@ -21,6 +21,7 @@ type Namespace struct {
 	MaxStored *int      `example:"10000" min:"1" max:"16777216" help:"Maximum number of stored messages per key, instead of max_stored_per_key."`
 	Expire    *Duration `example:"30d" min:"0s" max:"36500d" help:"How long a message is stored if its push does not specify this, instead of default_expire. With 0s, such a message is not stored."`
 	Recovery  *string   `example:"stream" oneof:"stream,cache" help:"What a subscriber gets first when it resumes: all messages that it has missed (stream, the default), or only the newest one (cache)."`
+	WakeAfter *Duration `example:"30s" min:"0s" max:"30d" help:"Time within which a user must acknowledge a stored message. Otherwise the backend gets the event message.unacknowledged, and browsers get a Web Push notification. With 0s, the default, nobody is woken."`
 
 	SlowConsumers      *string `example:"close" oneof:"close,drop,latest" help:"Policy for connections that read too slowly, as in the slow_consumers setting."`
 	ClientPublishRate  *int    `example:"10" min:"0" max:"1000000" help:"Maximum number of messages per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
@@ -61,6 +62,7 @@ func (n *Namespace) convert() namespace.Namespace {
 		MaxStored:     valueOrZero(n.MaxStored),
 		Expire:        (*time.Duration)(n.Expire),
 		Cache:         convertIfSet(n.Recovery, func(mode string) bool { return mode == "cache" }),
+		WakeAfter:     (*time.Duration)(n.WakeAfter),
 		SlowConsumers: convertIfSet(n.SlowConsumers, parseSlowPolicy),
 		PublishRate:   n.ClientPublishRate,
 		PublishBytes:  convertIfSet(n.ClientPublishBytes, func(b Bytes) int { return int(b) }),

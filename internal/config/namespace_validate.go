@@ -25,6 +25,9 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 		if expire := time.Duration(valueOrZero(n.Expire)); expire > 0 && expire < time.Second {
 			add(label+": expire", "must be 1s or more, or 0s for messages that are not stored")
 		}
+		if wakeAfter := time.Duration(valueOrZero(n.WakeAfter)); wakeAfter > 0 && wakeAfter < time.Second {
+			add(label+": wake_after", "must be 1s or more, or 0s to wake nobody")
+		}
 	}
 }
 
@@ -44,6 +47,12 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		}
 		if valueOrZero(n.KeyEvents) && !c.HasEvents() {
 			add("key_events has no effect while events are off; set events = true or webhook.url")
+		}
+		if valueOrZero(n.WakeAfter) > 0 && !c.HasEvents() {
+			add("wake_after has nothing to notify; set webhook.url or events = true, or turn on Web Push")
+		}
+		if p.WakeAfter > 0 && p.WakeAfter >= p.Expire && (n.WakeAfter != nil || valueOrZero(n.Expire) > 0) {
+			add("messages expire before wake_after has passed, so only pushes with their own, longer expire wake anybody")
 		}
 		if problem := c.describeEmptyClass(&n); problem != "" {
 			add(problem)

@@ -62,6 +62,9 @@ type Push struct {
 	IDs     IDRange // range in which the message ID must lie; zero lets the node choose the ID
 	Trim    Trim    // old messages to remove when this message is stored; zero means none
 	Meta    *Meta   // the sender and tags; nil if there are none
+	// WakeAfter is the time within which users must acknowledge the message, or they are woken. With
+	// 0, the key's namespace decides. See also NoWake.
+	WakeAfter time.Duration
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.

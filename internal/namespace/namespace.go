@@ -31,6 +31,7 @@ type Namespace struct {
 	MaxStored int
 	Expire    *time.Duration
 	Cache     *bool
+	WakeAfter *time.Duration
 
 	SlowConsumers             *SlowPolicy
 	PublishRate, PublishBytes *int

@@ -32,6 +32,10 @@ type Policy struct {
 	// messages that it has missed.
 	Cache bool
 
+	// WakeAfter is the time within which users must acknowledge a stored message, or they are woken.
+	// 0 means that only pushes with their own wake_after wake anybody.
+	WakeAfter time.Duration
+
 	SlowConsumers SlowPolicy
 	PublishLimits PublishLimits
 }
@@ -81,6 +85,7 @@ func (p *Policy) apply(n *Namespace) {
 	override(&p.JoinLeave, n.JoinLeave)
 	override(&p.KeyEvents, n.KeyEvents)
 	override(&p.Cache, n.Cache)
+	override(&p.WakeAfter, n.WakeAfter)
 	override(&p.SlowConsumers, n.SlowConsumers)
 	override(&p.PublishLimits.Rate, n.PublishRate)
 	override(&p.PublishLimits.Bytes, n.PublishBytes)

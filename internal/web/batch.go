@@ -28,6 +28,9 @@ type batchItem struct {
 	// Expire is the message's lifetime in seconds. If it is absent, the key's namespace or
 	// default_expire decides.
 	Expire *uint32 `json:"expire"`
+	// WakeAfter is the time in seconds within which users must acknowledge the message. If it is
+	// absent, the key's namespace decides.
+	WakeAfter *uint32 `json:"wake_after"`
 	// IdemKey is the message's idempotency key. If it is absent, one is derived from the request's
 	// Idempotency-Key header.
 	IdemKey *string `json:"idempotency_key"`
@@ -187,6 +190,9 @@ func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys [
 	p = message.Push{Payload: payload, Text: m.Base64 == nil, IdemKey: itemKey}
 	if m.Expire != nil {
 		p.Expire = time.Duration(*m.Expire) * time.Second
+	}
+	if m.WakeAfter != nil {
+		p.WakeAfter = wakeAfter(*m.WakeAfter)
 	}
 	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr)
 }

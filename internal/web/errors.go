@@ -73,6 +73,8 @@ func toError(err error) *Error {
 		p.Status, p.Code = http.StatusBadRequest, "bad_key"
 	case errors.Is(err, message.ErrIdemKey):
 		p.Status, p.Code = http.StatusBadRequest, "bad_idempotency_key"
+	case errors.Is(err, message.ErrWakeAfter):
+		p.Status, p.Code = http.StatusBadRequest, "bad_wake_after"
 	case errors.Is(err, auth.ErrRegister):
 		p.Status, p.Code = http.StatusBadRequest, "bad_token"
 	case errors.Is(err, message.ErrToken):

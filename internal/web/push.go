@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"net/http"
 	"strconv"
-	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/wire/http1"
@@ -39,7 +38,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err != nil {
 		return nil, nil, err
 	}
-	q, err := ParseQuery(r, "expire")
+	q, err := ParseQuery(r, "expire", "wake_after")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,6 +52,11 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		s.Namespaces.For(key).SetExpire(&push)
 	} else if push.Expire, err = parseExpire(q.Get("expire")); err != nil {
 		return nil, nil, err
+	}
+	if q.Has("wake_after") {
+		if push.WakeAfter, err = parseWakeAfter(q.Get("wake_after")); err != nil {
+			return nil, nil, err
+		}
 	}
 	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
@@ -75,17 +79,12 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 
 // parsePushInLoop is like readPush, for a request that the gateway's event loop has read without
 // net/http. It returns nil, leaving the request to net/http, if the request is unusual or invalid.
-// The query may have only the parameter "expire".
 func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
-	var expire time.Duration
-	if len(r.Query) > 0 {
-		seconds, found := bytes.CutPrefix(r.Query, []byte("expire="))
-		requested, err := parseExpire(string(seconds))
-		if !found || err != nil {
-			return nil
-		}
-		expire = requested
+	var push message.Push
+	hasExpire, ok := parseOptionsInLoop(r.Query, &push)
+	if !ok {
+		return nil
 	}
 	key, ok := l.decodeKey(encoded)
 	idempotencyKey, idempotencyOK := readIdempotencyKeyInLoop(r)
@@ -96,11 +95,34 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	if !plain {
 		return nil
 	}
-	pushes := []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: text, Expire: expire, IdemKey: idempotencyKey}}
-	if len(r.Query) == 0 {
-		s.Namespaces.For(key).SetExpire(&pushes[0])
+	push.Key, push.Payload, push.Text, push.IdemKey = key, bytes.Clone(r.Body), text, idempotencyKey
+	if !hasExpire {
+		s.Namespaces.For(key).SetExpire(&push)
 	}
-	return pushes
+	return []message.Push{push}
+}
+
+// parseOptionsInLoop sets the fields of push that the parameters "expire" and "wake_after" give. ok
+// is false if the query has anything else.
+func parseOptionsInLoop(query []byte, push *message.Push) (hasExpire, ok bool) {
+	for len(query) > 0 {
+		var pair []byte
+		var err error
+		pair, query, _ = bytes.Cut(query, []byte("&"))
+		switch name, value, _ := bytes.Cut(pair, []byte("=")); {
+		case string(name) == "expire" && !hasExpire:
+			push.Expire, err = parseExpire(string(value))
+			hasExpire = true
+		case string(name) == "wake_after" && push.WakeAfter == 0:
+			push.WakeAfter, err = parseWakeAfter(string(value))
+		default:
+			return false, false
+		}
+		if err != nil {
+			return false, false
+		}
+	}
+	return hasExpire, true
 }
 
 func (l *listener) appendPushResponse(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {

@@ -27,6 +27,7 @@ type acceptedConn struct {
 	in        input          // Only the reading goroutine uses this group of fields.
 	call      []message.Push // pushes received so far for a Publish call that is not complete yet
 	nextMeta  nextMeta
+	nextWake  time.Duration   // WakeAfter of the next push
 	callBytes int             // approximate memory size of the incomplete call, in bytes
 	calls     uint64          // number of Publish calls received from the peer
 	posted    channel.SinkSet // sinks that need a flush
@@ -201,6 +202,8 @@ func (a *acceptedConn) handleBuffered() error {
 		switch string(args[0]) {
 		case "PUSH":
 			err = a.handlePush(args[1:])
+		case "WAKE":
+			err = a.handleWake(args[1:])
 		case "META":
 			err = a.nextMeta.set(args[1:])
 		default:

@@ -62,6 +62,8 @@
 //	    Apply a forwarded push; never forward it again. Answer: receipts.
 //	META DATA                         (feature "users")
 //	    The sender and tags of the next PUSH, as message.Meta encodes them.
+//	WAKE NANOSECONDS                  (feature "users")
+//	    The wake_after of the next PUSH. With 0, its message gets no deadline.
 //	FOLLOW KEY MID
 //	    Send all messages of KEY. This node has emitted those up to MID.
 //	    Answer: followed or refused.

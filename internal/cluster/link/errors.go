@@ -31,7 +31,7 @@ type errorCode struct {
 }
 
 // errorCodes returns all error codes of the protocol.
-func errorCodes() [12]errorCode {
+func errorCodes() [13]errorCode {
 	return [...]errorCode{
 		{"UNAVAILABLE", message.ErrUnavailable},
 		{"UNKNOWN", message.ErrUnknown},
@@ -39,6 +39,7 @@ func errorCodes() [12]errorCode {
 		{"TOOLARGE", message.ErrTooLarge},
 		{"KEY", message.ErrKey},
 		{"IDEM", message.ErrIdemKey},
+		{"WAKE", message.ErrWakeAfter},
 		{"MIDAHEAD", message.ErrIDAhead},
 		{"MID", message.ErrIDTooLow},
 		{"WRONGNODE", message.ErrWrongNode},

@@ -15,6 +15,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 		return malformedError("PUSH")
 	}
 	p.Meta = a.nextMeta.take()
+	p.WakeAfter, a.nextWake = a.nextWake, 0
 	if more || a.call != nil {
 		a.call = append(a.call, p)
 		if a.callBytes += p.Size() + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {

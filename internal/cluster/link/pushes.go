@@ -11,6 +11,7 @@ func (d *dialledConn) addPush(p *message.Push, more bool) {
 	if p.Meta != nil && d.acceptsMeta.Load() {
 		d.queue.addMeta(commandFrame, p.Meta)
 	}
+	d.addWakeAfter(p)
 	n := countOptions(p, more)
 	b := d.queue.reserve(len(p.Key) + frameBytes)
 	b = resp.AppendArray(b, 3+n)

@@ -1,0 +1,68 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Deadlines keeps the deadlines by which messages must be acknowledged.
+type Deadlines interface {
+	// Delay returns the time until the deadline of p's message, or 0 if it gets none. An error makes
+	// the push fail. Delay must not block.
+	Delay(p *message.Push) (time.Duration, error)
+	// SaveDeadlines stores deadlines durably. It may reorder the slice.
+	SaveDeadlines(ctx context.Context, deadlines []message.Deadline) error
+}
+
+// SetDeadlines makes the hub store deadlines in d. It must be called before the first push.
+func (h *Hub) SetDeadlines(d Deadlines) { h.appender.deadlines = d }
+
+// setDelay decides whether the message of p gets a deadline.
+func (a *appender) setDelay(p *pendingPush) (err error) {
+	if a.deadlines != nil && (p.isStored() || p.push.WakeAfter > 0) {
+		p.wakeAfter, err = a.deadlines.Delay(p.push)
+	}
+	return err
+}
+
+// store stores the deadlines and then the entries, and returns a result for each entry. In this
+// order, no crash can leave a message without its deadline. A deadline without a message is harmless.
+func (a *appender) store(ctx context.Context, s store.Store, entries []store.Entry, deadlines []message.Deadline) []error {
+	if len(deadlines) == 0 {
+		return s.Append(ctx, entries)
+	}
+	err := a.deadlines.SaveDeadlines(ctx, deadlines)
+	if err == nil {
+		return s.Append(ctx, entries)
+	}
+	failed := map[string]bool{}
+	for _, d := range deadlines {
+		failed[d.Key] = true
+	}
+	return appendExcept(ctx, s, entries, failed, fmt.Errorf("%w: the deadline for wake_after was not saved: %v", store.ErrUnavailable, err))
+}
+
+// appendExcept appends the entries whose keys have not failed. The result of the others is err.
+func appendExcept(ctx context.Context, s store.Store, entries []store.Entry, failed map[string]bool, err error) []error {
+	results := slices.Repeat([]error{err}, len(entries))
+	others := slices.DeleteFunc(slices.Clone(entries), func(e store.Entry) bool { return failed[e.Key] })
+	if len(others) == 0 {
+		return results
+	}
+	stored, next := s.Append(ctx, others), 0
+	for i := range entries {
+		if failed[entries[i].Key] {
+			continue
+		}
+		if results[i] = stored[next]; results[i] == nil {
+			entries[i].Prev = others[next].Prev
+		}
+		next++
+	}
+	return results
+}

@@ -1,0 +1,189 @@
+package wake
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"gopush/internal/events"
+	"gopush/internal/message"
+	"gopush/internal/parallel"
+	"gopush/internal/store"
+)
+
+const (
+	// maxScanItems is the most items that one scan reads.
+	maxScanItems = 512
+	// A page ends with the item that takes it to pageDeadlines.
+	pageDeadlines = 1024
+	// pageTimeouts is the time for one page, in multiples of store_timeout.
+	pageTimeouts = 10
+	// maxMisses is how often the leader looks again for a message that it has not found, after 2, 4,
+	// 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow append
+	// may also store it after its deadline.
+	maxMisses = 5
+)
+
+// watchDeadlines acts on the deadlines that are due, until ctx ends.
+func (s *Service) watchDeadlines(ctx context.Context) {
+	for failures := 0; ctx.Err() == nil; {
+		if !s.cfg.IsLeader() {
+			s.Stats.noteIdle()
+			s.scanner.start = ""
+			sleep(ctx, pollInterval)
+			continue
+		}
+		pause, err := s.handleDue(ctx)
+		if err == nil || ctx.Err() != nil {
+			failures = 0
+			s.Stats.failure.Store(nil)
+			sleep(ctx, pause)
+			continue
+		}
+		s.Stats.noteFailure(err)
+		if failures++; failures&(failures-1) == 0 {
+			s.cfg.Log.Warn("wake-ups are delayed", "err", err, "failures", failures)
+		}
+		sleep(ctx, pollInterval)
+	}
+}
+
+// handleDue acts on the first deadlines that are due. It returns the time until the next call.
+func (s *Service) handleDue(ctx context.Context) (pause time.Duration, err error) {
+	scanCtx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
+	defer cancel()
+	items, pause, err := s.scanner.scan(scanCtx, s.cfg.Now(), maxScanItems)
+	if err != nil {
+		return 0, fmt.Errorf("read deadlines: %w", err)
+	}
+	if len(items) == maxScanItems {
+		pause = 0
+	}
+	for len(items) > 0 && s.cfg.IsLeader() {
+		s.Stats.noteWaiting(s.cfg.Now().Sub(dueTime(&items[0])))
+		p := s.readPage(items)
+		if err := s.handlePage(ctx, p); err != nil {
+			return 0, err
+		}
+		items = items[len(p.items):]
+	}
+	if pause > 0 {
+		s.Stats.noteIdle()
+	}
+	return pause, nil
+}
+
+// A page has deadlines that are handled together.
+type page struct {
+	items []store.Item
+	keys  map[string][]dueDeadline
+}
+
+type dueDeadline struct {
+	message.Deadline
+	misses int // how often the message was not found
+}
+
+// readPage returns a page of the first items.
+func (s *Service) readPage(items []store.Item) *page {
+	p := &page{keys: map[string][]dueDeadline{}}
+	for i, total := 0, 0; i < len(items) && total < pageDeadlines; i++ {
+		misses, deadlines, err := decodeDeadlines(items[i].Value)
+		if err != nil {
+			s.cfg.Log.Error("stored deadlines cannot be read, and are dropped", "err", err)
+		}
+		for _, d := range deadlines {
+			p.keys[d.Key] = append(p.keys[d.Key], dueDeadline{d, misses})
+		}
+		p.items, total = items[:i+1], total+len(deadlines)
+	}
+	return p
+}
+
+// handlePage decides about the deadlines of p, stores the outcome, and then removes the deadlines.
+// It is safe to repeat after a failure at any point.
+func (s *Service) handlePage(ctx context.Context, p *page) error {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeouts*s.cfg.StoreTimeout)
+	defer cancel()
+	decisions, err := s.decideAll(ctx, p)
+	if err != nil {
+		return err
+	}
+	var out outcome
+	for i := range decisions {
+		out.add(s, &decisions[i])
+	}
+	if err := s.cfg.Store.PutItems(ctx, out.records); err != nil {
+		return fmt.Errorf("record wake-ups: %w", err)
+	}
+	s.Stats.WakeUps.Add(int64(len(out.records)))
+	if len(out.events) > 0 {
+		if err := s.cfg.AppendEvents(ctx, out.events...); err != nil {
+			return err
+		}
+	}
+	if err := s.notify(ctx, out.notifications); err != nil {
+		return err
+	}
+	if err := s.cfg.Store.PutItems(ctx, s.postpone(out.missing)); err != nil {
+		return fmt.Errorf("postpone deadlines: %w", err)
+	}
+	if err := s.cfg.Store.DeleteItems(ctx, p.items); err != nil {
+		return fmt.Errorf("remove deadlines: %w", err)
+	}
+	return nil
+}
+
+func (s *Service) decideAll(ctx context.Context, p *page) ([]decision, error) {
+	keys := slices.Sorted(maps.Keys(p.keys))
+	positions, err := s.cfg.Positions(ctx, keys)
+	if err != nil {
+		return nil, fmt.Errorf("read positions: %w", err)
+	}
+	decisions := make([]decision, len(keys))
+	return decisions, parallel.Each(len(keys), s.cfg.Readers, func(i int) error {
+		deadlines := p.keys[keys[i]]
+		slices.SortFunc(deadlines, func(a, b dueDeadline) int { return cmp.Compare(a.ID, b.ID) })
+		return decisions[i].decide(ctx, s, deadlines, positions[i])
+	})
+}
+
+// An outcome collects what must be stored for the decisions of a page.
+type outcome struct {
+	records       []store.Item
+	notifications []*wakeUp
+	events        []events.Event
+	missing       [maxMisses][]message.Deadline // indexed by the number of earlier misses
+}
+
+func (o *outcome) add(s *Service, d *decision) {
+	for _, w := range d.wakeUps {
+		if !w.isRepeat {
+			o.records = append(o.records, w.item())
+		}
+		if w.EventID != "" && s.cfg.AppendEvents != nil {
+			o.events = append(o.events, w.event())
+		}
+		if len(w.subscribers) > 0 {
+			o.notifications = append(o.notifications, w)
+		}
+	}
+	for _, m := range d.missing {
+		if m.misses < maxMisses {
+			o.missing[m.misses] = append(o.missing[m.misses], m.Deadline)
+		}
+	}
+}
+
+// postpone returns the items with which the leader looks for missing messages again.
+func (s *Service) postpone(missing [maxMisses][]message.Deadline) (items []store.Item) {
+	for misses, deadlines := range missing {
+		for part := range slices.Chunk(deadlines, maxItemDeadlines) {
+			items = append(items, deadlineItem(s.cfg.Now().Add(2*time.Second<<misses), misses+1, part))
+		}
+	}
+	return items
+}

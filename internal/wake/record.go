@@ -1,0 +1,149 @@
+package wake
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Retention is how long records and results are kept.
+const Retention = 24 * time.Hour
+
+// Record says that users were woken for a message. A wake-up of many users has several records.
+type Record struct {
+	Key     string    `json:"-"`
+	Message int64     `json:"m"` // the ID of the message whose deadline has passed
+	Last    int64     `json:"l"` // the users are not woken again for the messages up to this ID
+	Time    time.Time `json:"t"`
+	// Users is sorted and not empty. The user "" stands for the clients without a user.
+	Users   []string `json:"u"`
+	EventID string   `json:"e,omitempty"` // empty if the backend gets no event
+
+	bound int64  // the result of coverBound
+	part  string // distinguishes the records of one message
+}
+
+// The records of all keys are spread over a fixed number of sets. A set for each key would take more
+// memory in Redis, and a single set would burden one server of a Redis Cluster.
+const recordSets = 64
+
+func setOf(kind, key string) string {
+	return "wake:" + kind + ":" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(key))%recordSets))
+}
+
+// nameOf returns the beginning of the names of items that belong to a key and a number. A key has no
+// control characters, so the names of one key are adjacent, and are ordered by the number.
+func nameOf(key string, n int64) string { return key + "\x00" + sortable(n) }
+
+// item returns r as an item. If two leaders record the same wake-up, the store keeps the record that
+// covers fewer messages, because the backend may have got the event of either leader.
+func (r *Record) item() store.Item {
+	value, _ := json.Marshal(r) // A Record can always be encoded.
+	return store.Item{
+		Set: setOf("records", r.Key), Name: nameOf(r.Key, r.bound) + sortable(r.Message) + r.part,
+		Version: r.bound - r.Last, Value: value, Expires: r.Time.Add(Retention),
+	}
+}
+
+// listRecords returns the first records of key that may cover the message with the given ID or a
+// later message.
+func (s *Service) listRecords(ctx context.Context, key string, id int64, limit int) ([]Record, error) {
+	items, err := s.cfg.Store.ListItems(ctx, setOf("records", key), nameOf(key, id), key+"\x01", limit)
+	var records []Record
+	for _, it := range items {
+		r, partAt := Record{Key: key}, len(nameOf(key, 0))+len(sortable(0))
+		if json.Unmarshal(it.Value, &r) == nil && len(r.Users) > 0 && len(it.Name) >= partAt {
+			r.bound, r.part = r.Last+it.Version, it.Name[partAt:]
+			records = append(records, r)
+		}
+	}
+	return records, err
+}
+
+// Result is what a receiver has answered to the latest attempt to notify it.
+type Result struct {
+	// Receiver names the receiver for operators, such as "webhook" or the host of a push service. It
+	// must not contain a secret.
+	Receiver string
+	User     string
+	Target   string    // distinguishes the subscriptions of a user; may be empty
+	Time     time.Time // when the attempt was made; zero if that is not known
+	Status   int       // the HTTP status, or 0 if there was none or it is not known
+	Error    string    // empty if the receiver has accepted the notification
+}
+
+// AddResults stores the results of notifications about a message. A result replaces an earlier one
+// with the same User and Target.
+func (s *Service) AddResults(ctx context.Context, key string, id int64, results ...Result) error {
+	items := make([]store.Item, len(results))
+	for i, r := range results {
+		value, err := json.Marshal(r)
+		if err != nil {
+			return err
+		}
+		items[i] = store.Item{
+			Set: setOf("results", key), Name: nameOf(key, id) + r.User + "\x00" + r.Target,
+			Value: value, Expires: s.cfg.Now().Add(Retention),
+		}
+	}
+	return s.cfg.Store.PutItems(ctx, items)
+}
+
+// Report describes a wake-up for operators.
+type Report struct {
+	Record
+	// Webhook is what the webhook has answered. It is nil if there is no webhook or no event, if the
+	// event still waits for its first attempt, and if the event was not found.
+	Webhook *Result
+	// IsEventWaiting means that the event is stored, and the webhook has not accepted it yet.
+	IsEventWaiting bool
+	Results        []Result // the results that the notifier has added for the users of the record
+}
+
+// These constants limit the work of Reports.
+const (
+	maxReportRecords = 1024
+	maxReports       = 32
+	maxReportResults = 1000
+)
+
+// Reports returns the wake-ups of the last 24 hours that cover messages of key with
+// from <= ID <= to, oldest first. A wake-up covers the IDs from its Message to its Last. If there
+// are many wake-ups, Reports leaves out the oldest. It works on any node.
+func (s *Service) Reports(ctx context.Context, key string, from, to int64) (reports []Report, err error) {
+	records, err := s.listRecords(ctx, key, max(from, 0), maxReportRecords)
+	if err != nil {
+		return nil, fmt.Errorf("read the wake-ups of %q: %w", key, err)
+	}
+	records = slices.DeleteFunc(records, func(r Record) bool { return r.Message > to || r.Last < from })
+	for _, r := range records[max(0, len(records)-maxReports):] {
+		report := Report{Record: r}
+		if report.Results, err = s.readResults(ctx, &r); err == nil {
+			err = s.addWebhookResult(ctx, &report)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the results of the wake-up for %s: %w", message.FormatID(r.Message), err)
+		}
+		reports = append(reports, report)
+	}
+	return reports, nil
+}
+
+func (s *Service) readResults(ctx context.Context, r *Record) (results []Result, err error) {
+	prefix := nameOf(r.Key, r.Message)
+	items, err := s.cfg.Store.ListItems(ctx, setOf("results", r.Key), prefix+r.Users[0], prefix+r.Users[len(r.Users)-1]+"\x01", maxReportResults)
+	for _, it := range items {
+		var result Result
+		if json.Unmarshal(it.Value, &result) == nil {
+			results = append(results, result)
+		}
+	}
+	return results, err
+}

@@ -1,0 +1,77 @@
+package wake
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// overdueAfter is how long a deadline may wait for the leader before that is a problem.
+const overdueAfter = 15 * time.Second
+
+// Stats has the counters and the state of a Service.
+type Stats struct {
+	Deadlines, WakeUps, Failures atomic.Int64
+
+	// waitingSince is when the oldest deadline that is known to wait was due, or nil.
+	waitingSince atomic.Pointer[time.Time]
+	failure      atomic.Pointer[error] // the error of the last attempt, or nil
+}
+
+func (s *Stats) noteIdle() {
+	s.waitingSince.Store(nil)
+	s.failure.Store(nil)
+}
+
+func (s *Stats) noteWaiting(d time.Duration) { s.waitingSince.Store(new(time.Now().Add(-d))) }
+
+// noteFailure records a failure. If the deadlines cannot even be read, the node assumes that some
+// are due, unless it has never seen any.
+func (s *Stats) noteFailure(err error) {
+	s.Failures.Add(1)
+	s.failure.Store(&err)
+	if s.Deadlines.Load()+s.WakeUps.Load() > 0 {
+		s.waitingSince.CompareAndSwap(nil, new(time.Now()))
+	}
+}
+
+func (s *Stats) lag() time.Duration {
+	if since := s.waitingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
+// Err returns an error with the cause if deadlines are overdue, and otherwise nil.
+func (s *Stats) Err() error {
+	lag := s.lag().Round(time.Second)
+	switch failure := s.failure.Load(); {
+	case lag < overdueAfter:
+		return nil
+	case failure != nil:
+		return *failure
+	}
+	return fmt.Errorf("the node is still working on deadlines that were due %v ago", lag)
+}
+
+// Register registers the metrics.
+func (s *Stats) Register(reg prometheus.Registerer) {
+	counter := func(name, help string, value *atomic.Int64) {
+		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value.Load()) }))
+	}
+	gauge := func(name, help string, value func() float64) {
+		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+	}
+	counter("gopush_wake_deadlines_total", "Deadlines that this node has stored for messages with wake_after.", &s.Deadlines)
+	counter("gopush_wake_ups_total", "Wake-ups that this node has decided on. One wake-up has up to 1,000 users.", &s.WakeUps)
+	counter("gopush_wake_failures_total", "Failed attempts to handle deadlines. The node tries again.", &s.Failures)
+	gauge("gopush_wake_lag_seconds", "For how long the oldest deadline that is not handled yet has been due. Only the node that handles deadlines reports more than 0.", func() float64 { return s.lag().Seconds() })
+	gauge("gopush_wake_overdue", "1 if deadlines have been due for 15 seconds without being handled.", func() float64 {
+		if s.Err() != nil {
+			return 1
+		}
+		return 0
+	})
+}
