@@ -48,9 +48,10 @@ func (e *entry) append(dst []byte) []byte {
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
 		rest = e.appendStartID(rest)
-		rest = appendUser(rest, e.user)
+		rest = appendNames(rest, e.user, e.device)
 	case kindAdditional:
 		rest = e.appendStartID(rest)
+		rest = appendNames(rest, e.device)
 	case kindEnd:
 		rest = append(rest, e.reason)
 		rest = binary.AppendUvarint(rest, uint64(e.connectedSeconds))
@@ -67,7 +68,7 @@ func (e *entry) append(dst []byte) []byte {
 		rest = binary.BigEndian.AppendUint32(rest, e.token)
 		rest = appendAddress(rest, e.address)
 		rest = binary.AppendUvarint(rest, uint64(e.spanMillis))
-		rest = appendUser(rest, e.user)
+		rest = appendNames(rest, e.user)
 	case kindNodeStart:
 		rest = binary.AppendUvarint(rest, uint64(e.lastAlive))
 	case kindRead:
@@ -75,21 +76,24 @@ func (e *entry) append(dst []byte) []byte {
 		rest = appendAddress(rest, e.address)
 		rest = e.appendStartID(rest)
 		rest = e.appendID(rest, e.sent)
-		rest = appendUser(rest, e.user)
+		rest = appendNames(rest, e.user)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(rest)+len(e.positions)))
 	return append(append(dst, rest...), e.positions...)
 }
 
-// maxEntrySize is an upper bound for the size of an entry without positions and user.
+// maxEntrySize is an upper bound for the size of an entry without positions and names.
 const maxEntrySize = 96
 
-// appendUser appends the length of user and its bytes, or nothing if user is empty.
-func appendUser(dst []byte, user string) []byte {
-	if user == "" {
-		return dst
+// appendNames appends the length and the bytes of each name. It omits empty names at the end.
+func appendNames(dst []byte, names ...string) []byte {
+	for len(names) > 0 && names[len(names)-1] == "" {
+		names = names[:len(names)-1]
 	}
-	return append(append(dst, byte(len(user))), user...)
+	for _, name := range names {
+		dst = append(append(dst, byte(len(name))), name...)
+	}
+	return dst
 }
 
 func (e *entry) appendStartID(dst []byte) []byte {
@@ -194,9 +198,9 @@ func parseEntry(b []byte) (e entry, err error) {
 	switch e.kind {
 	case kindBegin:
 		e.protocol, e.token, e.address = r.byte(), r.uint32(), r.address()
-		e.startID, e.user = e.readStartID(&r), r.user()
+		e.startID, e.user, e.device = e.readStartID(&r), r.name(), r.name()
 	case kindAdditional:
-		e.startID = e.readStartID(&r)
+		e.startID, e.device = e.readStartID(&r), r.name()
 	case kindEnd:
 		e.reason, e.connectedSeconds, e.unsent = r.byte(), uint32(r.uvarint()), uint32(r.uvarint())
 		e.unacknowledged = int64(r.uvarint()) - 1
@@ -211,14 +215,14 @@ func parseEntry(b []byte) (e entry, err error) {
 		if len(r.b) > 0 { // the first version did not write this field
 			e.spanMillis = uint32(r.uvarint())
 		}
-		e.user = r.user()
+		e.user = r.name()
 	case kindNodeStart:
 		if len(r.b) > 0 {
 			e.lastAlive = int64(r.uvarint())
 		}
 	case kindRead:
 		e.protocol, e.address = r.byte(), r.address()
-		e.startID, e.sent, e.user = e.readStartID(&r), e.decodeID(r.varint()), r.user()
+		e.startID, e.sent, e.user = e.readStartID(&r), e.decodeID(r.varint()), r.name()
 	default:
 		return e, errDamaged
 	}
@@ -279,8 +283,8 @@ func (r *decoder) varint() int64 {
 	return v
 }
 
-// user decodes what appendUser has written.
-func (r *decoder) user() string {
+// name decodes one of the names that appendNames has written or omitted.
+func (r *decoder) name() string {
 	if len(r.b) == 0 {
 		return ""
 	}

@@ -18,6 +18,7 @@ type entry struct {
 	address  netip.AddrPort
 	token    uint32
 	user     string // as UserOf returns it
+	device   string // at most message.MaxDeviceBytes
 	startID  int64  // only messages with a higher ID were sent to the subscription
 
 	reason           uint8  // index into reasons

@@ -160,7 +160,7 @@ func assembleRecords(all []entry) (found []*partialRecord) {
 // of the subscription no longer exists.
 func newPartialRecord(e *entry) *partialRecord {
 	r := &partialRecord{firstAt: e.at, hasConnectionEntry: e.kind == kindAdditional}
-	r.Connection, r.From = e.connection, e.startID
+	r.Connection, r.From, r.Device = e.connection, e.startID, e.device
 	r.Began = time.UnixMilli(e.at).UTC()
 	r.Unacknowledged = -1
 	switch {

@@ -37,6 +37,8 @@ type Record struct {
 	Protocol string `json:"speaks"` // the protocol, as in GET /v1/connections
 	// User is the connection's user, as UserOf returns it. It is empty if the user is not known.
 	User string `json:"user,omitempty"`
+	// Device is the device name with which the client subscribed. It may be empty.
+	Device string `json:"device,omitempty"`
 	// Began is the time of the subscription, or of the first refused attempt.
 	Began time.Time `json:"began"`
 	// After is the message ID after which the client resumed, or one of AfterNothing, AfterAll and
@@ -111,7 +113,7 @@ func (r *Record) Continue(now *Record) bool {
 	}
 	before := *r
 	*r = *now
-	r.Began, r.After, r.From = before.Began, before.After, before.From
+	r.Began, r.After, r.From, r.Device = before.Began, before.After, before.From, before.Device
 	if r.Sent == r.From {
 		r.Sent = 0
 	}

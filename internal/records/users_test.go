@@ -74,6 +74,24 @@ func TestUsersAreRecorded(t *testing.T) {
 	}
 }
 
+func TestDevicesAreRecorded(t *testing.T) {
+	t.Parallel()
+	device := strings.Repeat("é", 64)
+	for _, user := range []string{"", strings.Repeat("x", 255)} {
+		s := startStore(t, records.Config{Now: newClock().Now})
+		c := &records.Connection{ID: 1, Address: addrIPv6, User: user}
+		s.Begin(c, &records.Subscription{Key: "a", Device: device})
+		s.BeginMultiKey(c, 0)
+		s.BeginAdditional(c.ID, &records.Subscription{Key: "b", Device: "other"})
+		s.BeginAdditional(c.ID, &records.Subscription{Key: "c"})
+		for key, want := range map[string]string{"a": device, "b": "other", "c": ""} {
+			if found := s.query(key); len(found) != 1 || found[0].Device != want || found[0].User != user {
+				t.Errorf("the records of %q are %+v, want one with the device %q", key, found, want)
+			}
+		}
+	}
+}
+
 func TestManyReadsDoNotKeepConnectionsFromBeingRecorded(t *testing.T) {
 	t.Parallel()
 	s := startStore(t, records.Config{Now: newClock().Now})

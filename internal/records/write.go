@@ -24,6 +24,7 @@ type Connection struct {
 type Subscription struct {
 	Key     string // empty for a pattern, or if the connection has too many keys
 	Token   uint32 // the first 4 bytes of the token's hash, or 0; see TokenOf
+	Device  string // a valid device name, or empty
 	Resumed bool   // the client asked for the stored messages with an ID above From
 	From    int64  // start ID: only messages with a higher ID are sent
 }
@@ -73,7 +74,7 @@ func (s *Store) BeginMultiKey(c *Connection, token uint32) {
 
 func (s *Store) addBegin(c *Connection, sub *Subscription, name uint64) {
 	e := entry{name: name, kind: kindBegin, flags: sub.flags(), connection: c.ID, protocol: indexOf(protocols, c.Protocol), address: c.Address, token: sub.Token, startID: sub.From}
-	e.user = UserOf(c.User)
+	e.user, e.device = UserOf(c.User), sub.Device
 	if c.Proxied {
 		e.flags |= flagProxied
 	}
@@ -82,7 +83,7 @@ func (s *Store) addBegin(c *Connection, sub *Subscription, name uint64) {
 
 // BeginAdditional records that a connection has subscribed to another key.
 func (s *Store) BeginAdditional(connection uint64, sub *Subscription) {
-	s.add(&entry{name: sub.name(), kind: kindAdditional, flags: sub.flags(), connection: connection, startID: sub.From})
+	s.add(&entry{name: sub.name(), kind: kindAdditional, flags: sub.flags(), connection: connection, startID: sub.From, device: sub.Device})
 }
 
 // End records the end of one subscription, or of a connection that has only one.
