@@ -118,6 +118,7 @@ type Config struct {
 	RecordsMaxBytes Bytes    `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`
 	RevocationsKeep Duration `group:"store" default:"30d" min:"1s" max:"36500d" reload:"yes" help:"How long the tokens of a user stay revoked. Set it to at least the lifetime of your longest-lived JWTs. A change applies to later revocations."`
 	LastSeenKeep    Duration `group:"store" default:"30d" min:"0s" max:"36500d" reload:"yes" help:"How long the store remembers when a user was last connected. 0 disables this."`
+	PositionsKeep   Duration `group:"store" default:"90d" min:"1s" max:"36500d" reload:"yes" help:"How long the position of a device, or a read marker, is kept after its last use. A device that returns later gets all stored messages."`
 	DefaultExpire   Duration `group:"store" default:"7d" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire, or if a client publishes it. A namespace can override this."`
 
 	// Redis, the store that the nodes of a cluster share.
@@ -173,6 +174,8 @@ type Config struct {
 	MaxMemoryBytes                Bytes           `group:"limits" default:"0" min:"0" max:"1PiB" reload:"yes" help:"Maximum memory for all connections together, at least 16MiB. Above this limit, the node closes the connections that use the most memory. 0 means a quarter of the available memory."`
 	MaxStoredPerKey               int             `group:"limits" default:"1000" min:"1" max:"16777216" reload:"yes" help:"Maximum number of stored messages per key. Above this limit, the oldest messages are removed. A namespace can override this."`
 	MaxDevicesPerKey              int             `group:"limits" default:"10000" min:"1" max:"16777216" reload:"yes" help:"Maximum number of consumer groups per key, and of consumers per group."`
+	MaxDevicesPerUser             int             `group:"limits" default:"20" min:"1" max:"1000" reload:"yes" help:"Maximum number of devices for which one user or token has a position in one key. A further device replaces the least recently used one."`
+	MaxPositionKeysPerUser        int             `group:"limits" default:"10000" min:"1" max:"100000" reload:"yes" help:"Maximum number of keys in which one user has positions or a read marker. A further key replaces the least recently used one."`
 	IdempotencyWindow             Duration        `group:"limits" default:"1d" min:"1s" max:"30d" reload:"yes" help:"How long a push with an idempotency key can be repeated without storing the message again."`
 	MaxSubscriptionsPerConnection int             `group:"limits" default:"10000" min:"0" reload:"yes" help:"Maximum number of keys and patterns that one connection may subscribe to, or wait for with XREAD. 0 means no limit."`
 	MaxSubscribersPerKey          int             `group:"limits" default:"0" min:"0" reload:"yes" help:"Maximum number of connections to this node that may subscribe to the same key. 0 means no limit."`

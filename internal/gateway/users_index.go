@@ -18,7 +18,7 @@ import (
 type userIndex struct {
 	// These fields are set by init and never change.
 	observer     UserObserver // may be nil
-	clientPrefix string // distinguishes the client IDs of this process from those of others
+	clientPrefix string       // distinguishes the client IDs of this process from those of others
 	clientKey    uint64
 
 	count  atomic.Int64 // number of users

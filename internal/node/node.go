@@ -41,6 +41,7 @@ import (
 	"gopush/internal/protocol/redis"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
+	"gopush/internal/receipts"
 	"gopush/internal/records"
 	"gopush/internal/serverapi"
 	"gopush/internal/users"
@@ -76,6 +77,7 @@ type Node struct {
 	gateway       *gateway.Gateway
 	users         *users.Service
 	presence      *presence.Presence
+	receipts      *receipts.Service
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -136,6 +138,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	n.openRecords(cfg)
+	n.openReceipts(cfg)
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}

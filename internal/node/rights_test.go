@@ -45,6 +45,7 @@ const (
 /v1/keys/{key}/connections  read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/groups       read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/presence     read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}/receipts     read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
 /v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
 /v1/me                      any      (any)    (any)    (any)    (any)

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"time"
+
+	"gopush/internal/config"
+	"gopush/internal/receipts"
+)
+
+// openReceipts creates n.receipts. The gateway needs it, so it is opened before the gateway.
+func (n *Node) openReceipts(cfg *config.Config) {
+	rc := receipts.Config{
+		Node: n.name, Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
+		Limits: func() receipts.Limits {
+			c := n.settings.config()
+			return receipts.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
+		},
+		AdmitNew: func() error { return n.quota.AdmitGroupWrite() }, // n.quota is opened later
+		Now:      n.faults.now(), Log: partLogger(n.log, "receipts"),
+	}
+	if n.member != nil {
+		rc.Cluster = n.member.cluster
+	}
+	n.receipts = receipts.New(rc)
+	n.receipts.RegisterMetrics(n.metrics)
+	n.tasks = append(n.tasks, n.receipts.Run)
+}
