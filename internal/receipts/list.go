@@ -19,6 +19,8 @@ type Query struct {
 	Token uint64 // if set and User is not, only the receipts of the token with this tag are selected
 	After string // Page.Next of the previous page, or empty
 	Limit int    // 0 means MaxPageSize
+	// SkipUnread leaves the unread counts at 0, so that no messages are read.
+	SkipUnread bool
 }
 
 // Page is a part of the receipts of a key. The receipts of one user or token follow each other,
@@ -53,6 +55,9 @@ func (s *Service) List(ctx context.Context, q Query) (Page, error) {
 		if h, ok := parseName(items[i].Name); ok {
 			page.Receipts = append(page.Receipts, newReceipt(h, recordOf(&items[i]).position))
 		}
+	}
+	if q.SkipUnread {
+		return page, nil
 	}
 	return page, s.counter.count(ctx, q.Key, page.Receipts)
 }
