@@ -33,6 +33,11 @@
 // time once, before the first connection, so it also receives messages that are pushed while it is
 // still trying to connect.
 //
+// With Config.Device, the server keeps the position instead, so a program that restarts gets what it
+// has missed without saving anything. After a crash, the messages of the last moments may be
+// delivered again. MarkRead and ReadMarker keep a user's unread count, and Publisher.Receipts tells
+// a backend what has arrived.
+//
 // # What a push promises
 //
 // If Receipt.Stored is true, the message survives a crash of the server. Push gives each stored

@@ -39,6 +39,11 @@ type Config struct {
 	// value is Message.ID, or Message.Mid in decimal. If After is empty, delivery begins now. If it
 	// is "0", delivery begins with the oldest message that the server still has.
 	After string
+	// Device names this installation of the app, such as "phone". The server then keeps its position:
+	// Subscribe acknowledges the messages that the callback has handled, and without After it begins
+	// after the last acknowledged one. A new device gets all stored messages. Token must name a user,
+	// or come from Publisher.CreateToken.
+	Device string
 	// Heartbeat is the time between heartbeats, in whole seconds from 30 s to 24 h. Zero means 30
 	// s. If the server sends nothing for Heartbeat plus 15 s, the connection counts as lost.
 	Heartbeat time.Duration
@@ -72,6 +77,11 @@ type Config struct {
 	// OnGap is called once for each gap. A gap consists of stored messages that expired or were
 	// deleted before this client received them.
 	OnGap func(Gap)
+
+	// OnAckError is called when an acknowledgement for Device has failed. Subscribe tries again, unless
+	// the server has refused it or Subscribe is returning. Unlike the other hooks, OnAckError may run
+	// on another goroutine. It may be nil.
+	OnAckError func(error)
 }
 
 // validate validates c and sets the defaults of its unset fields.
@@ -81,6 +91,9 @@ func (c *Config) validate() error {
 	}
 	if !utf8.ValidString(c.Token) {
 		return errors.New("the token is not UTF-8")
+	}
+	if err := message.CheckDevice(c.Device); err != nil && c.Device != "" {
+		return err
 	}
 	if c.Heartbeat == 0 {
 		c.Heartbeat = minHeartbeat
@@ -113,6 +126,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.OnGap == nil {
 		c.OnGap = func(Gap) {}
+	}
+	if c.OnAckError == nil {
+		c.OnAckError = func(error) {}
 	}
 }
 

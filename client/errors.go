@@ -18,6 +18,9 @@ var (
 	ErrUnknownKey = errors.New("the key has reached max_subscribers_per_key, or no token is registered for it")
 	// ErrRefused means that the server does not accept Config.Key or Config.Heartbeat.
 	ErrRefused = errors.New("subscription refused: the server does not accept this key or heartbeat (settings max_key_bytes and min_heartbeat)")
+	// ErrAnonymous means that the server keeps no position for this client, because Config.Token
+	// neither names a user nor was created by the server. Subscribe returns it if Config.Device is set.
+	ErrAnonymous = errors.New("the server keeps positions only for a token that names a user, or that it has created and checks")
 	// ErrOtherNode means that another node of the cluster owns the key, and that the contacted node
 	// has relay = off. Subscribe retries, because the key may be moving to another node.
 	// Config.OnDisconnect receives the error.

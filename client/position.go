@@ -14,6 +14,19 @@ import (
 // maxTimeResponseBytes limits how many bytes are read of the response to a time request.
 const maxTimeResponseBytes = 4 << 10
 
+// registerDevice makes Config.Device known to the server before the first connection. Delivery then
+// begins after the device's saved position, unless Config.After is set.
+func (s *subscription) registerDevice(ctx context.Context) error {
+	if s.acks == nil || s.isRegistered {
+		return nil
+	}
+	saved, err := s.acks.register(ctx, s.addrIndex)
+	if s.isRegistered = err == nil; s.isRegistered && !s.hasPosition {
+		s.lastID, s.hasPosition = saved, true
+	}
+	return err
+}
+
 // initPosition sets s.lastID, the ID after which delivery begins, from the server's current time.
 // It does nothing if that ID is already known. The server derives message IDs from the same clock,
 // and the IDs of a key only grow. So every message that is pushed later has a higher ID. See

@@ -24,7 +24,8 @@ const (
 //
 //   - ctx ends, with ctx.Err();
 //   - handle returns an error, with that error;
-//   - the server refuses the subscription permanently, with ErrToken, ErrUnknownKey or ErrRefused;
+//   - the server refuses the subscription permanently, with ErrToken, ErrUnknownKey, ErrRefused
+//     or ErrAnonymous;
 //   - cfg is invalid.
 //
 // After any other error, it calls cfg.OnDisconnect and reconnects.
@@ -32,10 +33,16 @@ const (
 // A message counts as delivered when handle returns nil. While handle runs, Subscribe sends
 // heartbeats but reads nothing. If handle is too slow, the server closes the connection. Subscribe
 // then reconnects and receives the stored messages that it missed.
+//
+// With cfg.Device, Subscribe acknowledges delivered messages in the background, and once more before
+// it returns, which can take up to 5 s if the server does not answer.
 func Subscribe(ctx context.Context, cfg Config, handle func(Message) error) error {
 	s, err := newSubscription(cfg, handle)
 	if err != nil {
 		return fmt.Errorf("subscribe: %w", err)
+	}
+	if s.acks != nil {
+		defer s.acks.start(ctx)()
 	}
 	return s.run(ctx)
 }
@@ -45,9 +52,11 @@ type subscription struct {
 	cfg    Config
 	addrs  []address // at least one
 	handle func(Message) error
+	acks   *acknowledger // nil without Config.Device
 
-	addrIndex   int  // index of the current address in addrs
-	hasPosition bool // whether lastID is known
+	isRegistered bool // whether the server knows the device
+	addrIndex    int  // index of the current address in addrs
+	hasPosition  bool // whether lastID is known
 	// ID of the last delivered message; initially the ID after which delivery begins
 	lastID int64
 	// ID at the end of the gap that was reported since the last delivery, or noGap
@@ -66,6 +75,9 @@ func newSubscription(cfg Config, handle func(Message) error) (*subscription, err
 		return nil, err
 	}
 	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, hasPosition: cfg.After != "", reportedGap: noGap, random: rand.N[time.Duration]}
+	if cfg.Device != "" {
+		s.acks = newAcknowledger(&s.cfg, addrs)
+	}
 	if s.hasPosition {
 		if s.lastID, err = message.ParseID(cfg.After); err != nil {
 			return nil, fmt.Errorf("resume after: %w", err)
@@ -113,6 +125,9 @@ func sleep(ctx context.Context, pause time.Duration) error {
 // connect makes one connection and receives messages until the connection ends. It returns how long
 // the connection was subscribed and why it ended.
 func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err error) {
+	if err := s.registerDevice(ctx); err != nil {
+		return 0, err
+	}
 	if err := s.initPosition(ctx); err != nil {
 		return 0, err
 	}
@@ -203,5 +218,8 @@ func (s *subscription) deliver(data []byte) error {
 		return permanentError{err}
 	}
 	s.lastID, s.reportedGap = m.Mid, noGap
+	if s.acks != nil {
+		s.acks.add(&m)
+	}
 	return nil
 }

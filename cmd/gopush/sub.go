@@ -33,11 +33,18 @@ type subCmd struct {
 	Addr      string          `default:"127.0.0.1:6969" placeholder:"ADDR" help:"Public listener of a node: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT (${default}). For a cluster, give several addresses separated by commas. If a node is unreachable, the command tries the next address."`
 	Token     string          `env:"GOPUSH_TOKEN" placeholder:"TOKEN" help:"Token for the keys, if the node requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 	After     string          `placeholder:"ID" help:"Begin after the message with this ID. With 0, begin with the oldest stored message. Default: only new messages."`
+	Device    string          `placeholder:"NAME" help:"Acknowledge each message after printing it, and begin after the last message that this device has acknowledged. A new device gets all stored messages. Needs a token."`
 	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload, and with sender and tags if the message has them."`
 	Count     int             `short:"n" placeholder:"N" help:"Exit after N messages. 0 means no limit."`
 	Heartbeat config.Duration `default:"30s" help:"Time between heartbeats, 30s to 1d."`
 
 	TLS tlsFlags `embed:""`
+}
+
+// printJob is a message that waits to be printed.
+type printJob struct {
+	client.Message
+	done chan<- error // receives the result; has a capacity of 1
 }
 
 // Help returns the text that is printed after the command's description.
@@ -46,6 +53,7 @@ func (*subCmd) Help() string {
 
     gopush sub alice bob
     gopush sub --after 0 --count 10 --json alice
+    GOPUSH_TOKEN=secret gopush sub --device laptop alice
     GOPUSH_TOKEN=secret gopush sub --addr wss://push.example.com alice
 `
 }
@@ -63,7 +71,7 @@ func (s *subCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 		return err
 	}
 	running, stop := context.WithCancelCause(ctx)
-	messages := make(chan client.Message)
+	messages := make(chan printJob)
 	status := log.New(escapeIfTerminal(app.Stderr), "gopush: ", 0)
 	var subscriptions sync.WaitGroup
 	for _, key := range s.Keys {
@@ -76,17 +84,21 @@ func (s *subCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	if ctx.Err() != nil {
 		return nil // An interrupt is a normal way to end the command.
 	}
+	if errors.Is(err, client.ErrAnonymous) {
+		return fmt.Errorf("%w; create one with %s token KEY --user USER, and set the variable GOPUSH_TOKEN to it", err, programName())
+	}
 	return addTokenAdvice(err)
 }
 
 // subscribe sends the messages of key to the channel until ctx ends or the subscription is refused.
-func (s *subCmd) subscribe(ctx context.Context, key string, tlsConfig *tls.Config, messages chan<- client.Message, status *log.Logger) error {
+func (s *subCmd) subscribe(ctx context.Context, key string, tlsConfig *tls.Config, messages chan<- printJob, status *log.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	connected, advised := false, false
 	cfg := client.Config{
 		Addr: s.Addr, Key: key, Token: s.Token, After: s.After, Heartbeat: time.Duration(s.Heartbeat), TLS: tlsConfig,
-		MaxMessageBytes: maxWireBytes,
+		MaxMessageBytes: maxWireBytes, Device: s.Device,
+		OnAckError: func(err error) { status.Printf("%q: %v", key, err) },
 		OnConnect: func(after string) {
 			connected = true
 			status.Printf("subscribed to %q after %s", key, after)
@@ -108,10 +120,11 @@ func (s *subCmd) subscribe(ctx context.Context, key string, tlsConfig *tls.Confi
 			status.Printf("%q: %v; reconnecting in %v", key, err, pause.Round(time.Millisecond))
 		},
 	}
+	printed := make(chan error, 1)
 	err := client.Subscribe(ctx, cfg, func(m client.Message) error {
 		select {
-		case messages <- m:
-			return nil
+		case messages <- printJob{m, printed}:
+			return <-printed // Only a printed message may be acknowledged.
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -132,18 +145,19 @@ func (s *subCmd) diagnoseAddress(ctx context.Context, err error, tlsConfig *tls.
 		return nil
 	}
 	path := "sub"
-	if s.After == "" {
-		path = "1/time/get" // the client asks for the time first
+	if s.After == "" || s.Device != "" {
+		path = "1/time/get" // the client begins with an ordinary HTTP request
 	}
 	return probe{"tcp", path, tlsConfig}.diagnoseAddresses(ctx, s.Addr)
 }
 
 // print writes a line for each message until ctx ends or --count is reached.
-func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan client.Message) error {
+func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan printJob) error {
 	for printed := 0; s.Count <= 0 || printed < s.Count; printed++ {
 		select {
-		case m := <-messages:
-			if _, err := fmt.Fprintln(out, s.formatMessage(m)); err != nil {
+		case job := <-messages:
+			_, err := fmt.Fprintln(out, s.formatMessage(job.Message))
+			if job.done <- err; err != nil {
 				return err
 			}
 		case <-ctx.Done():

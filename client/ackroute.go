@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// ackIdleTimeout is short, so that a quiet subscription has only one connection to the server.
+const ackIdleTimeout = 5 * time.Second
+
+// ackRoute sends requests to /v1/ack/KEY on a public listener. It is safe for concurrent use.
+type ackRoute struct {
+	key, token string
+	caller     Publisher // only its HTTP client is set
+}
+
+func newAckRoute(cfg *Config) *ackRoute {
+	return &ackRoute{key: cfg.Key, token: cfg.Token, caller: Publisher{http: &http.Client{
+		Transport:     &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS.Clone(), IdleConnTimeout: ackIdleTimeout},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       connectTimeout,
+	}}}
+}
+
+func (r *ackRoute) close() { r.caller.http.CloseIdleConnections() }
+
+// call sends one request. It adds the token to query.
+func (r *ackRoute) call(ctx context.Context, a *address, method string, query url.Values) (p Position, err error) {
+	if r.token != "" {
+		query.Set("token", r.token)
+	}
+	u := withKey(a.base.JoinPath("v1/ack"), r.key)
+	u.RawQuery = query.Encode()
+	err = r.caller.call(ctx, request{method: method, url: u, contentType: "application/json"}, &p)
+	if failure, ok := errors.AsType[*url.Error](err); ok {
+		return p, fmt.Errorf("%s: %w", a.host, failure.Err) // The URL contains the token.
+	}
+	refusal, ok := errors.AsType[*Error](err)
+	switch {
+	case !ok:
+	case refusal.Code == "token":
+		err = fmt.Errorf("%w (%w)", ErrToken, err)
+	case refusal.Code == "anonymous":
+		err = ErrAnonymous
+	case refusal.Status == http.StatusNotFound:
+		err = fmt.Errorf("%s keeps no positions: it is not a public listener, or runs a gopush before 0.3.0: %w", a.host, err)
+	}
+	return p, err
+}
+
+// isRefusal reports whether err, an error of ackRoute.call, would be the same on a later attempt
+// and on every node.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return errors.Is(err, ErrAnonymous) || ok && e.Code != "" && (e.Status == http.StatusBadRequest || e.Status == http.StatusForbidden)
+}
+
+// callOnce sends a request to the addresses of cfg in turn, until one of them answers it.
+func callOnce(ctx context.Context, cfg Config, method string, query url.Values) (p Position, err error) {
+	if err := cfg.validate(); err != nil {
+		return p, err
+	}
+	addrs, err := parseAddresses(cfg.Addr)
+	route := newAckRoute(&cfg)
+	defer route.close()
+	for i := range addrs {
+		if p, err = route.call(ctx, &addrs[i], method, query); err == nil || isRefusal(err) {
+			break
+		}
+	}
+	return p, err
+}
