@@ -10,6 +10,7 @@ import (
 	"gopush/internal/admin/health"
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
+	"gopush/internal/wake"
 	"gopush/internal/web"
 )
 
@@ -27,6 +28,7 @@ type monitor struct {
 	gateway  *gateway.Gateway
 	drain    *drain
 	events   *backendEvents
+	wake     *wake.Stats
 }
 
 // Status implements admin.Monitor.

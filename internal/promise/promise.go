@@ -19,4 +19,6 @@ const (
 	// a repeated push is stored once, even after a restart
 	IdempotencyAfterRestart Promise = "memory"
 	Durability              Promise = "sync" // an acknowledged message is on the disk
+	// the deadline of an acknowledged message is in the store, and not only in memory
+	WakeUps Promise = "wake"
 )

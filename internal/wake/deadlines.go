@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/promise"
 	"gopush/internal/store"
 )
 
@@ -31,6 +32,10 @@ func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadlin
 		}
 		items = append(items, deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n]))
 		deadlines = deadlines[n:]
+	}
+	if !promise.WakeUps.IsKept() {
+		time.AfterFunc(dueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.WithoutCancel(ctx), items) })
+		return nil
 	}
 	if err := s.cfg.Store.PutItems(ctx, items); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (s *Service) checkDelay(p *message.Push) error {
 	case p.Expire <= p.WakeAfter:
 		return fmt.Errorf("%w: it is %v, but the message expires after %v; set expire above wake_after", message.ErrWakeAfter, p.WakeAfter, p.Expire)
 	case !s.hasReceiver():
-		return fmt.Errorf("%w: there is nothing to notify; set webhook.url or events = true, or turn on Web Push", message.ErrWakeAfter)
+		return fmt.Errorf("%w: there is nothing to notify; set webhook.url or events = true, or webpush.contact", message.ErrWakeAfter)
 	}
 	if err := s.cfg.RequireNewNodes(); err != nil {
 		return fmt.Errorf("%w: %v", message.ErrWakeAfter, err)
