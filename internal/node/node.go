@@ -45,6 +45,7 @@ import (
 	"gopush/internal/records"
 	"gopush/internal/serverapi"
 	"gopush/internal/users"
+	"gopush/internal/wake"
 	"gopush/internal/web"
 )
 
@@ -78,6 +79,7 @@ type Node struct {
 	users         *users.Service
 	presence      *presence.Presence
 	receipts      *receipts.Service
+	wake          *wake.Service
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -149,6 +151,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain,
 	}
 	n.openEvents(cfg)
+	n.openWake(cfg)
 	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {
