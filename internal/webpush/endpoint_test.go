@@ -1,0 +1,121 @@
+package webpush
+
+import (
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// The names and addresses in this file are only parsed. Requests go to the tests' own servers.
+
+func TestEndpointMustBeOfAnAllowedService(t *testing.T) {
+	t.Parallel()
+	services := parseServices([]string{"well-known", "Push.Example:8443", "own.example:443", "[::1]:9", "*.sub.example", "a.sub.example"})
+	for text, want := range map[string]string{
+		"https://fcm.googleapis.com/fcm/send/a:b":             "fcm.googleapis.com",
+		"HTTPS://FCM.googleapis.com:443/x":                    "fcm.googleapis.com",
+		"https://updates.push.services.mozilla.com/wpush/v2/": "updates.push.services.mozilla.com",
+		"https://web.push.apple.com/Q":                        "*.push.apple.com",
+		"https://wns2-par02p.notify.windows.com/w/?token=%2b": "*.notify.windows.com",
+		"https://push.example:8443/x":                         "push.example:8443",
+		"https://own.example/x":                               "own.example",
+		"https://[::1]:9/x":                                   "[::1]:9",
+		"https://a.sub.example/x":                             "a.sub.example",
+		"https://b.a.sub.example/x":                           "*.sub.example",
+	} {
+		if got, err := services.parseEndpoint(text); err != nil || got.service != want {
+			t.Errorf("%s is of the service %q, %v, want %q", text, got.service, err, want)
+		}
+	}
+	for _, text := range []string{
+		"", "https://", "https:own.example", "https:/own.example", "//own.example/", "http://own.example/", "wss://own.example/", " https://own.example/",
+		"https://u@own.example/", "https://@own.example/", "https://own.example@other.example/", `https://own.example\@other.example/`,
+		"https://other.example#@own.example/", "https://other.example?own.example", "https://other.example/own.example", "https://own.example/#x",
+		"https://own.example.other.example/", "https://xown.example/", "https://x.own.example/", "https://own.example./",
+		"https://own.example:8443/", "https://own.example:/", "https://own.example:0443/", "https://own.example:443:443/", "https://push.example/",
+		"https://sub.example/", "https://.sub.example/", "https://xsub.example/", "https://a..sub.example/", "https://*.sub.example/", "https://b.sub.example:1/",
+		"https://\u212a.sub.example/", "https://%E2%84%AA.sub.example/", "https://[::1%25.sub.example]/", "https://[::1]/", "https://[own.example]/",
+		"https://own.example/a b", "https://own.example/\r\nX: y", "https://own.example/" + strings.Repeat("x", maxEndpointBytes),
+	} {
+		if got, err := services.parseEndpoint(text); err == nil {
+			t.Errorf("%.60q is accepted as %+v", text, got)
+		}
+	}
+}
+
+func FuzzEndpoint(f *testing.F) {
+	f.Add("https://a.sub.example/x?y")
+	f.Add("HTTPS://own.example:443")
+	services := parseServices([]string{"own.example", "*.sub.example"})
+	allowed := regexp.MustCompile(`^https://(own\.example|([a-z0-9-]+\.)+sub\.example)($|[/?])`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if to, err := services.parseEndpoint(text); err == nil && !allowed.MatchString(to.url) {
+			t.Errorf("%q is accepted as %q", text, to.url)
+		}
+	})
+}
+
+func TestOnlyListedHostsMayHavePrivateAddresses(t *testing.T) {
+	t.Parallel()
+	public := "8.8.8.8 [2607:f8b0::1] [::ffff:8.8.8.8] [64:ff9b::808:808]"
+	private := "127.0.0.1 0.0.0.0 0.1.2.3 10.0.0.1 172.16.0.1 192.168.0.1 169.254.0.1 100.64.0.1 192.0.0.1 198.18.0.1 224.0.0.1 255.255.255.255 " +
+		"[::] [::1] [fe80::1%eth0] [fd00::1] [fec0::1] [ff02::1] [::ffff:127.0.0.1] [::7f00:1] [64:ff9b::a00:1] [64:ff9b:1::1] [2002:7f00:1::] [2001::1] name"
+	for _, service := range parseServices([]string{"well-known", "*.sub.example", "own.example"}) {
+		for address := range strings.FieldsSeq(public + " " + private) {
+			want := service.name == "own.example" || strings.Contains(" "+public+" ", " "+address+" ")
+			if err := service.checkAddress(address + ":443"); (err == nil) != want {
+				t.Errorf("%s at %s: %v, want allowed: %v", service.name, address, err, want)
+			}
+		}
+	}
+}
+
+func TestClientChecksAddressAndCertificateAndFollowsNoRedirect(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+	}))
+	defer server.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	send := func(service pushService, roots *x509.CertPool) answer {
+		r, err := http.NewRequest(http.MethodPost, server.URL+"/secret", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := post(t.Context(), newClient(service, roots), r, time.Minute)
+		if a.err == nil || strings.Contains(a.err.Error(), "secret") {
+			t.Fatalf("the error is %v, want one without the endpoint's path", a.err)
+		}
+		return a
+	}
+	if a := send(pushService{}, roots); !errors.Is(a.err, errPrivateAddress) || requests.Load() != 0 {
+		t.Errorf("a service that must be public has got %d requests on loopback: %v", requests.Load(), a.err)
+	}
+	if a := send(pushService{mayBePrivate: true}, x509.NewCertPool()); a.outcome != failed || requests.Load() != 0 {
+		t.Errorf("a service with an unknown certificate has got %d requests: %v", requests.Load(), a.err)
+	}
+	if a := send(pushService{mayBePrivate: true}, roots); a.outcome != refused || requests.Load() != 1 {
+		t.Errorf("a service that redirects has got %d requests: %v", requests.Load(), a.err)
+	}
+}
+
+func TestRetryAfterIsLimited(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]time.Duration{
+		"": 0, "-1": 0, "soon": 0, "120": 2 * time.Minute, "99999999999999999999": maxRetryAfter,
+		"Mon, 01 Jan 2001 00:00:00 GMT": 0, "Fri, 01 Jan 2999 00:00:00 GMT": maxRetryAfter,
+	} {
+		if got := parseRetryAfter(value); got != want {
+			t.Errorf("parseRetryAfter(%q) = %v, want %v", value, got, want)
+		}
+	}
+}

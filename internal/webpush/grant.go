@@ -1,0 +1,115 @@
+package webpush
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"gopush/internal/auth"
+	"gopush/internal/hooks"
+	"gopush/internal/message"
+)
+
+// A notification contains the message, and a subscription lasts much longer than a connection. So
+// the node decides again before each notification whether the client may still read the key.
+
+// grant is what a subscription keeps of the credential with which it was registered. The credential
+// cannot be derived from it.
+type grant struct {
+	User     string `json:"user,omitempty"`
+	IssuedAt int64  `json:"issued_at,omitempty"` // see message.Identity
+	Meta     string `json:"meta,omitempty"`      // for the subscribe hook
+	// TokenHash is set if the credential is a token that gopush has registered.
+	TokenHash []byte `json:"token_hash,omitempty"`
+	// IsKeyJWT means that the credential is a JWT for the key. If it expires, Expires is set.
+	IsKeyJWT bool      `json:"is_key_jwt,omitempty"`
+	Expires  time.Time `json:"expires,omitzero"`
+}
+
+var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
+
+// maxMetaBytes limits the size of a stored subscription.
+const maxMetaBytes = 4 << 10
+
+// newGrant returns the grant for a client that has sent token, and has been admitted to key.
+func (s *Service) newGrant(ctx context.Context, key, token string, pass message.VerifiedToken) (g grant, err error) {
+	if b := pass.Bearer; b != nil {
+		g.User, g.IssuedAt = b.User, b.IssuedAt
+		if len(b.Meta) <= maxMetaBytes {
+			g.Meta = b.Meta
+		}
+	}
+	if pass.Proof() == message.TokenProof {
+		// A pass does not say which kind of token it is from. If in doubt, treat it as a registered
+		// token, which must be found in the store before each notification.
+		if jwt, err := s.cfg.Guard.JWT.Admit(ctx, key, token); err != nil {
+			g.TokenHash = pass.Hash[:]
+		} else if g.IsKeyJWT = true; jwt.RecheckIn > 0 {
+			g.Expires = time.Now().Add(jwt.RecheckIn)
+		}
+	}
+	if g.User == "" && g.TokenHash == nil {
+		return g, errAnonymous
+	}
+	return g, nil
+}
+
+// owner returns the user of g, or else its token.
+func (g *grant) owner() message.Holder {
+	if g.User != "" || len(g.TokenHash) != 32 {
+		return message.Holder{User: g.User}
+	}
+	return message.Holder{Token: message.TagOf([32]byte(g.TokenHash))}
+}
+
+// checkGrant returns an error that wraps message.ErrToken if the client of g has lost its access to
+// key. After any other error, the check must be repeated.
+//
+// It also reports whether the client may see payloads. That is not so if its access depends on a
+// JWT for the key that has expired. Such JWTs usually last for minutes, so the subscription must
+// outlive them, but only the backend knows whether it would issue another.
+func (s *Service) checkGrant(ctx context.Context, key string, g *grant) (maySeePayload bool, err error) {
+	if g.User != "" && s.cfg.Revoked(g.User, g.IssuedAt) {
+		return false, auth.ErrRevoked
+	}
+	if g.TokenHash != nil {
+		if err := s.checkRegisteredToken(ctx, key, g.TokenHash); err != nil {
+			return false, err
+		}
+	}
+	access := s.cfg.Guard.Access()
+	decide := func(proof message.Proof) auth.Verdict {
+		return access.Decide(auth.Request{Action: auth.Subscribe, Key: key, User: g.User, Proof: proof})
+	}
+	proof := message.IdentityProof
+	if g.TokenHash != nil || g.IsKeyJWT && (g.Expires.IsZero() || time.Now().Before(g.Expires)) {
+		proof = message.TokenProof
+	}
+	switch verdict := decide(proof); {
+	case verdict == auth.Allowed:
+		return true, nil
+	case g.IsKeyJWT && decide(message.TokenProof) == auth.Allowed:
+		return false, nil
+	case verdict == auth.AskBackend:
+		identity := message.VerifiedToken{Bearer: &message.Bearer{Identity: message.Identity{User: g.User}, Meta: g.Meta}}
+		_, _, err := s.cfg.Guard.AskSubscribe(ctx, hooks.Caller{Transport: "webpush"}, key, "", identity)
+		return err == nil, err
+	default:
+		return false, verdict.Err()
+	}
+}
+
+var errTokenGone = fmt.Errorf("%w: it was revoked or has expired", message.ErrToken)
+
+// checkRegisteredToken does not renew the token, because the client is not using it.
+func (s *Service) checkRegisteredToken(ctx context.Context, key string, hash []byte) error {
+	if len(hash) != 32 {
+		return errTokenGone
+	}
+	_, expires, found, err := s.cfg.Store.Token(ctx, key, [32]byte(hash))
+	if err == nil && (!found || !time.Now().Before(expires)) {
+		return errTokenGone
+	}
+	return err
+}

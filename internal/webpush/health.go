@@ -1,0 +1,93 @@
+package webpush
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+)
+
+// health decides whether a push service is failing. A service is failing from a failed request
+// until it accepts one, or until no request is repeated any more.
+type health struct {
+	log *slog.Logger
+
+	mu       sync.Mutex
+	failures int // consecutive requests that have failed or were refused
+	cause    error
+	until    time.Time // when the failure is forgotten
+}
+
+const (
+	// minRefusals is how many refusals in a row count as a failure of the service. A single refusal is
+	// more likely the fault of a subscription.
+	minRefusals = 3
+	// retryMargin is added to the time at which a failed request is expected to be repeated.
+	retryMargin = time.Minute
+)
+
+// note records an answer. The parameter "backoff" is the least wait before a failed request is
+// repeated, and hasWildcard means that clients choose the first part of the service's host.
+func (h *health) note(a answer, hasWildcard bool, backoff time.Duration) {
+	if dns, ok := errors.AsType[*net.DNSError](a.err); ok && dns.IsNotFound && hasWildcard {
+		return // A client may have invented the host.
+	}
+	h.mu.Lock()
+	before := h.failures
+	switch a.outcome {
+	case accepted, gone:
+		h.failures, h.cause = 0, nil
+	case failed:
+		h.failures++
+		h.failFor(a.err, min(max(2*backoff, a.retryAfter), 2*maxBackoff)+retryMargin)
+	case refused:
+		if h.failures++; h.failures >= minRefusals {
+			h.failFor(a.err, 2*maxBackoff)
+		}
+	}
+	failures := h.failures
+	h.mu.Unlock()
+	switch {
+	case failures == 0 && before > 0:
+		h.log.Info("a push service accepts notifications again", "failures", before)
+	case failures > 0 && failures&(failures-1) == 0: // Log the first failures, and then ever fewer.
+		h.log.Warn("a push service has not accepted a notification", "err", a.err, "failures", failures)
+	}
+}
+
+// failFor marks the service as failing for at least the given time. The caller holds h.mu.
+func (h *health) failFor(cause error, d time.Duration) {
+	if until := time.Now().Add(d); h.cause == nil || until.After(h.until) {
+		h.until = until
+	}
+	h.cause = cause
+}
+
+func (h *health) reset() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failures, h.cause = 0, nil
+}
+
+// err returns why the service is failing, or nil.
+func (h *health) err() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Now().After(h.until) {
+		return nil
+	}
+	return h.cause
+}
+
+// Err returns why a push service is failing, or nil if none is. It is nil on all nodes but the
+// leader.
+func (s *Service) Err() (err error) {
+	for _, service := range s.services {
+		if q := s.queues[service.name]; q != nil {
+			err = cmp.Or(err, q.health.err())
+		}
+	}
+	return err
+}

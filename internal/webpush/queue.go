@@ -1,0 +1,103 @@
+package webpush
+
+import (
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/store"
+)
+
+// A queue holds the jobs of one push service, in the order in which they are due.
+type queue struct {
+	service pushService
+	set     string
+	client  *http.Client
+	added   chan struct{} // capacity 1; signals that this node has added jobs
+	health  health
+	// oldestDue is when the job that waits for a worker was due, in Unix milliseconds, or 0.
+	oldestDue atomic.Int64
+
+	// Only runQueue uses the following fields.
+	active map[string]bool // the names of the jobs in progress
+	ended  chan string     // receives such a name when its worker has ended
+}
+
+const (
+	// maxActiveJobs is the most jobs of one queue that are in progress. The others wait in the store.
+	maxActiveJobs = 128
+	// pollInterval is how often the leader looks for jobs that have become due.
+	pollInterval = time.Second
+)
+
+func newQueue(service pushService, roots *x509.CertPool, log *slog.Logger) *queue {
+	return &queue{
+		service: service, set: "webpush:queue:" + service.name, client: newClient(service, roots), added: make(chan struct{}, 1),
+		health: health{log: log.With("service", service.name)}, active: map[string]bool{}, ended: make(chan string, maxActiveJobs),
+	}
+}
+
+func (q *queue) signal() {
+	select {
+	case q.added <- struct{}{}:
+	default: // A signal is already pending.
+	}
+}
+
+// runQueue works on the jobs of q while this node is the leader. It returns when ctx and all its
+// workers have ended.
+func (s *Service) runQueue(ctx context.Context, q *queue) {
+	defer q.client.CloseIdleConnections()
+	for from := ""; ctx.Err() == nil; {
+		if from = s.startJobs(ctx, q, from); from == "" {
+			q.oldestDue.Store(0)
+			sleep(ctx, pollInterval, q.added)
+		}
+	}
+	for range q.active {
+		<-q.ended
+	}
+}
+
+// startJobs starts a page of the jobs that are due, beginning at the given name. It waits while all
+// workers are busy. It returns the name at which the next page begins, or "" if there is none.
+func (s *Service) startJobs(ctx context.Context, q *queue, from string) (next string) {
+	if !s.cfg.IsLeader() {
+		q.health.reset()
+		return ""
+	}
+	// A name must not leave q.active between the read and the filter below, or a job that has just
+	// ended would be started again.
+	for len(q.ended) > 0 {
+		delete(q.active, <-q.ended)
+	}
+	readCtx, cancel := s.withStoreTimeout(ctx)
+	defer cancel()
+	items, err := s.cfg.Store.ListItems(readCtx, q.set, from, endOfPrefix(timeName(time.Now())), pageSize)
+	if err != nil {
+		s.noteError(ctx, err)
+		return ""
+	}
+	if len(items) == pageSize {
+		next = store.NameAfter(items[pageSize-1].Name)
+	}
+	for _, it := range slices.DeleteFunc(items, func(it store.Item) bool { return q.active[it.Name] }) {
+		if len(q.active) == maxActiveJobs {
+			q.oldestDue.Store(parseTimeName(it.Name))
+			delete(q.active, <-q.ended)
+		}
+		if ctx.Err() != nil || !s.cfg.IsLeader() {
+			return ""
+		}
+		q.active[it.Name] = true
+		go func() {
+			sleep(ctx, s.work(ctx, q, it), nil)
+			q.ended <- it.Name
+		}()
+	}
+	return next
+}

@@ -1,0 +1,99 @@
+package webpush
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// dropReason says why a notification was not sent. It is a label of a metric.
+type dropReason string
+
+const (
+	acknowledged   dropReason = "acknowledged"
+	replaced       dropReason = "replaced"
+	unsubscribed   dropReason = "unsubscribed"
+	forbidden      dropReason = "forbidden"
+	unknownService dropReason = "service"
+)
+
+type stats struct {
+	requests      *prometheus.CounterVec
+	dropped       *prometheus.CounterVec
+	registrations prometheus.Counter
+	errors        prometheus.Counter
+	errorLogged   *atomic.Int64 // when an error was last logged, in Unix seconds
+}
+
+func newStats() stats {
+	return stats{
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "gopush_webpush_requests_total",
+			Help: "Requests to push services, by service and outcome: accepted, gone (the subscription was removed), refused (not repeated) or failed (repeated later).",
+		}, []string{"service", "outcome"}),
+		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "gopush_webpush_dropped_total",
+			Help: "Web Push notifications that were not sent, by reason: acknowledged (or deleted), replaced (by a newer one), unsubscribed, forbidden (the client has lost its access) or service (not in webpush.services).",
+		}, []string{"reason"}),
+		registrations: prometheus.NewCounter(prometheus.CounterOpts{Name: "gopush_webpush_registrations_total", Help: "Web Push subscriptions that were registered or renewed."}),
+		errors: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "gopush_webpush_errors_total", Help: "Errors of the store or of the subscribe hook while the node was sending Web Push notifications.",
+		}),
+		errorLogged: new(atomic.Int64),
+	}
+}
+
+func (s *stats) countRequest(service pushService, o outcome) {
+	s.requests.WithLabelValues(service.name, string(o)).Inc()
+}
+
+func (s *stats) countDropped(reason dropReason, count int) {
+	s.dropped.WithLabelValues(string(reason)).Add(float64(count))
+}
+
+// noteError counts an error of the store or of a hook, and logs at most one a minute. It ignores
+// nil, and errors after ctx was canceled.
+func (s *Service) noteError(ctx context.Context, err error) {
+	if err == nil || ctx.Err() == context.Canceled {
+		return
+	}
+	s.stats.errors.Inc()
+	if last, now := s.stats.errorLogged.Load(), time.Now().Unix(); now-last >= 60 && s.stats.errorLogged.CompareAndSwap(last, now) {
+		s.cfg.Log.Warn("Web Push notifications are delayed", "err", err)
+	}
+}
+
+// RegisterMetrics registers the metrics of s with reg.
+func (s *Service) RegisterMetrics(reg prometheus.Registerer) {
+	for _, service := range s.services {
+		for _, o := range []outcome{accepted, gone, refused, failed} {
+			s.stats.requests.WithLabelValues(service.name, string(o))
+		}
+	}
+	for _, reason := range []dropReason{acknowledged, replaced, unsubscribed, forbidden, unknownService} {
+		s.stats.countDropped(reason, 0)
+	}
+	failing := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "gopush_webpush_failing", Help: "1 if this node sends Web Push notifications and a push service does not accept them, otherwise 0.",
+	}, func() float64 {
+		if s.Err() != nil {
+			return 1
+		}
+		return 0
+	})
+	lag := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "gopush_webpush_lag_seconds", Help: "How long the oldest Web Push notification has waited because too many requests to its push service are in progress.",
+	}, s.lagSeconds)
+	reg.MustRegister(s.stats.requests, s.stats.dropped, s.stats.registrations, s.stats.errors, failing, lag)
+}
+
+func (s *Service) lagSeconds() (lag float64) {
+	for _, q := range s.queues {
+		if due := q.oldestDue.Load(); due != 0 {
+			lag = max(lag, time.Since(time.UnixMilli(due)).Seconds())
+		}
+	}
+	return lag
+}

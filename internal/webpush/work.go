@@ -1,0 +1,228 @@
+package webpush
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strings"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/wake"
+)
+
+const (
+	// The wait after a failure doubles from minBackoff to maxBackoff.
+	minBackoff = time.Second
+	maxBackoff = 5 * time.Minute
+	// restAfterFailure keeps a worker busy after a failure. It limits a push service that is down to
+	// maxActiveJobs requests a second, however many jobs are due.
+	restAfterFailure = time.Second
+	// restAfterStoreError delays the next attempt of a job that could not be removed from its queue.
+	restAfterStoreError = 10 * time.Second
+)
+
+// work makes one attempt of the job in an item, and then removes the item. It returns how long the
+// worker should rest.
+func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.Duration) {
+	var j job
+	var next []store.Item
+	if json.Unmarshal(it.Value, &j) != nil || len(j.Subscription) != subscriptionIDBytes {
+		s.cfg.Log.Error("a stored Web Push notification is damaged, and is dropped")
+	} else if next = s.attempt(ctx, q, &j); len(next) > 0 && ctx.Err() != nil {
+		return 0 // The node is stopping, which is not a failure of the job.
+	}
+	// A node that is stopping completes these writes, so that the notification is not sent again.
+	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
+	defer cancel()
+	if err := s.cfg.Store.PutItems(writeCtx, next); err != nil {
+		s.noteError(ctx, err)
+		return restAfterStoreError
+	}
+	if err := s.cfg.Store.DeleteItems(writeCtx, []store.Item{it}); err != nil {
+		s.noteError(ctx, err)
+		return restAfterStoreError
+	}
+	if len(next) > 0 {
+		return restAfterFailure
+	}
+	return 0
+}
+
+// attempt sends the notification of j, if it is still needed. It returns the items with which the
+// job is repeated later, or nothing if the job has ended.
+func (s *Service) attempt(ctx context.Context, q *queue, j *job) []store.Item {
+	readCtx, cancel := context.WithTimeout(ctx, 4*s.cfg.StoreTimeout+maxHookTime)
+	defer cancel()
+	isObsolete, pausedUntil, err := j.readState(readCtx, s.cfg.Store)
+	var sub *subscription
+	switch {
+	case err != nil:
+	case isObsolete:
+		s.stats.countDropped(replaced, 1)
+		return nil
+	case !pausedUntil.IsZero():
+		return []store.Item{j.item(q, pausedUntil.Add(rand.N(minBackoff)))}
+	default:
+		sub, err = s.registry.get(readCtx, j.Key, j.Subscription)
+	}
+	if err != nil {
+		s.noteError(ctx, err)
+		return j.planRetry(q, 0)
+	}
+	if sub == nil {
+		s.stats.countDropped(unsubscribed, 1)
+		return nil
+	}
+	n, err := s.prepare(readCtx, j, sub)
+	switch {
+	case err != nil:
+		return s.handleUnsent(ctx, q, j, sub, err)
+	case n == nil:
+		s.stats.countDropped(acknowledged, 1)
+		return nil
+	}
+	r, err := s.newRequest(readCtx, n)
+	if err != nil {
+		return s.handleUnsent(ctx, q, j, sub, err)
+	}
+	return s.handleAnswer(ctx, q, j, sub, post(ctx, q.client, r, s.cfg.Settings().Timeout))
+}
+
+// maxHookTime is the highest value of the setting hooks.timeout.
+const maxHookTime = time.Minute
+
+// prepare returns the notification for j, or nil if all its messages are acknowledged or deleted.
+func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*notification, error) {
+	to, err := s.services.parseEndpoint(sub.Endpoint)
+	if err != nil {
+		return nil, err
+	}
+	from, err := s.firstUnacknowledged(ctx, j, sub.Grant.owner())
+	if err != nil || from > j.Last {
+		return nil, err
+	}
+	maySeePayload, err := s.checkGrant(ctx, j.Key, &sub.Grant)
+	if err != nil {
+		return nil, err
+	}
+	s.readers <- struct{}{}
+	defer func() { <-s.readers }()
+	readCtx, cancel := s.withStoreTimeout(ctx)
+	defer cancel()
+	found, err := s.cfg.Store.Range(readCtx, j.Key, from, j.Last, false, 1, 0)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return &notification{to: to, keys: sub.Keys, key: j.Key, content: encodeContent(&found[0], maySeePayload), expires: found[0].Expires}, nil
+}
+
+// freshness is how long the decision of package wake is trusted, which spares most jobs a read.
+const freshness = time.Second
+
+// firstUnacknowledged returns the lowest ID of j that the owner has not acknowledged.
+func (s *Service) firstUnacknowledged(ctx context.Context, j *job, owner message.Holder) (int64, error) {
+	// Package wake decides for all tokens together, so a token must always be checked.
+	if owner.User != "" && j.Failures == 0 && time.Since(j.Created) < freshness {
+		return j.First, nil
+	}
+	position, err := s.cfg.Acknowledged(ctx, j.Key, owner)
+	return max(j.First, position+1), err
+}
+
+// encodeContent returns the JSON that the browser gets. It has the payload only if that fits.
+func encodeContent(m *message.Message, withPayload bool) []byte {
+	head := message.AppendKey([]byte(`{"key":`), m.Key)
+	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
+	// A payload shrinks at most by its white space, so a very large one is not worth encoding.
+	if withPayload && len(m.Payload) < 16*maxNotificationBytes {
+		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
+			return whole
+		}
+	}
+	return append(head, '}')
+}
+
+// handleUnsent handles an error that has kept the node from sending a request. It returns what
+// attempt does.
+func (s *Service) handleUnsent(ctx context.Context, q *queue, j *job, sub *subscription, cause error) []store.Item {
+	writeCtx, cancel := s.withStoreTimeout(ctx)
+	defer cancel()
+	switch {
+	case errors.Is(cause, message.ErrToken):
+		s.stats.countDropped(forbidden, 1)
+		s.noteError(ctx, s.registry.remove(writeCtx, sub))
+		s.addResults(writeCtx, j, newResult(sub, answer{err: fmt.Errorf("not sent, and the subscription was removed: %w", cause)}))
+		return nil
+	case errors.Is(cause, errUnknownService), errors.Is(cause, errEndpoint):
+		s.stats.countDropped(unknownService, 1)
+		s.addResults(writeCtx, j, newResult(sub, answer{err: cause}))
+		return nil
+	}
+	s.noteError(ctx, cause)
+	s.addResults(writeCtx, j, newResult(sub, answer{err: fmt.Errorf("not sent yet: %w", cause)}))
+	return j.planRetry(q, 0)
+}
+
+// handleAnswer acts on the answer of a push service. It returns what attempt does.
+func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subscription, a answer) []store.Item {
+	if a.outcome == failed && ctx.Err() != nil {
+		return j.planRetry(q, 0)
+	}
+	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
+	defer cancel()
+	s.stats.countRequest(q.service, a.outcome)
+	q.health.note(a, q.service.isWildcard(), j.backoff())
+	s.addResults(writeCtx, j, newResult(sub, a))
+	switch a.outcome {
+	case failed:
+		return j.planRetry(q, a.retryAfter)
+	case gone:
+		s.noteError(ctx, s.registry.removeOfOwner(writeCtx, sub.id.owner(), sub.id.browser()))
+	default:
+		// If this write fails, a notification may be repeated, but none is lost.
+		s.noteError(ctx, s.cfg.Store.PutItems(writeCtx, []store.Item{j.progressItem(true)}))
+	}
+	return nil
+}
+
+// backoff returns the least wait after the next failure of j.
+func (j *job) backoff() time.Duration { return min(minBackoff<<min(j.Failures, 20), maxBackoff) }
+
+// planRetry counts a failure, and returns the items for the next attempt. The parameter
+// "retryAfter" is the wait that the push service has asked for, or 0.
+func (j *job) planRetry(q *queue, retryAfter time.Duration) []store.Item {
+	now, backoff := time.Now(), j.backoff()
+	j.Failures++
+	items := []store.Item{j.item(q, now.Add(max(backoff, retryAfter)+rand.N(backoff/2)))}
+	if retryAfter > 0 {
+		items = append(items, j.pauseItem(now.Add(retryAfter)))
+	}
+	return items
+}
+
+func newResult(sub *subscription, a answer) wake.Result {
+	r := wake.Result{Receiver: sub.host(), User: sub.Grant.User, Target: string(sub.id), Time: time.Now(), Status: a.status}
+	if a.err != nil {
+		r.Error = a.err.Error()
+	}
+	return r
+}
+
+// host returns the host of the subscription's push service. The rest of the endpoint is a secret.
+func (s *subscription) host() string {
+	u, err := url.Parse(s.Endpoint)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(u.Host)
+}
+
+// addResults records results for operators. A job does not depend on that.
+func (s *Service) addResults(ctx context.Context, j *job, results ...wake.Result) {
+	s.noteError(ctx, s.cfg.AddResults(ctx, j.Key, j.First, results...))
+}
