@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/config"
+	"gopush/internal/gateway"
 	"gopush/internal/hooks"
 	"gopush/internal/namespace"
 	"gopush/internal/records"
@@ -37,6 +38,14 @@ func (n *Node) openRecords(cfg *config.Config) {
 	counter("gopush_connection_records_dropped_total",
 		"Connection records that were not written, because more than 5,000 arrived per second or the disk was nearly full. gopush why may not know about these connections.",
 		n.records.Stats.Dropped.Load)
+}
+
+// recordRedisRefusal records that a namespace or the subscribe hook has refused a Redis client. The
+// gateway does not see these refusals. The address of the client is not known.
+func (n *Node) recordRedisRefusal(key, user string, err error) {
+	if n.records != nil {
+		n.records.Refuse(&records.Refusal{Key: key, Protocol: "redis", User: user, Reason: gateway.TokenRefused.String(), Err: err})
+	}
 }
 
 // refusalReason returns the specific reason for a refusal, or "". Namespaces and the setting rules

@@ -37,6 +37,9 @@ type Config struct {
 	// Guard decides which keys a client of a public listener may read. It needs Authorize. If Guard
 	// is nil, a client may read the keys for which Authorize has accepted its token.
 	Guard Guard
+	// Refused is called when a namespace or the subscribe hook has not let a client subscribe to
+	// key. The user may be empty. Refused must not block, and may be nil.
+	Refused func(key, user string, err error)
 	// Revocations returns a number that changes whenever a token is revoked. It is required if
 	// Authorize is set.
 	Revocations func() uint64

@@ -100,6 +100,9 @@ func (c *call) checkGuardedKeys() bool {
 		case auth.AskBackend:
 			questions = append(questions, authorizedKey{key: key, pass: pass})
 		default:
+			if c.command.needs().subscribe && !c.server.cfg.Guard.IsDefault(key) {
+				c.server.reportRefusal(key, c.session.Identity().User, auth.ErrNotAllowed)
+			}
 			c.error(c.noPermissionText())
 			return false
 		}
@@ -112,6 +115,12 @@ func (c *call) checkGuardedKeys() bool {
 		c.session.set(admitted, true)
 	}
 	return true
+}
+
+func (s *Server) reportRefusal(key, user string, err error) {
+	if s.cfg.Refused != nil {
+		s.cfg.Refused(key, user, err)
+	}
 }
 
 // refuseAsked writes the reply to a command that the backend has not allowed.
@@ -140,7 +149,11 @@ func (c *call) scheduleAsk(questions []authorizedKey) {
 	c.step.Ask = func(ctx context.Context, from hooks.Caller) func(*Session) {
 		err := parallel.Each(len(questions), maxConcurrentAsks, func(i int) (err error) {
 			o := &questions[i]
+			user := o.pass.User()
 			o.pass, _, err = server.cfg.Guard.AskSubscribe(ctx, from, o.key, o.token, o.pass)
+			if err != nil {
+				server.reportRefusal(o.key, user, err)
+			}
 			server.setRecheckTime(o)
 			return err
 		})
