@@ -27,6 +27,7 @@ type cli struct {
 	Push        pushCmd          `cmd:"" help:"Push a message, or each line of standard input."`
 	Connections connectionsCmd   `cmd:"" help:"List the connections of clients, the slowest first."`
 	Why         whyCmd           `cmd:"" help:"Explain which clients received a message and when, or why it was not delivered."`
+	Receipts    receiptsCmd      `cmd:"" help:"List how far each user and device has acknowledged and read the messages of a key."`
 	Keys        keysCmd          `cmd:"" help:"List keys, the busiest first."`
 	Top         topCmd           `cmd:"" help:"Show the problems and the load of all nodes, updated continuously."`
 	Health      healthCmd        `cmd:"" help:"Check that a node is ready. Use this as the health check of a container."`

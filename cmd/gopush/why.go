@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ type whyCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*whyCmd) Help() string {
-	return `The command exits with 0 if the message was delivered, and with 1 otherwise.
+	return `The command exits with 0 if the message was delivered, and with 1 otherwise. If clients have saved positions in the key, it also shows for each user and device whether the message was only sent, or was acknowledged or read.
 
     gopush why alice
     gopush why alice 1797964219429-7236
@@ -91,8 +92,8 @@ func isDelivered(outcome string) bool { return outcome == "delivered" || outcome
 
 func (e *explanation) isDelivered() bool { return isDelivered(e.Outcome) }
 
-// print prints the explanation, the advice and the events.
-func (e *explanation) print(out, _ io.Writer) error {
+// print prints the explanation, the advice, the events and the receipts.
+func (e *explanation) print(out, errs io.Writer) error {
 	text := escapeCell(e.Text)
 	if e.Advice != "" {
 		text += "\n" + escapeCell(e.Advice)
@@ -103,8 +104,26 @@ func (e *explanation) print(out, _ io.Writer) error {
 	for _, step := range e.Events {
 		text += "\n" + formatEvent(step)
 	}
-	_, err := fmt.Fprintln(out, text)
-	return err
+	if _, err := fmt.Fprintln(out, text); err != nil || len(e.Receipts) == 0 {
+		return err
+	}
+	return e.printReceipts(out, errs)
+}
+
+// printReceipts prints the state of the message for each user and device.
+func (e *explanation) printReceipts(out, errs io.Writer) error {
+	rows := make([][]string, len(e.Receipts))
+	for i, r := range e.Receipts {
+		rows[i] = []string{formatHolder(r.User, r.Token), cmp.Or(r.Device, "(any)"), r.State, ""}
+		if !r.Time.IsZero() {
+			rows[i][3] = formatTime(r.Time, time.Now())
+		}
+	}
+	fmt.Fprintln(out)
+	if err := printTable(out, []string{"USER", "DEVICE", "STATE", "AT THE LATEST"}, rows); err != nil || !e.MoreReceipts {
+		return err
+	}
+	return printIncompleteNote(errs, nil, "more", "name a user with --user")
 }
 
 // formatTime formats t in local time, with the date unless it is today.
@@ -141,7 +160,11 @@ func (o *outcomes) print(out, errs io.Writer) error {
 		if id, err := message.ParseID(m.ID); err == nil {
 			at = formatTime(message.IDTime(id), time.Now())
 		}
-		fmt.Fprintln(table, strings.Join([]string{escapeCell(m.ID), at, escapeCell(m.Outcome), escapeCell(m.Text)}, "\t"))
+		outcome := m.Outcome
+		if m.Receipt != "" {
+			outcome += " (" + m.Receipt + ")"
+		}
+		fmt.Fprintln(table, strings.Join([]string{escapeCell(m.ID), at, escapeCell(outcome), escapeCell(m.Text)}, "\t"))
 	}
 	if err := table.Flush(); err != nil {
 		return err

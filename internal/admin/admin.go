@@ -30,22 +30,26 @@ import (
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
 	"gopush/internal/namespace"
+	"gopush/internal/receipts"
 	"gopush/internal/records"
 	"gopush/internal/store"
+	"gopush/internal/wake"
 	"gopush/internal/web"
 )
 
 // Config holds the components of a node that the routes for operators use. All fields are required,
 // unless their comments say otherwise.
 type Config struct {
-	Name    string // name of this node
-	Hub     *channel.Hub
-	Gateway *gateway.Gateway
-	Groups  store.Groups
-	Records *records.Store // nil if records_keep = 0
-	Journal *auditlog.Journal
-	Drain   Drain
-	Monitor Monitor
+	Name     string // name of this node
+	Hub      *channel.Hub
+	Gateway  *gateway.Gateway
+	Groups   store.Groups
+	Records  *records.Store // nil if records_keep = 0
+	Receipts *receipts.Service
+	Wake     *wake.Service
+	Journal  *auditlog.Journal
+	Drain    Drain
+	Monitor  Monitor
 
 	Cluster  *cluster.Cluster // nil on a single node
 	Links    *link.Links      // connections to the other nodes; nil on a single node

@@ -13,7 +13,7 @@ import (
 )
 
 // explainer explains the delivery outcomes of messages. It collects the facts for package why:
-// messages and their sizes from the store, connections from the records of all nodes, and deletions
+// messages, positions and wake-ups from the store, connections from the records of all nodes, and deletions
 // from the audit log.
 type explainer struct {
 	cfg     *Config
@@ -40,6 +40,15 @@ type Explanation struct {
 	Events  []Event  `json:"events"`            // oldest event first
 	Similar []string `json:"similar,omitempty"` // keys that the caller may have meant
 	Missing []string `json:"missing"`           // nodes that did not answer
+
+	// Receipt is the step that the message has reached for all recipients: sent, acknowledged or read.
+	// It is empty if the message was not sent to all. Keys without saved positions have neither
+	// Receipt nor Receipts.
+	Receipt           string         `json:"receipt,omitempty"`
+	Receipts          []Receipt      `json:"receipts,omitempty"`
+	MoreReceipts      bool           `json:"more_receipts,omitempty"`
+	Notifications     []Notification `json:"notifications,omitempty"`
+	MoreNotifications bool           `json:"more_notifications,omitempty"`
 }
 
 // Event is something that happened to a message, or to a connection of its key.
@@ -65,6 +74,7 @@ type Outcomes struct {
 type Outcome struct {
 	ID      string `json:"id"`
 	Outcome string `json:"outcome"`
+	Receipt string `json:"receipt,omitempty"` // as in Explanation
 	Text    string `json:"text"`
 }
 
@@ -103,6 +113,9 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if f.Groups, err = e.readGroups(ctx, key, id, id); err != nil {
 		return answer, err
 	}
+	if err := e.addNotifications(ctx, f, id, id); err != nil {
+		return answer, err
+	}
 	found := f.Explain(id)
 	if found.Outcome != why.Delivered && found.Outcome != why.Late && !containsMessage(f.Stored, id) {
 		if err := e.addAbsenceFacts(ctx, f, id); err != nil {
@@ -113,6 +126,8 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	answer = Explanation{
 		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Advice: found.Advice,
 		Events: convertEvents(found.Events), Similar: f.SimilarKeys, Missing: append([]string{}, f.Missing...),
+		Receipt: string(found.State), Receipts: convertReceipts(found.Receipts), MoreReceipts: found.MoreReceipts,
+		Notifications: convertNotifications(found.Notifications), MoreNotifications: found.MoreNotifications,
 	}
 	return answer, nil
 }
@@ -142,10 +157,13 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 		if f.Groups, err = e.readGroups(ctx, key, f.Stored[0].ID, f.Last); err != nil {
 			return list, err
 		}
+		if err := e.addNotifications(ctx, f, f.Stored[0].ID, f.Stored[len(f.Stored)-1].ID); err != nil {
+			return list, err
+		}
 	}
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
 	for i, found := range f.ExplainAll() {
-		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Text: found.Text})
+		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Receipt: string(found.State), Text: found.Text})
 	}
 	slices.Reverse(list.Messages)
 	if len(f.Stored) == 0 {

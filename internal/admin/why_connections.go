@@ -26,6 +26,7 @@ type PastConnections struct {
 type PastConnection struct {
 	Node      string     `json:"node"`
 	User      string     `json:"user"` // "" if the client is anonymous, or was refused before its user was known
+	Device    string     `json:"device,omitempty"`
 	Address   string     `json:"address"`
 	Protocol  string     `json:"speaks"`
 	Connected time.Time  `json:"connected"`
@@ -88,7 +89,7 @@ func (e *explainer) listPastConnections(ctx context.Context, key, user string, l
 
 func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	c := PastConnection{
-		Node: r.Node, User: r.User, Protocol: r.Protocol, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
+		Node: r.Node, User: r.User, Device: r.Device, Protocol: r.Protocol, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
 		ResumedAfter: formatOptionalID(r.After), SentUpTo: formatOptionalID(r.Sent), AcknowledgedUpTo: formatOptionalID(acknowledged), ConfirmedUpTo: formatOptionalID(r.Confirmed),
 	}
 	if r.Address.IsValid() {

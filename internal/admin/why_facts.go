@@ -43,6 +43,9 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 	if err := e.addUserDisconnectCauses(ctx, f.Records); err != nil {
 		return nil, err
 	}
+	if err := e.addPositions(ctx, f, user); err != nil {
+		return nil, err
+	}
 	if len(f.Records) == maxRecords {
 		// The limit maxRecords may have cut off older records, so connections before the oldest
 		// returned record are unknown.

@@ -8,6 +8,7 @@ func (n *Node) openAdmin() {
 	n.gateway.NameProtocols(protocolName)
 	cfg := admin.Config{
 		Name: n.name, Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal,
+		Receipts: n.receipts, Wake: n.wake,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 	}
 	if m := n.member; m != nil {

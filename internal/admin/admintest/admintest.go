@@ -25,7 +25,8 @@ import (
 type fakeCluster struct{ at time.Time }
 
 // TroubledCluster returns a handler that answers GET requests for status, statistics, connections,
-// users, keys, presence, consumer groups, explanations and the audit log with invented data. It needs no API key.
+// users, keys, presence, receipts, Web Push subscriptions, consumer groups, explanations and the audit
+// log with invented data. It needs no API key.
 func TroubledCluster() http.Handler {
 	s := fakeCluster{time.Now().UTC().Truncate(time.Second)}
 	h := web.Admin(web.Config{
@@ -37,6 +38,8 @@ func TroubledCluster() http.Handler {
 			{Pattern: "GET /v1/connections", JSON: s.connections},
 			{Pattern: "GET /v1/users/{user}", JSON: s.user},
 			{Pattern: "GET /v1/keys/{key}/presence", JSON: s.presence},
+			{Pattern: "GET /v1/keys/{key}/receipts", JSON: s.receipts},
+			{Pattern: "GET /v1/keys/{key}/webpush", JSON: s.webPush},
 			{Pattern: "GET /v1/keys", JSON: s.keys},
 			{Pattern: "GET /v1/keys/{key}/groups", JSON: s.groups},
 			{Pattern: "GET /v1/keys/{key}/connections", JSON: s.pastConnections},
@@ -199,7 +202,9 @@ func (s fakeCluster) why(r *http.Request) (any, error) {
 			{Time: s.ago(7 * time.Minute), Node: "n1", Text: "198.51.100.23:51922 closed: no heartbeat for 65 s"},
 			{Time: s.ago(330 * time.Second), Node: "n2", Text: "203.0.113.80:40112 refused: its token had expired"},
 			{Time: s.ago(229 * time.Second), Node: "n3", Text: "203.0.113.80:40388 connected (WebSocket), received it, acknowledged"},
+			{Time: s.ago(200 * time.Second), Text: `a notification for user "bob" has failed, because the webhook answered with status 503`},
 		},
+		Receipts: s.states(),
 	}, nil
 }
 
@@ -208,6 +213,7 @@ func (s fakeCluster) outcomes(key string) admin.Outcomes {
 	for i, outcome := range []string{"delivered", "late", "late", "unconfirmed", "waiting", "gone", "not_stored", "unknown"} {
 		o.Messages = append(o.Messages, admin.Outcome{ID: s.id(time.Duration(i*4) * time.Minute), Outcome: outcome, Text: outcome})
 	}
+	o.Messages[0].Receipt, o.Messages[1].Receipt = "sent", "read"
 	return o
 }
 

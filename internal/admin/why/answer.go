@@ -17,7 +17,7 @@ func (d *delivery) isWorse(than *delivery) bool {
 }
 
 // hasArrived reports whether the client has the message.
-func (d *delivery) hasArrived() bool { return d.received != nil }
+func (d *delivery) hasArrived() bool { return d.received != nil || d.proof != nil }
 
 // summarize combines the results of all clients into one Answer. It leaves Answer.Events empty.
 func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
@@ -33,14 +33,16 @@ func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
 		if d.hasArrived() {
 			arrived++
 		}
+		a.isProven = a.isProven || d.outcome == Waiting && d.client.isBehind(m)
 	}
-	a.Outcome = worst.outcome
+	a.Outcome, a.isProven = worst.outcome, a.isProven && worst.outcome == Waiting
 	if len(found.all) == 1 {
 		a.Text, a.Advice = f.explainClient(m, found, worst)
-		a.Text = worst.nameUser(a.Text)
+		a.Text = f.describeReceipt(m, worst, worst.nameUser(a.Text))
 	} else {
 		a.Text, a.Advice = f.explainClients(m, found, worst, arrived)
 	}
+	a = f.addReceipts(m, found, a)
 	if len(found.departed) > 0 {
 		a.Text += fmt.Sprintf(" Not counted: %s that had left before the push.", countClients(found.departed))
 	}
@@ -64,7 +66,7 @@ func (f *Facts) addCaveats(m *target, a Answer) Answer {
 	case f.User != "" && len(f.OldNodes) > 0:
 		a.Outcome, a.Advice = Unknown, "Ask without a user, or upgrade all nodes."
 		a.Text = "Not known, because the version of " + joinWithAnd(f.OldNodes) + " does not record users. As far as the other nodes know: " + a.Text
-	case a.Outcome != Unconfirmed && m.pushed.Before(f.Since.Add(-recordWriteDelay)):
+	case a.Outcome != Unconfirmed && !a.isProven && m.pushed.Before(f.Since.Add(-recordWriteDelay)):
 		a.Outcome = Unknown
 		a.Text = fmt.Sprintf("Not known: the message was pushed %s before the oldest connection record. According to the later records: %s", formatDuration(f.Since.Sub(m.pushed)), a.Text)
 	}
@@ -113,6 +115,9 @@ func (f *Facts) explainNoKnownSubscribers(m *target, found *deliveries) (a Answe
 
 // explainClient explains the outcome for a single client.
 func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, advice string) {
+	if d.isByPositions {
+		return f.explainByPositions(m, found, d)
+	}
 	switch d.outcome {
 	case Delivered:
 		return explainDelivered(m, d), ""
@@ -147,6 +152,8 @@ func explainDelivered(m *target, d *delivery) string {
 	switch {
 	case d.isReplaced:
 		return `Replaced by a newer message, which the client has received. With recovery = "cache", a client needs only the newest message.`
+	case d.proof != nil:
+		return "Delivered. The client has acknowledged the message."
 	case d.wasNewest:
 		return "Delivered. It was the newest message of the cache when the client subscribed."
 	case d.wasRead:
@@ -329,6 +336,8 @@ const maxNamedClients = 3
 // shortReason says in few words why the client does not have the message.
 func (d *delivery) shortReason() string {
 	switch {
+	case d.isByPositions, len(d.client.connections) == 0:
+		return "no acknowledgement"
 	case d.notRequested != nil:
 		return "returned without asking for it"
 	case d.outcome == Unconfirmed:

@@ -29,10 +29,11 @@ import (
 
 // client is a user, or a subscribing program without a user, identified across its connections.
 type client struct {
-	user        string            // empty if the client has no user
+	owner
+	positions   []*Position       // the client's saved positions
 	reads       []*records.Read   // the client's reads of the history, oldest first
 	onlyReads   bool              // the client never subscribed; connections describes its first read
-	connections []*records.Record // the client's connections, oldest first
+	connections []*records.Record // oldest first; may be empty if the client has positions
 	// resumesPrevious has one element per connection. A connection resumes by sending the last
 	// message ID that its client has. The element is true if no other client is equally likely to
 	// have received that ID, so the ID must stem from this client's previous connection.
@@ -64,7 +65,7 @@ func (c *client) lastConnection() *records.Record { return c.connections[len(c.c
 
 // clientSet groups the records of a key by client.
 type clientSet struct {
-	all      []client          // the clients without a user come first
+	all      []client          // the clients without an owner come first
 	refused  []*records.Record // refused attempts to subscribe, oldest first
 	possible []*records.Record // connections that may or may not have subscribed to this key
 	// attempts refused before the client named its keys, oldest first
@@ -81,7 +82,8 @@ type connectionEvent struct {
 // groupByClient works out from the records which connections belong to the same client.
 func (f *Facts) groupByClient() *clientSet {
 	known := new(clientSet)
-	var withUser []*records.Record
+	var owned []*records.Record
+	ownerOf := f.ownerFinder()
 	events := make([]connectionEvent, 0, 2*len(f.Records))
 	for i := range f.Records {
 		r := &f.Records[i]
@@ -97,8 +99,8 @@ func (f *Facts) groupByClient() *clientSet {
 		case r.IsKeyUncertain:
 			known.possible = append(known.possible, r)
 			continue
-		case r.User != "":
-			withUser = append(withUser, r)
+		case ownerOf(r) != owner{}:
+			owned = append(owned, r)
 			continue
 		}
 		events = append(events, connectionEvent{r.Began, i, false})
@@ -118,8 +120,8 @@ func (f *Facts) groupByClient() *clientSet {
 	slices.SortStableFunc(known.refusedWithoutKey, byTime)
 	slices.SortFunc(events, func(a, b connectionEvent) int { return cmp.Or(a.Compare(b.Time), cmp.Compare(b.index, a.index)) })
 	known.assignConnections(f, events)
-	slices.SortStableFunc(withUser, byTime)
-	known.addUsers(f, withUser)
+	slices.SortStableFunc(owned, byTime)
+	known.addOwners(f, owned, ownerOf)
 	return known
 }
 

@@ -17,6 +17,12 @@ type delivery struct {
 	lastSent   *records.Record // last connection on which the message was or may have been sent
 	received   *records.Record // connection on which the client received the message
 	receivedAt time.Time       // when the client received the message
+	// proof is the position that first proved that the client has the message. The field received may
+	// be nil nevertheless, if no connection is recorded.
+	proof      *Position
+	readMarker *Position // the client's read marker, if it has reached the message
+	// isByPositions means that the outcome is Waiting or Unknown, and rests on positions alone.
+	isByPositions bool
 	// wasRead means that the client read the message from the history. The field received then
 	// describes that read.
 	wasRead bool
@@ -46,7 +52,15 @@ func (f *Facts) traceClient(c *client, m *target) delivery {
 	if f.Policy.IsCache {
 		f.traceCache(&d, m)
 	}
+	f.tracePositions(&d, m)
 	d.outcome = d.decideOutcome(m)
+	if d.hasOnlyPositions(m) && m.isStored() {
+		if !c.isBehind(m) {
+			d.outcome, d.isByPositions = Unknown, true
+		} else if m.stored != nil {
+			d.outcome, d.isByPositions = Waiting, true
+		}
+	}
 	return d
 }
 
@@ -135,6 +149,8 @@ func (d *delivery) decideOutcome(m *target) Outcome {
 		return Delivered
 	case d.received != nil:
 		return Late
+	case d.proof != nil:
+		return Delivered
 	case d.sent != nil:
 		return Unconfirmed
 	case d.uncertain != nil, d.mayAlreadyHave(m):
@@ -250,7 +266,8 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 
 // deliveries holds the results for the clients that an answer covers.
 type deliveries struct {
-	all []delivery
+	known *clientSet // all clients, whether they are covered or not
+	all   []delivery
 	// the clients that are ignored because they had left before the push
 	departed []*client
 
@@ -274,8 +291,9 @@ const recentlyLeftWindow = 2 * time.Minute
 // were connected at the time of the push or shortly before, and earlier clients that have returned
 // since. If there are no such clients, traceClients uses the clients that first connected after the
 // push. If there are none of those either, it uses the clients that left before the push. The
-// rules for users differ in some points; see Facts.isExcused.
+// rules for users differ in some points; see Facts.isExcused and Facts.countsByPosition.
 func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
+	found.known = known
 	for _, r := range known.possible {
 		if !endedBefore(r, m.pushed) {
 			found.possible = r
@@ -284,6 +302,12 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	var expected, newClients, departed []*client
 	for i := range known.all {
 		switch c := &known.all[i]; {
+		case f.countsByPosition(c, m):
+			expected = append(expected, c)
+		case len(c.connections) == 0:
+			if m.isStored() {
+				newClients = append(newClients, c)
+			}
 		case c.onlyReads && c.findRead(m.id) == nil:
 		case c.isNew(m):
 			newClients = append(newClients, c)
@@ -343,6 +367,9 @@ func (found *deliveries) addRefusals(known *clientSet, m *target) {
 // offlineSince returns when the client's last connection before the push ended, or the time of the
 // push if the client was connected then. The result has millisecond precision, like the records.
 func (d *delivery) offlineSince(m *target) (since time.Time) {
+	if len(d.client.connections) == 0 {
+		return m.pushed.Truncate(time.Millisecond)
+	}
 	for _, r := range d.client.connections {
 		switch end := latestEnd(r); {
 		case r.Began.After(m.pushed):

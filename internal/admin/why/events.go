@@ -54,7 +54,7 @@ func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 	for _, hasArrived := range []bool{false, true} { // list the clients that lack the message first
 		for i := range found.all {
 			if d := &found.all[i]; listed < maxClientsInEvents && d.hasArrived() == hasArrived {
-				all = f.appendClientEvents(all, m, d)
+				all = f.appendReceiptEvents(f.appendClientEvents(all, m, d), m, d)
 				listed++
 			}
 		}
@@ -111,6 +111,9 @@ func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event 
 // how far it got.
 func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event {
 	name, how := formatAddress(r), fmt.Sprintf("(%s, %s)", protocolName(r.Protocol), r.Node)
+	if r.Device != "" {
+		how = fmt.Sprintf("(%s, %s, device %q)", protocolName(r.Protocol), r.Node, r.Device)
+	}
 	at, text := m.pushed, "sent to "+name+" "+how
 	if m.wasPushedBefore(r) {
 		at, text = r.Began, name+" connected "+how
@@ -136,6 +139,9 @@ func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) stri
 		return ", confirmed by the app"
 	case r.Proxied && r.Unacknowledged == 0 && r.Sent >= m.id:
 		return ", acknowledged by the proxy in front of it"
+	// For a client with positions, the word "acknowledged" is kept for what the application reports.
+	case len(d.client.positions) > 0 && r.Sent >= m.id && (r == d.received || r.Unacknowledged == 0):
+		return ", reached the client's machine"
 	case r == d.received && isLater:
 		return ", received it, acknowledged"
 	case r == d.received && r.Unacknowledged == 0:

@@ -15,33 +15,38 @@ import (
 // the connections of other clients, they may overlap, because a user can have several tabs and
 // devices. The user has a message once any of them has received it or read it from the history.
 
-// addUsers adds a client for each user of the given connections, which are sorted oldest first. It
-// also assigns the reads of the history to all clients.
-func (k *clientSet) addUsers(f *Facts, connections []*records.Record) {
-	indexOf := make(map[string]int)
-	add := func(r *records.Record) *client {
-		if _, ok := indexOf[r.User]; !ok {
-			indexOf[r.User] = len(k.all)
-			k.all = append(k.all, client{user: r.User})
+// addOwners adds a client for each owner of the given connections, which are sorted oldest first. It
+// also assigns the reads of the history and the positions to all clients.
+func (k *clientSet) addOwners(f *Facts, connections []*records.Record, ownerOf func(*records.Record) owner) {
+	indexOf := make(map[owner]int)
+	clientOf := func(o owner) *client {
+		if _, ok := indexOf[o]; !ok {
+			indexOf[o] = len(k.all)
+			k.all = append(k.all, client{owner: o})
 		}
-		c := &k.all[indexOf[r.User]]
-		c.addConnection(r, false)
-		return c
+		return &k.all[indexOf[o]]
+	}
+	for _, r := range connections {
+		clientOf(ownerOf(r)).addConnection(r, false)
 	}
 	k.addAnonymousReads(f.Reads)
-	for _, r := range connections {
-		add(r)
-	}
 	for i := range f.Reads {
 		read := &f.Reads[i]
 		if read.User == "" || f.User != "" && read.User != f.User {
 			continue
 		}
-		if _, ok := indexOf[read.User]; !ok {
-			add(recordOfRead(read)).onlyReads = true
+		c := clientOf(owner{user: read.User})
+		if len(c.connections) == 0 {
+			c.addConnection(recordOfRead(read), false)
+			c.onlyReads = true
 		}
-		c := &k.all[indexOf[read.User]]
 		c.reads = append(c.reads, read)
+	}
+	for i := range f.Positions {
+		if p := &f.Positions[i]; f.User == "" || p.User == f.User {
+			c := clientOf(p.owner())
+			c.positions = append(c.positions, p)
+		}
 	}
 	if f.User != "" {
 		k.keepRefusalsOf(f.User)
@@ -134,7 +139,7 @@ func (f *Facts) wasReplacedAt(m *target, at time.Time) bool {
 // latestConnection returns the client's newest open connection, or else the one that ended last.
 func (c *client) latestConnection() *records.Record {
 	latest := c.lastConnection()
-	if c.user == "" {
+	if c.owner == (owner{}) {
 		return latest
 	}
 	for _, r := range slices.Backward(c.connections) {
@@ -162,7 +167,7 @@ func (f *Facts) isExcused(c *client, m *target) bool {
 		return false
 	case isUnstored: // Unstored messages are meant only for those who are connected.
 		return true
-	case f.traceClient(c, m).received != nil:
+	case f.hasMessage(c, m):
 		return false
 	case c.user == m.sender(), left.Reason == records.Unsubscribed, left.Reason == records.Disconnected:
 		return true
@@ -191,11 +196,16 @@ func (c *client) leftBefore(m *target) (left *records.Record) {
 // withoutNewUsers takes clients that first subscribed after the push. If one of them has the
 // message, it removes the users who do not, because a user who joins later has missed nothing.
 func (f *Facts) withoutNewUsers(clients []*client, m *target) []*client {
-	hasMessage := func(c *client) bool { return f.traceClient(c, m).received != nil }
+	hasMessage := func(c *client) bool { return f.hasMessage(c, m) }
 	if !slices.ContainsFunc(clients, hasMessage) {
 		return clients
 	}
-	return slices.DeleteFunc(clients, func(c *client) bool { return c.user != "" && !hasMessage(c) })
+	return slices.DeleteFunc(clients, func(c *client) bool { return (c.user != "" || len(c.connections) == 0) && !hasMessage(c) })
+}
+
+func (f *Facts) hasMessage(c *client, m *target) bool {
+	d := f.traceClient(c, m)
+	return d.hasArrived()
 }
 
 // sender returns the user who published the message, or "" if that is not known.
@@ -206,17 +216,20 @@ func (m *target) sender() string {
 	return m.stored.Sender
 }
 
-// name returns the client's user, or else its address.
+// name returns the client's user, or else its address, or else the tag of its token.
 func (c *client) name() string {
 	if c.user != "" {
 		return fmt.Sprintf("user %q", c.user)
+	}
+	if len(c.connections) == 0 {
+		return fmt.Sprintf("the client with the token %016x", c.positions[0].Token)
 	}
 	return formatAddress(c.lastConnection())
 }
 
 // nameUser adds the client's user, if it has one, to a text from explainClient.
 func (d *delivery) nameUser(text string) string {
-	if d.client.user == "" {
+	if d.client.user == "" || d.isByPositions {
 		return text
 	}
 	name := d.client.name()

@@ -3,12 +3,14 @@
 //
 //	stored messages ─┐
 //	records ─────────┼─> Facts ─> Explain(ID) ─> Answer: an outcome, a sentence, the events
+//	positions ───────┤
+//	notifications ───┤
 //	deletions ───────┘
 //
 // A connection receives the messages of a key in ID order, so its position shows which messages it
 // got. The package does no I/O, and never claims more than the facts prove: a message is Delivered
 // only if every client that should have it has acknowledged or confirmed it. All connections of a
-// user count as one client; see users.go.
+// user count as one client; see users.go. Saved positions are proof too; see positions.go.
 package why
 
 import (
@@ -49,6 +51,12 @@ type Facts struct {
 	Policy  Policy
 	Records []records.Record
 	Reads   []records.Read // reads of the key's history, oldest first
+	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
+	Positions        []Position
+	HasMorePositions bool
+	// Deadlines says for message IDs when users are woken unless they have acknowledged the message.
+	Deadlines     map[int64]time.Time
+	Notifications []Notification
 	// User restricts the answers to one user, given as in records.Record. It may be empty.
 	User string
 	// OldNodes names the nodes whose version does not record users.
@@ -95,6 +103,17 @@ type Answer struct {
 	Text    string // the explanation, in a sentence or two
 	Advice  string // advice for the operator; may be empty
 	Events  []Event
+
+	// State is the step that the message has reached for all recipients: StateSent, StateAcknowledged
+	// or StateRead. It is empty if it has not been sent to all, or if the key has no positions.
+	State State
+	// Receipts is set only by Explain, and only if the key has positions.
+	Receipts      []Receipt
+	Notifications []Notification
+	// MoreReceipts and MoreNotifications mean that the lists are incomplete.
+	MoreReceipts, MoreNotifications bool
+
+	isProven bool // the outcome does not depend on connection records
 }
 
 // Event is something that happened to the message, or to a connection of its key.
@@ -105,29 +124,43 @@ type Event struct {
 }
 
 // Explain explains what happened to the message with the given ID.
-func (f *Facts) Explain(id int64) Answer { return f.explain(f.groupByClient(), id) }
+func (f *Facts) Explain(id int64) Answer {
+	m := f.findTarget(id)
+	found := f.traceClients(f.groupByClient(), m)
+	a := f.explain(m, &found)
+	if len(f.Positions) > 0 && m.isKnown() {
+		a.Receipts, a.MoreReceipts = f.listReceipts(m, &found)
+	}
+	return a
+}
 
 // ExplainAll returns an answer for each message in f.Stored, in the same order.
 func (f *Facts) ExplainAll() []Answer {
 	known, all := f.groupByClient(), make([]Answer, len(f.Stored))
 	for i := range f.Stored {
-		all[i] = f.explain(known, f.Stored[i].ID)
+		m := f.findTarget(f.Stored[i].ID)
+		found := f.traceClients(known, m)
+		all[i] = f.explain(m, &found)
 	}
 	return all
 }
 
-func (f *Facts) explain(known *clientSet, id int64) Answer {
-	m := f.findTarget(id)
-	found := f.traceClients(known, m)
-	if m.evidence == neverStored || m.evidence == noEvidence {
-		return f.explainNoEvidence(m, &found)
+func (f *Facts) explain(m *target, found *deliveries) Answer {
+	if m.evidence == neverStored {
+		return f.explainNoEvidence(m, found)
 	}
-	a := f.summarize(m, &found)
+	if m.evidence == noEvidence {
+		return f.addNotifications(m, found, f.explainNoEvidence(m, found))
+	}
+	a := f.summarize(m, found)
 	if m.evidence == assumedUnstored {
 		a.Text += " The message is not stored, because of " + f.Policy.expireSetting() + ", so this assumes that the ID belongs to this key."
 	}
-	a.Events = f.timeline(m, &found)
-	return a
+	if f.HasMorePositions {
+		a.Text += " Only the first " + formatNumber(len(f.Positions)) + " saved positions were considered; ask about one user for an exact answer."
+	}
+	a.Events = f.timeline(m, found)
+	return f.addNotifications(m, found, a)
 }
 
 // target is the message that is being explained.
@@ -160,6 +193,9 @@ const (
 	// were pushed around the time in its ID are no longer stored.
 	noEvidence
 )
+
+// isKnown reports whether there is evidence that the message was pushed to the key.
+func (m *target) isKnown() bool { return m.evidence != neverStored && m.evidence != noEvidence }
 
 // isStored reports whether the message was or may have been stored, so that offline clients could
 // receive it later.
@@ -198,7 +234,7 @@ func (f *Facts) findEvidence(id int64, later []Message) evidence {
 		before = later[0].Prev
 	}
 	switch {
-	case before == id, f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
+	case before == id, before > id && f.isPosition(id), f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
 		return wasStored
 	case f.wasLastSent(id):
 		if before < id {

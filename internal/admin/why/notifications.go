@@ -1,0 +1,142 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// NotificationState says how far a notification has got.
+type NotificationState string
+
+// All states of notifications.
+const (
+	Due      NotificationState = "due"      // the deadline has not been handled yet
+	Queued   NotificationState = "queued"   // the receiver has not answered yet
+	Accepted NotificationState = "accepted" // the receiver has accepted the notification
+	Failed   NotificationState = "failed"   // the latest attempt has failed
+	Stored   NotificationState = "stored"   // the event is stored for a backend that reads events
+)
+
+// The ways by which a notification travels.
+const (
+	ViaWebhook = "webhook"
+	ViaWebPush = "webpush"
+	ViaEvents  = "events"
+)
+
+// Notification tells a receiver that users have not acknowledged a message in time.
+type Notification struct {
+	First, Last int64 // the notification covers the messages with these IDs, and those in between
+	State       NotificationState
+	Via         string    // empty if State is Due
+	Receiver    string    // the host of the push service; empty unless it has been tried
+	Users       []string  // as in records.Record; clients without a user are not listed
+	Time        time.Time // the deadline, the time of the latest attempt, or else that of the wake-up
+	Status      int       // the HTTP status of the answer, or 0
+	Error       string
+}
+
+// maxNotifications is the maximum number of notifications in an answer.
+const maxNotifications = 20
+
+// findNotifications returns the notifications that concern the message, failed ones first.
+func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notification) {
+	for _, n := range f.Notifications {
+		if m.id < n.First || m.id > n.Last {
+			continue
+		}
+		if f.User != "" {
+			// A notification without users concerns a key that has none, and so any user.
+			if len(n.Users) > 0 && !slices.Contains(n.Users, f.User) {
+				continue
+			}
+			n.Users = slices.DeleteFunc(slices.Clone(n.Users), func(user string) bool { return user != f.User })
+		}
+		all = append(all, n)
+	}
+	if deadline, ok := f.Deadlines[m.id]; ok && m.stored != nil && f.mayWake(m, found, all) {
+		all = append(all, Notification{State: Due, Time: deadline})
+	}
+	rank := func(n Notification) int {
+		return slices.Index([]NotificationState{Failed, Queued, Due, Accepted, Stored}, n.State)
+	}
+	slices.SortStableFunc(all, func(a, b Notification) int { return cmp.Compare(rank(a), rank(b)) })
+	return all
+}
+
+// mayWake reports whether the message's deadline would cause a notification if it passed now. The
+// given notifications already cover the message.
+func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool {
+	if f.User != "" && f.User == m.sender() {
+		return false
+	}
+	woken := make(map[string]bool)
+	for _, n := range sent {
+		for _, user := range n.Users {
+			woken[user] = true
+		}
+	}
+	hasPositions := false
+	for i := range found.known.all {
+		c := &found.known.all[i]
+		if len(c.positions) == 0 || c.user != "" && c.user == m.sender() {
+			continue
+		}
+		if hasPositions = true; c.isBehind(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
+			return true
+		}
+	}
+	return !hasPositions && len(sent) == 0
+}
+
+// addNotifications adds the notifications to a. Its text names one for each way.
+func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer {
+	all := f.findNotifications(m, found)
+	a.Notifications, a.MoreNotifications = all[:min(len(all), maxNotifications)], len(all) > maxNotifications
+	isNamed := make(map[string]bool)
+	for i := range a.Notifications {
+		n := &a.Notifications[i]
+		text := f.describeNotification(n)
+		a.Events = append(a.Events, Event{n.Time, "", "a " + text})
+		if !isNamed[n.Via] {
+			isNamed[n.Via], a.Text = true, a.Text+" A "+text+"."
+		}
+		if n.State == Failed && n.Via == ViaWebhook {
+			a.Advice = "Check the backend at webhook.url. The node repeats the request until the backend accepts it."
+		}
+	}
+	slices.SortStableFunc(a.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
+	return a
+}
+
+// describeNotification returns a sentence about n, without its article and its full stop.
+func (f *Facts) describeNotification(n *Notification) string {
+	subject, receiver := "notification", "the webhook"
+	if n.Via == ViaWebPush {
+		subject, receiver = "Web Push notification", cmp.Or(n.Receiver, "the push service")
+	}
+	if len(n.Users) == 1 {
+		subject += fmt.Sprintf(" for user %q", n.Users[0])
+	} else if len(n.Users) > 1 {
+		subject += " for " + plural(len(n.Users), "user", "users")
+	}
+	switch left := n.Time.Sub(f.Now); {
+	case n.State == Due && left > 0:
+		return subject + " is due in " + formatDuration(left) + ", unless the message is acknowledged before then"
+	case n.State == Due:
+		return subject + " has been due for " + formatDuration(-left)
+	case n.State == Queued:
+		return subject + " waits to be sent to " + receiver
+	case n.State == Stored:
+		return subject + " was stored as the event message.unacknowledged"
+	case n.State == Failed && n.Status != 0:
+		return fmt.Sprintf("%s has failed, because %s answered with status %d", subject, receiver, n.Status)
+	case n.State == Failed:
+		return fmt.Sprintf("%s could not be sent to %s: %s", subject, receiver, n.Error)
+	case n.Status != 0:
+		return fmt.Sprintf("%s was sent to %s, which accepted it with status %d", subject, receiver, n.Status)
+	}
+	return subject + " was sent to " + receiver + ", which accepted it"
+}

@@ -1,0 +1,125 @@
+package why
+
+import (
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/records"
+)
+
+// Saved positions outlive the connection records, and come from the client application instead of
+// its operating system. They add two kinds of knowledge. A position that has reached a message proves
+// that its holder has the message. A position that is behind shows that its holder belongs to the
+// key, and is expected to get the message, however long ago the holder left.
+
+// Position is the highest message ID that a device has acknowledged, or a read marker.
+type Position struct {
+	message.Holder           // the user is given as in records.Record
+	ID             int64     // 0 if nothing was acknowledged
+	Time           time.Time // when that ID was acknowledged
+}
+
+// resumes reports whether the holder's subscriptions start at the position.
+func (p *Position) resumes() bool { return !p.IsReadMarker() && p.Device != message.DefaultDevice }
+
+// owner identifies a client across connections that may overlap: by its user, or else by a token
+// that has positions. The zero value stands for a client that has neither.
+type owner struct {
+	user  string
+	token uint32 // as in records.Record
+}
+
+func (p *Position) owner() owner { return owner{p.User, uint32(p.Token >> 32)} }
+
+// ownerFinder returns a function that finds the owner of a connection. Several clients may share a
+// token, so a connection belongs to its token only if it can move one of the token's positions.
+func (f *Facts) ownerFinder() func(*records.Record) owner {
+	hasReadMarker := make(map[owner]bool)
+	for i := range f.Positions {
+		if p := &f.Positions[i]; p.IsReadMarker() {
+			hasReadMarker[p.owner()] = true
+		}
+	}
+	return func(r *records.Record) owner {
+		if o := (owner{token: r.Token}); r.User == "" && (r.Device != "" || hasReadMarker[o]) {
+			return o
+		}
+		return owner{user: r.User}
+	}
+}
+
+// isPosition reports whether somebody has acknowledged exactly the given ID.
+func (f *Facts) isPosition(id int64) bool {
+	return slices.ContainsFunc(f.Positions, func(p Position) bool { return p.ID == id })
+}
+
+// proves reports whether the position alone proves that its holder has the message. A position also
+// passes the messages that were removed before its holder came for them. The default device passes
+// all messages that were pushed while it was offline.
+func (f *Facts) proves(p *Position, m *target) bool {
+	return p.ID == m.id || p.ID > m.id && p.Device != message.DefaultDevice && f.wasStoredAt(m, p.Time)
+}
+
+// countsByPosition reports whether the client's positions make it a recipient of the message,
+// whatever its connections were.
+func (f *Facts) countsByPosition(c *client, m *target) bool {
+	isSender := c.user != "" && c.user == m.sender()
+	return slices.ContainsFunc(c.positions, func(p *Position) bool {
+		if p.ID >= m.id {
+			return f.proves(p, m)
+		}
+		return !isSender && m.isStored() && (p.ID > 0 || p.resumes() && m.stored != nil)
+	})
+}
+
+// tracePositions updates d with what the client's positions prove.
+func (f *Facts) tracePositions(d *delivery, m *target) {
+	// If the client was sent the message and has skipped nothing since, any later position is proof.
+	wasNotSkipped := d.received != nil || d.sent != nil && d.notRequested == nil && d.returned == nil
+	for _, p := range d.client.positions {
+		if !f.proves(p, m) && (p.ID < m.id || !wasNotSkipped) {
+			continue
+		}
+		if d.proof == nil || p.Time.Before(d.proof.Time) {
+			d.proof = p
+		}
+		if p.IsReadMarker() {
+			d.readMarker = p
+		}
+	}
+	if d.proof != nil && d.received == nil && d.sent != nil {
+		if d.received = d.lastSent; d.lastSent.Began.After(d.proof.Time) {
+			d.received = d.sent
+		}
+		d.receivedAt = maxTime(d.received.Began, m.pushed)
+	}
+}
+
+// isBehind reports whether the client has positions, and none of them has reached the message.
+func (c *client) isBehind(m *target) bool {
+	return len(c.positions) > 0 && !slices.ContainsFunc(c.positions, func(p *Position) bool { return p.ID >= m.id })
+}
+
+// hasOnlyPositions reports whether the records do not say what happened to the message, so that
+// only the client's positions are left to judge by.
+func (d *delivery) hasOnlyPositions(m *target) bool {
+	c := d.client
+	return len(c.positions) > 0 && d.sent == nil && !d.hasArrived() && (len(c.connections) == 0 || c.onlyReads || d.uncertain != nil || d.mayAlreadyHave(m))
+}
+
+// explainByPositions explains the outcome Waiting or Unknown if d.hasOnlyPositions is true.
+func (f *Facts) explainByPositions(m *target, found *deliveries, d *delivery) (text, advice string) {
+	name := d.client.name()
+	if d.outcome == Unknown {
+		return "Not known: " + name + " has acknowledged a later message, but may have been offline until it was too late for this one.", ""
+	}
+	text = "Not acknowledged by " + name + "."
+	if refused, reason, refusalAdvice := found.describeRefusals(m, d); refused != "" {
+		text, advice = text+" When the client returned, "+refused+": "+reason+".", refusalAdvice
+	}
+	if slices.ContainsFunc(d.client.positions, (*Position).resumes) {
+		text += " A device gets the message when it resumes from its saved position."
+	}
+	return text + " " + f.describeRetention(m), advice
+}

@@ -1,0 +1,189 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// State says how far a message has got for one user, token or device.
+type State string
+
+// All states. The first three are the steps of a delivery, in reverse order.
+const (
+	StateRead         State = "read"         // the read marker has reached the message
+	StateAcknowledged State = "acknowledged" // the application has acknowledged the message
+	StateSent         State = "sent"         // sent, and not acknowledged by the application
+	StateWaiting      State = "waiting"      // still stored, and not known to have been sent
+	StateMissed       State = "missed"       // not stored any more, and not known to have been sent
+	StateUnknown      State = "unknown"
+)
+
+// Receipt is the state of a message for a device. Without a device, it is the best state among all
+// connections and devices of the user or token.
+type Receipt struct {
+	message.Holder
+	State State
+	// Time is when the position last moved, for StateRead and StateAcknowledged. The message was read
+	// or acknowledged at that time or earlier. It may be zero.
+	Time time.Time
+}
+
+// maxReceipts is the number of receipts after which an answer lists no further user or token.
+const maxReceipts = 100
+
+func (d *delivery) state(m *target) State {
+	switch {
+	case d.readMarker != nil:
+		return StateRead
+	case d.proof != nil, d.received != nil && d.received.Confirmed >= m.id:
+		return StateAcknowledged
+	case d.received != nil, d.sent != nil && !wasKilled(d.sent):
+		return StateSent
+	case d.sent != nil, d.outcome == Unknown:
+		return StateUnknown
+	case d.outcome == Waiting:
+		return StateWaiting
+	}
+	return StateMissed
+}
+
+func (d *delivery) receipt(m *target, h message.Holder) Receipt {
+	r := Receipt{Holder: h, State: d.state(m)}
+	if d.readMarker != nil {
+		r.Time = d.readMarker.Time
+	} else if d.proof != nil {
+		r.Time = d.proof.Time
+	}
+	return r
+}
+
+// deviceReceipts returns a receipt for each device of the client.
+func (f *Facts) deviceReceipts(c *client, m *target) (all []Receipt) {
+	for _, p := range c.positions {
+		if p.IsReadMarker() {
+			continue
+		}
+		device := client{owner: c.owner, positions: []*Position{p}}
+		for _, r := range c.connections {
+			if r.Device == p.Device {
+				device.addConnection(r, false)
+			}
+		}
+		d := f.traceClient(&device, m)
+		all = append(all, d.receipt(m, p.Holder))
+	}
+	return all
+}
+
+// listReceipts returns the receipts of the users and tokens, beginning with those that have not
+// acknowledged the message. It also reports whether it has left some out.
+func (f *Facts) listReceipts(m *target, found *deliveries) (all []Receipt, more bool) {
+	for _, hasProof := range []bool{false, true} {
+		for i := range found.all {
+			d := &found.all[i]
+			c, h := d.client, message.Holder{User: d.client.user}
+			if (d.proof != nil) != hasProof || c.user == "" && len(c.positions) == 0 {
+				continue
+			}
+			if len(all) >= maxReceipts {
+				return all, true
+			}
+			if c.user == "" {
+				h.Token = c.positions[0].Token
+			}
+			all = append(append(all, d.receipt(m, h)), f.deviceReceipts(c, m)...)
+		}
+	}
+	return all, false
+}
+
+// addReceipts adds to a how far the message has got: the field State, and a sentence if there are
+// several recipients.
+func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
+	if len(f.Positions) == 0 {
+		return a
+	}
+	count := make(map[State]int)
+	for i := range found.all {
+		count[found.all[i].state(m)]++
+	}
+	var parts []string
+	reached := 0
+	for _, step := range []struct {
+		state State
+		words string
+	}{{StateRead, "read by"}, {StateAcknowledged, "acknowledged but not read by"}, {StateSent, "sent without an acknowledgement to"}} {
+		if n := count[step.state]; n > 0 {
+			parts = append(parts, step.words+" "+formatNumber(n))
+			if reached += n; reached == len(found.all) {
+				a.State = step.state
+			}
+		}
+	}
+	if len(found.all) > 1 && len(parts) > 0 {
+		a.Text += " It was " + joinWithAnd(parts) + "."
+	}
+	return a
+}
+
+// describeReceipt takes the text that explains the outcome for a single client, and returns a text
+// that also says who has acknowledged or read the message.
+func (f *Facts) describeReceipt(m *target, d *delivery, text string) string {
+	if len(d.client.positions) == 0 {
+		return text
+	}
+	name, state := d.client.name(), d.state(m)
+	switch isPlain := d.outcome == Delivered && !d.isReplaced; {
+	case isPlain && state == StateRead:
+		text = "Read by " + name + "."
+	case isPlain && state == StateAcknowledged:
+		text = "Acknowledged by " + name + ", but not marked as read."
+	case isPlain && !d.wasRead && !d.received.Proxied:
+		text = "Sent to " + name + ", but not acknowledged. The message has reached the client's machine, and the app has not reported it."
+	case state == StateRead:
+		text += " It is marked as read."
+	}
+	var done, open []string
+	for _, r := range f.deviceReceipts(d.client, m) {
+		if r.State == StateAcknowledged {
+			done = append(done, fmt.Sprintf("%q", r.Device))
+		} else if r.State != StateUnknown {
+			open = append(open, fmt.Sprintf("%q", r.Device))
+		}
+	}
+	return text + describeDevices(done, "acknowledged") + describeDevices(open, "not acknowledged")
+}
+
+// describeDevices returns a sentence such as ` The device "phone" has acknowledged it.`, or "".
+func describeDevices(names []string, verb string) string {
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return " The device " + names[0] + " has " + verb + " it."
+	}
+	return " The devices " + joinFew(names) + " have " + verb + " it."
+}
+
+// appendReceiptEvents appends an event for each position that has reached the message.
+func (f *Facts) appendReceiptEvents(all []Event, m *target, d *delivery) []Event {
+	receipts := f.deviceReceipts(d.client, m)
+	for _, p := range d.client.positions {
+		what := "it"
+		if p.ID > m.id {
+			what = "the messages up to " + message.FormatID(p.ID)
+		}
+		text := fmt.Sprintf("%s marked %s as read", d.client.name(), what)
+		if !p.IsReadMarker() {
+			text = fmt.Sprintf("%s acknowledged %s on the device %q", d.client.name(), what, p.Device)
+		}
+		isProof := func(r Receipt) bool { return r.Device == p.Device && !r.Time.IsZero() }
+		if p == d.readMarker || slices.ContainsFunc(receipts, isProof) {
+			all = append(all, Event{maxTime(p.Time, m.pushed), "", text})
+		}
+	}
+	return all
+}

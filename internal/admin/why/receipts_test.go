@@ -1,0 +1,138 @@
+package why_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/admin/why"
+	"gopush/internal/message"
+	"gopush/internal/records"
+)
+
+// position returns a position that reached id five seconds after the push of that message.
+func position(user, device string, id int64) why.Position {
+	return why.Position{Holder: message.Holder{User: user, Device: device}, ID: id, Time: message.IDTime(id).Add(5 * time.Second)}
+}
+
+func onDevice(r records.Record, device string) records.Record {
+	r.Device = device
+	return r
+}
+
+// describe returns all texts of an answer, and its receipts in the form user/device=state.
+func describe(a why.Answer) (all string) {
+	all = fmt.Sprintf("%s %s\nall=%s;", a.Text, a.Advice, a.State)
+	for _, r := range a.Receipts {
+		all += fmt.Sprintf(" %s/%s=%s", r.User, r.Device, r.State)
+	}
+	for _, e := range a.Events {
+		all += "\n" + e.Text
+	}
+	return all
+}
+
+// TestExplainWithPositions explains the message m1.
+func TestExplainWithPositions(t *testing.T) {
+	t.Parallel()
+	const hour, minute = time.Hour, time.Minute
+	type (
+		tabs  = []records.Record
+		saved = []why.Position
+	)
+	phone := onDevice(tab("bob", -minute, m2), "phone")
+	proxied, killed, anonymous := phone, phone, phone
+	proxied.Proxied, proxied.Unacknowledged, killed.Open = true, 1000, false
+	anonymous.User, anonymous.Token, anonymous.Unacknowledged = "", 7, 1000
+	tokenPosition := why.Position{Holder: message.Holder{Token: 7<<32 | 1, Device: "phone"}, ID: m1, Time: noon}
+	noRecords := func(f *why.Facts) { f.Since = f.Now }
+	expired := func(f *why.Facts) { f.Stored = f.Stored[2:] }
+	for name, test := range map[string]struct {
+		records   tabs
+		positions saved
+		change    func(*why.Facts)
+		outcome   why.Outcome
+		want      []string
+	}{
+		"suspended app": {tabs{phone}, saved{position("bob", "phone", m0)}, nil, why.Delivered, []string{`Sent to user "bob", but not acknowledged.`, "all=sent; bob/=sent bob/phone=sent", "reached the client's machine"}},
+		"acknowledged":  {tabs{phone}, saved{position("bob", "phone", m1)}, nil, why.Delivered, []string{`Acknowledged by user "bob"`, "all=acknowledged;", `acknowledged it on the device "phone"`}},
+		"read, with a device behind": {
+			tabs{phone},
+			saved{position("bob", "", m2), position("bob", "laptop", m0), position("bob", "phone", m1)},
+			nil, why.Delivered,
+			[]string{`Read by user "bob".`, `The device "laptop" has not acknowledged it.`, "all=read; bob/=read bob/laptop=waiting bob/phone=acknowledged", "marked the messages up to"},
+		},
+		"unconfirmed bytes":    {tabs{proxied}, saved{position("bob", "phone", m2)}, nil, why.Delivered, []string{"bob/phone=acknowledged"}},
+		"killed node":          {tabs{killed}, saved{position("bob", "phone", m1)}, nil, why.Delivered, nil},
+		"killed node, no ack":  {tabs{killed}, saved{position("bob", "phone", m0)}, nil, why.Unconfirmed, []string{"bob/phone=unknown"}},
+		"no records, reached":  {nil, saved{position("bob", "phone", m2)}, noRecords, why.Delivered, []string{`Acknowledged by user "bob"`}},
+		"no records, behind":   {nil, saved{position("bob", "phone", m0)}, noRecords, why.Waiting, []string{`Not acknowledged by user "bob". A device gets`, "all=; bob/=waiting"}},
+		"no records, new":      {nil, saved{{Holder: message.Holder{User: "bob", Device: "phone"}}}, noRecords, why.Waiting, nil},
+		"expired, exact":       {nil, saved{position("bob", "phone", m1)}, expired, why.Delivered, nil},
+		"expired, passed":      {nil, saved{position("bob", "phone", m2)}, expired, why.Unknown, []string{"bob/phone=unknown"}},
+		"expired, behind":      {nil, saved{position("bob", "phone", m0)}, expired, why.Gone, []string{"bob/phone=missed"}},
+		"expired after a send": {tabs{proxied}, saved{position("bob", "phone", m2)}, expired, why.Delivered, nil},
+		"default, passed":      {nil, saved{position("bob", "default", m2)}, nil, why.Unknown, nil},
+		"default, reloaded": {
+			tabs{closed(tab("bob", -hour, m0), -time.Second, "peer_closed"), tab("bob", time.Second, m2)}, saved{position("bob", "default", m2)}, nil, why.Waiting, nil,
+		},
+		"left long ago": {
+			tabs{closed(tab("carol", -2*hour, m0), -hour/2, "peer_closed"), phone},
+			saved{position("bob", "phone", m1), position("carol", "tablet", m0)},
+			nil, why.Waiting,
+			[]string{`Received by 1 of 2 users. Not received by user "carol" (offline).`, "acknowledged but not read by 1", "carol/=waiting carol/tablet=waiting bob/="},
+		},
+		"the sender is behind": {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.Stored[1].Sender = "carol" }, why.Delivered, nil},
+		"one user":             {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.User = "bob" }, why.Delivered, nil},
+		"a token":              {tabs{anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", " /phone=acknowledged"}},
+		"a token, no records":  {nil, saved{tokenPosition}, noRecords, why.Delivered, []string{"the token 0000000700000001"}},
+	} {
+		f := why.Facts{Now: afterNoon(hour), Stored: storedMessages(m0, m1, m2), Last: m2, Records: test.records, Positions: test.positions}
+		if test.change != nil {
+			test.change(&f)
+		}
+		a := f.Explain(m1)
+		if a.Outcome != test.outcome {
+			t.Errorf("%s: the outcome is %s, want %s:\n%s", name, a.Outcome, test.outcome, describe(a))
+		}
+		for _, want := range test.want {
+			if !strings.Contains(describe(a), want) {
+				t.Errorf("%s: the answer lacks %q:\n%s", name, want, describe(a))
+			}
+		}
+		// A position must not prove a message that was never pushed.
+		if a := f.Explain(m2 - 1); a.Outcome == why.Delivered || len(a.Receipts) > 0 {
+			t.Errorf("%s: an invented ID is explained as\n%s", name, describe(a))
+		}
+	}
+}
+
+func TestExplainNotifications(t *testing.T) {
+	t.Parallel()
+	sent := func(state why.NotificationState, via string, status int) []why.Notification {
+		return []why.Notification{{First: m0, Last: m1, State: state, Via: via, Receiver: "push.example", Users: []string{"bob"}, Status: status, Error: "timeout"}}
+	}
+	for name, test := range map[string]struct {
+		position      int64
+		user          string
+		notifications []why.Notification
+		want          string // empty if the answer must have no notification
+	}{
+		"due":            {position: m0, want: "A notification is due in 20 s, unless"},
+		"acknowledged":   {position: m1},
+		"accepted":       {notifications: sent(why.Accepted, why.ViaWebhook, 204), want: `for user "bob" was sent to the webhook, which accepted it with status 204.`},
+		"refused":        {notifications: sent(why.Failed, why.ViaWebPush, 410), want: "because push.example answered with status 410."},
+		"no answer":      {notifications: sent(why.Failed, why.ViaWebhook, 0), want: "could not be sent to the webhook: timeout."},
+		"of other users": {notifications: append(sent(why.Accepted, why.ViaWebhook, 200), why.Notification{First: m2, Last: m2}), user: "carol"},
+	} {
+		f := why.Facts{
+			Now: afterNoon(10 * time.Second), Stored: storedMessages(m0, m1), Last: m1, User: test.user, Notifications: test.notifications,
+			Positions: []why.Position{position("bob", "phone", test.position), position("carol", "phone", m1)},
+			Deadlines: map[int64]time.Time{m1: afterNoon(30 * time.Second)},
+		}
+		if a := f.Explain(m1); !strings.Contains(a.Text, test.want) || len(a.Notifications) != min(1, len(test.want)) {
+			t.Errorf("%s: the notifications are %+v, want %q:\n%s", name, a.Notifications, test.want, a.Text)
+		}
+	}
+}

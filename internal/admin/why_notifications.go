@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/admin/why"
+	"gopush/internal/records"
+	"gopush/internal/wake"
+)
+
+// Notification tells a receiver that users have not acknowledged a message in time.
+type Notification struct {
+	State    string   `json:"state"`              // due, queued, accepted, failed or stored
+	Via      string   `json:"via,omitempty"`      // webhook, webpush or events; absent while it is due
+	Receiver string   `json:"receiver,omitempty"` // the host of the push service
+	Users    []string `json:"users,omitempty"`
+	// Time is the deadline while the notification is due. Later it is the time of the latest attempt
+	// or, if that is not known, the time at which the deadline was handled.
+	Time   time.Time `json:"time"`
+	Status int       `json:"status,omitempty"` // the HTTP status of the receiver's answer
+	Error  string    `json:"error,omitempty"`
+}
+
+func convertNotifications(source []why.Notification) (all []Notification) {
+	for _, n := range source {
+		all = append(all, Notification{
+			State: string(n.State), Via: n.Via, Receiver: n.Receiver, Users: n.Users, Time: n.Time.UTC(), Status: n.Status, Error: n.Error,
+		})
+	}
+	return all
+}
+
+// addNotifications adds to f the deadlines and notifications of the messages in a range of IDs.
+func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, from, to int64) (err error) {
+	// A deadline is removed after its wake-up is recorded, so in this order one of the two is found.
+	if f.Deadlines, err = e.cfg.Wake.Due(ctx, f.Key, from, to); err != nil {
+		return err
+	}
+	reports, err := e.cfg.Wake.Reports(ctx, f.Key, from, to)
+	for i := range reports {
+		f.Notifications = append(f.Notifications, notificationsOf(&reports[i])...)
+	}
+	return err
+}
+
+// notificationsOf returns the notifications that a wake-up has caused.
+func notificationsOf(r *wake.Report) (all []why.Notification) {
+	base := why.Notification{First: r.Message, Last: r.Last, State: why.Queued, Users: recordedUsers(r.Users...), Time: r.Time}
+	switch n := base; {
+	case r.Webhook != nil:
+		n.Via = why.ViaWebhook
+		all = append(all, withResult(n, r.Webhook))
+	case r.IsEventWaiting:
+		n.Via = why.ViaWebhook
+		all = append(all, n)
+	case r.EventID != "":
+		n.Via, n.State = why.ViaEvents, why.Stored
+		all = append(all, n)
+	}
+	for i := range r.Results {
+		n, result := base, &r.Results[i]
+		n.Via, n.Receiver, n.Users = why.ViaWebPush, result.Receiver, recordedUsers(result.User)
+		all = append(all, withResult(n, result))
+	}
+	return all
+}
+
+func withResult(n why.Notification, r *wake.Result) why.Notification {
+	if n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error; r.Error != "" {
+		n.State = why.Failed
+	}
+	if !r.Time.IsZero() {
+		n.Time = r.Time
+	}
+	return n
+}
+
+// recordedUsers converts users with records.UserOf. It omits the user "", which stands for the
+// clients without a user.
+func recordedUsers(users ...string) (all []string) {
+	for _, user := range users {
+		if user != "" {
+			all = append(all, records.UserOf(user))
+		}
+	}
+	return all
+}

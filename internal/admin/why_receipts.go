@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"gopush/internal/admin/why"
+	"gopush/internal/receipts"
+	"gopush/internal/records"
+)
+
+// Receipt says how far a message has got for a device. Without a device, it describes the user or
+// token as a whole.
+type Receipt struct {
+	User   string `json:"user,omitempty"`
+	Token  string `json:"token,omitempty"` // identifies a token without a user; it is not the token
+	Device string `json:"device,omitempty"`
+	// State is one of read, acknowledged, sent, waiting, missed and unknown.
+	State string `json:"state"`
+	// Time is the latest time at which the message can have been read or acknowledged.
+	Time time.Time `json:"time,omitzero"`
+}
+
+func convertReceipts(source []why.Receipt) (all []Receipt) {
+	for _, r := range source {
+		row := Receipt{User: r.User, Device: r.Device, State: string(r.State), Time: r.Time.UTC()}
+		if r.User == "" {
+			row.Token = fmt.Sprintf("%016x", r.Token)
+		}
+		all = append(all, row)
+	}
+	return all
+}
+
+// maxPositions is the maximum number of saved positions that are read for one answer.
+const maxPositions = 5 * receipts.MaxPageSize
+
+// addPositions adds the saved positions of the key to f. If user is not empty, it adds only those of
+// that user.
+func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string) error {
+	q := receipts.Query{Key: f.Key, User: user, SkipUnread: true}
+	for {
+		page, err := e.cfg.Receipts.List(ctx, q)
+		if err != nil {
+			return err
+		}
+		for _, r := range page.Receipts {
+			r.User = records.UserOf(r.User)
+			f.Positions = append(f.Positions, why.Position{Holder: r.Holder, ID: r.Acknowledged, Time: r.Time})
+		}
+		if q.After = page.Next; q.After == "" || len(f.Positions) >= maxPositions {
+			f.HasMorePositions = q.After != ""
+			return nil
+		}
+	}
+}
