@@ -33,6 +33,7 @@ func (n *Node) redisConfig() command.Config {
 	}
 	guard := n.access.guard
 	rc.Guard, rc.Authorize, rc.Revocations = guard, redisTokens{guard, n.records, n.log}.admit, guard.Tokens.Revocations
+	rc.Refused = n.recordRedisRefusal
 	return rc
 }
 
