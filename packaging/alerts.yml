@@ -174,6 +174,16 @@ groups:
             "gopush top" names the cause. Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.
           manual: docs/events.md#failures
 
+      - alert: GopushWakeOverdue
+        expr: gopush_wake_overdue == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Wake-ups for unacknowledged messages are overdue at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.
+          manual: docs/wake.md#failures
+
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
         for: 5m

@@ -96,6 +96,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
+	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
 
 	s := &m.hub.Stats
 	for outcome, count := range map[string]func() int64{

@@ -48,6 +48,7 @@ func alertCases() []alertCase {
 		{"GopushCertificateExpires", "1h10m", "1h12m", seriesHistory{`gopush_certificate_expiry_seconds{of="public :443"}`: "1210200-60x100"}},
 		{"GopushTokenKeysFail", "15m", "16m", seriesHistory{"gopush_jwt_keys_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},
+		{"GopushWakeOverdue", "15m", "16m", seriesHistory{"gopush_wake_overdue": "0x10 1x10"}},
 		{"GopushEventsDelayed", "15m", "16m", seriesHistory{"gopush_events_delayed": "0x10 1x10"}},
 		{"GopushReloadFailed", "15m", "16m", seriesHistory{"gopush_config_reload_failed": "0x10 1x10"}},
 		{"GopushLinkDown", "20m", "21m", seriesHistory{"gopush_cluster_links_healthy": "1x10 0x20"}},

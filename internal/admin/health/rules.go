@@ -79,6 +79,9 @@ func rules() []rule {
 			"events_delayed", Warning, 0, detectDelayedEvents,
 			"Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.",
 		}, {
+			"wake_overdue", Warning, 0, detectOverdueWakeUps,
+			"Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.",
+		}, {
 			"reload_failed", Warning, 0, detectFailedReload,
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
@@ -229,6 +232,13 @@ func detectDelayedEvents(m *Metrics) string {
 		return ""
 	}
 	return withCause("Events about users and keys are delayed at {node}", m.reason("gopush_events_delayed"))
+}
+
+func detectOverdueWakeUps(m *Metrics) string {
+	if m.Value("gopush_wake_overdue") != 1 {
+		return ""
+	}
+	return withCause("Wake-ups for unacknowledged messages are overdue at {node}", m.reason("gopush_wake_overdue"))
 }
 
 func detectFailedReload(m *Metrics) string {
