@@ -34,6 +34,11 @@ type slot struct {
 	holder message.Holder
 }
 
+// owner returns the user or token of the slot, without the device.
+func (s slot) owner() message.Holder {
+	return message.Holder{User: s.holder.User, Token: s.holder.Token}
+}
+
 // A position is an acknowledged ID. The zero value means that nothing was acknowledged.
 type position struct {
 	id   int64

@@ -24,7 +24,7 @@ func (s *Service) RegisterMetrics(reg prometheus.Registerer) {
 	counter("gopush_receipts_registered_total", "New positions of devices, and new read markers.", &s.stats.registered)
 	counter("gopush_receipts_evicted_total", "Positions that were forgotten because of max_devices_per_user or max_position_keys_per_user.", &s.stats.evicted)
 	counter("gopush_receipts_write_errors_total", "Times the node could not save a batch of positions. It tries again twice a second.", &s.stats.writeErrors)
-	counter("gopush_receipts_dropped_total", "Positions that were not saved, because 250,000 others were waiting, or because they were new and the store was nearly full. Their devices get messages again.", &s.stats.dropped)
+	counter("gopush_receipts_dropped_total", "Positions that were not saved, because too many others were waiting, or because they were new and the store was nearly full. Their devices get messages again.", &s.stats.dropped)
 	counter("gopush_receipts_notices_dropped_total", "Moved read markers that were not reported to the other nodes, because too many were waiting.", &s.stats.noticesDropped)
 	reg.MustRegister(prometheus.NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "gopush_receipts_unwritten", Help: "Positions that wait to be saved."},

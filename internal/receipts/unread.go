@@ -36,7 +36,7 @@ func newCounter(s Store) *counter {
 type newest struct {
 	all    []int64
 	sentBy map[string][]int64 // the IDs of the messages that each user has sent
-	isCut  bool               // there are older messages that were asked for, but not read
+	cutAt  int64              // the ID of the newest message that was left out because of a limit, or 0
 }
 
 // count sets the number of unread messages in each receipt. It reads the messages only once.
@@ -54,9 +54,8 @@ func (c *counter) count(ctx context.Context, key string, receipts []Receipt) err
 	}
 	for i := range receipts {
 		r := &receipts[i]
-		n := countAbove(found.all, r.Acknowledged)
-		r.Unread = n - countAbove(found.sentBy[r.User], r.Acknowledged)
-		r.MoreUnread = found.isCut && n == len(found.all) && r.Acknowledged < found.all[n-1]
+		r.Unread = countAbove(found.all, r.Acknowledged) - countAbove(found.sentBy[r.User], r.Acknowledged)
+		r.MoreUnread = found.cutAt > r.Acknowledged
 	}
 	return nil
 }
@@ -71,7 +70,8 @@ func (c *counter) readAfter(ctx context.Context, key string, after int64) (newes
 	page, err := c.store.Range(ctx, key, after+1, math.MaxInt64, true, firstPage, firstPageBytes)
 	for err == nil && len(page) > 0 {
 		for i := range page {
-			if found.isCut = len(found.all) == maxCounted || bytes > maxCountedBytes; found.isCut {
+			if len(found.all) == maxCounted || bytes > maxCountedBytes {
+				found.cutAt = page[i].ID
 				return found, nil
 			}
 			found.add(&page[i])

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/parallel"
 	"gopush/internal/store"
 )
@@ -17,6 +18,10 @@ const (
 	// maxUnwritten limits the positions in writer.pending, for example during an outage of the store.
 	// Further positions are dropped, and their devices get some messages again.
 	maxUnwritten = 250_000
+	// A position that may be new costs several calls of the store. So that one user cannot delay the
+	// others, at most maxUnchecked such positions of a user or token are queued, and at most
+	// maxChecksPerWrite of them are handled in one write. The others wait for the next write.
+	maxUnchecked, maxChecksPerWrite = 10_000, 256
 	// batchSize is the number of positions that must be written within one store timeout.
 	batchSize = 2048
 	// maxStoreCalls is the number of concurrent calls with which the latency of the store is hidden.
@@ -31,9 +36,10 @@ type writer struct {
 	rounds    *rounds
 	isFailing bool // owned by run
 
-	mu      sync.Mutex
-	pending map[slot]position // nil if it is empty, so that a burst leaves no large map behind
-	writing map[slot]position // the positions of the write in progress; never modified
+	mu        sync.Mutex
+	pending   map[slot]position      // nil if it is empty, so that a burst leaves no large map behind
+	writing   map[slot]position      // the positions of the write in progress; never modified
+	unchecked map[message.Holder]int // the number of unchecked positions in pending, by slot.owner
 }
 
 type update struct {
@@ -49,17 +55,26 @@ func newWriter(cfg *Config, st *stats, r *registry) *writer {
 func (w *writer) add(at slot, p position) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	old, isQueued := w.pending[at]
-	switch {
-	case isQueued:
+	if w.pending == nil {
+		w.pending, w.unchecked = map[slot]position{}, map[message.Holder]int{}
+	}
+	if old, isQueued := w.pending[at]; isQueued || w.reserve(at) {
 		w.pending[at] = old.merge(p)
-	case w.pending == nil:
-		w.pending = map[slot]position{at: p}
-	case len(w.pending) < maxUnwritten:
-		w.pending[at] = p
-	default:
+	} else {
 		w.stats.dropped.Add(1)
 	}
+}
+
+// reserve reports whether a slot may be added to the queue. The caller holds w.mu.
+func (w *writer) reserve(at slot) bool {
+	switch {
+	case len(w.pending) >= maxUnwritten:
+		return false
+	case w.registry.isChecked(at, w.cfg.Now()):
+		return true
+	}
+	w.unchecked[at.owner()]++
+	return w.unchecked[at.owner()] <= maxUnchecked
 }
 
 // lookup returns the position of a slot that has not been written yet, or the zero value.
@@ -76,7 +91,8 @@ func (w *writer) unwritten() int {
 	return len(w.pending) + len(w.writing)
 }
 
-// flush returns when the positions that were queued before the call have been written.
+// flush returns when the positions that were queued before the call have been written. The only
+// exception is a user with more than maxChecksPerWrite new positions.
 func (w *writer) flush(ctx context.Context) error {
 	if w.unwritten() == 0 {
 		return nil
@@ -121,18 +137,11 @@ func (w *writer) report(err error) {
 func (w *writer) writeAll(ctx context.Context) (err error) {
 	w.mu.Lock()
 	taken := w.pending
-	w.pending, w.writing = nil, taken
+	w.pending, w.unchecked, w.writing = nil, nil, taken
 	w.mu.Unlock()
 
-	// Positions that need a check take longer, so they must not delay the others.
-	checked, unchecked, now := make([]update, 0, len(taken)), []update(nil), w.cfg.Now()
-	for at, p := range taken {
-		if w.registry.isChecked(at, now) {
-			checked = append(checked, update{at, p})
-		} else {
-			unchecked = append(unchecked, update{at, p})
-		}
-	}
+	checked, unchecked, postponed := w.classify(taken)
+	w.requeue(postponed)
 	writeBatches := func(updates []update, write func(context.Context, []update) error) {
 		for batch := range slices.Chunk(updates, batchSize) {
 			if err == nil {
@@ -145,13 +154,31 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 			}
 		}
 	}
-	writeBatches(checked, w.write)
+	writeBatches(checked, w.write) // These come first, because the others take longer.
 	writeBatches(unchecked, w.checkAndWrite)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.writing = nil
 	return err
+}
+
+// classify divides positions into those that are known to be registered, those that are checked in
+// this write, and those whose check must wait.
+func (w *writer) classify(all map[slot]position) (checked, unchecked, postponed []update) {
+	checks, now := map[message.Holder]int{}, w.cfg.Now()
+	for at, p := range all {
+		switch {
+		case w.registry.isChecked(at, now):
+			checked = append(checked, update{at, p})
+		case checks[at.owner()] < maxChecksPerWrite:
+			checks[at.owner()]++
+			unchecked = append(unchecked, update{at, p})
+		default:
+			postponed = append(postponed, update{at, p})
+		}
+	}
+	return checked, unchecked, postponed
 }
 
 func (w *writer) requeue(batch []update) {
