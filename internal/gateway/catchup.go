@@ -297,7 +297,9 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 	if promise.NoDuplicates.IsKept() && m.ID <= s.seen {
 		return out
 	}
-	s.seen = m.ID
+	if s.seen = m.ID; c.isPinged {
+		l.devices.Sent(l, c, s, m)
+	}
 	l.g.Stats.Resent.Add(1)
 	return l.encoder.AppendFor(l, out, c, s, m)
 }

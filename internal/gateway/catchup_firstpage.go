@@ -195,7 +195,10 @@ func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 			continue
 		}
 		if s := l.subs.ByName(c, subscriptionName{name: j.Key}); s != nil {
-			s.seen = j.Missed[len(j.Missed)-1].ID
+			last := &j.Missed[len(j.Missed)-1]
+			if s.seen = last.ID; c.isPinged {
+				l.devices.Sent(l, c, s, last)
+			}
 			c.catchUpOf(s.ref).position = s.seen
 			l.g.Stats.Resent.Add(int64(len(j.Missed)))
 		}

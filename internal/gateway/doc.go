@@ -36,6 +36,7 @@
 //	notices*.go       sending joins and leaves, which belongs to the part for subscriptions
 //	tokens*.go        ending subscriptions whose tokens have expired
 //	users*.go         the identities of connections, and the connections of each user
+//	devices*.go       saved positions, pongs that acknowledge, and notices of read markers
 //	catchup*.go       sending missed messages from the store
 //	blockedreads*.go  reads that wait for new messages, such as XREAD BLOCK
 //	fanout*.go        delivering a pushed message to its subscribers

@@ -272,6 +272,9 @@ func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscrib
 	l.sender.SetPosition(c, s, before)
 	fo.sendPass(l, c, s, set, pass, first, before)
 	l.sender.ClearPosition()
+	if c.isPinged {
+		l.devices.Sent(l, c, s, pass.current[first:]...)
+	}
 }
 
 // sendPass sends pass.current[first:] to c. The argument "before" is the message ID up to which c

@@ -192,6 +192,7 @@ type Config struct {
 	UserRevoked func(user string, issuedAt int64) bool
 
 	Users        UserObserver   // is notified of each user's first and last connection; may be nil
+	Positions    Positions      // keeps the positions of devices; if nil, all clients count as anonymous
 	Records      *records.Store // keeps the history of connections; may be nil
 	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
 	ReadTimeout  time.Duration  // time for a push request to arrive completely; 0 means 1 minute

@@ -94,7 +94,7 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 	if s == nil || s.kinds&recorded != 0 {
 		return
 	}
-	sub := records.Subscription{Key: j.Key, Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen}
+	sub := records.Subscription{Key: j.Key, Device: j.recordedDevice(), Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen}
 	isOther := j.Way == Pattern || before >= maxRecorded
 	if isOther {
 		if c.reportFlags&hasOthers != 0 {

@@ -79,6 +79,7 @@ type parts struct {
 	drain        drainer
 	requests     requests
 	users        users
+	devices      devices
 }
 
 func loopCount(n int) int {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/fair"
+	"gopush/internal/message"
 	"gopush/internal/wire/proxy"
 )
 
@@ -177,6 +178,9 @@ func RefusalOfAny(joins []Join) *Refusal {
 		switch j := &joins[i]; j.Why {
 		case 0:
 		case TokenRefused, KeyUnknown:
+			if errors.Is(j.Err, message.ErrAnonymous) {
+				return &Refusal{http.StatusForbidden, "anonymous", j.explanation(), 0, j.Why}
+			}
 			return &Refusal{http.StatusForbidden, "token", cmp.Or(j.explanation(), "the token for this key is missing, wrong or expired"), 0, j.Why}
 		case WrongNode:
 			return &Refusal{http.StatusMisdirectedRequest, "wrong_node", j.Err.Error(), 0, WrongNode}

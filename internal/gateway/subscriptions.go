@@ -296,6 +296,9 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	s.kinds &^= kinds &^ (observed | listens) // Rooms.Leave needs these two flags, and clears them.
 	removed := func(k kindSet) bool { return before&k != 0 && s.kinds&k == 0 }
 	if removed(liveKinds) {
+		if c.isPinged {
+			l.devices.Leave(c, s)
+		}
 		ss.Rooms.Leave(l, c, s)
 		keys.Unsubscribe(l.id, ch)
 	}

@@ -20,7 +20,8 @@ import (
 //	                        └─ pool: token, StartReceiving ─┘            └─> catch-up
 //
 // If a subscription depends on the application's backend, the backend is asked after the token
-// check, and the node starts receiving only afterwards. See subscriptions_join_guard.go.
+// check, and the node starts receiving only afterwards. See subscriptions_join_guard.go. The
+// saved position of a device is read last; see devices.go.
 
 // Join is a subscription that a client asks for.
 type Join struct {
@@ -55,6 +56,16 @@ type Join struct {
 	// reported to package records.
 	Watch bool
 
+	// Device names the client's device, and must pass message.CheckDevice. If Resume is not set, or
+	// Now is, the gateway sets Resume and After from the device's saved position. Check may then be
+	// set without Resume. An anonymous client is refused with an error that wraps
+	// message.ErrAnonymous.
+	Device string
+	// DefaultDevice means that a client without Device acknowledges as message.DefaultDevice, unless
+	// it is anonymous. The subscription does not start from that position.
+	DefaultDevice bool
+	Pongs         bool // the client's pongs move the position of its device; see Pinging
+
 	// The following fields hold the result when Protocol.Joined is called.
 	Why    Reason        // why the subscription was refused; 0 if it succeeded
 	Err    error         // details for Why; may be nil
@@ -63,13 +74,16 @@ type Join struct {
 	HasGap bool          // with Check: some messages with IDs above After no longer exist
 	From   int64         // the client is sent all messages with IDs above this one
 
+	Restored bool // After is the saved position of Device
+
 	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
 	// must contain them. More reports whether other stored messages follow the answer.
 	Missed []message.Message
 	More   bool
 
-	first firstPage
-	pass  message.VerifiedToken
+	holder *message.Holder // whose position the subscription uses; nil if it uses none
+	first  firstPage
+	pass   message.VerifiedToken
 	// admitted means that the token check is skipped. Either no token is needed, or the field
 	// "pass" holds the result of the protocol's own check.
 	admitted bool
@@ -106,9 +120,11 @@ func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
 func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 	switch {
 	case !ss.areChecked(l, joins):
-		ss.checkInPool(l, c, joins)
+		ss.CheckInPool(l, c, joins, l.g.checkOne)
 	case ss.review(l, c, joins):
 		ss.askBackend(l, c, joins)
+	case l.devices.Prepare(l, c, joins):
+		l.devices.ReadPositions(l, c, joins)
 	case slices.ContainsFunc(joins, needsFirstPage):
 		l.catchUp.ReadFirstPages(l, c, joins)
 	default:
@@ -116,13 +132,13 @@ func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 	}
 }
 
-// checkInPool runs the checks of the requested subscriptions in the worker pool, because they may
-// block. The loop then continues with subscriptions.ContinueAfterCheck.
-func (ss *subscriptions) checkInPool(l *loop, c *conn, joins []Join) {
+// CheckInPool runs a check for each of the requested subscriptions in the worker pool, because it
+// may block. The loop then continues with subscriptions.ContinueAfterCheck.
+func (ss *subscriptions) CheckInPool(l *loop, c *conn, joins []Join, check func(fair.Address, *Join)) {
 	c.ensureRequestState().exclusive = true
 	id, from := c.id, l.peers.Address(l, c)
 	queued := l.jobs.RunSetup(l, c, func() jobResult {
-		l.g.checkJoins(from, joins)
+		checkEach(from, joins, check)
 		return continueJoins(id, joins)
 	})
 	if !queued {
@@ -229,6 +245,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		j.HasGap = l.catchUp.Start(l, c, s, j.After).isFutureID
 	}
 	j.From = s.seen
+	l.devices.Join(l, c, s, j)
 }
 
 // answerJoins answers the client of c, and closes c if its protocol wants that.
@@ -256,9 +273,12 @@ const maxChecks = 32
 
 // checkJoins makes all checks that the requested subscriptions need. Each step may block for up to
 // store_timeout.
-func (g *Gateway) checkJoins(from fair.Address, joins []Join) {
+func (g *Gateway) checkJoins(from fair.Address, joins []Join) { checkEach(from, joins, g.checkOne) }
+
+// checkEach calls check for each of the joins, for up to maxChecks of them concurrently.
+func checkEach(from fair.Address, joins []Join, check func(fair.Address, *Join)) {
 	if len(joins) == 1 {
-		g.checkOne(from, &joins[0])
+		check(from, &joins[0])
 		return
 	}
 	var (
@@ -268,7 +288,7 @@ func (g *Gateway) checkJoins(from fair.Address, joins []Join) {
 	for range min(maxChecks, len(joins)) {
 		all.Go(func() {
 			for i := next.Add(1); int(i) <= len(joins); i = next.Add(1) {
-				g.checkOne(from, &joins[i-1])
+				check(from, &joins[i-1])
 			}
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"gopush/internal/gateway/slab"
+	"gopush/internal/message"
 )
 
 // tokenHashes stores, by connection index, the token hash of each connection's first subscription.
@@ -96,6 +97,16 @@ func (tc *tokenChecker) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool
 		return joinHash(s.tag, rest), *rest != [hashRestSize]byte{}
 	}
 	return hash, false
+}
+
+// PassOf returns the hash of the token of the subscription s of c, as a pass that is due for its
+// next check. It returns the zero value if s has no token that expires or can be revoked.
+func (tc *tokenChecker) PassOf(c *conn, s *subscription) message.VerifiedToken {
+	hash, ok := tc.hashOf(c, s)
+	if !ok {
+		return message.VerifiedToken{}
+	}
+	return message.VerifiedToken{Hash: hash, RecheckIn: tick}
 }
 
 // RemoveFirstHash removes the token hash of c's first subscription, if there is one.

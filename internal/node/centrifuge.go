@@ -13,7 +13,7 @@ import (
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
 		Keys: n.keys, Publish: n.keys.Publish, JWT: n.jwt.verifier, Access: n.settings.access, Hooks: n.access.hooks,
-		Presence: n.presence, PersonalPrefix: func() string { return n.settings.config().PersonalKeyPrefix },
+		Presence: n.presence, Receipts: n.receipts, PersonalPrefix: func() string { return n.settings.config().PersonalKeyPrefix },
 		Node: n.name, Quota: n.quota, Log: partLogger(n.log, "centrifuge"),
 	}
 	if n.storage.traits.Shared {

@@ -30,9 +30,11 @@ func (n *Node) withUsers(gc gateway.Config) gateway.Config {
 	return gc
 }
 
-// connectUsers completes n.users once the gateway exists.
+// connectUsers completes n.users once the gateway exists, and lets read markers reach the connections
+// of their users.
 func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
+	n.receipts.OnRead(n.gateway.NotifyRead)
 	n.users.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.users.Run)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -127,6 +128,8 @@ type CentrifugeClient struct {
 	T     *testing.T
 	Name  string
 	Stdin io.Writer
+	// Process is the client's process, or nil if the client runs in a browser.
+	Process *os.Process
 
 	mu       sync.Mutex
 	events   []CentrifugeEvent
@@ -150,7 +153,7 @@ func (k CentrifugeSDK) Start(t *testing.T) *CentrifugeClient {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c := &CentrifugeClient{T: t, Name: k.Name, Stdin: stdin}
+	c := &CentrifugeClient{T: t, Name: k.Name, Stdin: stdin, Process: cmd.Process}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

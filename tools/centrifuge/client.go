@@ -200,6 +200,7 @@ func (d *driver) connect(r request) error {
 		d.print(event{Event: "disconnected", Code: e.Code, Reason: e.Reason})
 	})
 	d.client.OnError(func(e centrifuge.ErrorEvent) { d.printError("", e.Error) })
+	d.client.OnMessage(func(e centrifuge.MessageEvent) { d.print(event{Event: "message", Data: string(e.Data)}) })
 	// The following handlers are for server-side subscriptions.
 	d.client.OnSubscribed(func(e centrifuge.ServerSubscribedEvent) {
 		d.printSubscribed(e.Channel, e.WasRecovering, e.Recovered, e.StreamPosition, e.Data)

@@ -57,6 +57,7 @@ type Config struct {
 	// Publish pushes the messages that the publish hook has approved, and waits for the receipts.
 	Publish  func(ctx context.Context, pushes []message.Push) []message.Receipt
 	Presence Presence
+	Receipts Receipts
 	// PersonalPrefix returns the text that precedes a user's ID in the user's personal key, or "" if
 	// users have no personal keys.
 	PersonalPrefix func() string
@@ -139,11 +140,14 @@ func (c *client) parseNext(in []byte) (cmd command, n int, err error) {
 	}
 	line, _, _ := bytes.Cut(in, []byte("\n"))
 	n = min(len(line)+1, len(in))
-	if len(bytes.TrimSpace(line)) > 0 {
+	if line = bytes.TrimSpace(line); len(line) > 0 && string(line) != "{}" { // Most commands are pongs.
 		err = json.Unmarshal(line, &cmd)
 	}
 	return cmd, n, err
 }
+
+// isObject reports whether a line of valid JSON is an object.
+func isObject(line []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) }
 
 // Read handles one command. Consecutive subscribe commands are handled in one call, so that they
 // are checked together.
@@ -153,6 +157,9 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	if err != nil || !c.isConnected && cmd.Connect == nil {
 		do.Close = gateway.BadCommand
 		return len(in)
+	}
+	if cmd == (command{}) && !c.format.isProtobuf() && !isObject(in[:n]) {
+		return n // An empty line must not count as a pong.
 	}
 	if cmd.Subscribe != nil {
 		return p.subscribe(s, c, &cmd, in, n, do)
@@ -186,20 +193,16 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		return p.refresh(s, c, cmd, do)
 	case cmd.SubRefresh != nil:
 		return p.refreshSubscription(s, c, cmd, do), true
+	case cmd.RPC != nil && cmd.RPC.Method == ackMethod:
+		return p.ack(s, c, cmd, do)
 	case cmd.RPC != nil:
 		return p.rpc(s, c, cmd), true
 	case cmd.Presence != nil:
 		return p.presence(s, c, cmd.ID, cmd.Presence.Channel, p.readMembers, do)
 	case cmd.PresenceStats != nil:
 		return p.presence(s, c, cmd.ID, cmd.PresenceStats.Channel, p.readStats, do)
-	case cmd.Send == nil: // An empty command is the client's answer to a ping.
-		s.ShortenDelays(delayAfterPong)
-		if c.pinged {
-			c.pinged, c.confirmed = false, c.pingPosition
-		}
+	case *cmd == command{}: // An empty command is the client's answer to a ping.
+		c.handlePong(s)
 	}
 	return nil, true
 }
-
-// Confirmed implements gateway.Confirming.
-func (*Protocol) Confirmed(s gateway.Session) int64 { return s.State().(*client).confirmed }

@@ -14,10 +14,12 @@ type client struct {
 	format      format
 	isConnected bool // the connect command has succeeded
 	hasTried    bool // the client has sent a connect command
-	pinged      bool // the client has not answered the last ping
+	pinged      bool // the client has sent no pong since the last ping that keeps it alive
 	// serverRefreshes means that the client is not told when the connection expires. The server
 	// asks the backend at that time.
 	serverRefreshes bool
+	keepAlive       keepAliveMode
+	unanswered      uint16      // the number of pings of any kind that the client has not answered
 	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
 	signer          auth.Signer // the signer of the token; 0 without a token
 
@@ -40,6 +42,7 @@ type client struct {
 type extra struct {
 	headers hooks.Headers // of the connection's first request; sent to every hook
 	meta    string        // from the connection token or the connect hook; only hooks see it
+	device  deviceOptions // from the connect command
 
 	// expiries holds, by key, the Unix times that a backend has set for the end of subscriptions. The
 	// gateway handles the expiry of subscription tokens.

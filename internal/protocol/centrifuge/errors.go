@@ -28,6 +28,11 @@ var (
 	ErrUnrecoverable   = &Error{112, "unrecoverable position", false}
 )
 
+// because returns a copy of f whose message also names the cause.
+func (f *Error) because(cause error) *Error {
+	return &Error{f.Code, f.Message + ": " + cause.Error(), f.Temporary}
+}
+
 // PushError converts the error of a push to a protocol error. The node that owns the key may
 // have lower limits than this one, so a push that passed checkPublish can still fail permanently.
 func PushError(err error) *Error {

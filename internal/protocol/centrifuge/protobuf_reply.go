@@ -88,6 +88,11 @@ func (p *push) encode() []byte {
 	if p.Unsubscribe != nil {
 		e.message(7, p.Unsubscribe.encode(2, 3))
 	}
+	if p.Message != nil {
+		var m encoder
+		m.message(1, p.Message.Data)
+		e.message(8, m)
+	}
 	if p.Subscribe != nil {
 		e.message(9, p.Subscribe.encodePush())
 	}

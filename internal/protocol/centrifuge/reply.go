@@ -29,6 +29,12 @@ type push struct {
 	Subscribe   *subscribeResult `json:"subscribe,omitempty"`
 	Unsubscribe *endReason       `json:"unsubscribe,omitempty"`
 	Disconnect  *endReason       `json:"disconnect,omitempty"`
+	Message     *messagePush     `json:"message,omitempty"`
+}
+
+// messagePush is data for the application that belongs to no channel.
+type messagePush struct {
+	Data json.RawMessage `json:"data"`
 }
 
 // endReason is the reason why a subscription or a connection ends.

@@ -25,7 +25,8 @@ type pendingSubscription struct {
 	expires      time.Time    // when the token expires
 	endsAt       time.Time    // when a backend wants the subscription to end; zero means never
 	done         func(*Error) // called with the outcome of a subscription that Protocol.Subscribe started
-	auth.Options              // from a token or a backend
+	device       deviceOptions
+	auth.Options // from a token or a backend
 }
 
 // pendingBatch is a batch of subscriptions that are checked together.
@@ -91,7 +92,11 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	case atSubscriptionLimit(s, do):
 		return ErrLimit
 	}
-	j, a := gateway.Join{Key: key}, pendingSubscription{id: id}
+	device, err := parseDeviceOptions(r.Data, c.deviceDefaults())
+	if err != nil {
+		return ErrBadRequest.because(err)
+	}
+	j, a := gateway.Join{Key: key}, pendingSubscription{id: id, device: device}
 	if err := p.admit(s, c, &j, &a, r); err != nil {
 		j.Admit(message.VerifiedToken{}) // The gateway checks nothing, and only records the refusal.
 		j.Why, j.Err = gateway.TokenRefused, err
@@ -107,8 +112,9 @@ func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendi
 	request := auth.Request{Action: auth.Subscribe, Key: j.Key, User: s.User(), Centrifuge: true}
 	j.Token = r.Token
 	claims, isJWT := p.peekClaims(r.Token)
-	// A token that makes no difference is not checked.
-	if r.Token != "" && (claims.Info != nil || claims.Override != auth.Override{} || access.UsesToken(request)) {
+	// A token that makes no difference is not checked. Without a user, a device belongs to the token.
+	holdsPosition := a.device.name != "" && request.User == ""
+	if r.Token != "" && (holdsPosition || claims.Info != nil || claims.Override != auth.Override{} || access.UsesToken(request)) {
 		request.Proof = message.TokenProof
 	}
 	switch verdict := access.Decide(request); {
@@ -200,6 +206,7 @@ func (p *Protocol) addJoin(c *client, j *gateway.Join, a pendingSubscription, r 
 	if a.recovers && a.knownEpoch {
 		j.Resume, j.Check, j.After = true, true, a.offset
 	}
+	p.applyDevice(j, a.device)
 	batch := c.ensurePending()
 	batch.subscriptions = append(batch.subscriptions, a)
 	do.Join = append(do.Join, *j)

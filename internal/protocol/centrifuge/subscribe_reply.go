@@ -61,7 +61,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		dst = c.format.appendReply(dst, batch.answer)
 	}
 	if delayed && c.format.isFrame() {
-		dst = c.format.appendReply(dst, nil)
+		dst = c.appendPing(dst)
 	}
 	if expires {
 		c.schedule(s)
@@ -88,7 +88,7 @@ func (f format) delay() time.Duration {
 	if f.isFrame() {
 		return delayWithoutPong
 	}
-	return delayAfterPong // Over HTTP, clients send no pong, so only the short delay applies.
+	return delayAfterPong // Over HTTP, no ping is sent for this, so only the short delay applies.
 }
 
 // mustReconnect reports whether the subscription j failed in a way that requires a new connection.
@@ -109,6 +109,11 @@ func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 // subscribed to the key. The exception is a failed token refresh, which does not end the existing
 // subscription.
 func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *pendingSubscription) *reply {
+	if j.Restored {
+		// The answer is that of a recovery, although the client has not asked for one. Otherwise
+		// centrifuge-js would ignore the messages in the answer for a server-side subscription.
+		a.recovers, a.knownEpoch, a.wantsState = true, true, false
+	}
 	switch {
 	case a.isRefresh:
 		return subRefreshReply(s, j, a)
@@ -167,6 +172,9 @@ func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) (notice []byt
 func joinError(j *gateway.Join) *Error {
 	if errors.Is(j.Err, hooks.ErrRefused) || errors.Is(j.Err, hooks.ErrFailed) {
 		return tokenError(j.Err)
+	}
+	if errors.Is(j.Err, message.ErrAnonymous) {
+		return ErrDenied.because(message.ErrAnonymous)
 	}
 	switch j.Why {
 	case gateway.SubscriberLimit:

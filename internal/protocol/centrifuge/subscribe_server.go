@@ -70,6 +70,7 @@ func (p *Protocol) addServerJoin(s gateway.Session, c *client, j *gateway.Join, 
 	if atSubscriptionLimit(s, do) {
 		j.Why = gateway.SubscriberLimit
 	}
+	a.device = c.deviceDefaults()
 	p.applyOptions(j, &a.Options, r.JoinLeave, presenceRequest(s, j.Key, message.TokenProof))
 	p.addJoin(c, j, a, r, do)
 }

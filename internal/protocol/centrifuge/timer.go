@@ -38,7 +38,11 @@ func (p *Protocol) ping(s gateway.Session, c *client, do *gateway.Step) {
 	case !c.pinged || !s.IsInputHeld():
 		c.pinged, c.pingPosition = true, s.Position()
 	}
-	do.Reply = c.format.appendReply(do.Reply, nil)
+	if c.keepAlive == emptyPush {
+		do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{}})
+	} else {
+		do.Reply = c.appendPing(do.Reply)
+	}
 	setNextPing(s, p.cfg.Ping)
 }
 

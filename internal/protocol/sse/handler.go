@@ -52,7 +52,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	head := w.Header().Clone()
 	head.Set("X-Content-Type-Options", "nosniff")
 	state.headers, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
-	err = cfg.Listener.Subscribe(w, r, protocol{f}, state, joins)
+	err = cfg.Listener.Subscribe(w, r, protocol{f, joins[0].Device != ""}, state, joins)
 	refusal := (*gateway.Refusal)(nil)
 	switch {
 	case !errors.As(err, &refusal):
@@ -97,7 +97,9 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 func requestedPositions(joins []gateway.Join) []int64 {
 	positions := make([]int64, len(joins))
 	for i := range joins {
-		positions[i] = joins[i].After
+		if positions[i] = joins[i].After; joins[i].WantsPosition() {
+			positions[i] = savedPosition
+		}
 	}
 	return positions
 }

@@ -32,15 +32,15 @@ func badParameter(format string, args ...any) error {
 
 // parse returns the subscriptions that r requests. If r does not say after which message ID a key
 // should start, the key starts after the ID in the parameter "now", which corresponds to the
-// current time.
+// current time, or else after the saved position of the device that r names.
 func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, badParameter("the query cannot be read; percent-encode its values")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"key", "token", "after", "join_leave"}, name) && !isPolyfillParameter(name) {
-			return nil, badParameter("unknown parameter %q; there are key, token, after and join_leave", name)
+		if !slices.Contains([]string{"key", "token", "after", "device", "join_leave"}, name) && !isPolyfillParameter(name) {
+			return nil, badParameter("unknown parameter %q; there are key, token, after, device and join_leave", name)
 		}
 	}
 	keys, err := requestedKeys(r, q)
@@ -59,12 +59,19 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 	if q.Has("join_leave") && !notices && q.Get("join_leave") != "0" {
 		return nil, badParameter("join_leave is 1 or 0")
 	}
+	device := q.Get("device")
+	if err := message.CheckDevice(device); err != nil && q.Has("device") {
+		return nil, badParameter("%v", err)
+	}
+	if len(q["device"]) > 1 {
+		return nil, badParameter("device is given more than once; one device applies to all keys")
+	}
 	joins := make([]gateway.Join, len(keys))
 	for i, key := range keys {
 		if err := message.CheckKey(key, maxKeyBytes); err != nil {
 			return nil, &requestError{"bad_key", err.Error()}
 		}
-		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == "", Notices: notices}
+		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == "", Notices: notices, Device: device}
 		if after[i] == "" {
 			continue
 		}

@@ -59,13 +59,19 @@ func appendEnd(dst []byte, key, reason string, retry time.Duration) []byte {
 	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
+// savedPosition stands for the saved position of a device before that position has been read. It is
+// sent as an empty text, so that a client that is turned away asks for its saved position again.
+const savedPosition = -1
+
 // appendPositions appends IDs with commas between them.
 func appendPositions(dst []byte, positions []int64) []byte {
 	for i, id := range positions {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = message.AppendID(dst, id)
+		if id != savedPosition {
+			dst = message.AppendID(dst, id)
+		}
 	}
 	return dst
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 )
 
 // format is the format of a response body.
@@ -26,7 +27,10 @@ type format interface {
 }
 
 // protocol serves a streaming response, which lasts as long as the client listens.
-type protocol struct{ format }
+type protocol struct {
+	format
+	hasDevice bool // the client has named a device
+}
 
 // stream is the state of a connection with a streaming response.
 type stream struct {
@@ -103,7 +107,7 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	for i := range joins {
 		if why := joins[i].Why; why != 0 {
 			// EventSource does not reconnect after an error status, so Bye ends its response instead.
-			if _, isLines := p.format.(lineFormat); why == gateway.TokenRefused || why == gateway.AuthFailed && isLines {
+			if _, isLines := p.format.(lineFormat); why == gateway.TokenRefused || isLines && (why == gateway.AuthFailed || why == gateway.ResumeFailed) {
 				dst = st.refuse(dst, gateway.RefusalOfAny(joins))
 			}
 			return dst, false
@@ -121,6 +125,18 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	s.KeepAlive()
 	s.SetDue(st.timerInterval())
 	return st.start(dst, p.format, st.currentPositions(s)), true
+}
+
+// AppendRead implements gateway.ReadNotifying. A client that reads JSON lines gets the notice only
+// if it has named a device, because other clients may mistake the line for a message.
+func (p protocol) AppendRead(_ gateway.Session, dst []byte, marker *message.ReadMarker) []byte {
+	switch _, isLines := p.format.(lineFormat); {
+	case !isLines:
+		return append(marker.AppendJSON(append(dst, "event: read\ndata: "...)), "\n\n"...)
+	case p.hasDevice:
+		return append(marker.AppendJSON(dst), '\n')
+	}
+	return dst
 }
 
 // Read discards all input. The response never ends, so a further request could not be answered.

@@ -39,6 +39,7 @@ export function drive(Centrifuge, protobuf, more, tell) {
     client.on("connected", (c) => tell({ event: "connected", reason: c.transport, client: c.client, data: unpack(c.data) }));
     client.on("disconnected", ({ code, reason }) => tell({ event: "disconnected", code, reason }));
     client.on("error", ({ error }) => tell({ event: "error", code: error.code, reason: error.message }));
+    client.on("message", (m) => tell({ event: "message", data: unpack(m.data) }));
     tellOf(client); // of the subscriptions that the server makes
     client.connect();
   }

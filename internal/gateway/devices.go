@@ -1,0 +1,160 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"gopush/internal/fair"
+	"gopush/internal/message"
+)
+
+// A client that names a device (Join.Device) has a saved position in the key. If it sends no ID to
+// resume from, the gateway reads that position, and the subscription continues as if the client had
+// sent it:
+//
+//	token, backend ─> holder ─> pool: Positions.Position ─> first page ─> subscribe
+//	                                                                         │
+//	Positions.Confirm <─ pong <─ ping <─ stored messages <───────────────────┘ (devices_pings.go)
+
+// Positions keeps the positions of devices. *receipts.Service implements the interface and
+// documents the methods. Only Position may block.
+type Positions interface {
+	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
+	Position(ctx context.Context, key string, h message.Holder) (int64, error)
+	Confirm(key string, h message.Holder, id int64)
+}
+
+// errPosition is the cause that a client is given when Positions.Position has failed.
+var errPosition = Explained{errors.New("the saved position of the device cannot be read now")}
+
+// WantsPosition reports whether the subscription starts after a saved position that has not been
+// read yet. Join.After has no meaning until then.
+func (j *Join) WantsPosition() bool { return j.Device != "" && (!j.Resume || j.Now) }
+
+func needsPosition(j *Join) bool { return j.Why == 0 && j.WantsPosition() }
+
+// Prepare finds out whose positions the requested subscriptions of c use, and reports whether any
+// of these positions must be read. It refuses an anonymous client that has named a device.
+func (d *devices) Prepare(l *loop, c *conn, joins []Join) (mustRead bool) {
+	for i := range joins {
+		j := &joins[i]
+		if j.Why != 0 || j.holder != nil || j.Device == "" && !j.DefaultDevice {
+			continue
+		}
+		switch holder, err := (Session{l, c}).holderOf(j.pass, j.deviceName()); {
+		case err == nil:
+			j.holder = &holder
+		case j.Device != "":
+			j.Why, j.Err = TokenRefused, Explained{err}
+		}
+		mustRead = mustRead || needsPosition(j)
+	}
+	return mustRead
+}
+
+func (j *Join) deviceName() string {
+	if j.Device == "" {
+		return message.DefaultDevice
+	}
+	return j.Device
+}
+
+// recordedDevice returns the device whose position the subscription uses, or "" if it uses none.
+func (j *Join) recordedDevice() string {
+	if j.holder == nil {
+		return ""
+	}
+	return j.holder.Device
+}
+
+func (s Session) holderOf(pass message.VerifiedToken, device string) (message.Holder, error) {
+	if s.l.g.cfg.Positions == nil {
+		return message.Holder{}, message.ErrAnonymous
+	}
+	return s.l.g.cfg.Positions.HolderOf(s.User(), pass, device)
+}
+
+// Holder returns the holder of the client's position in key: that of the given device, or the read
+// marker if device is empty. A client without a user must have subscribed to key with a token. The
+// error wraps message.ErrAnonymous or message.ErrDevice.
+func (s Session) Holder(key, device string) (message.Holder, error) {
+	var pass message.VerifiedToken
+	if sub := s.liveSubscription(key); sub != nil {
+		pass = s.l.tokens.PassOf(s.c, sub)
+	}
+	return s.holderOf(pass, device)
+}
+
+// ReadPositions reads the saved positions that the requested subscriptions need, in the worker
+// pool. The loop then continues with subscriptions.ContinueAfterCheck.
+func (d *devices) ReadPositions(l *loop, c *conn, joins []Join) {
+	l.subs.CheckInPool(l, c, joins, l.g.readPosition)
+}
+
+// readPosition makes j resume from its saved position, if it needs one. A failure refuses j,
+// because a subscription that started at the present would skip messages.
+func (g *Gateway) readPosition(from fair.Address, j *Join) {
+	if !needsPosition(j) {
+		return
+	}
+	g.checks <- struct{}{}
+	defer func() { <-g.checks }()
+	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
+	defer cancel()
+	position, err := g.cfg.Positions.Position(ctx, j.Key, *j.holder)
+	if err != nil {
+		j.Why, j.Err = ResumeFailed, fmt.Errorf("%w: %v", errPosition, err)
+		if g.failedChecks.isDue() {
+			g.cfg.Log.Warn("position of a device not read", "peer", from, "key", j.Key, "err", err)
+		}
+		return
+	}
+	j.Resume, j.Now, j.After, j.Restored = true, false, position, true
+}
+
+// Join is called when c has made the subscription s that the request j asks for.
+func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
+	if j.holder == nil {
+		return
+	}
+	if !j.Restored {
+		// This registers the device, so that it is woken even if it never acknowledges a message.
+		l.g.cfg.Positions.Confirm(j.Key, *j.holder, 0)
+	}
+	if !j.Pongs {
+		return
+	}
+	sub := d.track(l, c, s, *j.holder)
+	// The next pong also acknowledges the client's own position, or a gap that the answer reports.
+	// The client can send any ID, so the result is limited to the stored messages of the key.
+	if j.Check && (j.HasGap || !j.Restored && j.After > 0) {
+		d.setSent(l, sub, min(s.seen, j.first.upto))
+	}
+}
+
+// ReadNotifying is a Protocol that can tell its clients about moved read markers.
+type ReadNotifying interface {
+	Protocol
+	// AppendRead appends the notice to dst, or nothing if the client would not understand it.
+	AppendRead(s Session, dst []byte, marker *message.ReadMarker) []byte
+}
+
+// NotifyRead sends a moved read marker to the user's connections that subscribe to the key, except
+// to the one that has moved it. It waits for their loops until ctx ends. A client with much unread
+// output does not get the notice.
+func (g *Gateway) NotifyRead(ctx context.Context, marker message.ReadMarker) {
+	if !g.HasUser(marker.User) {
+		return
+	}
+	_ = g.VisitUser(ctx, marker.User, func(s Session) { // Notices may be lost.
+		l, c := s.l, s.c
+		p, ok := l.protocolOf(c).(ReadNotifying)
+		if !ok || s.liveSubscription(marker.Key) == nil || s.ClientID() == marker.Client || c.out.memory() >= maxOutputBeforeNotices {
+			return
+		}
+		if notice := p.AppendRead(s, nil, &marker); len(notice) > 0 {
+			l.sender.Send(l, c, l.encoder.Frame(c, notice, 0), 0)
+		}
+	})
+}

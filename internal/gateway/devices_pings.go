@@ -1,0 +1,232 @@
+package gateway
+
+import (
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// A client answers a ping only after it has handled the messages before that ping, so its pong
+// acknowledges them. A pong has no number. The n-th pong therefore stands for the n-th ping:
+//
+//	sent:      a1  b1  ping   a2  ping
+//	received:                 pong (confirms a1 and b1)   pong (confirms a2)
+//
+// Only stored messages count. After a change of owner, a new stored message may get a lower ID than
+// an unstored one that the device has seen, and a position above it would skip that message.
+
+const (
+	// pingPause is the shortest time between two pings that ask one connection to acknowledge.
+	pingPause = time.Second
+	// pingTick is the shortest time for which the loop waits for the end of a pause, so that it
+	// handles many connections at once.
+	pingTick = 10 * time.Millisecond
+	// maxUnansweredPings is the number of unanswered pings at which a connection is sent no more for
+	// acknowledgements. The next pong lets them continue.
+	maxUnansweredPings = 8
+)
+
+// Pinging is a Protocol whose clients answer each ping, in order. Only such a protocol may set
+// Join.Pongs. It must call Session.HandlePong for each answer.
+type Pinging interface {
+	Protocol
+	// AppendPing appends a ping to dst. It also returns the number of the connection's pings that have
+	// not been answered, whatever they were sent for, including the new one.
+	AppendPing(s Session, dst []byte) (ping []byte, unanswered int)
+}
+
+// devices is the part of a loop that restores the positions of devices and turns pongs into
+// acknowledgements. Connections without Join.Pongs use none of its memory.
+type devices struct {
+	conns map[uint32]*pingedConn // by connection index
+	subs  map[subscriptionID]*pingedSubscription
+
+	// A connection is in at most one of the following queues.
+	ready  []*pingedConn // connections to ping now
+	paused []*pingedConn // connections whose pause has not ended, in the order of the ends
+
+	isRunning bool // the task that pings is among the loop's tasks
+	isWaiting bool // a timer will call devices.endPauses
+}
+
+// pingedConn is the state of a connection that has subscriptions with Join.Pongs.
+type pingedConn struct {
+	id            id
+	subscriptions int                   // 0 means that this state is no longer in use
+	ended         int                   // ended subscriptions that may still be in the following two lists
+	changed       []*pingedSubscription // subscriptions that were sent messages since the last ping
+	marks         []pingMark            // in the order of their pings
+	pongs         uint32                // number of pongs so far
+	isQueued      bool                  // the connection is in devices.ready or devices.paused
+	pauseEnd      time.Duration         // counted from loop.start
+}
+
+// pingedSubscription is the state of a subscription with Join.Pongs.
+type pingedSubscription struct {
+	conn      *pingedConn
+	key       string
+	holder    message.Holder
+	sent      int64 // ID of the last stored message that was queued for the client
+	isChanged bool  // the subscription is in pingedConn.changed
+	hasEnded  bool
+}
+
+// pingMark says what a future pong acknowledges in one subscription.
+type pingMark struct {
+	sub  *pingedSubscription
+	id   int64
+	pong uint32 // the value that pingedConn.pongs has after that pong
+}
+
+// track starts to acknowledge the messages of the new subscription s by pongs.
+func (d *devices) track(l *loop, c *conn, s *subscription, holder message.Holder) *pingedSubscription {
+	if d.conns == nil {
+		d.conns, d.subs = map[uint32]*pingedConn{}, map[subscriptionID]*pingedSubscription{}
+	}
+	pc := d.conns[c.index]
+	if pc == nil {
+		pc = &pingedConn{id: c.id}
+		d.conns[c.index], c.isPinged = pc, true
+	}
+	pc.subscriptions++
+	if !pc.isQueued {
+		// Some SDKs handle the answer to a subscription on another thread than pings. The pause gives
+		// them time for the messages in that answer.
+		d.pause(l, pc)
+	}
+	sub := &pingedSubscription{conn: pc, key: l.subs.NameOf(s.ref).name, holder: holder}
+	d.subs[subscriptionID{c.index, s.ref}] = sub
+	return sub
+}
+
+// Leave is called when the subscription s of c ends. Later pongs acknowledge nothing in it, because
+// a client drops the messages that arrive after it has unsubscribed.
+func (d *devices) Leave(c *conn, s *subscription) {
+	at := subscriptionID{c.index, s.ref}
+	sub := d.subs[at]
+	if sub == nil {
+		return
+	}
+	pc := sub.conn
+	sub.hasEnded, d.subs = true, without(d.subs, at)
+	if pc.subscriptions--; pc.subscriptions == 0 {
+		d.conns, c.isPinged = without(d.conns, c.index), false
+	}
+	// Searching the lists for each subscription would take quadratic time when the connection closes.
+	if pc.ended++; pc.ended > pc.subscriptions {
+		pc.changed = slices.DeleteFunc(pc.changed, func(sub *pingedSubscription) bool { return sub.hasEnded })
+		pc.marks = slices.DeleteFunc(pc.marks, func(m pingMark) bool { return m.sub.hasEnded })
+		pc.ended = 0
+	}
+}
+
+// Sent is called when the given messages of s have been queued for c, as far as their IDs do not
+// exceed s.seen. The caller must have checked c.isPinged.
+func (d *devices) Sent(l *loop, c *conn, s *subscription, messages ...*message.Message) {
+	for _, m := range slices.Backward(messages) {
+		if m.ID <= s.seen && m.Stored() {
+			if sub := d.subs[subscriptionID{c.index, s.ref}]; sub != nil {
+				d.setSent(l, sub, m.ID)
+			}
+			return
+		}
+	}
+}
+
+// setSent records that the next ping follows the stored message with the given ID.
+func (d *devices) setSent(l *loop, sub *pingedSubscription, id int64) {
+	if id <= sub.sent {
+		return
+	}
+	if sub.sent = id; !sub.isChanged {
+		sub.isChanged, sub.conn.changed = true, append(sub.conn.changed, sub)
+		d.schedule(l, sub.conn)
+	}
+}
+
+// schedule queues a ping for pc if it needs one. The ping is sent by a task, because the caller may
+// be in the middle of the connection's output.
+func (d *devices) schedule(l *loop, pc *pingedConn) {
+	if pc.isQueued || len(pc.changed) == 0 || pc.isOverdue() {
+		return
+	}
+	if pc.isQueued, d.ready = true, append(d.ready, pc); !d.isRunning {
+		d.isRunning = true
+		l.tasks = append(l.tasks, func(budget int) bool { return d.pingReady(l, budget) })
+		l.poll.wake() // The caller may be a publisher, and not the loop's own goroutine.
+	}
+}
+
+// isOverdue reports whether the client has left too many pings unanswered.
+func (pc *pingedConn) isOverdue() bool {
+	return len(pc.marks) > 0 && pc.marks[len(pc.marks)-1].pong-pc.pongs >= maxUnansweredPings
+}
+
+// pingReady pings some of the connections that are ready, and reports whether any are left.
+func (d *devices) pingReady(l *loop, budget int) (more bool) {
+	for ; budget > 0 && len(d.ready) > 0; budget-- {
+		pc := d.ready[0]
+		d.ready[0], d.ready, pc.isQueued = nil, d.ready[1:], false
+		if c := l.find(pc.id); c != nil && !c.isClosing() && len(pc.changed) > 0 {
+			d.ping(l, c, pc)
+		}
+	}
+	d.isRunning = len(d.ready) > 0
+	return d.isRunning
+}
+
+func (d *devices) ping(l *loop, c *conn, pc *pingedConn) {
+	ping, unanswered := l.protocolOf(c).(Pinging).AppendPing(Session{l, c}, nil)
+	for _, sub := range pc.changed {
+		sub.isChanged, pc.marks = false, append(pc.marks, pingMark{sub, sub.sent, pc.pongs + uint32(unanswered)})
+	}
+	clear(pc.changed)
+	pc.changed = pc.changed[:0]
+	d.pause(l, pc)
+	l.sender.Send(l, c, l.encoder.Frame(c, ping, 0), 0)
+}
+
+// pause keeps pc from being pinged for the duration pingPause.
+func (d *devices) pause(l *loop, pc *pingedConn) {
+	pc.isQueued, pc.pauseEnd = true, time.Since(l.start)+pingPause
+	if d.paused = append(d.paused, pc); !d.isWaiting {
+		d.isWaiting = true
+		l.after(pingPause, d.endPauses)
+	}
+}
+
+// endPauses schedules the pings that have waited for a pause, and waits for the next pause to end.
+func (d *devices) endPauses(l *loop) {
+	now := time.Since(l.start)
+	for len(d.paused) > 0 && d.paused[0].pauseEnd <= now {
+		pc := d.paused[0]
+		d.paused[0], d.paused, pc.isQueued = nil, d.paused[1:], false
+		d.schedule(l, pc)
+	}
+	if d.isWaiting = len(d.paused) > 0; d.isWaiting {
+		l.after(max(d.paused[0].pauseEnd-now, pingTick), d.endPauses)
+	} else {
+		d.paused = nil
+	}
+}
+
+// HandlePong acknowledges the messages before the oldest unanswered ping. The protocol must not
+// call it for a pong that answers no ping.
+func (s Session) HandlePong() {
+	if s.c.isPinged {
+		s.l.devices.HandlePong(s.l, s.c)
+	}
+}
+
+// HandlePong implements Session.HandlePong.
+func (d *devices) HandlePong(l *loop, c *conn) {
+	pc, n := d.conns[c.index], 0
+	for pc.pongs++; n < len(pc.marks) && pc.marks[n].pong == pc.pongs; n++ {
+		if m := &pc.marks[n]; !m.sub.hasEnded {
+			l.g.cfg.Positions.Confirm(m.sub.key, m.sub.holder, m.id)
+		}
+	}
+	pc.marks = slices.Delete(pc.marks, 0, n)
+	d.schedule(l, pc)
+}

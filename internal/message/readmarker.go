@@ -1,0 +1,16 @@
+package message
+
+import (
+	"strconv"
+)
+
+// AppendJSON appends the notice that clients get, on one line:
+//
+//	{"read":{"key":"hello","id":"1797964219429-7236","unread":3}}
+func (m *ReadMarker) AppendJSON(dst []byte) []byte {
+	from := len(dst)
+	dst = AppendKey(append(dst, `{"read":{"key":`...), m.Key)
+	dst = AppendID(append(dst, `,"id":"`...), m.ID)
+	dst = strconv.AppendInt(append(dst, `","unread":`...), int64(m.Unread), 10)
+	return EscapeLineBreaks(append(dst, "}}"...), from)
+}

@@ -1,0 +1,128 @@
+package centrifuge
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"gopush/internal/auth"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/receipts"
+)
+
+// ackMethod is the method of the rpc with which a client acknowledges explicitly. The node answers
+// it without the rpc hook.
+const ackMethod = "gopush.ack"
+
+// Receipts moves and reports positions. *receipts.Service implements it.
+type Receipts interface {
+	Acknowledge(ctx context.Context, a receipts.Ack) (receipts.Receipt, error)
+	Status(ctx context.Context, key string, h message.Holder) (receipts.Receipt, error)
+}
+
+// ackRequest is the data of a call of ackMethod.
+type ackRequest struct {
+	key    string
+	device string // "" for the read marker
+	id     int64
+	hasID  bool // without an ID, the call only reports the position
+}
+
+// ackResult has the members of the response to POST /v1/ack/{key}.
+type ackResult struct {
+	Acknowledged string `json:"acknowledged"`
+	Unread       int    `json:"unread"`
+	MoreUnread   bool   `json:"more_unread,omitempty"`
+}
+
+var errAckData = errors.New(`the data of gopush.ack is a JSON object with "key", and optionally "id" and "device"`)
+
+// parseAck parses the data of a call. It refuses unknown members and null, because a call whose
+// device was overlooked would mark the messages as read.
+func parseAck(data []byte, maxKeyBytes int) (r ackRequest, err error) {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(data, &members) != nil {
+		return r, errAckData
+	}
+	for name, value := range members {
+		text, isString := stringOf(value)
+		switch {
+		case name == "key" && isString:
+			r.key = text
+		case name == "device" && isString:
+			r.device, err = text, message.CheckDevice(text)
+		case name == "id":
+			r.hasID = true
+			r.id, err = parseAckID(value)
+		default:
+			err = fmt.Errorf("%w, but %.30q is unknown or not a string", errAckData, name)
+		}
+		if err != nil {
+			return r, err
+		}
+	}
+	return r, message.CheckKey(r.key, maxKeyBytes)
+}
+
+// parseAckID parses the offset of a publication, or a message ID in a string.
+func parseAckID(value json.RawMessage) (int64, error) {
+	if text, ok := stringOf(value); ok {
+		return message.ParseWholeID(text)
+	}
+	var offset Offset
+	if string(value) == "null" || offset.UnmarshalJSON(value) != nil {
+		return 0, errors.New(`"id" is the offset of a publication, or a message ID in a string`)
+	}
+	return int64(offset), nil
+}
+
+// ack answers a call of ackMethod. The results are those of Protocol.execute.
+func (p *Protocol) ack(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
+	r, err := parseAck(cmd.RPC.Data, s.Limits().MaxKeyBytes)
+	if err != nil {
+		return &reply{Error: ErrBadRequest.because(err)}, true
+	}
+	if !s.Subscribes(r.key, gateway.Live) {
+		if allowed, answer, ok := p.authorizeRead(s, c, auth.Subscribe, r.key, do); !allowed {
+			return answer, ok
+		}
+	}
+	holder, err := s.Holder(r.key, r.device)
+	if err != nil {
+		return &reply{Error: ErrDenied.because(err)}, true
+	}
+	id, encoding, ack := cmd.ID, c.format, receipts.Ack{Key: r.key, Holder: holder, ID: r.id, Client: s.ClientID()}
+	do.Busy = encoding.appendReply(nil, &reply{ID: id, Error: errBusy})
+	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		answer := p.acknowledge(ctx, ack, r.hasID)
+		answer.ID = id
+		return encoding.appendReply(dst, answer), nil
+	}
+	return nil, true
+}
+
+// acknowledge moves a position if hasID is true, and returns the answer that reports it. It may
+// block.
+func (p *Protocol) acknowledge(ctx context.Context, a receipts.Ack, hasID bool) *reply {
+	var (
+		receipt receipts.Receipt
+		err     error
+	)
+	if hasID {
+		receipt, err = p.cfg.Receipts.Acknowledge(ctx, a)
+	} else {
+		receipt, err = p.cfg.Receipts.Status(ctx, a.Key, a.Holder)
+	}
+	switch {
+	case errors.Is(err, message.ErrNotIssued):
+		return &reply{Error: ErrBadRequest.because(err)}
+	case err != nil:
+		p.cfg.Log.Debug("acknowledgement failed", "key", a.Key, "err", err)
+		return &reply{Error: ErrInternal}
+	}
+	// Strings and numbers can always be encoded.
+	data, _ := json.Marshal(ackResult{message.FormatID(receipt.Acknowledged), receipt.Unread, receipt.MoreUnread})
+	return &reply{RPC: &rpcResult{data}}
+}

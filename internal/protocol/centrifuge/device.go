@@ -1,0 +1,104 @@
+package centrifuge
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+)
+
+// deviceOptions are the members of "data" in a connect or subscribe command that the node itself
+// reads. The options of connect are the defaults for all subscriptions of the connection.
+type deviceOptions struct {
+	name string // "" if the client has named no device
+	ack  ackMode
+}
+
+// ackMode says whether pongs acknowledge. The zero value means that the client has not chosen.
+type ackMode uint8
+
+const (
+	ackAuto ackMode = iota + 1
+	ackManual
+)
+
+var errAckMode = errors.New(`"ack" is "auto" or "manual"`)
+
+// parseDeviceOptions returns the given defaults, with the options in data applied. The data is also
+// meant for the application's hooks. So it need not be JSON, and members whose values are not
+// strings are ignored.
+func parseDeviceOptions(data []byte, defaults deviceOptions) (deviceOptions, error) {
+	var members map[string]json.RawMessage
+	if len(data) == 0 || json.Unmarshal(data, &members) != nil {
+		return defaults, nil
+	}
+	o := defaults
+	if name, ok := stringOf(members["device"]); ok {
+		if err := message.CheckDevice(name); err != nil {
+			return defaults, err
+		}
+		o.name = name
+	}
+	switch mode, ok := stringOf(members["ack"]); {
+	case !ok:
+	case mode == "auto":
+		o.ack = ackAuto
+	case mode == "manual":
+		o.ack = ackManual
+	default:
+		return defaults, errAckMode
+	}
+	return o, nil
+}
+
+// stringOf decodes a JSON value if it is a string. Invalid UTF-8 is kept, so that callers can
+// refuse it. Otherwise different names would be decoded to the same text.
+func stringOf(value json.RawMessage) (text string, ok bool) {
+	if len(value) == 0 || value[0] != '"' {
+		return "", false
+	}
+	if raw := string(value); strings.ToValidUTF8(raw, "") != raw {
+		return raw, true
+	}
+	return text, json.Unmarshal(value, &text) == nil
+}
+
+// deviceDefaults returns the options of the client's connect command.
+func (c *client) deviceDefaults() deviceOptions {
+	if c.extra == nil {
+		return deviceOptions{}
+	}
+	return c.extra.device
+}
+
+// useConnectData applies the options of a connect command, whose credentials are v.
+func (c *client) useConnectData(data []byte, v *credentials) *Error {
+	o, err := parseDeviceOptions(data, deviceOptions{})
+	switch {
+	case err != nil:
+		return ErrBadRequest.because(err)
+	// These subscriptions would fail, and the protocol could not report that later.
+	case o.name != "" && v.User == "" && len(v.Channels) > 0:
+		return ErrDenied.because(message.ErrAnonymous)
+	case o != deviceOptions{}:
+		c.ensureExtra().device = o
+	}
+	return nil
+}
+
+// applyDevice sets which position the subscription j uses, and whether pongs move it.
+func (p *Protocol) applyDevice(j *gateway.Join, o deviceOptions) {
+	j.Device, j.Pongs = o.name, o.ack != ackManual
+	j.DefaultDevice = o.name == "" && p.cfg.Access().Namespaces.For(j.Key).WakeAfter > 0
+	j.Check = j.Check || o.name != ""
+}
+
+var _ gateway.ReadNotifying = (*Protocol)(nil)
+
+// AppendRead implements gateway.ReadNotifying. The SDKs pass the data of this push to the handler
+// of the event "message", and ignore it if there is none.
+func (*Protocol) AppendRead(s gateway.Session, dst []byte, marker *message.ReadMarker) []byte {
+	return s.State().(*client).format.appendReply(dst, &reply{Push: &push{Message: &messagePush{marker.AppendJSON(nil)}}})
+}

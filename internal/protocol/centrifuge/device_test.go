@@ -1,0 +1,26 @@
+package centrifuge
+
+import (
+	"testing"
+
+	"gopush/internal/message"
+)
+
+// FuzzDeviceData checks that the data of a command yields only valid names and IDs.
+func FuzzDeviceData(f *testing.F) {
+	for _, data := range []string{
+		`{"device":"phone","ack":"manual"}`, `{"device":{"os":"ios"}}`, "{\"device\":\"\xff\"}", "\x00", `null`,
+		`{"key":"k","id":17979642194297236,"device":"a"}`, `{"key":"k","id":"1797964219429-7236"}`, `{"key":"k","id":1e400}`,
+	} {
+		f.Add([]byte(data))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		isValid := func(device string) bool { return device == "" || message.CheckDevice(device) == nil }
+		if o, _ := parseDeviceOptions(data, deviceOptions{}); !isValid(o.name) {
+			t.Errorf("%q names the device %q", data, o.name)
+		}
+		if r, err := parseAck(data, 50); err == nil && (!isValid(r.device) || r.id < 0 || message.CheckKey(r.key, 50) != nil) {
+			t.Errorf("%q is understood as %+v", data, r)
+		}
+	})
+}

@@ -1,0 +1,70 @@
+package centrifuge
+
+import (
+	"math"
+
+	"gopush/internal/gateway"
+)
+
+// The server sends a ping for three reasons: to keep the connection alive (timer.go), to learn that
+// the client has handled the answer to a subscription (subscribe_reply.go), and to have messages
+// acknowledged (gateway.Pinging). A pong does not say which ping it answers, so all pings are
+// counted. Only the first kind has a deadline.
+
+// keepAliveMode says what the server sends to keep an idle connection alive.
+//
+// Over HTTP, each pong is a request of its own. Clients must nevertheless be told to send pongs
+// when they connect, because any later subscription may name a device. centrifuge-js accepts any
+// data as a sign of life, so it gets an empty push, which it does not answer. It needs one real
+// ping first to reset its reconnect delay.
+type keepAliveMode uint8
+
+const (
+	alwaysPing keepAliveMode = iota
+	pingOnce                 // changes to emptyPush with the first pong
+	emptyPush
+)
+
+// keepAliveFor returns the mode for a client with the given name in its connect command.
+func (f format) keepAliveFor(clientName string) keepAliveMode {
+	if !f.isFrame() && clientName == "js" {
+		return pingOnce
+	}
+	return alwaysPing
+}
+
+// appendPing appends a ping, and counts it.
+func (c *client) appendPing(dst []byte) []byte {
+	if c.unanswered < math.MaxUint16 { // Only a client that never answers reaches this limit.
+		c.unanswered++
+	}
+	return c.format.appendReply(dst, nil)
+}
+
+var _ gateway.Pinging = (*Protocol)(nil)
+
+// AppendPing implements gateway.Pinging.
+func (*Protocol) AppendPing(s gateway.Session, dst []byte) (ping []byte, unanswered int) {
+	c := s.State().(*client)
+	c.pingPosition, dst = s.Position(), c.appendPing(dst)
+	return dst, int(c.unanswered)
+}
+
+// handlePong handles the answer to the oldest unanswered ping. If there is none, the pong only
+// shows that the client is alive.
+func (c *client) handlePong(s gateway.Session) {
+	if c.pinged = false; c.keepAlive == pingOnce {
+		c.keepAlive = emptyPush
+	}
+	if c.unanswered > 0 {
+		c.unanswered--
+		s.HandlePong()
+	}
+	if c.unanswered == 0 {
+		c.confirmed = c.pingPosition
+		s.ShortenDelays(delayAfterPong)
+	}
+}
+
+// Confirmed implements gateway.Confirming.
+func (*Protocol) Confirmed(s gateway.Session) int64 { return s.State().(*client).confirmed }
