@@ -47,6 +47,7 @@ import (
 	"gopush/internal/users"
 	"gopush/internal/wake"
 	"gopush/internal/web"
+	"gopush/internal/webpush"
 )
 
 // Node is one gopush process. Open sets all fields, and they do not change afterwards.
@@ -80,6 +81,7 @@ type Node struct {
 	presence      *presence.Presence
 	receipts      *receipts.Service
 	wake          *wake.Service
+	webPush       *webpush.Service
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -159,6 +161,9 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.audit = openAuditLog(auditDir, n.name, n.log)
 	n.quota = n.openQuota()
+	if err = n.openWebPush(cfg); err != nil {
+		return err
+	}
 	n.redis = command.New(n.redisConfig())
 	n.redisProtocol = redis.New(n.gateway, n.redis)
 	n.redis.SetClients(n.redisProtocol)

@@ -48,6 +48,7 @@ const (
 /v1/keys/{key}/receipts     read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
 /v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
+/v1/keys/{key}/webpush      read     (read)   (admin)  (admin)  admin
 /v1/me                      any      (any)    (any)    (any)    (any)
 /v1/push                    (push)   (push)   push     (push)   (push)
 /v1/push/{key}              (push)   (push)   push     (push)   (push)

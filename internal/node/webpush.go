@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"time"
+
+	"gopush/internal/config"
+	"gopush/internal/events"
+	"gopush/internal/message"
+	"gopush/internal/receipts"
+	"gopush/internal/webpush"
+)
+
+// openWebPush creates n.webPush. Call it when n.wake and n.quota exist.
+func (n *Node) openWebPush(cfg *config.Config) error {
+	roots, err := addToSystemCAs(cfg.WebPushTLSCA)
+	if err != nil {
+		return fmt.Errorf("webpush.tls_ca: %w", err)
+	}
+	n.webPush, err = webpush.New(webpush.Config{
+		Contact: cfg.WebPushContact, PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: roots,
+		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
+		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), AdmitWrite: n.quota.AdmitGroupWrite,
+		IsLeader: func() bool { return n.member == nil || n.member.cluster.Owns(events.Key) },
+		Guard:    n.access.guard, Revoked: n.users.Revoked, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
+		Log: partLogger(n.log, "webpush"),
+	})
+	if err != nil {
+		return err
+	}
+	if n.webPush.IsOn() {
+		n.wake.SetNotifier(n.webPush)
+	}
+	n.users.OnRevoke(n.webPush.RemoveUser)
+	n.webPush.RegisterMetrics(n.metrics)
+	n.tasks = append(n.tasks, n.webPush.Run)
+	return nil
+}
+
+func (s *settings) webPush() webpush.Settings {
+	cfg := s.config()
+	return webpush.Settings{
+		Timeout: time.Duration(cfg.WebPushTimeout), TTL: time.Duration(cfg.WebPushTTL), Urgency: cfg.WebPushUrgency,
+		Keep: time.Duration(cfg.WebPushKeep), MaxPerUser: cfg.WebPushMaxPerUser,
+	}
+}
+
+// highestPosition implements webpush.Config.Acknowledged.
+func (n *Node) highestPosition(ctx context.Context, key string, owner message.Holder) (highest int64, err error) {
+	page, err := n.receipts.List(ctx, receipts.Query{Key: key, User: owner.User, Token: owner.Token, SkipUnread: true})
+	for _, r := range page.Receipts {
+		highest = max(highest, r.Acknowledged)
+	}
+	return highest, err
+}
+
+// addToSystemCAs returns the system's CA certificates and those in file, or nil if file is empty.
+func addToSystemCAs(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	if _, err := config.LoadCAs(file); err != nil { // Its error explains what is wrong with the file.
+		return nil, err
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	text, err := os.ReadFile(file)
+	pool.AppendCertsFromPEM(text)
+	return pool, err
+}
