@@ -62,6 +62,9 @@ type Access struct {
 	// such as "room#1", so the marker "#" is ignored in keys for which no class is set.
 	HasUsers bool
 	Sealed   string // a key that no client may use, whatever its token says; may be empty
+	// PersonalPrefix precedes a user's ID in the user's personal key. It is empty if there are no such
+	// keys. A personal key is reserved for its user, and for clients with a token for it.
+	PersonalPrefix string
 }
 
 // Decide decides a request. It does not block or allocate.
@@ -71,7 +74,12 @@ func (a *Access) Decide(r Request) Verdict {
 		return Denied
 	}
 	marker := unmarked
-	if hasMarkers {
+	switch owner, isPersonal := a.ownerOf(r.Key); {
+	case isPersonal && owner == r.User && owner != "":
+		marker = listed
+	case isPersonal: // The rest of the key is one user ID, even if it contains "," or "#".
+		marker = excluded
+	case hasMarkers:
 		marker = markerOf(r.Key, grant.Prefix, r.User)
 	}
 	switch {
@@ -96,17 +104,30 @@ func (r Request) holdsKey() bool {
 // IsSealed reports whether key is closed to all clients, even to those that the server subscribes.
 func (a *Access) IsSealed(key string) bool { return key == a.Sealed && key != "" }
 
-// IsDefault reports whether no namespace says who may read key, so that the setting auth alone
-// decides for clients of all protocols but Centrifuge's.
+// ownerOf returns the user whose personal key is key, and reports whether key is a personal key.
+func (a *Access) ownerOf(key string) (user string, isPersonal bool) {
+	if a.PersonalPrefix == "" {
+		return "", false
+	}
+	return strings.CutPrefix(key, a.PersonalPrefix)
+}
+
+func (a *Access) isPersonal(key string) bool {
+	_, isPersonal := a.ownerOf(key)
+	return isPersonal
+}
+
+// IsDefault reports whether key is not a personal key and no namespace says who may read it. The
+// setting auth alone then decides for clients of all protocols but Centrifuge's.
 func (a *Access) IsDefault(key string) bool {
 	p := a.Namespaces.For(key)
-	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset
+	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && !a.isPersonal(key)
 }
 
 // AcceptsRegistered reports whether registered tokens without a user have any use for key. With
-// auth = none, they have only if a namespace sets a class for the key.
+// auth = none, they have only if the key is personal or a namespace sets a class for it.
 func (a *Access) AcceptsRegistered(key string) bool {
-	return !a.OpenByDefault || a.Namespaces.For(key).Access != namespace.Access{}
+	return !a.OpenByDefault || a.isPersonal(key) || a.Namespaces.For(key).Access != namespace.Access{}
 }
 
 // Class returns the class of clients that may perform the action of r on its key, apart from
@@ -143,6 +164,8 @@ func (a *Access) grantFor(r Request) (grant namespace.Grant, hasMarkers bool) {
 		return grant, !a.IgnoreMarkers
 	case r.Action == Publish || r.Action == Presence:
 		return namespace.Grant{Class: namespace.Nobody}, false
+	case a.isPersonal(r.Key):
+		return namespace.Grant{Class: namespace.Users}, false
 	case !a.OpenByDefault || r.Centrifuge && strings.HasPrefix(r.Key, privateMarker):
 		return namespace.Grant{Class: namespace.Token}, false
 	}

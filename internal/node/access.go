@@ -19,7 +19,10 @@ import (
 
 // newAccess returns the access decisions for cfg, whose namespaces are in table.
 func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
-	a := &auth.Access{Namespaces: table, OpenByDefault: cfg.Auth == "none", IgnoreMarkers: cfg.RulesIgnoreMarkers, HasUsers: cfg.HasJWT()}
+	a := &auth.Access{
+		Namespaces: table, OpenByDefault: cfg.Auth == "none", IgnoreMarkers: cfg.RulesIgnoreMarkers, HasUsers: cfg.HasJWT(),
+		PersonalPrefix: cfg.PersonalKeyPrefix,
+	}
 	if cfg.HasEvents() {
 		a.Sealed = events.Key
 	}
