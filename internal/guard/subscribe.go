@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -45,9 +46,7 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 	for i := range joins {
 		j := &joins[i]
 		switch verdict := g.Decide(auth.Subscribe, j.Key, j.Pass()); {
-		case j.Why != 0:
-		case verdict == auth.Allowed:
-			g.limitNotices(j)
+		case j.Why != 0, verdict == auth.Allowed:
 		case !j.WasAsked() && (verdict == auth.AskBackend || needsConnect && g.userCouldSubscribe(j.Key)):
 			needsBackend = true
 		case verdict == auth.NeedsToken:
@@ -55,6 +54,9 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 		default:
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: verdict.Err()}
 		}
+	}
+	if !needsConnect && !needsBackend {
+		g.checkNotices(joins) // The client's rights are final only when the hooks have answered.
 	}
 	if refused := g.firstRefused(joins); refused != nil {
 		for i := range joins {
@@ -88,11 +90,41 @@ func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 	return nil
 }
 
-// limitNotices withholds joins and leaves from a subscriber that may not know who is present.
-func (g *Guard) limitNotices(j *gateway.Join) {
-	if j.Notices && !g.notifiesAll(j.Key) {
-		j.Notices = g.Decide(auth.Presence, j.Key, j.Pass()) == auth.Allowed
+var (
+	errNoticesDenied = fmt.Errorf("%w: join_leave needs the right to presence, which the key's namespace does not give to this client", message.ErrToken)
+	errNoNotices     = fmt.Errorf("%w: join_leave needs a key whose namespace sets presence, and does not turn join_leave off", message.ErrToken)
+)
+
+// checkNotices refuses a request for joins and leaves that the client would not get. A request asks
+// for them in all its keys, so it may also have keys without any, but not only such keys.
+func (g *Guard) checkNotices(joins []gateway.Join) {
+	wanted, granted := false, false
+	for i := range joins {
+		j := &joins[i]
+		if j.Why != 0 {
+			return
+		}
+		wanted = wanted || j.Notices
+		switch {
+		case !j.Notices:
+		case !g.hasNotices(j.Key):
+			j.Notices = false
+		case g.notifiesAll(j.Key) || g.Decide(auth.Presence, j.Key, j.Pass()) == auth.Allowed:
+			granted = true
+		default:
+			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: errNoticesDenied}
+			return
+		}
 	}
+	if wanted && !granted {
+		joins[0].Why, joins[0].Err = gateway.TokenRefused, gateway.Explained{Err: errNoNotices}
+	}
+}
+
+// hasNotices reports whether the namespace of key has joins and leaves.
+func (g *Guard) hasNotices(key string) bool {
+	policy := g.Access().Namespaces.For(key)
+	return policy.KeepsPresence && policy.JoinLeave != namespace.JoinLeaveOff
 }
 
 // needsConnectHook reports whether the connect hook must identify the client. It is asked only

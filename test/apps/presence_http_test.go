@@ -86,7 +86,7 @@ func TestPresenceOnPublicListenerNeedsTheRight(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `[{"prefix":"room:","subscribe":"everybody","presence":"users"}]`)
 	path, token := "/v1/sub/"+presenceRoom+"?join_leave=1", presenceToken(t, "ann\n\u2028")
-	anonymous := testkit.OpenStream(t, n.Public[0], path)
+	anonymous := testkit.OpenStream(t, n.Public[0], "/v1/sub/"+presenceRoom)
 	events := testkit.OpenStream(t, n.Public[0], path+"&token="+token, "Accept", "text/event-stream")
 	events.ReadStart()
 	events.ExpectLine("event: join")
@@ -97,6 +97,9 @@ func TestPresenceOnPublicListenerNeedsTheRight(t *testing.T) {
 	if line := nextPresenceLine(t, anonymous); string(line.Msg) != "1" {
 		t.Errorf("a client without the right to presence got %+v, want only the message", line)
 	}
+
+	expectPresenceError(t, testkit.DoHTTP(t, "GET", n.PublicURL(path), ""), http.StatusForbidden, "join_leave needs the right to presence")
+	expectPresenceError(t, testkit.DoHTTP(t, "GET", n.PublicURL("/v1/sub/other?join_leave=1"), ""), http.StatusForbidden, "namespace sets presence")
 
 	url := n.PublicURL("/v1/presence/" + presenceRoom)
 	for _, got := range []testkit.Response{testkit.DoHTTP(t, "GET", url+"?token="+token, ""), testkit.DoHTTP(t, "GET", url, "", "Authorization", "Bearer "+token)} {
