@@ -46,6 +46,24 @@ func (g *Gateway) Clients() (sum int64) {
 	return sum
 }
 
+// NumPublicClients returns the number of open connections that the event loops serve for public
+// listeners. It visits every connection, and fails only if ctx ends first.
+func (g *Gateway) NumPublicClients(ctx context.Context) (sum int64, err error) {
+	for _, l := range g.loops {
+		n, _ := askLoop(ctx, l, func(l *loop, found chan<- int64) {
+			var count int64
+			l.visitConns(func(c *conn) int {
+				if c.state == open && c.kind() == Public {
+					count++
+				}
+				return 0
+			}, func() { found <- count })
+		})
+		sum += n
+	}
+	return sum, ctx.Err()
+}
+
 // MaxMemory returns how many bytes of memory all connections together may use.
 func (g *Gateway) MaxMemory() int64 { return g.maxMemory() }
 

@@ -3,6 +3,7 @@ package serverapi
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ type controlRequest struct {
 	BinaryInfo []byte               `json:"b64info,omitempty"`
 	Data       json.RawMessage      `json:"data,omitempty"`
 	BinaryData []byte               `json:"b64data,omitempty"`
+	Override   json.RawMessage      `json:"override,omitempty"`
 	Since      *centrifuge.Position `json:"recover_since,omitempty"`
 	ExpireAt   int64                `json:"expire_at,omitempty"` // in Unix seconds; 0 means never
 	Expired    bool                 `json:"expired,omitempty"`
@@ -140,9 +142,35 @@ func parseControl(params []byte) (*controlRequest, error) {
 		return nil, newError(codeNotAvailable, "gopush cannot select a connection by session; use client")
 	}
 	if r.User == "" {
-		return r, nil
+		return r, checkAnonymous(params)
 	}
 	return r, message.CheckUser(r.User)
+}
+
+// controlMembers lists the parameters that Centrifugo's libraries send with these methods.
+var controlMembers = []string{
+	"user", "client", "session", "whitelist", "channel", "info", "b64info", "data", "b64data",
+	"override", "recover_since", "expire_at", "expired", "disconnect",
+}
+
+// checkAnonymous checks the parameters of a command that selects all anonymous clients. Libraries
+// may omit an empty user, so that alone is no mistake. But if the parameters are missing or have an
+// unknown member, the caller has probably tried to name a user.
+func checkAnonymous(params []byte) error {
+	const advice = `send "user":"" to select all anonymous clients`
+	if len(params) == 0 || string(params) == "null" {
+		return newError(codeBadRequest, "params is missing; %s", advice)
+	}
+	var members map[string]json.RawMessage
+	if err := parseParams(params, &members); err != nil || string(members["user"]) == `""` {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if !slices.Contains(controlMembers, name) {
+			return newError(codeBadRequest, "user is missing, and the member %.40q is unknown; %s", name, advice)
+		}
+	}
+	return nil
 }
 
 func missingNodesError(names []string) error {

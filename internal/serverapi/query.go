@@ -2,6 +2,7 @@ package serverapi
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"gopush/internal/protocol/centrifuge"
@@ -122,6 +123,13 @@ type NodeInfo struct {
 	Keys          int64  `json:"num_channels"`
 	Subscriptions int64  `json:"num_subs"`
 	Uptime        int64  `json:"uptime"` // in seconds
+}
+
+// describeLocal describes this node. As in Centrifugo, backends do not count as clients.
+func (a *API) describeLocal(ctx context.Context, _ struct{}) (_ []NodeInfo, err error) {
+	node := a.cfg.Describe()
+	node.Clients, err = a.cfg.Gateway.NumPublicClients(ctx)
+	return []NodeInfo{node}, err
 }
 
 // describeNodes lists the nodes that answer.

@@ -41,7 +41,7 @@ type Config struct {
 	Centrifuge *centrifuge.Protocol
 	Presence   *presence.Presence
 	Namespaces func() *namespace.Table
-	Describe   func() NodeInfo // describes this node for the method info
+	Describe   func() NodeInfo // describes this node for the method info, except for its clients
 }
 
 // API serves the server API.
@@ -60,9 +60,7 @@ func New(cfg Config) *API {
 	a := &API{cfg: cfg}
 	a.repeats.init(cfg.Items)
 	a.controls = cluster.NewQuestion(cfg.Cluster, cfg.Node, "api.control", a.controlLocal)
-	a.info = cluster.NewQuestion(cfg.Cluster, cfg.Node, "api.info", func(context.Context, struct{}) ([]NodeInfo, error) {
-		return []NodeInfo{cfg.Describe()}, nil
-	})
+	a.info = cluster.NewQuestion(cfg.Cluster, cfg.Node, "api.info", a.describeLocal)
 	return a
 }
 

@@ -35,6 +35,7 @@ func (w *subscribing) start(p *centrifuge.Protocol, s gateway.Session, r *contro
 	var info bytes.Buffer
 	_ = json.Compact(&info, r.Info) // The info is valid JSON, or empty.
 	sub := &centrifuge.Subscription{Key: r.Channel, Info: info.String(), Data: r.Data, Expires: r.expiry(), Since: r.Since, Done: w.finishOne}
+	_ = sub.Override.UnmarshalJSON(r.Override) // It ignores what it cannot read, and never fails.
 	if len(r.BinaryData) > 0 {
 		sub.Data = r.BinaryData
 	}
