@@ -38,6 +38,10 @@ func (t *Tokens) RegisterForUser(ctx context.Context, key, user string, lifetime
 // whether the token is valid.
 func IsUserToken(token string) bool { return bearerOf(token) != nil }
 
+// UserOfToken returns the user that a token from RegisterForUser names, or "" for any other token.
+// It does not check whether the token is valid.
+func UserOfToken(token string) string { return message.VerifiedToken{Bearer: bearerOf(token)}.User() }
+
 // bearerOf returns the user that a registered token names, or nil if it names none.
 func bearerOf(token string) *message.Bearer {
 	rest, isMarked := strings.CutPrefix(token, userTokenPrefix)

@@ -3,6 +3,7 @@ package centrifuge
 import (
 	"bytes"
 	"context"
+	"fmt"
 
 	"gopush/internal/auth"
 	"gopush/internal/gateway"
@@ -25,6 +26,9 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 		return &reply{Error: ErrMessageTooLarge}
 	}
 	push := message.Push{Key: r.Channel, Payload: r.Data, Meta: senderMeta(s, r.Channel)}
+	if size := push.Meta.Size(); size > message.MaxMetaBytes {
+		return &reply{Error: senderTooLarge(size)}
+	}
 	p.cfg.Access().Namespaces.For(r.Channel).SetExpire(&push)
 	// The quota is checked last, because its error is temporary and would make the client retry a
 	// publish that can never succeed.
@@ -48,6 +52,13 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 func senderMeta(s gateway.Session, key string) *message.Meta {
 	identity := s.Identity()
 	return &message.Meta{Sender: &message.Sender{User: identity.User, Client: s.ClientID(), Info: identity.Info, KeyInfo: s.KeyInfo(key)}}
+}
+
+// senderTooLarge returns the error for a publish whose sender has size bytes. A client with such a
+// token may still connect and subscribe, because that stores nothing.
+func senderTooLarge(size int) *Error {
+	const text = "the info of the client's tokens is too large to publish: the sender of a message has %d bytes with it, and the limit is %d"
+	return &Error{Code: ErrBadRequest.Code, Message: fmt.Sprintf(text, size, message.MaxMetaBytes)}
 }
 
 // chargeQuota counts a push towards the client's limits, and reports whether they allow it.
