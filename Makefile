@@ -24,7 +24,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run chat build install screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run chat inbox build install screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -35,6 +35,10 @@ run: build ## Build and start a node with its embedded store (ARGS="--log-level 
 chat: build ## Start the example chat, with its own node (needs Node.js)
 	@sh tools/deps.sh examples >/dev/null
 	@exec node examples/chat/server.js
+
+inbox: build ## Start the example inbox, with its own node (needs Node.js)
+	@sh tools/deps.sh examples >/dev/null
+	@exec node examples/inbox/server.js
 
 build: ## Build bin/gopush as a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/gopush ./cmd/gopush

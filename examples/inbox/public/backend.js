@@ -1,0 +1,61 @@
+// The overview: it sends notifications through the backend, shows what the backend knows about
+// them, and opens and closes the two apps.
+
+import { byID, listItem, showProblem } from "./dom.js";
+
+/**
+ * @param {string} path
+ * @param {RequestInit} [options]
+ */
+async function callBackend(path, options) {
+  const response = await fetch(path, options);
+  const result = await response.json();
+  if (!response.ok) {
+    throw new Error(result.error);
+  }
+  return result;
+}
+
+byID("notify").onsubmit = (event) => {
+  event.preventDefault();
+  const body = JSON.stringify({ text: /** @type {HTMLInputElement} */ (byID("text")).value });
+  callBackend("/api/notify", { method: "POST", headers: { "Content-Type": "application/json" }, body }).then(() => showProblem(null), showProblem);
+};
+
+/**
+ * Opens the app of a device in a frame, or closes it.
+ * @param {HTMLElement} section
+ */
+function toggleApp(section) {
+  const device = section.dataset.device;
+  const screen = /** @type {HTMLElement} */ (section.querySelector(".screen"));
+  const opens = !screen.querySelector("iframe");
+  const frame = Object.assign(document.createElement("iframe"), { src: `device.html?device=${device}`, title: `The app on the ${device}` });
+  screen.replaceChildren(opens ? frame : "The app is closed.");
+  Object.assign(/** @type {HTMLElement} */ (section.querySelector("button")), {
+    textContent: opens ? "Close app" : "Open app",
+    ariaLabel: `${opens ? "Close" : "Open"} app on the ${device}`,
+    onclick: () => toggleApp(section),
+  });
+}
+
+/** @param {{device?: string, unread: number}} receipt a receipt without a device is the read marker */
+function receiptItem({ device, unread }) {
+  if (!device) {
+    return listItem("Ada", unread === 0 ? "has read everything" : `has not read ${unread}`);
+  }
+  return listItem(`Ada's ${device}`, unread === 0 ? "has everything" : `has not received ${unread}`);
+}
+
+async function showReport() {
+  /** @type {{receipts: {device?: string, unread: number}[], fallbacks: {text: string, time: string}[]}} */
+  const { receipts, fallbacks } = await callBackend("/api/report");
+  byID("receipts").replaceChildren(...receipts.map(receiptItem));
+  byID("fallbacks").replaceChildren(...fallbacks.reverse().map(({ text, time }) => listItem(text, new Date(time).toLocaleTimeString())));
+}
+
+document.querySelectorAll("section").forEach((section) => section.dataset.device && toggleApp(section));
+for (;;) {
+  await showReport().catch(showProblem);
+  await new Promise((resolve) => setTimeout(resolve, 500));
+}

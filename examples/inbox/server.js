@@ -1,0 +1,81 @@
+// The backend of the inbox. It pushes notifications to one user, and falls back to another channel
+// when gopush reports that none of her devices has acknowledged one.
+
+import { randomBytes } from "node:crypto";
+import { Webhook } from "standardwebhooks";
+import { startGopush } from "../lib/gopush.js";
+import { HttpError, readBody, readJSON, serve } from "../lib/http.js";
+
+// A real application takes the user from the session.
+const user = "ada";
+const key = `inbox:#${user}`;
+const webhookSecret = `whsec_${randomBytes(32).toString("base64")}`;
+
+/** @type {Map<string, {text: string, time: string}>} the fallbacks that were sent, by event ID */
+const fallbacks = new Map();
+
+/**
+ * Reaches the user in another way. A real application calls APNs or FCM here, or sends an email.
+ * An event can arrive more than once, and then has the same ID.
+ * @param {{id: string, message: string, time: string}} event
+ */
+async function sendFallback(event) {
+  const { messages } = await gopush.call("GET", `/v1/keys/${encodeURIComponent(key)}/messages?reverse=1&limit=100`);
+  const text = messages.find((/** @type {{id: string}} */ message) => message.id === event.message)?.payload.text;
+  if (!fallbacks.has(event.id)) {
+    fallbacks.set(event.id, { text: text ?? "You have new notifications.", time: event.time });
+  }
+}
+
+/**
+ * Returns the events of a webhook request, after checking its signature.
+ * @param {import("../lib/http.js").Request} request
+ * @returns {Promise<any[]>}
+ */
+async function readEvents(request) {
+  const body = await readBody(request);
+  try {
+    new Webhook(webhookSecret).verify(body, /** @type {Record<string, string>} */ (request.headers));
+  } catch {
+    throw new HttpError(401, "The signature is wrong.");
+  }
+  return JSON.parse(body).events;
+}
+
+/** @type {Record<string, import("../lib/http.js").Route>} */
+const routes = {
+  "GET /api/session": async () => ({
+    key,
+    token: await gopush.signToken(user),
+    endpoint: `ws://${gopush.settings.publicAddress}/connection/websocket`,
+  }),
+
+  "POST /api/notify": async (request) => {
+    const { text } = await readJSON(request);
+    if (typeof text !== "string" || text.trim() === "" || text.length > 200) {
+      throw new HttpError(400, "Write a text of 1 to 200 characters.");
+    }
+    await gopush.push(key, { text });
+  },
+
+  "POST /webhook": async (request) => {
+    for (const event of await readEvents(request)) {
+      if (event.type === "message.unacknowledged") {
+        await sendFallback(event);
+      }
+    }
+  },
+
+  "GET /api/report": async () => {
+    const { receipts } = await gopush.call("GET", `/v1/keys/${encodeURIComponent(key)}/receipts`);
+    return { receipts, fallbacks: [...fallbacks.values()].slice(-20) };
+  },
+};
+
+const port = await serve(new URL("public/", import.meta.url), routes);
+const gopush = await startGopush(new URL("gopush.toml", import.meta.url), {
+  GOPUSH_WEBHOOK_URL: `http://127.0.0.1:${port}/webhook`,
+  GOPUSH_WEBHOOK_SECRET: webhookSecret,
+});
+console.log(`The inbox is at http://127.0.0.1:${port}`);
+console.log(`The console of its node is at http://${gopush.settings.adminAddress}`);

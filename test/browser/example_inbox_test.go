@@ -1,0 +1,98 @@
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+// awaitInbox waits until the frame of a device shows the given badge and newest notification.
+func (p *tab) awaitInbox(device, badge, newest string) {
+	p.t.Helper()
+	p.await(fmt.Sprintf(`(d => d.querySelector("#badge").textContent === %s && d.querySelector("li span").textContent === %s)(%s)`,
+		quoteJS(badge), quoteJS(newest), inboxFrame(device)))
+}
+
+// inboxFrame returns an expression for the document of a device's frame.
+func inboxFrame(device string) string {
+	return `document.querySelector("[data-device=` + device + `] iframe").contentDocument`
+}
+
+func (p *tab) notify(text string) {
+	p.t.Helper()
+	p.fill("#text", text)
+	p.click("Send")
+}
+
+// freeze stops the scripts of the tab until the returned function is called. Its connections stay
+// open. A synchronous request does that without using the processor.
+func (p *tab) freeze() (thaw func()) {
+	p.t.Helper()
+	frozen, thawed := make(chan struct{}, 1), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		frozen <- struct{}{}
+		<-thawed
+		w.Header().Set("Access-Control-Allow-Origin", "*")
+	}))
+	answer := sync.OnceFunc(func() { close(thawed) })
+	p.t.Cleanup(server.Close)
+	p.t.Cleanup(answer)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		// If the script fails, the request does not arrive, and the wait below fails.
+		_, _ = p.tryEvaluate(`{ const r = new XMLHttpRequest(); r.open("GET", ` + quoteJS(server.URL) + `, false); r.send(); }`)
+	})
+	testkit.Eventually(p.t, "the tab is frozen", func() bool { return len(frozen) > 0 })
+	return func() {
+		answer()
+		sending.Wait()
+	}
+}
+
+func TestInboxExample(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "inbox")
+		p := b.newTab(t)
+		p.resize(1180, 720)
+		p.navigate(url)
+
+		p.notify("Your order has been confirmed")
+		p.awaitInbox("laptop", "1", "Your order has been confirmed")
+		p.awaitInbox("phone", "1", "Your order has been confirmed")
+		p.evaluate(inboxFrame("laptop") + `.querySelector("#mark-read").click()`)
+		p.awaitInbox("phone", "0", "Your order has been confirmed")
+		p.awaitList("#receipts small", "has read everything", "has everything", "has everything")
+
+		p.click("Close app on the laptop")
+		p.click("Close app on the phone")
+		p.notify("Your parcel is on its way")
+		p.awaitText("#fallbacks", "Your parcel is on its way")
+		p.click("Open app on the laptop")
+		p.awaitInbox("laptop", "1", "Your parcel is on its way")
+		p.awaitList("#receipts small", "has not read 1", "has everything", "has not received 1")
+		p.click("Open app on the phone")
+		p.notify("Your parcel arrives today")
+		p.awaitInbox("laptop", "2", "Your parcel arrives today")
+		p.awaitInbox("phone", "2", "Your parcel arrives today")
+		p.awaitList("#receipts small", "has not read 2", "has everything", "has everything")
+		p.saveScreenshot("inbox")
+
+		if b.name != "chromium" {
+			return // Firefox keeps running some scripts during a synchronous request.
+		}
+		p.click("Close app on the laptop")
+		p.click("Close app on the phone")
+		phone := b.browse(t, url+"/device.html?device=phone")
+		phone.awaitText("#badge", "2")
+		thaw := phone.freeze()
+		p.notify("Your parcel has been delivered")
+		p.awaitText("#fallbacks", "Your parcel has been delivered")
+		thaw()
+		phone.awaitText("#notifications", "Your parcel has been delivered")
+		p.awaitList("#receipts small", "has not read 3", "has not received 1", "has everything")
+	})
+}
