@@ -18,7 +18,7 @@ func (n *Node) openServerAPI() {
 			stats := admin.NodeStats(n.hub, n.gateway)
 			return serverapi.NodeInfo{
 				UID: instance, Name: n.name, Version: Version, Uptime: int64(time.Since(n.started) / time.Second),
-				Clients: stats.Connections, Users: n.gateway.NumUsers(), Keys: stats.Keys, Subscriptions: stats.Subscriptions,
+				Users: n.gateway.NumUsers(), Keys: stats.Keys, Subscriptions: stats.Subscriptions,
 			}
 		},
 	}
