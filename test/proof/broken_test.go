@@ -34,12 +34,13 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 		{"memory", single, []proof.FaultKind{proof.RestartNode()}, 4 * time.Second, []proof.Violation{proof.Duplicated}},
 		{"live", single, nil, 4 * time.Second, []proof.Violation{proof.NotReceiving}},
 		{"sync", withPowerLoss, []proof.FaultKind{proof.KillNode()}, 4 * time.Second, []proof.Violation{proof.Lost}},
+		{"wake", single, []proof.FaultKind{proof.KillNode()}, 3 * time.Second, []proof.Violation{proof.LostWakeUp}},
 	} {
 		t.Run(b.promise, func(t *testing.T) {
 			t.Parallel()
 			expectCaught(t, b.promise, b.breaches, func(dir, binary string) (proof.Config, error) {
 				topology, err := b.topology(dir, binary)
-				return proof.Config{Topology: topology, Faults: b.faults, Duration: b.length}, err
+				return proof.Config{Topology: topology, Faults: b.faults, Duration: b.length, WakeUps: b.promise == "wake"}, err
 			})
 		})
 	}

@@ -20,6 +20,15 @@ type storedMessage struct {
 
 // readHistory reads all stored messages of a key from the first node, page by page.
 func (r *run) readHistory(ctx context.Context, client *http.Client, key *keyLog) (all []storedMessage, err error) {
+	err = r.readMessages(ctx, client, key.name, func(id int64, text string) error {
+		all = append(all, storedMessage{id, r.identifyPush(key, id, text)})
+		return nil
+	})
+	return all, err
+}
+
+// readMessages calls visit with the ID and the payload of each stored message of a key.
+func (r *run) readMessages(ctx context.Context, client *http.Client, key string, visit func(id int64, text string) error) error {
 	n := r.cfg.Topology.Nodes[0]
 	for after := "0"; after != ""; {
 		var page struct {
@@ -30,28 +39,30 @@ func (r *run) readHistory(ctx context.Context, client *http.Client, key *keyLog)
 			}
 			Next string
 		}
-		target := fmt.Sprintf("http://%s/v1/keys/%s/messages?limit=1000&after=%s", n.Admin, url.PathEscape(key.name), after)
+		target := fmt.Sprintf("http://%s/v1/keys/%s/messages?limit=1000&after=%s", n.Admin, url.PathEscape(key), after)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if err := r.callAdminWith(client, req, &page); err != nil {
-			return nil, fmt.Errorf("history of %q at %s: %w", key.name, n.Name, err)
+			return fmt.Errorf("history of %q at %s: %w", key, n.Name, err)
 		}
 		for _, m := range page.Messages {
 			id, err := message.ParseID(m.ID)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			text := string(m.Payload)
 			if m.Payload == nil {
 				text = string(m.Base64)
 			}
-			all = append(all, storedMessage{id, r.identifyPush(key, id, text)})
+			if err := visit(id, text); err != nil {
+				return err
+			}
 		}
 		after = page.Next
 	}
-	return all, nil
+	return nil
 }
 
 // identifyPush returns the number of the push that a stored message belongs to. If no push has this
@@ -70,7 +81,7 @@ func (r *run) callAdmin(req *http.Request, out any) error { return r.callAdminWi
 
 // callAdminWith is like callAdmin, but uses the given client.
 func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) error {
-	if key := r.cfg.Topology.APIKey; key != "" {
+	if key := r.cfg.Topology.APIKey; key != "" && req.Header.Get("Authorization") == "" {
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
 	resp, err := client.Do(req)

@@ -32,7 +32,7 @@ func networkCases() (all []testCase) {
 			if err != nil {
 				return proof.Config{}, err
 			}
-			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster)}, nil
+			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster), WakeUps: true}, nil
 		}})
 	}
 	return append(all, manyKeysCases()...)

@@ -104,6 +104,9 @@ func (r *run) runPushers(ctx context.Context) {
 			all.Go(func() { p.run(ctx) })
 		}
 	}
+	for i := 0; r.cfg.WakeUps && i < wakePushers; i++ {
+		all.Go(func() { r.runConversations(ctx, i) })
+	}
 	all.Go(func() { r.runTrimmer(ctx) })
 	all.Go(func() { r.pushToColdKeys(ctx) })
 	all.Wait()

@@ -33,6 +33,8 @@ type Config struct {
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
 	// Duration, and the load does not end before they are complete.
 	Scenarios []Scenario
+	// WakeUps turns events on, adds pushes with wake_after to the load, and checks their wake-ups.
+	WakeUps bool
 	// SettleTimeout is how long subscribers may take to catch up after all faults are healed. 0 means
 	// 90 s, which covers the 45 s that the Go package needs to notice a dead connection.
 	SettleTimeout time.Duration

@@ -46,7 +46,7 @@ func testCases() []testCase {
 	return append([]testCase{
 		{name: "one node", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewSingleNode(binary, dir)
-			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}}, err
+			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}, WakeUps: true}, err
 		}},
 		{name: "restores from backups", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewSingleNode(binary, dir)
@@ -57,13 +57,13 @@ func testCases() []testCase {
 		}},
 		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewCluster(binary, dir, "etcd")
-			return proof.Config{Topology: topology, Faults: []proof.FaultKind{
+			return proof.Config{Topology: topology, WakeUps: true, Faults: []proof.FaultKind{
 				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(), proof.KillRegistry(),
 			}}, err
 		}},
 		{name: "cluster with static nodes", programs: []string{"redis-server"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewCluster(binary, dir, "static")
-			return proof.Config{Topology: topology, ConcurrentFaults: 2, Faults: []proof.FaultKind{
+			return proof.Config{Topology: topology, ConcurrentFaults: 2, WakeUps: true, Faults: []proof.FaultKind{
 				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(),
 			}}, err
 		}},
@@ -75,7 +75,8 @@ func testCases() []testCase {
 			}
 			powerLoss := proof.LosePower()
 			powerLoss.Weight = 4
-			return proof.Config{Topology: topology, Faults: []proof.FaultKind{
+			// A deadline that is set while the clock is ahead keeps the run waiting for a minute.
+			return proof.Config{Topology: topology, WakeUps: *hours > 0 || *only != "", Faults: []proof.FaultKind{
 				powerLoss, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
 			}}, err
 		}},
@@ -117,6 +118,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	if tc.brief && *only == "" && *hours == 0 {
 		cfg.Duration /= 2
 	}
+	cfg.WakeUps = cfg.WakeUps && *otherBinary == "" // Another binary may not know wake_after.
 	cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))
 	report := run(t, cfg)
 	t.Log(report)

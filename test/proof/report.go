@@ -26,6 +26,10 @@ const (
 	Redelivered  Violation = "redelivered"
 	Refused      Violation = "refused"       // a valid push or client was refused
 	NotReceiving Violation = "not receiving" // a connected subscriber does not receive new messages
+	// no event names a user who has not acknowledged a message with wake_after
+	LostWakeUp Violation = "lost wake-up"
+	// an event names a user who has acknowledged the message before its deadline
+	FalseWakeUp Violation = "false wake-up"
 	// Vanished means that an unacknowledged message was read from the store and later disappeared.
 	// Topology.VanishReason allows this.
 	Vanished Violation = "vanished"

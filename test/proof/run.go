@@ -19,6 +19,8 @@ type run struct {
 	http        *http.Client
 	loadDone    chan struct{} // closed when the load has ended
 
+	wake wakeLoad // empty without cfg.WakeUps
+
 	// randomSubscribers is the number of subscribers at the start of the list that connect and
 	// disconnect at random. Scenarios control the remaining subscribers.
 	randomSubscribers int
@@ -53,6 +55,11 @@ func (r *run) newClient() *http.Client {
 
 func (r *run) run(ctx context.Context) (report *Report, err error) {
 	defer func() { err = errors.Join(err, r.cfg.Topology.stop()) }()
+	if r.cfg.WakeUps {
+		for _, n := range r.cfg.Topology.Nodes {
+			n.setenv("GOPUSH_EVENTS=true")
+		}
+	}
 	if err := r.cfg.Topology.start(ctx); err != nil {
 		return nil, err
 	}
@@ -66,6 +73,9 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	}
 	loadEnded := r.ledger.now()
 	histories, err := r.settle(ctx)
+	if err == nil && r.cfg.WakeUps {
+		err = r.awaitWakeUps(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

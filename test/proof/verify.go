@@ -16,6 +16,7 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 		report.addFinding(f)
 	}
 	r.addCounts(report)
+	r.checkWakeUps(report)
 	report.Checks["keys against the store"] = len(r.pushedKeys())
 	for i, key := range r.ledger.keys {
 		c := newKeyChecker(r, report, key, histories[i])
