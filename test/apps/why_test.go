@@ -193,6 +193,21 @@ func TestWhyNamesRefusalsAndFailuresOfHooks(t *testing.T) {
 		c.Ask("subscribe", fmt.Sprintf(`{"channel":%q}`, key))
 		n.ExpectWhy(key, n.PushID(key, "1", ""), "waiting", cause, `user "bob" at`)
 	}
+	redis := n.DialPublic()
+	accessLine(redis, "AUTH", whyToken(t, "carol"))
+	for key, cause := range map[string]string{"room:shut": "the backend refused it", "room:broken2": "the backend did not answer a hook"} {
+		accessLine(redis, "SUBSCRIBE", key)
+		n.ExpectWhy(key, n.PushID(key, "1", ""), "waiting", cause, `user "carol" refused`)
+	}
+}
+
+func TestWhyNamesNamespaceThatRefusesRedisClient(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, whyFlags()...)
+	redis := n.DialPublic()
+	accessLine(redis, "AUTH", whyToken(t, "bob"))
+	accessLine(redis, "XREAD", "STREAMS", "staff:a", "0")
+	n.ExpectWhy("staff:a", n.PushID("staff:a", "1", ""), "waiting", "namespace did not allow", `user "bob" refused`)
 }
 
 // A node of the released version ignores the filter for a user, and answers with all connections.

@@ -30,7 +30,7 @@ func serveTroubledConsole(t *testing.T, n *testkit.Node) string {
 		switch first, _, _ := strings.Cut(path, "/"); {
 		case r.Method != http.MethodGet:
 		case first == "status", first == "stats", first == "connections", first == "users", first == "why", first == "audit", path == "keys", strings.HasSuffix(path, "/connections"), strings.HasSuffix(path, "/groups"),
-			strings.HasSuffix(path, "/presence"):
+			strings.HasSuffix(path, "/presence"), strings.HasSuffix(path, "/receipts"), strings.HasSuffix(path, "/webpush"):
 			operators.ServeHTTP(w, r)
 			return
 		}

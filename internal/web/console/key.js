@@ -1,4 +1,4 @@
-// A key: its messages, what became of each, who is present, and its connections.
+// A key: its messages, what became of each, who is present, its receipts, and its connections.
 
 import {drawFoot, empty, h, panel, refill, table, userLink} from "./dom.js";
 import {get, isKnownUser, keyPath} from "./api.js";
@@ -9,22 +9,29 @@ import {timeline} from "./timeline.js";
 
 const shownMessages = 50;
 const shownMembers = 50;
+const shownReceipts = 50;
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
 const outcomes = {
   delivered: ["delivered", ""], late: ["late", ""], unconfirmed: ["not confirmed", "warn"], waiting: ["waiting", "warn"], gone: ["gone", "warn"], not_stored: ["not stored", "warn"], never_pushed: ["never pushed", "warn"], unknown: ["not known", "muted"],
 };
 
+// Words for the states of a message for a user or device, and whether they mean "look here".
+const states = {
+  read: ["read", ""], acknowledged: ["acknowledged", ""], sent: ["sent, not acknowledged", "warn"], waiting: ["waiting", "warn"], missed: ["missed", "warn"], unknown: ["not known", "muted"],
+};
+
 export async function key({name, query, signal, show}) {
   if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
   const maybe = request => request.catch(error => ({error}));
   const user = query.get("user") ?? "", forUser = user ? ` --user ${quoted(user)}` : ""; // the outcomes may be those of one user
-  const [info, why, stored, past, groups, owner, presence, isUserToo] = await Promise.all([
+  const [info, why, stored, past, groups, owner, presence, isUserToo, receipts, browsers] = await Promise.all([
     get(keyPath(name), {}, signal), maybe(get("/v1/why", {key: name, user, limit: shownMessages}, signal)),
     me.admin ? maybe(get(keyPath(name, "/messages"), {reverse: 1, limit: shownMessages}, signal)) : {}, // only these see payloads
     maybe(get(keyPath(name, "/connections"), {user}, signal)), maybe(get(keyPath(name, "/groups"), {}, signal)),
     me.nodes.length > 1 ? maybe(get("/v1/cluster/owner", {key: name}, signal)) : {},
-    maybe(get(keyPath(name, "/presence"), {limit: shownMembers}, signal)), isKnownUser(name, signal)]);
+    maybe(get(keyPath(name, "/presence"), {limit: shownMembers}, signal)), isKnownUser(name, signal),
+    maybe(get(keyPath(name, "/receipts"), {user, limit: shownReceipts}, signal)), maybe(get(keyPath(name, "/webpush"), {user, limit: shownReceipts}, signal))]);
   const payloads = new Map((stored.messages ?? []).map(m => [m.id, m]));
   const messages = why.messages ?? (stored.messages ?? []).map(m => ({id: m.id, outcome: ""}));
   const connections = past.connections ?? [];
@@ -46,7 +53,7 @@ export async function key({name, query, signal, show}) {
     if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(id), connections));
   };
   refill(list, messages.map(m => {
-    const [words, css] = outcomes[m.outcome] ?? [m.outcome, ""];
+    const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
     return h("li", {"data-id": m.id}, h("button", {type: "button", onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
       h("span", {class: "text"}, senderOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
   }));
@@ -61,10 +68,11 @@ export async function key({name, query, signal, show}) {
     me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
     h("div", {class: "split"},
       h("div", {class: "stack"},
-        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || connections.some(c => c.user) ? askForUser(name, user) : null, list,
+        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
           h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
-        groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
+        groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null,
+        receiptsPanel(receipts), webPushPanel(browsers)),
       h("div", {class: "stack"}, answer, presence.error?.code === "no_presence" ? null : presencePanel(presence), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
@@ -84,6 +92,61 @@ function presencePanel({clients, num_clients: total, num_users: users, error}) {
   const summary = `${many(users, "user")}, ${many(total, "connection")}${total > clients.length ? `; only ${count(clients.length)} are listed` : ""}`;
   return panel("Presence", total ? h("span", {class: "muted small"}, summary) : null, !total ? empty("Nobody is present", "The subscribers of this key are listed here.")
     : table([["User"], ["Client ID", "w2"], ["Info"]], clients.map(c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))))[0]);
+}
+
+/**
+ * Returns the cell that names a user, or a token that has no user.
+ * @param {{user?: string, token?: string}} holder
+ * @returns {HTMLElement}
+ */
+const holderCell = ({user, token}) => h("td", {class: "cut user"}, user ? userLink(user) : h("span", {class: "muted"}, token ? `token ${token}` : "a token"));
+
+/**
+ * Returns the cell that names a device.
+ * @param {string | undefined} device
+ * @param {string} none the text if there is no device
+ * @returns {HTMLElement}
+ */
+const deviceCell = (device, none) => h("td", {class: "cut user", title: device}, device ? h("bdi", {class: "mono"}, device) : h("span", {class: "muted"}, none));
+
+/**
+ * Returns the panel with the saved positions, or null if the key has none.
+ * @param {{receipts?: object[], next?: string, error?: Error}} page
+ * @returns {HTMLElement | null}
+ */
+function receiptsPanel({receipts, next, error}) {
+  if (error) return panel("Receipts", null, empty("Not known", error.message));
+  if (!receipts.length) return null;
+  return panel("Receipts", next ? h("span", {class: "muted small"}, `only the first ${count(receipts.length)}; filter by user`) : null,
+    table([["User"], ["Device"], ["Acknowledged"], ["Unread", "num"]], receipts.map(r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
+      h("td", {class: "nowrap", title: r.time ? `up to the message ${r.acknowledged}` : null}, r.time ? when(time(r.time)) : h("span", {class: "muted"}, "nothing yet")),
+      h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))))[0]);
+}
+
+/**
+ * Returns the panel with the Web Push subscriptions, or null if the key has none.
+ * @param {{subscriptions?: object[], next?: string, error?: Error}} page
+ * @returns {HTMLElement | null}
+ */
+function webPushPanel({subscriptions, next, error}) {
+  if (error) return panel("Web Push subscriptions", null, empty("Not known", error.message));
+  if (!subscriptions?.length) return null;
+  return panel("Web Push subscriptions", next ? h("span", {class: "muted small"}, `only the first ${count(subscriptions.length)}; filter by user`) : null,
+    table([["User"], ["Push service"], ["Expires"]], subscriptions.map(s => h("tr", {}, holderCell(s), h("td", {class: "cut user mono", title: s.service}, s.service),
+      h("td", {class: "nowrap", title: `renewed ${when(time(s.renewed))}`}, when(time(s.expires))))))[0]);
+}
+
+/**
+ * Returns a table with the state of one message for each user and device, or null.
+ * @param {{receipts?: object[], more_receipts?: boolean}} why
+ * @returns {HTMLElement | null}
+ */
+function stateTable({receipts, more_receipts: more}) {
+  if (!receipts) return null;
+  return h("div", {class: "states"}, table([["User"], ["Device"], ["State"], ["At the latest", "w2"]], receipts.map(r => {
+    const [words, css] = states[r.state] ?? [r.state, ""];
+    return h("tr", {}, holderCell(r), deviceCell(r.device, "any"), h("td", {class: `wrap ${css}`}, words), h("td", {class: "nowrap w2"}, r.time ? when(time(r.time), true) : ""));
+  }))[0], more ? h("p", {class: "muted small"}, "There are more users. Filter by user to see them.") : null);
 }
 
 const senderOf = m => m?.sender?.user ? [h("bdi", {class: "sender"}, m.sender.user), " "] : null;
@@ -135,7 +198,7 @@ function explain(id, why, message, connections) {
   const [, title, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(why.text) ?? ["", why.text, ""];
   return [h("h2", {}, title.replace(/\.$/, "")), rest ? h("p", {class: "because"}, rest) : null, why.do ? h("p", {class: "because"}, h("strong", {}, "What to do: "), why.do) : null,
     why.similar?.length ? h("p", {class: "because"}, "Similar keys: ", links(why.similar)) : null,
-    timeline(why.id, connections, now()),
+    stateTable(why), timeline(why.id, connections, now()),
     h("ol", {class: "steps"}, why.events.map(e => h("li", {}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(e.text))))),
     facts];
 }
