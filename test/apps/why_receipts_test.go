@@ -95,3 +95,15 @@ func TestWhyShowsNotificationsAndAnswers(t *testing.T) {
 		t.Errorf("an acknowledged message is explained as %+v", got)
 	}
 }
+
+func TestWhyShowsAnswerOfPushService(t *testing.T) {
+	t.Parallel()
+	const key = "chat:inbox"
+	service := testkit.StartPushService(t, nil)
+	n := testkit.StartNode(t, append(whyFlags(), service.Flags()...)...)
+	if a := testkit.DoHTTP(t, "POST", n.PublicURL("/v1/webpush/"+key+"?token="+whyToken(t, "bob")), service.NewBrowser().JSON()); a.Status >= http.StatusMultipleChoices {
+		t.Fatalf("registering a browser answers %d %s", a.Status, a.Body)
+	}
+	id := n.PushID(key, "1", "?wake_after=1")
+	n.ExpectWhy(key, id, "waiting", `A Web Push notification for user "bob" was sent to `+service.Host+", which accepted it with status 201.")
+}
