@@ -34,6 +34,7 @@ type cli struct {
 	Audit       auditCmd         `cmd:"" help:"List the actions of administrators: deletions, disconnects, token revocations and drains."`
 	Token       tokenCmd         `cmd:"" help:"Create a token with which a client may subscribe to a key, or revoke tokens."`
 	User        userCmd          `cmd:"" help:"Show whether users are online, disconnect a user, or revoke a user's tokens."`
+	WebPushKey  webPushKeyCmd    `cmd:"" name:"webpush-key" help:"Print a new VAPID key for Web Push."`
 	Backup      backupCmd        `cmd:"" help:"Write the stored data of a running node to a backup file."`
 	Restore     restoreCmd       `cmd:"" help:"Create a data directory from a backup file."`
 	Demo        demoCmd          `cmd:"" help:"Push a text to 1,000 clients, crash the node meanwhile, and check that every message arrives."`
