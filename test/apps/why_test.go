@@ -118,7 +118,7 @@ func TestWhyInChat(t *testing.T) {
 	bob = whyOpenTab(n3, "bob", room, typing)
 	whyOpenTab(n2, "dave", room)
 	n1.ExpectWhy(room, first, "delivered", "Delivered to all 3 users.")
-	n1.ExpectWhy(room, second, "waiting", `Received by 1 of 2 users. Not received by user "bob"`, "call history()")
+	n1.ExpectWhy(room, second, "waiting", `Received by 1 of 2 users. Not received by user "bob"`, "call history({limit: N})")
 	whyExpectCommand(n2, 1, `Not received by user "bob"`, room, second, "--user", "bob")
 	whyExpectCommand(n2, 0, `Delivered to user "alice"`, room, "--user", "alice")
 

@@ -19,7 +19,7 @@ const (
 	adviceSlowClient  = "List slow clients with: gopush connections --slow"
 	adviceNewToken    = "Give the client a new token."
 	adviceRequestAll  = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
-	adviceReadHistory = "Make the app call history() after it subscribes, for example after a page reload."
+	adviceReadHistory = "Make the app call history({limit: N}) after it subscribes, for example after a page reload."
 	adviceSendLastID  = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 

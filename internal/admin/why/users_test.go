@@ -52,7 +52,7 @@ func TestExplainForUsers(t *testing.T) {
 	}{
 		"reload after the push":       {others: tabs{closed(tab("bob", -hour, m1), second, "peer_closed"), tab("bob", 2*second, m2)}, outcome: why.Delivered, want: "Delivered to both users."},
 		"reload before the push":      {others: tabs{closed(tab("bob", -hour, m0), -2*second, "peer_closed"), tab("bob", -second, m2)}, outcome: why.Delivered, want: "both users"},
-		"reload during the push":      {others: reload, outcome: why.Waiting, want: `Received by 1 of 2 users. Not received by user "bob" (returned without asking for it). Make the app call history()`},
+		"reload during the push":      {others: reload, outcome: why.Waiting, want: `Received by 1 of 2 users. Not received by user "bob" (returned without asking for it). Make the app call history({limit: N})`},
 		"reload and history":          {others: reload, reads: readAt("bob", 3*second, m0, m1), outcome: why.Late, want: `user "bob" read it from the history`},
 		"history of other messages":   {others: reload, reads: readAt("bob", 2*minute, m2, m2), outcome: why.Waiting},
 		"history of another user":     {others: reload, reads: readAt("carol", 3*second, m0, m1), outcome: why.Waiting, want: "1 of 2 users"},
