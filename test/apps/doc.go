@@ -1,3 +1,3 @@
 // Package apps tests the features that applications build on: users, namespaces, presence, events,
-// backend hooks, and Centrifugo's server API.
+// backend hooks, Centrifugo's server API, receipts, wake-ups and Web Push.
 package apps
