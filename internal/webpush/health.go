@@ -3,6 +3,7 @@ package webpush
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -12,7 +13,8 @@ import (
 // health decides whether a push service is failing. A service is failing from a failed request
 // until it accepts one, or until no request is repeated any more.
 type health struct {
-	log *slog.Logger
+	service pushService
+	log     *slog.Logger
 
 	mu       sync.Mutex
 	failures int // consecutive requests that have failed or were refused
@@ -29,9 +31,9 @@ const (
 )
 
 // note records an answer. The parameter "backoff" is the least wait before a failed request is
-// repeated, and hasWildcard means that clients choose the first part of the service's host.
-func (h *health) note(a answer, hasWildcard bool, backoff time.Duration) {
-	if dns, ok := errors.AsType[*net.DNSError](a.err); ok && dns.IsNotFound && hasWildcard {
+// repeated.
+func (h *health) note(a answer, backoff time.Duration) {
+	if dns, ok := errors.AsType[*net.DNSError](a.err); ok && dns.IsNotFound && h.service.isWildcard() {
 		return // A client may have invented the host.
 	}
 	h.mu.Lock()
@@ -62,7 +64,7 @@ func (h *health) failFor(cause error, d time.Duration) {
 	if until := time.Now().Add(d); h.cause == nil || until.After(h.until) {
 		h.until = until
 	}
-	h.cause = cause
+	h.cause = fmt.Errorf("%s: %w", h.service.name, cause)
 }
 
 func (h *health) reset() {

@@ -37,7 +37,7 @@ const (
 func newQueue(service pushService, roots *x509.CertPool, log *slog.Logger) *queue {
 	return &queue{
 		service: service, set: "webpush:queue:" + service.name, client: newClient(service, roots), added: make(chan struct{}, 1),
-		health: health{log: log.With("service", service.name)}, active: map[string]bool{}, ended: make(chan string, maxActiveJobs),
+		health: health{service: service, log: log.With("service", service.name)}, active: map[string]bool{}, ended: make(chan string, maxActiveJobs),
 	}
 }
 

@@ -125,16 +125,16 @@ func post(ctx context.Context, client *http.Client, r *http.Request, timeout tim
 	response, err := client.Do(r.WithContext(ctx))
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return answer{outcome: failed, err: fmt.Errorf("%s has not answered within webpush.timeout (%v)", r.URL.Host, timeout)}
+		return answer{outcome: failed, err: fmt.Errorf("there was no response within webpush.timeout (%v)", timeout)}
 	case err != nil:
-		return answer{outcome: failed, err: fmt.Errorf("%s cannot be reached: %w", r.URL.Host, withoutURL(err))}
+		return answer{outcome: failed, err: withoutURL(err)}
 	}
 	defer response.Body.Close()
 	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // The body may repeat the endpoint, so it is not shown.
 	status := response.StatusCode
 	a := answer{outcome: outcomeOf(status), status: status, retryAfter: parseRetryAfter(response.Header.Get("Retry-After"))}
 	if a.outcome != accepted {
-		a.err = fmt.Errorf("%s answers %s%s", r.URL.Host, strings.TrimSpace(strconv.Itoa(status)+" "+http.StatusText(status)), adviceFor(status))
+		a.err = fmt.Errorf("the response was %s%s", strings.TrimSpace(strconv.Itoa(status)+" "+http.StatusText(status)), adviceFor(status))
 	}
 	return a
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -71,8 +72,14 @@ var (
 // parsePushSubscription parses the body of a request. It does not check the endpoint or the keys.
 func parsePushSubscription(body []byte) (p pushSubscription, err error) {
 	text, err := charset.Decode(body)
-	if err != nil || json.Unmarshal(text, &p) != nil || p.Endpoint == "" {
-		return p, errSubscription
+	if err == nil {
+		err = json.Unmarshal(text, &p)
+	}
+	switch {
+	case err != nil:
+		return p, fmt.Errorf("%w: %.200s", errSubscription, err.Error())
+	case p.Endpoint == "":
+		return p, fmt.Errorf("%w: it has no endpoint", errSubscription)
 	}
 	return p, nil
 }

@@ -39,18 +39,18 @@ func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.
 	// A node that is stopping completes these writes, so that the notification is not sent again.
 	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	if err := s.cfg.Store.PutItems(writeCtx, next); err != nil {
-		s.noteError(ctx, err)
-		return restAfterStoreError
+	if len(next) > 0 { // A full store refuses writes, but must not keep a job from ending.
+		if err := s.cfg.Store.PutItems(writeCtx, next); err != nil {
+			s.noteError(ctx, err)
+			return restAfterStoreError
+		}
+		rest = restAfterFailure
 	}
 	if err := s.cfg.Store.DeleteItems(writeCtx, []store.Item{it}); err != nil {
 		s.noteError(ctx, err)
 		return restAfterStoreError
 	}
-	if len(next) > 0 {
-		return restAfterFailure
-	}
-	return 0
+	return rest
 }
 
 // attempt sends the notification of j, if it is still needed. It returns the items with which the
@@ -96,57 +96,6 @@ func (s *Service) attempt(ctx context.Context, q *queue, j *job) []store.Item {
 // maxHookTime is the highest value of the setting hooks.timeout.
 const maxHookTime = time.Minute
 
-// prepare returns the notification for j, or nil if all its messages are acknowledged or deleted.
-func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*notification, error) {
-	to, err := s.services.parseEndpoint(sub.Endpoint)
-	if err != nil {
-		return nil, err
-	}
-	from, err := s.firstUnacknowledged(ctx, j, sub.Grant.owner())
-	if err != nil || from > j.Last {
-		return nil, err
-	}
-	maySeePayload, err := s.checkGrant(ctx, j.Key, &sub.Grant)
-	if err != nil {
-		return nil, err
-	}
-	s.readers <- struct{}{}
-	defer func() { <-s.readers }()
-	readCtx, cancel := s.withStoreTimeout(ctx)
-	defer cancel()
-	found, err := s.cfg.Store.Range(readCtx, j.Key, from, j.Last, false, 1, 0)
-	if err != nil || len(found) == 0 {
-		return nil, err
-	}
-	return &notification{to: to, keys: sub.Keys, key: j.Key, content: encodeContent(&found[0], maySeePayload), expires: found[0].Expires}, nil
-}
-
-// freshness is how long the decision of package wake is trusted, which spares most jobs a read.
-const freshness = time.Second
-
-// firstUnacknowledged returns the lowest ID of j that the owner has not acknowledged.
-func (s *Service) firstUnacknowledged(ctx context.Context, j *job, owner message.Holder) (int64, error) {
-	// Package wake decides for all tokens together, so a token must always be checked.
-	if owner.User != "" && j.Failures == 0 && time.Since(j.Created) < freshness {
-		return j.First, nil
-	}
-	position, err := s.cfg.Acknowledged(ctx, j.Key, owner)
-	return max(j.First, position+1), err
-}
-
-// encodeContent returns the JSON that the browser gets. It has the payload only if that fits.
-func encodeContent(m *message.Message, withPayload bool) []byte {
-	head := message.AppendKey([]byte(`{"key":`), m.Key)
-	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
-	// A payload shrinks at most by its white space, so a very large one is not worth encoding.
-	if withPayload && len(m.Payload) < 16*maxNotificationBytes {
-		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
-			return whole
-		}
-	}
-	return append(head, '}')
-}
-
 // handleUnsent handles an error that has kept the node from sending a request. It returns what
 // attempt does.
 func (s *Service) handleUnsent(ctx context.Context, q *queue, j *job, sub *subscription, cause error) []store.Item {
@@ -176,7 +125,7 @@ func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subsc
 	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	s.stats.countRequest(q.service, a.outcome)
-	q.health.note(a, q.service.isWildcard(), j.backoff())
+	q.health.note(a, j.backoff())
 	s.addResults(writeCtx, j, newResult(sub, a))
 	switch a.outcome {
 	case failed:

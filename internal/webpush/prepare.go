@@ -1,0 +1,59 @@
+package webpush
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// prepare returns the notification for j, or nil if all its messages are acknowledged or deleted.
+func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*notification, error) {
+	to, err := s.services.parseEndpoint(sub.Endpoint)
+	if err != nil {
+		return nil, err
+	}
+	from, err := s.firstUnacknowledged(ctx, j, sub.Grant.owner())
+	if err != nil || from > j.Last {
+		return nil, err
+	}
+	maySeePayload, err := s.checkGrant(ctx, j.Key, &sub.Grant)
+	if err != nil {
+		return nil, err
+	}
+	s.readers <- struct{}{}
+	defer func() { <-s.readers }()
+	readCtx, cancel := s.withStoreTimeout(ctx)
+	defer cancel()
+	found, err := s.cfg.Store.Range(readCtx, j.Key, from, j.Last, false, 1, 0)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return &notification{to: to, keys: sub.Keys, key: j.Key, content: encodeContent(&found[0], maySeePayload), expires: found[0].Expires}, nil
+}
+
+// freshness is how long the decision of package wake is trusted, which spares most jobs a read.
+const freshness = time.Second
+
+// firstUnacknowledged returns the lowest ID of j that the owner has not acknowledged.
+func (s *Service) firstUnacknowledged(ctx context.Context, j *job, owner message.Holder) (int64, error) {
+	// Package wake decides for all tokens together, so a token must always be checked.
+	if owner.User != "" && j.Failures == 0 && time.Since(j.Created) < freshness {
+		return j.First, nil
+	}
+	position, err := s.cfg.Acknowledged(ctx, j.Key, owner)
+	return max(j.First, position+1), err
+}
+
+// encodeContent returns the JSON that the browser gets. It has the payload only if that fits.
+func encodeContent(m *message.Message, withPayload bool) []byte {
+	head := message.AppendKey([]byte(`{"key":`), m.Key)
+	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
+	// A payload shrinks at most by its white space, so a very large one is not worth encoding.
+	if withPayload && len(m.Payload) < 16*maxNotificationBytes {
+		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
+			return whole
+		}
+	}
+	return append(head, '}')
+}
