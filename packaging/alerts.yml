@@ -154,6 +154,16 @@ groups:
             "gopush top" names the cause. Repair the key file or the identity provider. The node then recovers without a restart.
           manual: docs/jwt.md#change-keys
 
+      - alert: GopushWebPushFails
+        expr: gopush_webpush_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A push service does not accept the Web Push notifications of {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.
+          manual: docs/webpush.md#failures
+
       - alert: GopushWebhookFails
         expr: gopush_webhook_failing == 1
         for: 5m

@@ -12,6 +12,7 @@ import (
 	"gopush/internal/gateway"
 	"gopush/internal/wake"
 	"gopush/internal/web"
+	"gopush/internal/webpush"
 )
 
 // monitor reads the state of the other parts for /readyz and for the health checks of package
@@ -29,6 +30,7 @@ type monitor struct {
 	drain    *drain
 	events   *backendEvents
 	wake     *wake.Stats
+	webPush  *webpush.Service
 }
 
 // Status implements admin.Monitor.
@@ -94,6 +96,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	integer("gopush_draining", m.drain.activeFlag)
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
+	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)

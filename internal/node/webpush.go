@@ -36,6 +36,7 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 	}
 	n.users.OnRevoke(n.webPush.RemoveUser)
 	n.webPush.RegisterMetrics(n.metrics)
+	n.monitor.webPush = n.webPush
 	n.tasks = append(n.tasks, n.webPush.Run)
 	return nil
 }

@@ -73,6 +73,9 @@ func rules() []rule {
 			"token_keys_fail", Warning, 0, detectFailingJWTKeys,
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
+			"webpush_fails", Warning, 0, detectFailingWebPush,
+			"If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.",
+		}, {
 			"webhook_fails", Warning, 0, detectFailingWebhook,
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for 7 days, and sends them when the backend accepts them again.",
 		}, {
@@ -218,6 +221,13 @@ func detectFailingJWTKeys(m *Metrics) string {
 		return ""
 	}
 	return withCause("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
+}
+
+func detectFailingWebPush(m *Metrics) string {
+	if m.Value("gopush_webpush_failing") != 1 {
+		return ""
+	}
+	return withCause("A push service does not accept the Web Push notifications of {node}", m.reason("gopush_webpush_failing"))
 }
 
 func detectFailingWebhook(m *Metrics) string {
