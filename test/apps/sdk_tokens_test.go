@@ -8,6 +8,37 @@ import (
 	"gopush/internal/testkit"
 )
 
+func TestRegisteredTokenNamesTheUserOfACentrifugeClient(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, serverAPIFlags...)
+	token := n.RegisterToken("room:1", `{"user":"42"}`)
+	c := testkit.ConnectWire(t, n, "{}")
+	if got := c.Ask("subscribe", `{"channel":"room:2","token":%q}`, token); got.Error.Code != testkit.CentrifugeNotPermitted {
+		t.Errorf("subscribe with the token of another key: %+v", got)
+	}
+	if got := c.Ask("subscribe", `{"channel":"room:1","token":%q}`, token); got.Error.Code != 0 {
+		t.Fatalf("subscribe with the token of the key: %+v", got)
+	}
+	expectAPI(n, "/presence", `{"channel":"room:1"}`, `200 …"user":"42"…`)
+	if got := c.Ask("presence", `{"channel":"room:1"}`); got.Error.Code != 0 {
+		t.Errorf("the client lacks the rights of a user in the token's key: %+v", got)
+	}
+	for _, command := range []string{"subscribe", "history", "publish"} {
+		if got := c.Ask(command, `{"channel":"room:2","data":{}}`); got.Error.Code != testkit.CentrifugeNotPermitted {
+			t.Errorf("the token for one key allows %s in another: %+v", command, got)
+		}
+	}
+	refreshing := testkit.ConnectWire(t, n, "{}")
+	refreshing.Ask("subscribe", `{"channel":"k","token":%q}`, n.RegisterToken("k", ""))
+	refreshing.Ask("sub_refresh", `{"channel":"k","token":%q}`, n.RegisterToken("k", `{"user":"42"}`))
+	if got := refreshing.Ask("subscribe", `{"channel":"room:2"}`); got.Error.Code != testkit.CentrifugeNotPermitted {
+		t.Errorf("a refreshed token for one key opens another: %+v", got)
+	}
+	if got := c.Ask("subscribe", `{"channel":"room:2","token":%q}`, n.RegisterToken("room:2", `{"user":"7"}`)); got.Error.Code != testkit.CentrifugeNotPermitted {
+		t.Errorf("subscribe with the token of a second user: %+v", got)
+	}
+}
+
 func TestLargeInfoConnectsButCannotPublish(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, serverAPIFlags...)

@@ -14,11 +14,33 @@ import (
 // subscription that the server has started counts as a token for the key, because the backend has
 // granted it.
 func accessRequest(s gateway.Session, action auth.Action, key string) auth.Request {
-	r := auth.Request{Action: action, Key: key, User: s.User(), Proof: s.Proof(key), Centrifuge: true}
+	r := auth.Request{Action: action, Key: key, Proof: s.Proof(key), Centrifuge: true}
 	if originOf(s.Ref(key)) != byClient {
 		r.Proof = message.TokenProof
 	}
+	r.User = userFor(s, r.Proof)
 	return r
+}
+
+// userFor returns the user as whom the client acts on a key for which it has shown the given proof.
+// A user that only the token for one key has named does not open other keys.
+func userFor(s gateway.Session, proof message.Proof) string {
+	if extra := s.State().(*client).extra; extra != nil && extra.hasKeyUser && proof != message.TokenProof {
+		return ""
+	}
+	return s.User()
+}
+
+// noteKeyUser returns the user that a registered token for a key names, if the client has connected
+// without a user. Otherwise it returns "". The gateway gives the connection that user once it has
+// checked the token.
+func (c *client) noteKeyUser(s gateway.Session, token string) string {
+	user := auth.UserOfToken(token)
+	if user == "" || userFor(s, message.NoProof) != "" {
+		return ""
+	}
+	c.ensureExtra().hasKeyUser = true
+	return user
 }
 
 // decide decides whether the client may perform an action on key.
@@ -48,6 +70,7 @@ func (p *Protocol) authorizeRead(s gateway.Session, c *client, action auth.Actio
 		return true, nil, true
 	}
 	from := c.caller(s)
+	from.User = userFor(s, s.Proof(key))
 	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		_, err := p.cfg.Hooks.Subscribe(ctx, from, hooks.SubscribeRequest{Key: key})
 		return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{err} }

@@ -42,7 +42,10 @@ type client struct {
 type extra struct {
 	headers hooks.Headers // of the connection's first request; sent to every hook
 	meta    string        // from the connection token or the connect hook; only hooks see it
-	device  deviceOptions // from the connect command
+	// hasKeyUser means that the client has connected without a user, and has then sent a token for a
+	// key that names one.
+	hasKeyUser bool
+	device     deviceOptions // from the connect command
 
 	// expiries holds, by key, the Unix times that a backend has set for the end of subscriptions. The
 	// gateway handles the expiry of subscription tokens.

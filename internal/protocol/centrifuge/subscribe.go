@@ -109,13 +109,16 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 // the backend. It returns an error if the subscription is refused without any check.
 func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendingSubscription, r *subscribeRequest) error {
 	access := p.cfg.Access()
-	request := auth.Request{Action: auth.Subscribe, Key: j.Key, User: s.User(), Centrifuge: true}
+	request := auth.Request{Action: auth.Subscribe, Key: j.Key, User: userFor(s, message.NoProof), Centrifuge: true}
 	j.Token = r.Token
 	claims, isJWT := p.peekClaims(r.Token)
 	// A token that makes no difference is not checked. Without a user, a device belongs to the token.
 	holdsPosition := a.device.name != "" && request.User == ""
 	if r.Token != "" && (holdsPosition || claims.Info != nil || claims.Override != auth.Override{} || access.UsesToken(request)) {
 		request.Proof = message.TokenProof
+	}
+	if user := c.noteKeyUser(s, r.Token); user != "" {
+		request.User, request.Proof = user, message.TokenProof
 	}
 	switch verdict := access.Decide(request); {
 	case verdict == auth.AskBackend:
@@ -125,12 +128,13 @@ func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendi
 		return verdict.Err()
 	case request.Proof == message.NoProof:
 		j.Admit(message.VerifiedToken{})
-	case isJWT && claims.User != request.User:
+	case isJWT && claims.User != s.User():
 		return auth.ErrOtherUser
 	default:
 		j.Secret, a.expires, a.Options = true, claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
 	}
-	p.applyOptions(j, &a.Options, r.JoinLeave, presenceRequest(s, j.Key, request.Proof))
+	request.Action = auth.Presence
+	p.applyOptions(j, &a.Options, r.JoinLeave, request)
 	return nil
 }
 
@@ -138,6 +142,7 @@ func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendi
 // that is passed to addJoin.
 func (p *Protocol) askSubscribeHook(s gateway.Session, c *client, j *gateway.Join, r *subscribeRequest) {
 	batch, from := c.ensurePending(), c.caller(s)
+	from.User = userFor(s, message.NoProof)
 	index, wantsNotices, presence := len(batch.subscriptions), r.JoinLeave, presenceRequest(s, j.Key, message.BackendProof)
 	request := hooks.SubscribeRequest{Key: j.Key, Token: r.Token, Data: bytes.Clone(r.Data)}
 	j.Ask = func(ctx context.Context, j *gateway.Join) error {
@@ -155,7 +160,7 @@ func (p *Protocol) askSubscribeHook(s gateway.Session, c *client, j *gateway.Joi
 // presenceRequest describes to auth.Access that a client wants the joins and leaves of a key to
 // which it is about to subscribe with the given proof.
 func presenceRequest(s gateway.Session, key string, proof message.Proof) auth.Request {
-	return auth.Request{Action: auth.Presence, Key: key, User: s.User(), Proof: proof, Centrifuge: true}
+	return auth.Request{Action: auth.Presence, Key: key, User: userFor(s, proof), Proof: proof, Centrifuge: true}
 }
 
 // applyOptions sets how the subscription j takes part in presence. A client that wants joins and

@@ -24,6 +24,7 @@ func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *comman
 		s.ReportRefusal([]string{key}, r.Token, gateway.TokenRefused, auth.ErrOtherUser)
 		return &reply{Error: ErrDenied}
 	}
+	c.noteKeyUser(s, r.Token)
 	c.pending = &pendingBatch{subscriptions: []pendingSubscription{{id: cmd.ID, isRefresh: true, expires: claims.Expires, Options: auth.Options{Info: claims.Info}}}}
 	do.Join = []gateway.Join{{Key: key, Token: r.Token, Secret: true, Encoding: c.format}}
 	return nil
