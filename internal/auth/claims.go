@@ -96,15 +96,15 @@ const maxDate = 253402300799
 
 func (d *date) UnmarshalJSON(value []byte) error {
 	text := strings.Trim(string(value), `"`)
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		*d = date(t.Unix())
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(seconds) {
+		*d = date(min(max(seconds, -1), maxDate))
 		return nil
 	}
-	seconds, err := strconv.ParseFloat(text, 64)
-	if err != nil || math.IsNaN(seconds) {
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
 		return errors.New("not a date")
 	}
-	*d = date(min(max(seconds, -1), maxDate))
+	*d = date(t.Unix())
 	return nil
 }
 

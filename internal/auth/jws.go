@@ -30,34 +30,55 @@ func parseJWS(token string) (*jws, error) {
 		return nil, withDetail(ErrMalformed, "it does not consist of three parts in base64 with dots between them")
 	}
 	token = trimToken(token)
+	first, last := strings.IndexByte(token, '.'), strings.LastIndexByte(token, '.')
 	var parts [3][]byte
-	for i, part := range strings.Split(token, ".") {
+	for i, part := range [...]string{token[:first], token[first+1 : last], token[last+1:]} {
 		var err error
 		if parts[i], err = jwtkey.DecodeBase64(part); err != nil {
 			return nil, withDetail(ErrMalformed, "its part %d is not base64", i+1)
 		}
 	}
+	t := &jws{signed: token[:last], payload: parts[1], signature: parts[2]}
+	if isPlainHS256(token[:first]) {
+		t.algorithm, t.method = "HS256", jwt.SigningMethodHS256
+	} else if err := t.parseHeader(parts[0]); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// isPlainHS256 reports whether the encoded header is one of those that nearly all libraries write
+// for HS256. They have no key ID and no extensions, so they need not be parsed.
+func isPlainHS256(header string) bool {
+	switch header {
+	case "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9", // {"alg":"HS256","typ":"JWT"}
+		"eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzI1NiJ9", // {"typ":"JWT","alg":"HS256"}
+		"eyJhbGciOiJIUzI1NiJ9":                 // {"alg":"HS256"}
+		return true
+	}
+	return false
+}
+
+// parseHeader sets the algorithm and the key ID of t.
+func (t *jws) parseHeader(text []byte) error {
 	var header struct {
 		Alg  string
 		Kid  json.RawMessage
 		Crit []string
 	}
-	if json.Unmarshal(parts[0], &header) != nil {
-		return nil, withDetail(ErrMalformed, "its header is not a JSON object with an algorithm")
+	if json.Unmarshal(text, &header) != nil {
+		return withDetail(ErrMalformed, "its header is not a JSON object with an algorithm")
 	}
 	if len(header.Crit) > 0 { // RFC 7515, section 4.1.11
-		return nil, withDetail(ErrMalformed, "its header demands extensions (crit)")
+		return withDetail(ErrMalformed, "its header demands extensions (crit)")
 	}
 	var keyID jwtkey.Text
 	_ = json.Unmarshal(header.Kid, &keyID) // A missing or invalid kid leaves keyID empty.
-	t := &jws{
-		algorithm: jwtkey.Algorithm(header.Alg), keyID: string(keyID),
-		signed: token[:strings.LastIndexByte(token, '.')], payload: parts[1], signature: parts[2],
-	}
+	t.algorithm, t.keyID = jwtkey.Algorithm(header.Alg), string(keyID)
 	if t.method = jwt.GetSigningMethod(t.algorithm); t.method == nil || t.algorithm == "none" {
-		return nil, withDetail(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
+		return withDetail(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
 	}
-	return t, nil
+	return nil
 }
 
 // isSymmetric reports whether t is signed with a shared secret.

@@ -115,10 +115,7 @@ func (j *JWT) IsQuick(token string) bool {
 	if len(token) > maxQuickBytes {
 		return false
 	}
-	// Nearly all libraries write one of these headers for HS256, which saves decoding it.
-	header, _, _ := strings.Cut(token, ".")
-	switch header {
-	case "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9", "eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzI1NiJ9", "eyJhbGciOiJIUzI1NiJ9":
+	if header, _, _ := strings.Cut(token, "."); isPlainHS256(header) {
 		return true
 	}
 	t, err := parseJWS(token)
