@@ -25,6 +25,11 @@ type benchCmd struct {
 	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
 	Connect   benchConnectCmd   `cmd:"" help:"Connect and subscribe many clients."`
 	Idle      benchIdleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
+	Joins     benchJoinsCmd     `cmd:"" help:"Deliver joins to the members of a room."`
+	Rejoin    benchRejoinCmd    `cmd:"" help:"Reconnect all members of a room at once."`
+	Online    benchOnlineCmd    `cmd:"" help:"Ask for the online status of many users."`
+	Positions benchPositionsCmd `cmd:"" help:"Measure the memory for the positions of devices that are not connected."`
+	Deadlines benchDeadlinesCmd `cmd:"" help:"Push with wake_after, and let all deadlines pass in the same second."`
 	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other bench commands start this command."`
 }
 
@@ -51,6 +56,7 @@ CPU is the user and system time of the measured server, including the time for h
     gopush bench broadcast -n 100000 --nodes 10 -m 5 --subject cluster
     gopush bench unicast --pipelined --subject cluster,cluster-wrong
     gopush bench failover --registry static,etcd
+    gopush bench connect --protocol presence --subject gopush,centrifuge
     gopush bench grow
     gopush bench connect --server 127.0.0.1:6969 --admin 127.0.0.1:6970 --ops 127.0.0.1:6971 --pid $(pidof gopush)
 `
@@ -61,7 +67,7 @@ type benchFlags struct {
 	Subject   []string         `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
 	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
-	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
+	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,joins,devices,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence, joins and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence), it also gets joins and leaves (joins), or it names a device and acknowledges with pongs (devices). With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
 	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server. By default, gopush uses the disk and Redis uses memory."`
 	Delay     time.Duration    `help:"With --store redis: the delay that a proxy adds to each round trip to Redis, such as 1ms."`
 	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
@@ -125,8 +131,25 @@ func (f *benchFlags) subjects() (names []string) {
 			}
 		case "redis":
 			names = append(names, f.redisSubjects()...)
+		case "centrifuge":
+			names = append(names, f.librarySubjects()...)
 		default:
 			names = append(names, s)
+		}
+	}
+	return names
+}
+
+// librarySubjects returns the subjects for the Centrifuge library: one for each selected protocol
+// with users, and one with anonymous clients if any other protocol is selected.
+func (f *benchFlags) librarySubjects() (names []string) {
+	for _, p := range f.Protocol {
+		name := "centrifuge"
+		if p.HasUsers() {
+			name += " " + string(p)
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	return names

@@ -55,6 +55,7 @@ func TestSubjectsCombineServersAndProtocols(t *testing.T) {
 		{[]string{"gopush", "redis"}, []bench.Protocol{bench.Redis}, "gopush redis, redis"},
 		{[]string{"redis", "gopush"}, []bench.Protocol{bench.Streams}, "redis streams, gopush streams"},
 		{[]string{"redis"}, []bench.Protocol{bench.Redis, bench.Streams}, "redis, redis streams"},
+		{[]string{"centrifuge"}, []bench.Protocol{bench.TCP, bench.Centrifuge, bench.Presence}, "centrifuge, centrifuge presence"},
 	} {
 		f := benchFlags{Subject: tt.servers, Protocol: tt.protocols}
 		if got := strings.Join(f.subjects(), ", "); got != tt.want {

@@ -46,6 +46,7 @@ type benchBroadcastCmd struct {
 	Pipelined   bool    `help:"Push without waiting for each answer, with as many messages per write as the window allows."`
 	Window      int     `default:"1" help:"Number of messages in flight. With 1, a message is pushed when all subscribers have received the previous message."`
 	Rate        float64 `placeholder:"N" help:"Push this many messages per second, instead of limiting the messages in flight with --window."`
+	Expire      int     `placeholder:"SECONDS" help:"Store the messages for this time, and read them back at the end. Default: do not store them."`
 	Stalled     int     `placeholder:"N" help:"Number of subscribers that stop reading before the run. Each run is measured twice, without and with these subscribers."`
 }
 
@@ -58,6 +59,7 @@ func (*benchBroadcastCmd) Help() string {
     gopush bench broadcast -n 2000 -m 3200 --window 128 --batch 16
     gopush bench broadcast -n 2000 -m 500 --rate 50
     gopush bench broadcast -n 10000 -m 400 --rate 20 --stalled 100
+    gopush bench broadcast -n 1000 -m 200 --rate 50 --expire 3600 --protocol centrifuge,devices
 `
 }
 
@@ -66,7 +68,8 @@ func (b *benchBroadcastCmd) Validate() error {
 	if b.Stalled >= b.Connections {
 		return fmt.Errorf("--stalled=%d: want fewer than the %d connections", b.Stalled, b.Connections)
 	}
-	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("connections", b.Connections, 1), checkAtLeast("stalled", b.Stalled, 0), checkPace(b.Window, b.Rate, b.Batch))
+	return errors.Join(b.benchFlags.check(), b.benchLoadFlags.check(), checkAtLeast("connections", b.Connections, 1), checkAtLeast("stalled", b.Stalled, 0),
+		checkAtLeast("expire", b.Expire, 0), checkPace(b.Window, b.Rate, b.Batch))
 }
 
 // Run performs the measurement and prints the report.
@@ -77,6 +80,7 @@ func (b *benchBroadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
 	}
 	c := bench.LoadConfig{
 		Config: cfg, Shared: true, Connections: b.Connections, Publishers: 1, Pipelined: b.Pipelined, Window: b.Window, Rate: b.Rate, Stalled: b.Stalled,
+		Expire: b.Expire,
 	}
 	const deliveries = 500_000
 	b.applyTo(&c, max(20, deliveries/b.Connections)*b.Batch)

@@ -97,6 +97,11 @@ const (
 	Centrifuge Protocol = "centrifuge" // the Centrifuge protocol, in JSON over WebSocket
 	Redis      Protocol = "redis"      // SUBSCRIBE and PUBLISH, RESP2
 	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2; every message is stored
+
+	// The following protocols are Centrifuge, with a JWT that gives each connection its own user.
+	Presence Protocol = "presence" // the keys have presence
+	Joins    Protocol = "joins"    // like Presence, and subscribers ask for joins and leaves
+	Devices  Protocol = "devices"  // subscribers name a device, so that their pongs acknowledge
 )
 
 // Store says where a stored message must be before its push is acknowledged.

@@ -148,7 +148,7 @@ func (c *cluster) args(i int, admins []string, dir, store string, opts serverOpt
 	if opts.maxStored > 0 {
 		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
 	}
-	return args
+	return append(args, c.protocol.userSettings()...)
 }
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }

@@ -12,7 +12,11 @@ import (
 // docs/reference/centrifuge.md for the parts that gopush supports.
 type centrifuge struct {
 	webSocket
-	items []item // scratch space for the items of one frame
+	items   []item // scratch space for the items of one frame
+	options string // further members of the subscribe command, each after a comma
+	// If hasUsers is set, the caller sets the token of a connection before it calls hello or resume.
+	hasUsers bool
+	token    string
 }
 
 func newCentrifuge(host string) *centrifuge {
@@ -28,7 +32,11 @@ func (d *centrifuge) resume(key string, id int64) []byte {
 }
 
 func (d *centrifuge) subscribe(key, more string) []byte {
-	return d.frame(`{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"` + more + `}}`)
+	connect := `{"id":1,"connect":{}}`
+	if d.hasUsers {
+		connect = `{"id":1,"connect":{"token":"` + d.token + `"}}`
+	}
+	return d.frame(connect + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"` + d.options + more + `}}`)
 }
 
 func (d *centrifuge) pong() []byte { return d.frame("{}") }
@@ -69,9 +77,10 @@ func (d *centrifuge) parseLine(line []byte) error {
 	const push, connected, ready = `{"push":{"channel":"`, `{"id":1,"connect":{`, `{"id":2,"subscribe":{`
 	switch {
 	case bytes.HasPrefix(line, []byte(push)):
-		_, publication, found := bytes.Cut(line, []byte(`","pub":`))
+		_, body, _ := bytes.Cut(line, []byte(`","`))
+		publication, found := bytes.CutPrefix(body, []byte(`pub":`))
 		if !found {
-			return fmt.Errorf("%w: %.200q", errMessage, line)
+			return d.parseNotice(body, line)
 		}
 		_, err := d.parsePublication(publication)
 		return err
@@ -83,6 +92,22 @@ func (d *centrifuge) parseLine(line []byte) error {
 		return d.parseRecovered(line)
 	default:
 		return fmt.Errorf("subscription refused with %.200q", line)
+	}
+	return nil
+}
+
+// parseNotice parses a join or a leave. The body is the part of the line that follows the key. The
+// join of a client whose info is a payload counts as a message; see MeasureJoins.
+func (d *centrifuge) parseNotice(body, line []byte) error {
+	const info = `"conn_info":`
+	switch _, payload, hasInfo := bytes.Cut(body, []byte(info)); {
+	case bytes.HasPrefix(body, []byte(`leave":`)):
+	case !bytes.HasPrefix(body, []byte(`join":`)):
+		return fmt.Errorf("%w: %.200q", errMessage, line)
+	case hasInfo:
+		d.items = append(d.items, item{kind: itemMessage, payload: bytes.TrimRight(payload, "}")})
+	default:
+		d.items = append(d.items, item{kind: itemJoin})
 	}
 	return nil
 }

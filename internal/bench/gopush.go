@@ -50,6 +50,10 @@ func (g *gopush) start(ctx context.Context, opts serverOptions) (*process, error
 	if opts.maxStored > 0 {
 		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
 	}
+	args = append(args, g.protocol.userSettings()...)
+	if opts.events {
+		args = append(args, "--events")
+	}
 	switch opts.store {
 	case Memory:
 		args = append(args, "--store", "memory")
@@ -79,6 +83,8 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
 	case Centrifuge:
 		return newCentrifuge(t.Public)
+	case Presence, Joins, Devices:
+		return newUserClient(t.Public, g.protocol)
 	case Redis:
 		return redisSubscriber{}
 	case Streams:

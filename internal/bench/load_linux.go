@@ -49,6 +49,11 @@ func (cfg *LoadConfig) run(ctx context.Context, s subject, runName string) (run 
 	if err != nil || cfg.Expire == 0 {
 		return run, err
 	}
+	if protocolOf(s) == Devices && run.Tally.Err() == nil {
+		if err := t.awaitReceipts(ctx); err != nil {
+			return run, err
+		}
+	}
 	run.ReadBack, err = l.readBack(ctx)
 	return run, err
 }

@@ -32,5 +32,20 @@ func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUns
 // error.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }
 
+// MeasureJoins measures the delivery of joins. On this system it returns an error.
+func MeasureJoins(context.Context, JoinsConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
+
+// Rejoin measures members who reconnect. On this system it returns an error.
+func Rejoin(context.Context, RejoinConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
+
+// Online measures queries of the online status. On this system it returns an error.
+func Online(context.Context, OnlineConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
+
+// Positions measures the memory for positions. On this system it returns an error.
+func Positions(context.Context, PositionsConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
+
+// Deadlines measures wake-ups. On this system it returns an error.
+func Deadlines(context.Context, DeadlinesConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
+
 // RunWorker runs a worker for a measurement. On this system it returns an error.
 func RunWorker(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }

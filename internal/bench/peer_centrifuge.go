@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 )
 
 // centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
-type centrifugeServer struct{}
+type centrifugeServer struct {
+	protocol Protocol // Presence or Joins; empty for anonymous clients
+}
 
-func (centrifugeServer) name() string { return "centrifuge" }
+func (s centrifugeServer) name() string { return strings.TrimSpace("centrifuge " + string(s.protocol)) }
 
-func (centrifugeServer) start(ctx context.Context, opts serverOptions) (*process, error) {
+func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*process, error) {
 	if opts.store == Disk {
 		return nil, errors.New("it has no store on disk")
 	}
@@ -21,6 +24,10 @@ func (centrifugeServer) start(ctx context.Context, opts serverOptions) (*process
 		return nil, err
 	}
 	args := []string{"serve"}
+	if s.protocol.HasUsers() {
+		// While a room fills, the server is so busy that writes take longer than its default timeout.
+		args = append(args, "-secret", jwtSecret, "-write-timeout", "1m")
+	}
 	if opts.store == InRedis {
 		args = append(args, "-redis", opts.redis)
 		if opts.maxStored > 0 {
@@ -37,7 +44,12 @@ func (centrifugeServer) start(ctx context.Context, opts serverOptions) (*process
 
 func (centrifugeServer) streamOf(key string) string { return "centrifuge.stream." + key }
 
-func (centrifugeServer) subscriberCodec(t *Target) subscriberCodec { return newCentrifuge(t.Public) }
+func (s centrifugeServer) subscriberCodec(t *Target) subscriberCodec {
+	if s.protocol.HasUsers() {
+		return newUserClient(t.Public, s.protocol)
+	}
+	return newCentrifuge(t.Public)
+}
 
 func (centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
 	return &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire)}

@@ -7,6 +7,7 @@ type stats struct {
 	tally Tally
 	reads int // read calls that returned data
 	bytes int // bytes read
+	joins int // joins of subscribers that were received
 	// time from a push until a connected subscriber read the message
 	latency *hdrhistogram.Histogram
 	// time from a scheduled reconnect until the subscriber read a missed message
@@ -21,7 +22,7 @@ func newStats() stats {
 
 // resetStats resets everything except the tally.
 func (o *stats) resetStats() {
-	o.reads, o.bytes = 0, 0
+	o.reads, o.bytes, o.joins = 0, 0, 0
 	o.latency.Reset()
 	o.resumed.Reset()
 	o.subscribed.Reset()
@@ -30,13 +31,13 @@ func (o *stats) resetStats() {
 // snapshot is a copy of stats in a form that can be sent through a pipe.
 type snapshot struct {
 	Tally                        Tally
-	Reads, Bytes                 int
+	Reads, Bytes, Joins          int
 	Latency, Resumed, Subscribed *hdrhistogram.Snapshot
 }
 
 func (o *stats) snapshot() *snapshot {
 	return &snapshot{
-		Tally: o.tally, Reads: o.reads, Bytes: o.bytes,
+		Tally: o.tally, Reads: o.reads, Bytes: o.bytes, Joins: o.joins,
 		Latency: o.latency.Export(), Resumed: o.resumed.Export(), Subscribed: o.subscribed.Export(),
 	}
 }
@@ -46,6 +47,7 @@ func (o *stats) add(s *snapshot) {
 	o.tally.add(s.Tally)
 	o.reads += s.Reads
 	o.bytes += s.Bytes
+	o.joins += s.Joins
 	o.latency.Merge(hdrhistogram.Import(s.Latency))
 	o.resumed.Merge(hdrhistogram.Import(s.Resumed))
 	o.subscribed.Merge(hdrhistogram.Import(s.Subscribed))

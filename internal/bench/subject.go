@@ -24,6 +24,7 @@ type subject interface {
 type serverOptions struct {
 	maxStored int   // messages to keep per key; 0 keeps the default
 	store     Store // where messages are stored
+	events    bool  // a single gopush node stores events for the backend
 	// if store is InRedis, the address of the Redis server that the caller has started
 	redis string
 }
@@ -85,6 +86,7 @@ const (
 	itemPing                       // a ping that an interactiveCodec must answer
 	itemSubscribed                 // the subscription is active
 	itemMessage                    // a message
+	itemJoin                       // the join of a subscriber, which is only counted
 )
 
 // publisherCodec is the publisher's side of a protocol, for one connection.
@@ -132,6 +134,9 @@ func (c *Config) findSubject(name string) (subject, error) {
 		&gopush{binary: c.Binary, protocol: Events},
 		&gopush{binary: c.Binary, protocol: Lines},
 		&gopush{binary: c.Binary, protocol: Centrifuge},
+		&gopush{binary: c.Binary, protocol: Presence},
+		&gopush{binary: c.Binary, protocol: Joins},
+		&gopush{binary: c.Binary, protocol: Devices},
 		&gopush{binary: c.Binary, protocol: Redis},
 		&gopush{binary: c.Binary, protocol: Streams},
 		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodeCount()},
@@ -143,6 +148,8 @@ func (c *Config) findSubject(name string) (subject, error) {
 		&cluster{binary: c.Binary, protocol: TCP, nodes: c.nodeCount(), allOwnKeys: true},
 		&cluster{binary: c.Binary, protocol: WebSocket, nodes: c.nodeCount(), allOwnKeys: true},
 		&cluster{binary: c.Binary, protocol: Centrifuge, nodes: c.nodeCount(), allOwnKeys: true},
+		&cluster{binary: c.Binary, protocol: Presence, nodes: c.nodeCount(), allOwnKeys: true},
+		&cluster{binary: c.Binary, protocol: Joins, nodes: c.nodeCount(), allOwnKeys: true},
 		&cluster{binary: c.Binary, protocol: Redis, nodes: c.nodeCount(), allOwnKeys: true},
 		&gopush{binary: c.Other, protocol: TCP, other: true},
 		&gopush{binary: c.Other, protocol: WebSocket, other: true},
@@ -152,6 +159,8 @@ func (c *Config) findSubject(name string) (subject, error) {
 		&baseline{program: c.Baseline},
 		redis(), redisStreams(), nats(), mosquitto(), nchan(),
 		centrifugeServer{},
+		centrifugeServer{Presence},
+		centrifugeServer{Joins},
 	} {
 		switch {
 		case s.name() != name:

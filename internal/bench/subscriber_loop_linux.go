@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -38,6 +39,8 @@ type plan struct {
 	// index of this subscriber loop; it serves the connections Part, Part+Parts, and so on
 	Part  int
 	Parts int // number of subscriber loops
+	// number of connections to open at a time, without TLS; 0 means maxConnecting
+	Connecting int
 
 	ring *ring.Ring // ring of Owners, built on first use
 }
@@ -230,7 +233,7 @@ func (s *subscriberLoop) grow(n int, rate float64) {
 
 // openDue opens connections that are due.
 func (s *subscriberLoop) openDue() error {
-	for len(s.scheduled) > 0 && s.opening < maxConnecting {
+	for len(s.scheduled) > 0 && s.opening < cmp.Or(s.Connecting, maxConnecting) {
 		now := s.now()
 		next := s.scheduled[0]
 		if next.due > now {
@@ -280,6 +283,9 @@ func (s *subscriberLoop) open(i int, due time.Duration) error {
 // been subscribed before.
 func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
+	if d, ok := s.codec.(*centrifuge); ok && d.hasUsers {
+		d.token = signJWT(userName(s.number(i)), nil)
+	}
 	if r, ok := s.codec.(resumer); ok && c.resumes {
 		return r.resume(key, c.lastID)
 	}

@@ -171,6 +171,8 @@ func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 		}
 	case itemMessage:
 		return s.handleMessage(i, it, now)
+	case itemJoin:
+		s.joins++
 	}
 	return nil
 }

@@ -33,6 +33,8 @@ type layout struct {
 	size        int  // payload size in bytes
 	expire      int  // lifetime of messages in seconds; 0 means unstored
 	maxStored   int  // maximum number of stored messages per key
+	events      bool // the node stores events for the backend
+	connecting  int  // see plan.Connecting
 
 	servers []string // addresses to connect to, in turn; nil means all nodes
 	// addresses to reconnect to after losing the server; nil means no reconnect
@@ -55,7 +57,7 @@ func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, err
 
 // start starts the server. If the store is InRedis, it starts Redis first.
 func (t *trial) start(ctx context.Context, c *Config) (err error) {
-	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store}
+	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store, events: t.layout.events}
 	if c.Store == InRedis {
 		if _, ok := t.subject.(redisBacked); !ok {
 			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis as their store")
@@ -79,7 +81,10 @@ func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 	if _, ok := t.subject.subscriberCodec(&target).(resumer); l.expire > 0 && !ok {
 		return errors.New("it keeps no messages for subscribers that are away: only \"broadcast\", \"unicast\" without --expire, \"connect\" and \"idle\" measure it")
 	}
-	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.fallbackServers}
+	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.fallbackServers, Connecting: l.connecting}
+	if protocolOf(t.subject).HasUsers() {
+		p.Key = roomPrefix + p.Key
+	}
 	for _, node := range t.server.targets() {
 		p.Servers = append(p.Servers, node.Public)
 		if len(t.server.nodes) > 0 && !t.server.allOwnKeys {

@@ -22,16 +22,15 @@ const maxStored = 100_000
 // in one reply, and a reply above this limit never reaches the client.
 const maxQueuedBytes = 64 << 20
 
-// writeTimeout is how long a write may take. A client that reads nothing for so long is
-// disconnected.
-const writeTimeout = 300 * time.Millisecond
-
 // config holds the flags of the server.
 type config struct {
 	addr    string
 	secret  string
 	redis   string // address of Redis; without it, messages are kept in memory
 	history int    // number of pushed messages that a key keeps
+	// writeTimeout is how long a write may take. A client that reads nothing for so long is
+	// disconnected.
+	writeTimeout time.Duration
 }
 
 // serve serves until the process is killed.
@@ -54,7 +53,7 @@ func serve(c config) error {
 		return err
 	}
 	fmt.Println("public", listener.Addr())
-	return http.Serve(listener, handler(node, c.history))
+	return http.Serve(listener, handler(node, c))
 }
 
 // useRedis gives node the Redis broker with the library's defaults: history in streams, and
@@ -74,15 +73,15 @@ func useRedis(node *centrifuge.Node, addr string) error {
 
 // handler serves the same Centrifuge routes as the public listener of gopush, and a route for
 // pushes.
-func handler(node *centrifuge.Node, history int) http.Handler {
+func handler(node *centrifuge.Node, c config) http.Handler {
 	mux := http.NewServeMux()
 	anyOrigin := func(*http.Request) bool { return true }
-	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: writeTimeout}))
+	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: c.writeTimeout}))
 	mux.Handle("/connection/http_stream", allowAnyOrigin(centrifuge.NewHTTPStreamHandler(node, centrifuge.HTTPStreamConfig{})))
 	mux.Handle("/connection/sse", allowAnyOrigin(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
 	mux.Handle("/emulation", allowAnyOrigin(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
 	mux.HandleFunc("POST /push/{key}", func(w http.ResponseWriter, r *http.Request) {
-		offset, err := push(node, r, history)
+		offset, err := push(node, r, c.history)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return

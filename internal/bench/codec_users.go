@@ -1,0 +1,67 @@
+package bench
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// jwtSecret signs the tokens of users. The servers listen only on loopback.
+	jwtSecret = "not secret: nobody else is here"
+	// roomPrefix begins the keys of subscribers with a user. In tools/centrifuge, it turns presence on.
+	roomPrefix = "room:"
+)
+
+// HasUsers reports whether each subscriber of the protocol has a JWT that names a user.
+func (p Protocol) HasUsers() bool { return p == Presence || p == Joins || p == Devices }
+
+// userSettings returns the flags that a node needs for a protocol with users.
+func (p Protocol) userSettings() []string {
+	if !p.HasUsers() {
+		return nil
+	}
+	presence := "users"
+	if p == Devices {
+		presence = "off"
+	}
+	namespaces := fmt.Sprintf(`[{"prefix":%q,"subscribe":"users","presence":%q}]`, roomPrefix, presence)
+	return []string{"--jwt.hmac-secret", jwtSecret, "--namespace", namespaces}
+}
+
+// protocolOf returns the protocol in the name of s, or "" if the name has none.
+func protocolOf(s subject) Protocol {
+	_, protocol, _ := strings.Cut(s.name(), " ")
+	return Protocol(protocol)
+}
+
+func userName(number int) string { return "user-" + strconv.Itoa(number) }
+
+// signJWT returns a connection token that is valid for an hour. The info is JSON, or nil.
+func signJWT(user string, info []byte) string {
+	encode, now := base64.RawURLEncoding.EncodeToString, time.Now().Unix()
+	claims := fmt.Appendf(nil, `{"sub":%q,"iat":%d,"exp":%d`, user, now, now+3600)
+	if info != nil {
+		claims = fmt.Appendf(claims, `,"info":%s`, info)
+	}
+	signed := encode([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "." + encode(append(claims, '}'))
+	mac := hmac.New(sha256.New, []byte(jwtSecret))
+	mac.Write([]byte(signed))
+	return signed + "." + encode(mac.Sum(nil))
+}
+
+// newUserClient returns a Centrifuge client for a protocol with users.
+func newUserClient(host string, p Protocol) *centrifuge {
+	d := newCentrifuge(host)
+	switch d.hasUsers = true; p {
+	case Joins:
+		d.options = `,"join_leave":true`
+	case Devices:
+		d.options = `,"data":{"device":"phone"}`
+	}
+	return d
+}

@@ -1,0 +1,109 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+)
+
+// JoinsConfig configures MeasureJoins. The subjects must use the protocol Joins.
+type JoinsConfig struct {
+	Config
+	Members int // subscribers who are in the room before the measurement
+	Joins   int // clients who join during the measurement
+	Window  int // maximum number of joins that have not reached all members yet
+}
+
+// RejoinConfig configures Rejoin. The subjects must be gopush with the protocol Joins.
+type RejoinConfig struct {
+	Config
+	Members int
+}
+
+// OnlineConfig configures Online. The subjects must be gopush with the protocol Presence.
+type OnlineConfig struct {
+	Config
+	Users   int // users, each with one connection; every query asks for all of them
+	Queries int // queries while the users are online, and again while they are offline
+}
+
+// PositionsConfig configures Positions. The subjects must be gopush with the protocol Devices.
+type PositionsConfig struct {
+	Config
+	Users     int           // users, each with a key
+	Devices   int           // devices of each user
+	StableFor time.Duration // see IdleConfig
+}
+
+// DeadlinesConfig configures Deadlines. The subjects must be gopush with the protocol Devices.
+type DeadlinesConfig struct {
+	Config
+	Keys int           // keys, each with one deadline
+	Lead time.Duration // time from the first measured push until the deadlines
+}
+
+// FigureReport is the result of a measurement whose runs each yield the same few named figures.
+type FigureReport struct {
+	Title string      `json:"title"`
+	Runs  []FigureRun `json:"runs"`
+	Tally Tally       `json:"tally"` // sum of all runs
+}
+
+// FigureRun is one run in a FigureReport.
+type FigureRun struct {
+	Subject string  `json:"subject"`
+	Figures figures `json:"figures"`
+	Tally   Tally   `json:"tally"`
+}
+
+type figure struct {
+	key     string // name in JSON
+	heading string // name in the table
+	format  string
+	value   float64
+}
+
+// figures is encoded in JSON as an object.
+type figures []figure
+
+func (all figures) MarshalJSON() ([]byte, error) {
+	values := map[string]float64{}
+	for _, f := range all {
+		values[f.key] = f.value
+	}
+	return json.Marshal(values)
+}
+
+// measureFigures measures all subjects in turn. The report is also returned if the error wraps
+// ErrFailed.
+func (c *Config) measureFigures(ctx context.Context, title string, measure func(context.Context, subject) (FigureRun, error)) (*FigureReport, error) {
+	runs, err := measureInTurn(ctx, c, func(ctx context.Context, s subject, runName string) (FigureRun, error) {
+		c.progress(runName)
+		run, err := measure(ctx, s)
+		run.Subject = s.name()
+		return run, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	report := &FigureReport{Title: title, Runs: runs}
+	for _, run := range runs {
+		report.Tally.add(run.Tally)
+	}
+	return report, report.Tally.Err()
+}
+
+// WriteTable writes the report as a human-readable table.
+func (r *FigureReport) WriteTable(w io.Writer) error {
+	fmt.Fprintln(w, r.Title)
+	var columns []column[FigureRun]
+	for i, f := range r.Runs[0].Figures {
+		columns = append(columns, column[FigureRun]{f.heading, f.format, func(run FigureRun) float64 { return run.Figures[i].value }})
+	}
+	if err := writeTable(w, func(run FigureRun) string { return run.Subject }, r.Runs, columns); err != nil {
+		return err
+	}
+	return writeTally(w, "counted", r.Tally)
+}
