@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -207,5 +208,22 @@ func TestDeviceNeverStartsAtThePresentDuringStoreOutage(t *testing.T) {
 	events := testkit.OpenStream(t, n.Public[0], path, "Accept", testkit.EventStreamType)
 	if id := events.ReadStart(); id != "" {
 		t.Errorf("a browser was given the event ID %q, from which it would resume", id)
+	}
+}
+
+// A client that gets its keys from its token may be behind a proxy that does not forward /emulation.
+func TestFallbackIsAskedForPongsOnlyIfItCanSendThem(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret)
+	listener := sdkToken(t, `{"sub":"ann","channels":["a"]}`)
+	for connect, want := range map[string]bool{
+		fmt.Sprintf(`{"token":%q}`, listener):                        false,
+		fmt.Sprintf(`{"token":%q,"data":%s}`, listener, devicePhone): true,
+		fmt.Sprintf(`{"token":%q}`, deviceToken(t, "ann")):           true,
+	} {
+		s := testkit.OpenStream(t, n.Public[0], "/connection/sse?cf_connect="+url.QueryEscape(`{"id":1,"connect":`+connect+`}`))
+		if got := s.Line(); !strings.Contains(got, `"session"`) || strings.Contains(got, `"pong":true`) != want {
+			t.Errorf("connect %s: got %s, want pongs: %v", connect, got, want)
+		}
 	}
 }

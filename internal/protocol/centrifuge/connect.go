@@ -43,14 +43,14 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	if f := c.useConnectData(cmd.Connect.Data, v); f != nil {
 		return &reply{Error: f}, true
 	}
-	c.isConnected, c.keepAlive = true, c.format.keepAliveFor(cmd.Connect.Name)
+	c.isConnected, c.keepAlive = true, p.keepAliveFor(c, cmd.Connect, v)
 	if s.SetListenOnly(); v.Signer != 0 || v.User != "" {
 		s.Prove()
 	}
 	setNextPing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
 	r := &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(v.Data),
-		Ping: uint32(p.cfg.Ping / time.Second), Pong: true,
+		Ping: uint32(p.cfg.Ping / time.Second), Pong: c.keepAlive != noPongs,
 	}
 	r.Expires, r.TTL = p.useCredentials(s, c, v)
 	if c.stream != nil {

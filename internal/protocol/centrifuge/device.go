@@ -24,7 +24,10 @@ const (
 	ackManual
 )
 
-var errAckMode = errors.New(`"ack" is "auto" or "manual"`)
+var (
+	errAckMode = errors.New(`"ack" is "auto" or "manual"`)
+	errNoPongs = errors.New(`this connection sends no pongs; put "device" or "ack":"auto" into the data of the client, too`)
+)
 
 // parseDeviceOptions returns the given defaults, with the options in data applied. The data is also
 // meant for the application's hooks. So it need not be JSON, and members whose values are not
@@ -89,8 +92,8 @@ func (c *client) useConnectData(data []byte, v *credentials) *Error {
 }
 
 // applyDevice sets which position the subscription j uses, and whether pongs move it.
-func (p *Protocol) applyDevice(j *gateway.Join, o deviceOptions) {
-	j.Device, j.Pongs = o.name, o.ack != ackManual
+func (p *Protocol) applyDevice(c *client, j *gateway.Join, o deviceOptions) {
+	j.Device, j.Pongs = o.name, o.ack != ackManual && c.keepAlive != noPongs
 	j.DefaultDevice = o.name == "" && p.cfg.Access().Namespaces.For(j.Key).WakeAfter > 0
 	j.Check = j.Check || o.name != ""
 }

@@ -23,14 +23,32 @@ const (
 	alwaysPing keepAliveMode = iota
 	pingOnce                 // changes to emptyPush with the first pong
 	emptyPush
+	noPongs // the client is sent pings, and is told not to answer them
 )
 
-// keepAliveFor returns the mode for a client with the given name in its connect command.
-func (f format) keepAliveFor(clientName string) keepAliveMode {
-	if !f.isFrame() && clientName == "js" {
+// keepAliveFor returns the mode for a client whose connect command is r, and whose credentials are v.
+func (p *Protocol) keepAliveFor(c *client, r *connectRequest, v *credentials) keepAliveMode {
+	switch {
+	case c.format.isFrame():
+		return alwaysPing
+	// A client that gets its keys from its token needs no further commands, so its proxy may not
+	// forward them. centrifuge-js would then reconnect after each pong that it fails to send.
+	case len(v.Channels) > 0 && !v.byHook && c.deviceDefaults() == deviceOptions{} && !p.wakesUsers():
+		return noPongs
+	case r.Name == "js":
 		return pingOnce
 	}
 	return alwaysPing
+}
+
+// wakesUsers reports whether any namespace has wake_after.
+func (p *Protocol) wakesUsers() bool {
+	for _, policy := range p.cfg.Access().Namespaces.All() {
+		if policy.WakeAfter > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // appendPing appends a ping, and counts it.

@@ -93,6 +93,9 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 		return ErrLimit
 	}
 	device, err := parseDeviceOptions(r.Data, c.deviceDefaults())
+	if device.name != "" && device.ack != ackManual && c.keepAlive == noPongs {
+		err = errNoPongs
+	}
 	if err != nil {
 		return ErrBadRequest.because(err)
 	}
@@ -211,7 +214,7 @@ func (p *Protocol) addJoin(c *client, j *gateway.Join, a pendingSubscription, r 
 	if a.recovers && a.knownEpoch {
 		j.Resume, j.Check, j.After = true, true, a.offset
 	}
-	p.applyDevice(j, a.device)
+	p.applyDevice(c, j, a.device)
 	batch := c.ensurePending()
 	batch.subscriptions = append(batch.subscriptions, a)
 	do.Join = append(do.Join, *j)
