@@ -17,6 +17,8 @@ type Deadlines interface {
 	Delay(p *message.Push) (time.Duration, error)
 	// SaveDeadlines stores deadlines durably. It may reorder the slice.
 	SaveDeadlines(ctx context.Context, deadlines []message.Deadline) error
+	// ToItems returns the items that SaveDeadlines would store, for a caller that stores them itself.
+	ToItems(deadlines []message.Deadline) []store.Item
 }
 
 // SetDeadlines makes the hub store deadlines in d. It must be called before the first push.
@@ -30,11 +32,14 @@ func (a *appender) setDelay(p *pendingPush) (err error) {
 	return err
 }
 
-// store stores the deadlines and then the entries, and returns a result for each entry. In this
-// order, no crash can leave a message without its deadline. A deadline without a message is harmless.
+// store stores the deadlines before the entries or together with them, and returns a result for each
+// entry. So no crash leaves a message without its deadline. A deadline without a message is harmless.
 func (a *appender) store(ctx context.Context, s store.Store, entries []store.Entry, deadlines []message.Deadline) []error {
 	if len(deadlines) == 0 {
 		return s.Append(ctx, entries)
+	}
+	if both, ok := s.(store.ItemAppender); ok {
+		return both.AppendWithItems(ctx, entries, a.deadlines.ToItems(deadlines))
 	}
 	err := a.deadlines.SaveDeadlines(ctx, deadlines)
 	if err == nil {

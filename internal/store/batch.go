@@ -26,6 +26,15 @@ type RecordBatcher interface {
 	ClaimKeyBatch(ctx context.Context, claims []Claim) []Result[Info]
 }
 
+// ItemAppender is a store that writes items in the same commit as messages.
+//
+// Implement it to save a commit for pushes with wake_after.
+type ItemAppender interface {
+	// AppendWithItems is Store.Append. If it stores any entry, it also stores all items, at least as
+	// durably. The items must be valid and new: the store need not look for earlier versions.
+	AppendWithItems(ctx context.Context, entries []Entry, items []Item) []error
+}
+
 // Backlog is a snapshot of a key's record and of its messages after some ID.
 type Backlog struct {
 	Last     int64             // Info.Last

@@ -22,7 +22,13 @@ const maxItemDeadlines = 512
 // now. Deadlines with the same delay share items, so a batch usually costs one small write.
 // SaveDeadlines may reorder the slice.
 func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadline) error {
-	now, total := s.cfg.Now(), len(deadlines)
+	return s.cfg.Store.PutItems(ctx, s.ToItems(deadlines))
+}
+
+// ToItems returns the items that SaveDeadlines stores, for a caller that stores them itself.
+func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
+	now := s.cfg.Now()
+	s.Stats.Deadlines.Add(int64(len(deadlines)))
 	slices.SortFunc(deadlines, func(a, b message.Deadline) int { return cmp.Compare(a.Delay, b.Delay) })
 	var items []store.Item
 	for len(deadlines) > 0 {
@@ -34,14 +40,10 @@ func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadlin
 		deadlines = deadlines[n:]
 	}
 	if !promise.WakeUps.IsKept() {
-		time.AfterFunc(dueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.WithoutCancel(ctx), items) })
+		time.AfterFunc(dueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.Background(), items) })
 		return nil
 	}
-	if err := s.cfg.Store.PutItems(ctx, items); err != nil {
-		return err
-	}
-	s.Stats.Deadlines.Add(int64(total))
-	return nil
+	return items
 }
 
 // deadlineItem returns an item with the given deadlines. The argument "misses" says how often their
@@ -52,8 +54,8 @@ func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store
 }
 
 // deadlineFormat is the first byte of the value of an item with deadlines. The second byte is the
-// number of misses. Then each deadline has its message ID in 8 bytes, its delay in milliseconds as a
-// varint, the length of its key in one byte, and the key.
+// number of misses. Then each deadline has its message ID in 8 bytes, its delay in milliseconds as
+// a varint, the length of its key in one byte, and the key.
 const deadlineFormat = 1
 
 var errMalformed = errors.New("malformed or unknown format")

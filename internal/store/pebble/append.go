@@ -16,19 +16,25 @@ const maxDroppedPerAppend = 1024
 
 // Append implements store.Store.
 func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
+	return s.AppendWithItems(ctx, entries, nil)
+}
+
+// AppendWithItems implements store.ItemAppender.
+func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, items []store.Item) []error {
 	if len(entries) == 0 {
 		return []error{}
 	}
-	results := s.appendBatch(ctx, entries)
+	results := s.appendBatch(ctx, entries, items)
 	for len(results) < len(entries) {
-		results = append(results, s.appendBatch(ctx, entries[len(results):])...)
+		results = append(results, s.appendBatch(ctx, entries[len(results):], items)...)
 	}
 	return results
 }
 
 // appendBatch appends as many leading entries as fit into one batch, but at least one. It returns
-// one result for each entry that it has handled.
-func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error {
+// one result for each entry that it has handled. Every batch writes the items, because an earlier
+// batch may have failed.
+func (s *Store) appendBatch(ctx context.Context, entries []store.Entry, items []store.Item) []error {
 	n, size := 0, 0
 	for n < min(len(entries), maxBatchEntries) && (n == 0 || size < maxBatchBytes) {
 		size += len(entries[n].Key) + entries[n].Size() + maxMessageHeader
@@ -39,6 +45,12 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error 
 	}
 	results := make([]error, n)
 	err := s.doInline(ctx, &op{entries: n, bytes: size, needsSpace: true, apply: func(c *commit) (err error) {
+		for i := range items {
+			w := newItemWrite(&items[i])
+			if err := c.putItem(w.name, w.itemValue, nil); err != nil {
+				return err
+			}
+		}
 		chainErr := map[string]error{}
 		for i := range results {
 			e := &entries[i]
