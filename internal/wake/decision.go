@@ -103,8 +103,8 @@ func (d *decision) cover(r *Record) {
 	}
 }
 
-// decideOne adds the wake-ups for one message. The sorted list "behind" has all named users that may
-// need one.
+// decideOne adds the wake-ups for one message. The sorted list "behind" has all named users that
+// may need one.
 func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, behind []string) error {
 	repeats, users := d.recordsOf(due.ID), d.usersBefore(due.ID, behind)
 	if len(users) == 0 && len(repeats) == 0 {

@@ -18,9 +18,13 @@ const (
 	// maxScanItems is the most items that one scan reads.
 	maxScanItems = 512
 	// A page ends with the item that takes it to pageDeadlines.
-	pageDeadlines = 1024
-	// pageTimeouts is the time for one page, in multiples of store_timeout.
-	pageTimeouts = 10
+	pageDeadlines = 8192
+	// The keys of a page are handled in groups, several at a time, so that one group is read while
+	// others are written. A group is small enough that pushes do not wait long for its writes.
+	groupKeys = 512
+	maxGroups = 3
+	// groupTimeouts is the time for one group, in multiples of store_timeout.
+	groupTimeouts = 10
 	// maxMisses is how often the leader looks again for a message that it has not found, after 2, 4,
 	// 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow append
 	// may also store it after its deadline.
@@ -106,9 +110,23 @@ func (s *Service) readPage(items []store.Item) *page {
 // handlePage decides about the deadlines of p, stores the outcome, and then removes the deadlines.
 // It is safe to repeat after a failure at any point.
 func (s *Service) handlePage(ctx context.Context, p *page) error {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeouts*s.cfg.StoreTimeout)
+	groups := slices.Collect(slices.Chunk(slices.Sorted(maps.Keys(p.keys)), groupKeys))
+	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleKeys(ctx, p, groups[i]) }); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, groupTimeouts*s.cfg.StoreTimeout)
 	defer cancel()
-	decisions, err := s.decideAll(ctx, p)
+	if err := s.cfg.Store.DeleteItems(ctx, p.items); err != nil {
+		return fmt.Errorf("remove deadlines: %w", err)
+	}
+	return nil
+}
+
+// handleKeys decides about some keys of p, and stores the outcome.
+func (s *Service) handleKeys(ctx context.Context, p *page, keys []string) error {
+	ctx, cancel := context.WithTimeout(ctx, groupTimeouts*s.cfg.StoreTimeout)
+	defer cancel()
+	decisions, err := s.decideAll(ctx, p, keys)
 	if err != nil {
 		return err
 	}
@@ -131,14 +149,10 @@ func (s *Service) handlePage(ctx context.Context, p *page) error {
 	if err := s.cfg.Store.PutItems(ctx, s.postpone(out.missing)); err != nil {
 		return fmt.Errorf("postpone deadlines: %w", err)
 	}
-	if err := s.cfg.Store.DeleteItems(ctx, p.items); err != nil {
-		return fmt.Errorf("remove deadlines: %w", err)
-	}
 	return nil
 }
 
-func (s *Service) decideAll(ctx context.Context, p *page) ([]decision, error) {
-	keys := slices.Sorted(maps.Keys(p.keys))
+func (s *Service) decideAll(ctx context.Context, p *page, keys []string) ([]decision, error) {
 	positions, err := s.cfg.Positions(ctx, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read positions: %w", err)
@@ -151,7 +165,7 @@ func (s *Service) decideAll(ctx context.Context, p *page) ([]decision, error) {
 	})
 }
 
-// An outcome collects what must be stored for the decisions of a page.
+// An outcome collects what must be stored for the decisions of a group of keys.
 type outcome struct {
 	records       []store.Item
 	notifications []*wakeUp

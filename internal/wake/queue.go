@@ -43,8 +43,8 @@ func dueTime(it *store.Item) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(prefix[:])))
 }
 
-// scan returns at most limit of the first items that are due. If there are none, it returns the time
-// until the next scan.
+// scan returns at most limit of the first items that are due. If there are none, it returns the
+// time until the next scan.
 func (q *scanner) scan(ctx context.Context, now time.Time, limit int) (due []store.Item, pause time.Duration, err error) {
 	if time.Since(q.restarted) > restartInterval {
 		q.start, q.restarted = "", time.Now()

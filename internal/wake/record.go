@@ -30,20 +30,20 @@ type Record struct {
 	part  string // distinguishes the records of one message
 }
 
-// The records of all keys are spread over a fixed number of sets. A set for each key would take more
-// memory in Redis, and a single set would burden one server of a Redis Cluster.
+// The records of all keys are spread over a fixed number of sets. A set for each key would take
+// more memory in Redis, and a single set would burden one server of a Redis Cluster.
 const recordSets = 64
 
 func setOf(kind, key string) string {
 	return "wake:" + kind + ":" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(key))%recordSets))
 }
 
-// nameOf returns the beginning of the names of items that belong to a key and a number. A key has no
-// control characters, so the names of one key are adjacent, and are ordered by the number.
+// nameOf returns the beginning of the names of items that belong to a key and a number. A key has
+// no control characters, so the names of one key are adjacent, and are ordered by the number.
 func nameOf(key string, n int64) string { return key + "\x00" + sortable(n) }
 
-// item returns r as an item. If two leaders record the same wake-up, the store keeps the record that
-// covers fewer messages, because the backend may have got the event of either leader.
+// item returns r as an item. If two leaders record the same wake-up, the store keeps the record
+// that covers fewer messages, because the backend may have got the event of either leader.
 func (r *Record) item() store.Item {
 	value, _ := json.Marshal(r) // A Record can always be encoded.
 	return store.Item{

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// addWebhookResult adds to r what the webhook has answered. It derives that from the position of the
-// webhook, so that sending an event needs no write for each wake-up.
+// addWebhookResult adds to r what the webhook has answered. It derives that from the position of
+// the webhook, so that sending an event needs no write for each wake-up.
 func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	if r.EventID == "" || s.cfg.WebhookProgress == nil || !s.cfg.HasWebhook() {
 		return nil

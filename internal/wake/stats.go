@@ -64,7 +64,7 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	counter("gopush_wake_deadlines_total", "Deadlines that this node has stored for messages with wake_after.", &s.Deadlines)
+	counter("gopush_wake_deadlines_total", "Deadlines that this node has set for messages with wake_after.", &s.Deadlines)
 	counter("gopush_wake_ups_total", "Wake-ups that this node has decided on. One wake-up has up to 1,000 users.", &s.WakeUps)
 	counter("gopush_wake_failures_total", "Failed attempts to handle deadlines. The node tries again.", &s.Failures)
 	gauge("gopush_wake_lag_seconds", "For how long the oldest deadline that is not handled yet has been due. Only the node that handles deadlines reports more than 0.", func() float64 { return s.lag().Seconds() })

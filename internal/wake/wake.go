@@ -5,10 +5,10 @@
 //	leader:  due deadlines ──> compare with positions ──> record ──┬──> message.unacknowledged
 //	                                                               └──> Notifier
 //
-// A deadline is stored before its message, so every stored message has its deadline. The leader of
-// package events removes a deadline only after everything that follows from it is stored, so any
-// node can take over at any time. The leader records each decision before it acts on it. If it finds
-// a record of the same message, it repeats what the record says, and the event keeps its ID.
+// A deadline is never stored after its message, so no message is without its deadline. The leader
+// of package events removes a deadline only after everything that follows from it is stored, so any
+// node can take over at any time. The leader records each decision before it acts on it. If it
+// finds a record of the same message, it repeats what the record says, and the event keeps its ID.
 //
 // A wake-up covers its message, and the later messages that the key got before the deadline. The
 // users of the wake-up are not woken again for those messages. Other users still are.
@@ -38,7 +38,7 @@ type Store interface {
 type Config struct {
 	Store        Store
 	StoreTimeout time.Duration
-	Readers      int // how many keys the service reads from the store at the same time
+	Readers      int // how many keys of a group the service reads from the store at once
 	// Positions is receipts.Service.Highest.
 	Positions  func(ctx context.Context, keys []string) ([][]receipts.UserPosition, error)
 	Namespaces func() *namespace.Table
@@ -76,8 +76,9 @@ func (s *Service) SetNotifier(n Notifier) { s.notifier = n }
 func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.notifier != nil }
 
 // Delay returns the time within which the message of p must be acknowledged, or 0 if the message
-// gets no deadline. If p asks for a deadline that cannot work, the error wraps message.ErrWakeAfter.
-// The deadline of a namespace never causes an error: it only applies where it can work.
+// gets no deadline. If p asks for a deadline that cannot work, the error wraps
+// message.ErrWakeAfter. The deadline of a namespace never causes an error: it only applies where it
+// can work.
 func (s *Service) Delay(p *message.Push) (time.Duration, error) {
 	switch {
 	case p.WakeAfter > 0:

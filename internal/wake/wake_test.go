@@ -112,7 +112,8 @@ func (f *fixture) Notify(_ context.Context, _ *message.Message, _ int64, users [
 	return nil
 }
 
-// saveDeadline stores the deadline of a new message, and returns the function that stores the message.
+// saveDeadline stores the deadline of a new message, and returns the function that stores the
+// message.
 func (f *fixture) saveDeadline(sender, payload string) (storeMessage func()) {
 	m := message.Message{Key: key, Payload: []byte(payload), Expires: time.Now().Add(time.Hour), Meta: &message.Meta{Sender: &message.Sender{User: sender}}}
 	if len(f.ids) > 0 {
@@ -137,8 +138,8 @@ func (f *fixture) acknowledge(user string) {
 	f.locked(func() { f.positions[user] = f.ids[len(f.ids)-1] })
 }
 
-// expectAfter waits, and then checks all events so far. "0-2 [a b]" is an event that wakes the users
-// a and b for the first three messages.
+// expectAfter waits, and then checks all events so far. "0-2 [a b]" is an event that wakes the
+// users a and b for the first three messages.
 func (f *fixture) expectAfter(d time.Duration, want ...string) {
 	f.t.Helper()
 	time.Sleep(d)
