@@ -71,9 +71,9 @@ export async function key({name, query, signal, show}) {
         h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
           h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
-        groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null,
-        receiptsPanel(receipts), webPushPanel(browsers)),
-      h("div", {class: "stack"}, answer, presence.error?.code === "no_presence" ? null : presencePanel(presence), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+        groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
+      h("div", {class: "stack"}, answer, receiptsPanel(receipts), webPushPanel(browsers),
+        presence.error?.code === "no_presence" ? null : presencePanel(presence), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
