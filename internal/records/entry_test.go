@@ -48,6 +48,9 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%+v is written as %x, which cannot be split", e, e.append(nil))
 		}
+		if e.startID == 0 {
+			e.flags |= flagNoStartID // The encoder always sets this flag, but the input may lack it.
+		}
 		got, err := parseEntry(encoded)
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(e) {
 			t.Fatalf("%+v is read again as %+v, %v", e, got, err)
