@@ -33,15 +33,15 @@ const MaxBytes = 512 << 10
 // help.
 var ErrInvalid = errors.New("invalid event")
 
-// Event is something that the backend is told about.
+// Event is a notification for the backend, for example that a user has come online.
 type Event struct {
 	// ID identifies the event. Derive it with NewID from whatever makes the event unique, so that it
 	// is the same when the event is appended again, on any node.
 	ID   string
 	Type string
 	Time time.Time
-	// Fields has the other members of the event. It is nil, or a value that package json encodes as
-	// an object without the members "id", "type" and "time".
+	// Fields holds the rest of the event's JSON object. It is nil, or a value that package json
+	// encodes as an object without the fields "id", "type" and "time".
 	Fields any
 }
 
@@ -58,7 +58,7 @@ func NewID(parts ...string) string {
 // FormatTime formats t as events do: in RFC 3339, in UTC, with milliseconds.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// header has the members that all events share.
+// header holds the JSON fields that all events share.
 type header struct {
 	ID   string `json:"id"`
 	Type string `json:"type"`

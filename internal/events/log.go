@@ -22,7 +22,7 @@ type Log struct {
 	nodes    Nodes
 	stats    *Stats
 	append   Procedure[[]encoded, struct{}]
-	appended chan struct{} // capacity 1
+	appended chan struct{} // signals that events were stored; has a capacity of 1
 }
 
 // encoded is an event on its way to the leader.
@@ -38,15 +38,17 @@ func NewLog(hub Publisher, nodes Nodes, stats *Stats) *Log {
 	return l
 }
 
-// A batch ends with the event that takes it to one of these limits.
+// A batch is sent as soon as it has reached one of these limits. Its last event may therefore take
+// it above batchBytes.
 const (
 	batchEvents = 1024
 	batchBytes  = 256 << 10
 )
 
-// Append stores the events durably, in the given order. It skips an event whose ID was appended
-// within idempotency_window. If Append fails, any number of the first events may be stored, and the
-// caller should repeat the call, unless the error wraps ErrInvalid.
+// Append stores the events durably, in the given order. It skips an event whose ID was already
+// appended within the time that the setting idempotency_window gives. If Append fails, some of the
+// first events may have been stored. The caller should then repeat the call, unless the error wraps
+// ErrInvalid.
 func (l *Log) Append(ctx context.Context, events ...Event) error {
 	var batch []encoded
 	size := 0
@@ -68,7 +70,7 @@ func (l *Log) Append(ctx context.Context, events ...Event) error {
 	return nil
 }
 
-// appendHere pushes a batch on the leader.
+// appendHere pushes a batch of events to Key. It fails unless this node is the leader.
 func (l *Log) appendHere(ctx context.Context, batch []encoded) (none struct{}, err error) {
 	if err := ctx.Err(); err != nil {
 		return none, err

@@ -11,7 +11,8 @@ import (
 // again.
 var ErrNotLeader = errors.New("this node does not own the key of the events")
 
-// Nodes is the cluster as events need it. A single node is a cluster with one member.
+// Nodes provides the functions of the cluster that events need. A single node acts as a cluster
+// with one member.
 type Nodes interface {
 	// Self returns the name of this node.
 	Self() string

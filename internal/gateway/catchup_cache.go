@@ -8,9 +8,9 @@ import (
 )
 
 // In a namespace with recovery = "cache", each message of a key replaces the previous one. A client
-// that resumes therefore gets only the newest stored message, unless it already has it. The
-// messages that it skips are no gap. After this first page, the catch-up continues as usual, so the
-// client gets every later message.
+// that resumes therefore gets only the newest stored message, unless it already has that message.
+// The skipped messages are not reported as a gap. After this first page, the catch-up continues as
+// usual, so the client gets every later message.
 
 // isCache reports whether the namespace of key has recovery = "cache".
 func (g *Gateway) isCache(key string) bool { return g.limits.Load().Namespaces.For(key).Cache }
@@ -30,7 +30,8 @@ func (g *Gateway) readNewest(key string, position int64, short bool) (channel.Pa
 	if n := len(page.Messages); n > 0 {
 		// The page has several messages if the key was pushed to between the two reads.
 		newest := page.Messages[n-1]
-		// Clients report a gap if Prev is above the ID of the last message that they have.
+		// A client reports a gap if Prev is above the ID of the last message that it has. Lower
+		// Prev, so that the skipped messages do not look like a gap.
 		newest.Prev = min(newest.Prev, position)
 		page.Messages, page.From = []message.Message{newest}, newest.ID
 	}

@@ -21,8 +21,8 @@ type NoticeEncoding interface {
 	AppendNotices(dst []byte, key string, notices []Notice) []byte
 }
 
-// noticeOverhead is the approximate number of bytes that a notice needs besides its texts, both in
-// memory and on the wire.
+// noticeOverhead is the approximate number of bytes that a notice needs besides its strings, both
+// in memory and on the wire.
 const noticeOverhead = 72
 
 func (n *Notice) size() int {
@@ -31,10 +31,11 @@ func (n *Notice) size() int {
 }
 
 // When all members of a room reconnect at once, the number of notices grows with the square of the
-// room's size. These limits keep that from using up a node.
+// room's size. These limits prevent the notices from overloading a node.
 const (
-	// noticeRate limits the joins that a node sends in one room per second, and separately the
-	// leaves. A notice counts once for each listener. Each loop gets an equal part of the rate.
+	// noticeRate is the maximum number of join notices that a node sends in one room per second.
+	// Leave notices have a separate limit of the same size. A notice counts once for each listener
+	// that gets it. Each event loop gets an equal part of the rate.
 	noticeRate = 2_000_000
 	// joinBurst and leaveBurst are how many seconds' worth of noticeRate may be used at once. Leaves
 	// get more, because all members of a node that has failed leave together.
@@ -44,11 +45,12 @@ const (
 	maxQueuedNoticeBytes = 16 << 20
 )
 
-// allowance limits a rate. Its value is the time until which the allowed rate has been used up.
+// allowance is a rate limiter. Each use has a cost, given as a duration, which moves usedUntil
+// further into the future.
 type allowance struct{ usedUntil time.Time }
 
-// take uses up the duration "cost" and returns true, unless more than the duration "burst" is
-// already used up in advance.
+// take reports whether the limit allows one more use, and if so, adds its cost. It refuses if
+// usedUntil is further in the future than the duration "burst".
 func (a *allowance) take(now time.Time, cost, burst time.Duration) bool {
 	ahead := max(a.usedUntil.Sub(now), 0)
 	if ahead > burst {
@@ -58,8 +60,9 @@ func (a *allowance) take(now time.Time, cost, burst time.Duration) bool {
 	return true
 }
 
-// noticeSender sends notices to the listeners of one loop. It runs as one task of the loop, however
-// many rooms have notices, and so after the messages of each turn.
+// noticeSender sends notices to the listeners of one loop. A listener is a subscriber that gets
+// joins and leaves. All rooms share one task of the loop. Tasks run after the messages of each turn
+// have been sent, so messages take precedence over notices.
 type noticeSender struct {
 	queues    map[string]*noticeQueue // by key
 	active    []*noticeQueue          // the queues that can be sent now, in rotation
@@ -67,13 +70,13 @@ type noticeSender struct {
 	bytes     int                     // size of the notices in all queues
 }
 
-// noticeQueue holds the notices of one room until all listeners of the loop have been sent them.
+// noticeQueue holds the notices of one room until they have been sent to all listeners in the loop.
 type noticeQueue struct {
 	key     string
 	notices []Notice
-	first   uint64 // how many notices have left the queue
-	// starts holds, by connection index, the number of the first notice for listeners that subscribed
-	// while the queue was not empty. The numbers count like the field "first".
+	first   uint64 // number of notices[0]; the queue numbers its notices from 0
+	// starts has an entry, by connection index, for each listener that subscribed while the queue
+	// was not empty. The value is the number of the first notice that the listener may get.
 	starts map[uint32]uint64
 	pass   noticePass
 
@@ -118,8 +121,8 @@ func (ns *noticeSender) queueOf(key string) *noticeQueue {
 	return q
 }
 
-// SkipEarlier keeps the notices that are queued for key from c, which has just become a listener.
-// If the client has subscribed again, one of them could be its own leave.
+// SkipEarlier ensures that c, which has just become a listener, does not get the notices that are
+// already queued for key. Otherwise a client that subscribes again could get its own earlier leave.
 func (ns *noticeSender) SkipEarlier(key string, c *conn) {
 	if q := ns.queues[key]; q != nil && len(q.notices) > 0 {
 		if q.starts == nil {
@@ -144,7 +147,8 @@ func (ns *noticeSender) schedule(l *loop, q *noticeQueue) {
 	}
 }
 
-// expire removes the empty queue q as soon as its allowances are nearly restored.
+// expire removes the empty queue q as soon as its rate limiters have nearly recovered. Removing q
+// earlier would reset the limits.
 func (ns *noticeSender) expire(l *loop, q *noticeQueue) {
 	if q.isScheduled || q.isExpiring {
 		return
@@ -161,7 +165,8 @@ func (ns *noticeSender) expire(l *loop, q *noticeQueue) {
 	})
 }
 
-// run continues the passes of the active queues in rotation, and reports whether any are left.
+// run sends the notices of the active queues in rotation, until the budget is used up. It reports
+// whether any queue is still active.
 func (ns *noticeSender) run(l *loop, budget int) (more bool) {
 	for budget > 0 && len(ns.active) > 0 {
 		q := ns.active[0]
@@ -177,11 +182,12 @@ func (ns *noticeSender) run(l *loop, budget int) (more bool) {
 	return ns.isRunning
 }
 
-// maxNoticePause is the longest pause between two passes of a room.
+// maxNoticePause is the longest pause between two fan-out passes of a room; see noticePass.
 const maxNoticePause = 100 * time.Millisecond
 
-// endPass removes the notices of the finished pass from q. After a long pass, the room pauses for as
-// long as the pass took, so that the next pass combines more notices in each write.
+// endPass removes from q the notices that the finished fan-out pass has sent. After a long pass,
+// the room pauses for as long as the pass took, so that the next pass combines more notices in each
+// write.
 func (ns *noticeSender) endPass(l *loop, q *noticeQueue) {
 	pass := q.pass
 	clear(q.notices[:pass.count])

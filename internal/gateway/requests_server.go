@@ -1,13 +1,15 @@
 package gateway
 
 // Not all work on a connection begins with a request, and not all requests must be answered in
-// order. Protocols whose answers name their request can use two more ways to perform a Step:
+// order. If the answers of a protocol identify their request, for example by an ID, the protocol
+// can use two more ways to perform a Step:
 //
 //	Gateway.Visit ─> Session.Do ─> waits for a running Work or Join ─> Step
 //	Protocol.Read ─> Session.Defer ─> any goroutine ─> Deferred.Finish ─> Step
 
 const (
-	// maxDeferred is the number of deferred requests at which a connection starts no more requests.
+	// maxDeferred limits the unfinished deferred requests of a connection. At the limit, the
+	// connection's next request has to wait.
 	maxDeferred = 32
 	// maxServerSteps limits the steps that wait on one connection. Above the limit, the connection
 	// is closed as slow.
@@ -16,16 +18,16 @@ const (
 
 // serverSteps is the state of a connection's steps that are performed outside Protocol.Read.
 type serverSteps struct {
-	waiting  []func(Session, *Step) // passed to Session.Do, in order
+	waiting  []func(Session, *Step) // the functions that were passed to Session.Do, in order
 	deferred int                    // number of deferred requests that have not finished
 }
 
 func (s *serverSteps) isEmpty() bool { return len(s.waiting) == 0 && s.deferred == 0 }
 
 // Do performs a Step that the client has not requested, such as a subscription that the server
-// starts. The function f describes the Step. It is called immediately, unless a Work or Join of the
-// connection is running. Then f is called afterwards, or never if the connection closes first.
-// Steps are performed in the order of the calls.
+// starts. The function f fills in the Step. Do calls f immediately, unless the Step.Work or
+// Step.Join of an earlier step is still running. In that case f is called afterwards, or never if
+// the connection closes first. Steps are performed in the order of the calls.
 //
 // Do is for callbacks such as that of Gateway.Visit. The methods of a Protocol must not call it.
 func (s Session) Do(f func(Session, *Step)) {
@@ -42,8 +44,8 @@ func (s Session) Do(f func(Session, *Step)) {
 	s.l.requests.Schedule(s.c, p)
 }
 
-// startServerSteps performs the waiting steps of c, until one of them starts a Work or Join that
-// the others must wait for.
+// startServerSteps performs the waiting steps of c in order. It stops after a step whose Work or
+// Join must finish before the next step may start.
 func (rq *requests) startServerSteps(l *loop, c *conn, p *requestState) {
 	for len(p.server.waiting) > 0 && !p.exclusive {
 		f := p.server.waiting[0]

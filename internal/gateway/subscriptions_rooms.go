@@ -2,18 +2,19 @@ package gateway
 
 import "gopush/internal/message"
 
-// loopRooms holds the rooms in which one loop has subscribers.
+// loopRooms holds the rooms in which one loop has subscribers. A room is a key whose subscribers
+// the Observer tracks, for example for presence.
 type loopRooms struct {
 	all     *Rooms // nil if the gateway has no Observer
-	loopBit uint64 // this loop's bit in the sets of Rooms
+	loopBit uint64 // this loop's bit in Rooms.listening and Rooms.occupied
 	byKey   map[string]room
 	details map[subscriptionID]memberDetails // has no entries with the zero value
 }
 
-// room counts the observed subscriptions of one loop to one key.
+// room counts the subscriptions that one loop has to a key that the Observer tracks.
 type room struct {
 	ref         uint32 // index of the subscriber set
-	subscribers int32  // without administrators who only watch
+	subscribers int32  // excludes administrators who only watch the key
 	listeners   int32
 	tracking    Tracking
 }
@@ -28,7 +29,7 @@ type subscriptionID struct{ conn, ref uint32 }
 // memberDetails holds the properties that few subscriptions have.
 type memberDetails struct {
 	info      string   // Join.Info
-	untracked Tracking // what is not tracked of this subscription, even if it is tracked of the key
+	untracked Tracking // the kinds of tracking from which this subscription is exempt
 }
 
 func detailsOf(j *Join) memberDetails {
@@ -45,8 +46,8 @@ func detailsOf(j *Join) memberDetails {
 	return d
 }
 
-// observe is called when c has made the subscription s that the request j asks for. If the key is a
-// room, c joins it, unless c is in the room already.
+// observe is called after the request j has created the subscription s of c. If the Observer tracks
+// the key, c joins the key's room, unless c is already in it.
 func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 	if j.Again || j.Way == Pattern || s.kinds&observed != 0 {
 		return
@@ -85,7 +86,7 @@ func (rs *loopRooms) Leave(l *loop, c *conn, s *subscription) {
 }
 
 // count adds the subscription s of c to its room if delta is 1, or removes it if delta is -1. It
-// also sets the tracking of the room, and returns the updated room.
+// also sets room.tracking, which is the only effect if delta is 0. It returns the updated room.
 func (rs *loopRooms) count(l *loop, c *conn, s *subscription, delta int32, tracking Tracking) room {
 	key := l.subs.NameOf(s.ref).name
 	r := rs.byKey[key]
@@ -158,11 +159,12 @@ func (rs *loopRooms) Refresh(l *loop, c *conn) (changed bool) {
 	return changed
 }
 
-// membersPerStep is how many members are collected for one step of a turn's budget.
+// membersPerStep is how many members Collect handles for each unit of work that the loop allows a
+// task in one turn.
 const membersPerStep = 4
 
-// Collect sends the loop's part of the result of Rooms.Members to the channel "answer". It takes
-// several turns if the room is large.
+// Collect finds the members of key in this loop, for Rooms.Members, and sends them to the channel
+// "answer". It takes several turns of the loop if the room is large.
 func (rs *loopRooms) Collect(l *loop, key string, which Tracking, answer chan<- []message.Sender) {
 	var found []message.Sender
 	next := uint32(1)
@@ -182,8 +184,9 @@ func (rs *loopRooms) Collect(l *loop, key string, which Tracking, answer chan<- 
 	})
 }
 
-// Next returns the connection in the subscriber set of r with the lowest index that is not below the
-// index "from", and its subscription. It returns nil if there is none, or r is the zero value.
+// Next iterates over the subscribers of r in the order of their connection indexes. It returns the
+// first connection whose index is at least "from", and its subscription. It returns nil if there is
+// no such connection, or if r is the zero value.
 func (rs *loopRooms) Next(l *loop, r room, from uint32) (*conn, *subscription) {
 	if r.ref == 0 {
 		return nil, nil

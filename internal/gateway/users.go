@@ -31,7 +31,7 @@ type CloseCode struct {
 // by connection index, so that connections without an identity use no memory for it.
 type users struct {
 	identified map[uint32]*identifiedConn
-	closeCodes map[uint32]CloseCode // of the connections that are being closed with a code
+	closeCodes map[uint32]CloseCode // has entries only for connections that are closing
 }
 
 // identifiedConn is the identity of a connection, and the connection's entry in the userIndex.
@@ -62,16 +62,17 @@ func (s Session) ClientID() string { return s.l.g.ClientID(s.Number()) }
 
 // ClientID returns the Session.ClientID of the connection with the given Session.Number.
 func (g *Gateway) ClientID(number uint64) string {
-	// These steps map different numbers to different results. They keep the ID from showing at a
-	// glance how many connections the node has.
+	// Scramble the number, so that the ID does not show at a glance how many connections the node
+	// has. Each step is reversible, so different numbers still give different IDs.
 	number = (number ^ g.users.clientKey) * 0x9e3779b97f4a7c15
 	number ^= number >> 32
 	var id [32]byte
 	return string(strconv.AppendUint(append(id[:0], g.users.clientPrefix...), number, 36))
 }
 
-// CloseForGood closes the connection with the reason Disconnected, once its requests in progress
-// are answered. It is for the callbacks of Gateway.Visit and Gateway.VisitUser.
+// CloseForGood closes the connection with the reason Disconnected, which tells the client not to
+// reconnect. The requests in progress are answered first. It is for the callbacks of Gateway.Visit
+// and Gateway.VisitUser.
 func (s Session) CloseForGood(code CloseCode) {
 	if u := &s.l.users; code != (CloseCode{}) && !s.c.isClosing() {
 		if u.closeCodes == nil {
@@ -160,7 +161,8 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 		u.identified[c.index] = entry
 	}
 	if entry.identity.User == identity.User {
-		identity.User = entry.identity.User // Keep the copy that the index has made.
+		// Keep the copy of the string that userIndex.add has made.
+		identity.User = entry.identity.User
 	} else if u.Leave(l, c); identity.User != "" && !c.isClosing() {
 		identity.User = l.g.users.add(identity.User, entry)
 	}
@@ -168,9 +170,10 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 	u.closeIfRevoked(l, c, identity)
 }
 
-// closeIfRevoked closes c if its identity has been revoked. A revocation is recorded before the
-// user's connections are looked up, and this check comes after c has entered the index. So at least
-// one of the two finds a connection that is being set up during the revocation.
+// closeIfRevoked closes c if its identity has been revoked. It handles a revocation that happens
+// during connection setup. The revoking code first records the revocation and then looks up the
+// user's connections, whereas c first enters the userIndex and is then checked here. So either that
+// lookup finds c, or this check finds the revocation.
 func (u *users) closeIfRevoked(l *loop, c *conn, identity message.Identity) {
 	if isRevoked := l.g.cfg.UserRevoked; identity.User == "" || isRevoked == nil || !isRevoked(identity.User, identity.IssuedAt) {
 		return
@@ -181,7 +184,7 @@ func (u *users) closeIfRevoked(l *loop, c *conn, identity message.Identity) {
 	l.poll.wake()
 }
 
-// Leave removes c from the connections of its user, if it is still among them. c keeps its identity.
+// Leave removes c from the userIndex, if it is still there. The connection keeps its identity.
 func (u *users) Leave(l *loop, c *conn) {
 	if entry := u.identified[c.index]; entry != nil && entry.identity.User != "" {
 		l.g.users.remove(entry.identity.User, entry)

@@ -13,8 +13,8 @@ import (
 )
 
 // userIndex finds the open connections of a user, in all loops. The connections of one user form a
-// linked list. The index is divided into shards, so that
-// listing the users does not hold a lock for long.
+// linked list. The index is divided into shards, so that listing the users does not hold a lock for
+// long.
 type userIndex struct {
 	// These fields are set by init and never change.
 	observer     UserObserver // may be nil

@@ -10,8 +10,8 @@ import (
 )
 
 // CheckClient returns an error unless the client that sent r and token may subscribe to key. It is
-// for requests that belong to a subscription, such as acknowledgements, and decides as Review does.
-// It may block.
+// for HTTP requests that accompany a subscription, such as acknowledgements, and applies the same
+// rules as Review applies to the subscription. It may block.
 //
 // The hooks get the cookies of r, so the caller must have checked the origin of the request.
 func (g *Guard) CheckClient(r *http.Request, address fair.Address, key, token string) (message.VerifiedToken, error) {

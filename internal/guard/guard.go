@@ -26,13 +26,14 @@ import (
 // in use. It is safe for concurrent use.
 type Guard struct {
 	Access func() *auth.Access // returns the current access decisions
-	Tokens *auth.Tokens        // must accept the tokens of JWT
+	Tokens *auth.Tokens        // must also accept the tokens that the field JWT verifies
 	JWT    *auth.JWT
 	Hooks  *hooks.Client
 	Log    *slog.Logger
 }
 
-// Decide decides whether a client with the given pass may perform an action on key.
+// Decide decides whether a client may perform an action on key. Here and in the rest of the
+// package, a pass is the result of verifying the client's token.
 func (g *Guard) Decide(action auth.Action, key string, pass message.VerifiedToken) auth.Verdict {
 	return g.Access().Decide(auth.Request{Action: action, Key: key, User: pass.User(), Proof: pass.Proof()})
 }
@@ -40,11 +41,11 @@ func (g *Guard) Decide(action auth.Action, key string, pass message.VerifiedToke
 // NeedsTokens reports whether clients need a token for the keys that no namespace covers.
 func (g *Guard) NeedsTokens() bool { return !g.Access().OpenByDefault }
 
-// IsDefault reports whether no namespace says who may read key.
+// IsDefault reports whether the node's default decides who may read key, because no namespace does.
 func (g *Guard) IsDefault(key string) bool { return g.Access().IsDefault(key) }
 
-// IsConnectionToken reports whether token looks like a JWT that names no key, and the node could
-// verify it.
+// IsConnectionToken reports whether JWTs are enabled and token looks like a JWT that names no key.
+// It does not verify the token.
 func (g *Guard) IsConnectionToken(token string) bool {
 	if !g.JWT.Enabled() {
 		return false
@@ -53,7 +54,8 @@ func (g *Guard) IsConnectionToken(token string) bool {
 	return isJWT && claims.Key == ""
 }
 
-// ChecksToken reports whether Authorize has anything to check. If not, its result is empty.
+// ChecksToken reports whether Authorize would verify token for key. If not, Authorize returns the
+// zero value and no error.
 func (g *Guard) ChecksToken(key, token string) bool {
 	a := g.Access()
 	switch {
@@ -62,15 +64,16 @@ func (g *Guard) ChecksToken(key, token string) bool {
 	case !a.OpenByDefault:
 		return true
 	}
-	// The key is open, so only a token that can name a user is of interest.
+	// The key needs no token. So a token is only worth verifying if it could identify a user.
 	return token != "" && (auth.IsUserToken(token) || g.JWT.Enabled() && auth.LooksLikeJWT(token))
 }
 
 // Authorize checks the token that a client has sent for key. It may block. If key is empty, the
-// token must be a connection token. Authorize fails like auth.Tokens.Admit.
+// token must be a connection token. Authorize returns the same errors as auth.Tokens.Admit.
 //
-// Success does not mean that the client may use the key: pass the result to Decide. The result is
-// empty if the token is of no use, but the key does not need one.
+// Success does not mean that the client may use the key: pass the result to Decide. If the token
+// does not apply to the key, but the client may get access without a token, Authorize returns the
+// zero value and no error.
 func (g *Guard) Authorize(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	if key == "" {
 		return g.identify(ctx, token)
@@ -87,14 +90,15 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 	}
 	pass, err := g.Tokens.Admit(ctx, key, token)
 	if isForeign(err) && g.Decide(auth.Subscribe, key, message.VerifiedToken{}) >= auth.AskBackend {
-		// A client may send one token for several keys, or a token that only the backend knows.
+		// Ignore the token, because the client may get access without it. A client may send one
+		// token for several keys, or a token that only the backend knows.
 		return message.VerifiedToken{}, nil
 	}
 	return pass, err
 }
 
-// isForeign reports whether err says that a token is not one for the key, rather than that it is
-// an expired, revoked or forged one.
+// isForeign reports whether err means that a token does not belong to the key. It returns false for
+// an expired, revoked or forged token.
 func isForeign(err error) bool {
 	return err == message.ErrToken || errors.Is(err, message.ErrUnknownKey) || errors.Is(err, auth.ErrOtherKey)
 }
@@ -108,8 +112,9 @@ func (g *Guard) identify(ctx context.Context, token string) (message.VerifiedTok
 	return g.JWT.IdentityPass(&c), nil
 }
 
-// identifyIfPossible checks a token for a key that auth = none leaves open. Clients of such keys
-// have always been free to send any token, so an invalid one only leaves the client anonymous.
+// identifyIfPossible checks a token for a key that needs none, because of the setting auth = none.
+// Clients of such keys have always been free to send any token. So an invalid token is not an
+// error, unless it is revoked, and the client stays anonymous.
 func (g *Guard) identifyIfPossible(ctx context.Context, key, token string) (pass message.VerifiedToken, err error) {
 	switch {
 	case auth.IsUserToken(token):
@@ -117,7 +122,8 @@ func (g *Guard) identifyIfPossible(ctx context.Context, key, token string) (pass
 	case g.IsConnectionToken(token):
 		pass, err = g.identify(ctx, token)
 	default:
-		// For the same reason, the subscription does not end when a subscription token expires.
+		// Keep only what the token says about the client. The key needs no token, so the
+		// subscription must not end when the token expires.
 		pass, err = g.JWT.Admit(ctx, key, token)
 		pass = message.VerifiedToken{Bearer: pass.Bearer}
 	}
@@ -128,8 +134,9 @@ func (g *Guard) identifyIfPossible(ctx context.Context, key, token string) (pass
 	return pass, err
 }
 
-// AuthorizeSecret checks the token with which a Centrifuge client subscribes to key. With auth =
-// none, only JWTs count, unless the token names a user or a namespace covers the key.
+// AuthorizeSecret checks the token with which a Centrifuge client subscribes to key. It accepts
+// JWTs and registered tokens. With auth = none, it accepts a registered token only if that token
+// names a user, or if auth.Access.AcceptsRegistered is true for key.
 func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	if g.Access().AcceptsRegistered(key) || auth.IsUserToken(token) {
 		return g.Tokens.Admit(ctx, key, token)
@@ -137,9 +144,9 @@ func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (message
 	return g.JWT.Admit(ctx, key, token)
 }
 
-// AskSubscribe asks the subscribe hook whether a client may read key. It blocks, and fails like
-// hooks.Client.Subscribe. The parameter "identity" is the result of checking token. If it is empty,
-// the backend gets the token.
+// AskSubscribe asks the subscribe hook whether a client may read key. It blocks, and returns the
+// errors of hooks.Client.Subscribe. The parameter "identity" is the result of checking token. If
+// that result does not identify the client, the token is sent to the backend.
 func (g *Guard) AskSubscribe(ctx context.Context, from hooks.Caller, key, token string, identity message.VerifiedToken) (message.VerifiedToken, auth.Options, error) {
 	if b := identity.Bearer; b != nil {
 		from.User, from.Meta, token = b.User, b.Meta, ""

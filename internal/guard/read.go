@@ -14,8 +14,8 @@ type ReadRequest struct {
 	Action     auth.Action // auth.History or auth.Presence
 	Key, Token string
 	Address    fair.Address
-	// IsOpen means that the history of keys that no namespace covers needs no token, as with
-	// legacy_history = open.
+	// IsOpen allows reading the history without a token, if no namespace covers the key. The
+	// setting legacy_history = open has this effect.
 	IsOpen bool
 }
 

@@ -34,13 +34,13 @@ func (g *Guard) Rights(s gateway.Subscriber) (stays, getsNotices bool) {
 	return allows(auth.Subscribe) && (!s.Reads || allows(auth.History)), g.notifiesAll(s.Key) || allows(auth.Presence)
 }
 
-// notifiesAll reports whether the joins and leaves of key are for all its subscribers.
+// notifiesAll reports whether all subscribers of key may get its joins and leaves.
 func (g *Guard) notifiesAll(key string) bool {
 	return g.Access().Namespaces.For(key).JoinLeave == namespace.JoinLeaveAll
 }
 
-// Review implements gateway.Guard. These protocols refuse a request as a whole, so if one
-// subscription is refused, all are.
+// Review implements gateway.Guard. The protocols that use it can only refuse a request as a whole.
+// So if one subscription is refused, Review refuses all subscriptions of the request.
 func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 	needsConnect, needsBackend := g.needsConnectHook(joins), false
 	for i := range joins {
@@ -68,8 +68,8 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 }
 
 // firstRefused returns the first subscription that has been refused, or nil. It also refuses a
-// subscription whose signer was withdrawn while the backend was being asked, or whose user differs
-// from that of an earlier one.
+// subscription itself in two cases: the signer of its JWT has stopped being trusted while the
+// backend was being asked, or its user differs from the user of an earlier subscription in joins.
 func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 	firstUser := ""
 	for i := range joins {
@@ -95,8 +95,9 @@ var (
 	errNoNotices     = fmt.Errorf("%w: join_leave needs a key whose namespace sets presence, and does not turn join_leave off", message.ErrToken)
 )
 
-// checkNotices refuses a request for joins and leaves that the client would not get. A request asks
-// for them in all its keys, so it may also have keys without any, but not only such keys.
+// checkNotices refuses a request for joins and leaves if the client lacks the right to them in any
+// key, or if none of the keys has joins and leaves. A client can only ask for them in all keys of a
+// request at once, so it is no error if only some of the keys have them.
 func (g *Guard) checkNotices(joins []gateway.Join) {
 	wanted, granted := false, false
 	for i := range joins {
@@ -121,15 +122,15 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 	}
 }
 
-// hasNotices reports whether the namespace of key has joins and leaves.
+// hasNotices reports whether the namespace of key enables notices of joins and leaves.
 func (g *Guard) hasNotices(key string) bool {
 	policy := g.Access().Namespaces.For(key)
 	return policy.KeepsPresence && policy.JoinLeave != namespace.JoinLeaveOff
 }
 
-// needsConnectHook reports whether the connect hook must identify the client. It is asked only
-// about HTTP requests without a token. If a request also has no headers for the backend, and all its
-// keys are open, the client does not depend on the backend.
+// needsConnectHook reports whether the connect hook must identify the client. The hook is only
+// called for HTTP requests without a token. It is not called if the request has no headers to
+// forward to the backend, and anonymous clients may subscribe to all its keys.
 func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 	r := joins[0].Request
 	if r == nil || !g.Hooks.Has(hooks.Connect) || slices.ContainsFunc(joins, func(j gateway.Join) bool { return j.Token != "" || j.WasAsked() }) {
@@ -138,13 +139,14 @@ func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 	return g.Hooks.Forwarded(r) != "" || slices.ContainsFunc(joins, func(j gateway.Join) bool { return !g.Allows(j.Key, j.Pass()) })
 }
 
-// userCouldSubscribe reports whether knowing the client's user could open key.
+// userCouldSubscribe reports whether a client without a token could be allowed to subscribe to key
+// once its user is known.
 func (g *Guard) userCouldSubscribe(key string) bool {
 	return g.Access().Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token
 }
 
-// ask sets Join.Ask for the subscriptions that depend on the backend. If needsConnect is true,
-// those are all, and they share one call of the connect hook.
+// ask sets Join.Ask for the subscriptions that need an answer from the backend. If needsConnect is
+// true, all subscriptions need one, and they share one call of the connect hook.
 func (g *Guard) ask(s gateway.Session, joins []gateway.Join, needsConnect bool) {
 	q := &question{guard: g, from: g.callerOf(s, &joins[0])}
 	for i := range joins {
@@ -156,7 +158,9 @@ func (g *Guard) ask(s gateway.Session, joins []gateway.Join, needsConnect bool) 
 			j.Ask = q.ask
 		}
 	}
-	s.SetDue(0) // The client is not late, and hooks.timeout limits the wait.
+	// Cancel the client's deadline, because it now waits for the backend. The setting hooks.timeout
+	// limits that wait.
+	s.SetDue(0)
 }
 
 // callerOf describes the connection of s, which has requested j, to the hooks.
@@ -187,7 +191,8 @@ type question struct {
 	connectErr  error
 }
 
-// ask is the Join.Ask of each subscription. Review judges the resulting pass afterwards.
+// ask implements Join.Ask: it calls the hooks for one subscription, and records the resulting pass
+// in j. Afterwards, Review decides whether that pass allows the subscription.
 func (q *question) ask(ctx context.Context, j *gateway.Join) error {
 	pass := j.Pass()
 	if q.connectKeys != nil {
@@ -223,8 +228,9 @@ func (q *question) connect(ctx context.Context) {
 	}
 }
 
-// explain marks the error of a hook as fit for the client. If the error is temporary, it also sets
-// a random retry time, so that clients do not return to a failing backend all at once.
+// explain wraps the error of a hook, so that its text is shown to the client. If the error is
+// temporary, it also sets a random retry time, so that clients do not return to a failing backend
+// all at once.
 func explain(j *gateway.Join, err error) error {
 	if !errors.Is(err, message.ErrToken) {
 		j.Retry = time.Second + rand.N(2*time.Second)

@@ -21,13 +21,13 @@ import (
 const (
 	// maxRequests is the number of concurrent requests to one hook. Further calls wait.
 	maxRequests = 256
-	// maxPending limits the calls of one hook that are in progress or wait. Further calls fail at
-	// once. One client address may use three quarters of the limit.
+	// maxPending limits the calls of one hook that are in progress or waiting. Further calls fail
+	// at once. One client address may use three quarters of the limit.
 	maxPending = 4096
 	// answerOverhead is the number of bytes that an answer may have besides its data.
 	answerOverhead = 256 << 10
-	// idleTimeout is how long an unused connection stays open. Node.js and other servers close theirs
-	// after 5 s, and a request that crosses the close would fail.
+	// idleTimeout is how long an unused connection stays open. Node.js and other servers close idle
+	// connections after 5 s, and a request that is sent at that moment would fail.
 	idleTimeout = 4 * time.Second
 )
 
@@ -48,7 +48,7 @@ type hook struct {
 	loggedAt atomic.Int64 // when a failure was last logged, in Unix seconds
 
 	mu        sync.Mutex
-	pending   int // calls that are in progress or wait; guarded by mu, like byAddress
+	pending   int // number of calls in progress or waiting; mu guards it and byAddress
 	byAddress map[fair.Address]int
 }
 
@@ -79,7 +79,7 @@ func (h *hook) leave(from fair.Address) {
 // failure is the error for a call without a valid answer.
 type failure struct {
 	kind   Kind
-	result string // the label in the metrics
+	result string // the value of the label "result" in the metrics
 	text   string // the cause, in words that a client may see
 	detail error  // only for the log; may be nil
 }
@@ -87,8 +87,8 @@ type failure struct {
 func (f *failure) Error() string { return fmt.Sprintf("the backend's %v hook %s", f.kind, f.text) }
 func (f *failure) Unwrap() error { return ErrFailed }
 
-// call sends a request to a hook, and passes the member "result" of the answer to the function
-// "read". That member is nil if the answer is empty. If read fails, the answer counts as invalid.
+// call sends a request to a hook, and passes the JSON field "result" of the answer to the function
+// "read", or nil if the answer is empty. If that function fails, the answer counts as invalid.
 func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, read func(*result) error) error {
 	began, pending := time.Now(), c.metrics.pending.WithLabelValues(kind.String())
 	pending.Inc()
@@ -118,7 +118,8 @@ func (c *Client) logFailure(f *failure) {
 	}
 }
 
-// exchange waits for a slot, sends the request, and returns the body of the answer.
+// exchange waits until the hook has fewer than maxRequests requests in progress. It then sends the
+// request, and returns the body of the answer.
 func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *request) ([]byte, error) {
 	s, h := c.settings.Load(), &c.hooks[kind]
 	if s.URLs[kind] == "" {
@@ -164,7 +165,8 @@ func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Hea
 	forwarded.addTo(req.Header)
 	maps.Copy(req.Header, s.Static)
 	req.Header.Set("Content-Type", "application/json")
-	req.Host = req.Header.Get("Host") // net/http sends this field, or else the host of the URL.
+	// net/http ignores the header Host. It sends req.Host, or the host of the URL if that is empty.
+	req.Host = req.Header.Get("Host")
 	response, err := c.http.Do(req)
 	if err != nil {
 		return nil, err

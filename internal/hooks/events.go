@@ -15,7 +15,7 @@ import (
 
 // ConnectRequest holds what a client sent when it connected. All fields may be empty.
 type ConnectRequest struct {
-	Name, Version string // of the client's software
+	Name, Version string // the name and version of the client's software
 	Data          []byte
 	Channels      []string // the keys that the client wants to subscribe to
 }
@@ -25,8 +25,8 @@ type Connected struct {
 	// Connection describes the client as a connection token would. Its IssuedAt is the time of the
 	// call, so a revocation that happens during the call applies. It has no Signer.
 	auth.Connection
-	// Data is for the client. It is compact JSON, unless the backend sent other bytes in base64. That
-	// holds for the data in all results.
+	// Data is passed on to the client. Like the data in the results of all hooks, it is compact
+	// JSON, unless the backend sent other bytes in base64.
 	Data []byte
 }
 
@@ -35,7 +35,8 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 	issuedAt := time.Now().Unix()
 	err = c.call(ctx, Connect, &from, request{Name: r.Name, Version: r.Version, Data: r.Data, Channels: r.Channels}, func(r *result) (err error) {
 		if r == nil {
-			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true} // as in Centrifugo
+			// Centrifugo treats an empty answer the same way.
+			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true}
 		}
 		found, err = r.connected()
 		found.IssuedAt = issuedAt
@@ -57,8 +58,8 @@ func (r *result) connected() (Connected, error) {
 	return c, cmp.Or(errs[:]...)
 }
 
-// subscriptions returns the keys in the members channels and subs, sorted and each once, and the
-// options of the keys in subs.
+// subscriptions returns the keys in the JSON fields "channels" and "subs", sorted and without
+// duplicates, and the options of the keys in "subs".
 func (r *result) subscriptions() (keys []string, options map[string]auth.Options, err error) {
 	keys = slices.AppendSeq(r.Channels, maps.Keys(r.Subs))
 	slices.Sort(keys)

@@ -35,8 +35,8 @@ type request struct {
 	Meta    json.RawMessage `json:"meta,omitempty"`
 }
 
-// complete sets the members that all hooks have in common. It moves data that is not JSON to the
-// member b64data.
+// complete sets the fields that the requests to all hooks have in common. It moves data that is not
+// JSON from Data to B64Data.
 func (r *request) complete(kind Kind, from *Caller, s *Settings) {
 	r.Client, r.Transport, r.Protocol, r.Encoding = from.Client, from.Transport, cmp.Or(from.Protocol, "json"), "json"
 	if kind != Connect {
@@ -64,14 +64,15 @@ type answer struct {
 	}
 }
 
-// payloads holds the members that a result and the entries of its member subs have in common.
+// payloads holds the JSON fields that occur both in a result and in each entry of its field "subs".
 type payloads struct {
 	Info, Data       json.RawMessage
 	B64Info, B64Data string
 	Override         auth.Override
 }
 
-// result holds the members of the results of all hooks.
+// result is the JSON field "result" of an answer. It has the fields of all hooks, and each hook
+// uses some of them.
 type result struct {
 	payloads
 	User     jwtkey.Text
@@ -91,7 +92,7 @@ func (r *result) UnmarshalJSON(text []byte) error {
 	if isEmptyList(text) {
 		return nil
 	}
-	type members result // This type lacks the method, so that the call below does not recurse.
+	type members result // This type has no UnmarshalJSON, so the call below does not recurse.
 	return json.Unmarshal(text, (*members)(r))
 }
 
@@ -142,7 +143,7 @@ func parseAnswer(body []byte, read func(*result) error) error {
 	return read(a.Result)
 }
 
-// hasOtherMembers reports whether the JSON object in body has a member that is not null.
+// hasOtherMembers reports whether the JSON object in body has a field that is not null.
 func hasOtherMembers(body []byte) bool {
 	var members map[string]*json.RawMessage
 	_ = json.Unmarshal(body, &members) // The caller has already parsed the body.
@@ -154,20 +155,20 @@ func hasOtherMembers(body []byte) bool {
 	return false
 }
 
-// maxTextBytes is the length to which texts of other programs are cut.
+// maxTextBytes is the length to which truncate cuts strings from the backend or from a client.
 const maxTextBytes = 1024
 
 func truncate(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxTextBytes)], "")
 }
 
-// maxInfoBytes limits the members info and meta, because a connection keeps them.
+// maxInfoBytes limits the JSON fields "info" and "meta", because a connection keeps them in memory.
 const maxInfoBytes = 16 << 10
 
 // maxExpireAt is the end of the year 9999, in Unix seconds. Later times are reduced to it.
 const maxExpireAt = 253402300799
 
-// expires returns the time in the member expire_at, or the zero time if there is none.
+// expires returns r.ExpireAt as a time, or the zero time if it is not set.
 func (r *result) expires() time.Time {
 	if r.ExpireAt <= 0 {
 		return time.Time{}
@@ -175,7 +176,7 @@ func (r *result) expires() time.Time {
 	return time.Unix(int64(min(r.ExpireAt, maxExpireAt)), 0)
 }
 
-// data returns the bytes of the member b64data, or else the member data as compact JSON.
+// data returns the decoded r.B64Data if that is set, and otherwise r.Data as compact JSON.
 func (r *payloads) data() ([]byte, error) {
 	if r.B64Data == "" {
 		return compact(r.Data)
@@ -187,7 +188,7 @@ func (r *payloads) data() ([]byte, error) {
 	return data, nil
 }
 
-// info returns the member b64info or info as compact JSON.
+// info returns the decoded r.B64Info if that is set, and otherwise r.Info, both as compact JSON.
 func (r *payloads) info() (info []byte, err error) {
 	if info = r.Info; r.B64Info != "" {
 		if info, err = jwtkey.DecodeBase64(r.B64Info); err != nil || !json.Valid(info) || !utf8.Valid(info) {
@@ -203,7 +204,8 @@ func (r *payloads) options() (auth.Options, error) {
 	return auth.Options{Data: data, Info: info, Override: r.Override}, cmp.Or(dataErr, infoErr)
 }
 
-// compactInfo is like compact, but also limits the size of the member with the given name.
+// compactInfo is like compact, but fails if the result exceeds maxInfoBytes. The parameter "name"
+// is the name of the JSON field, for the error.
 func compactInfo(name string, value []byte) ([]byte, error) {
 	value, err := compact(value)
 	if len(value) > maxInfoBytes {

@@ -51,7 +51,7 @@ type Settings struct {
 	// Client.Forwarded.
 	ChecksOrigins bool
 
-	SendMeta bool // requests include the connection's meta
+	SendMeta bool // requests include Caller.Meta
 	Binary   bool // requests always carry data in base64
 	// MaxDataBytes is the size of the largest message. It determines how large an answer may be.
 	MaxDataBytes int
@@ -63,16 +63,17 @@ type Caller struct {
 	Transport string // such as "websocket" or "sse"
 	Protocol  string // "json" or "protobuf"; empty means "json"
 	User      string
-	Meta      string       // JSON from the connection token or the connect hook, or empty
-	Headers   Headers      // the result of Client.Forwarded for the connection's first request
-	Address   fair.Address // client addresses share the slots of a hook fairly
+	Meta      string  // JSON from the connection token or the connect hook, or empty
+	Headers   Headers // the result of Client.Forwarded for the connection's first request
+	// the client's address; each address gets a fair share of a hook's concurrent requests
+	Address fair.Address
 }
 
 // ErrFailed is wrapped by the error for a hook that gave no valid answer. The client may try again.
 // The text of such an error names the cause but not the backend's address, so clients may see it.
 var ErrFailed = errors.New("the backend did not answer")
 
-// Refusal is the error for an answer with the member "error" or "disconnect". Unless it is
+// Refusal is the error for an answer with the JSON field "error" or "disconnect". Unless it is
 // temporary, it wraps message.ErrToken.
 type Refusal struct {
 	Code       uint32

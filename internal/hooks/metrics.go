@@ -2,7 +2,7 @@ package hooks
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// The outcomes of a call, as the label "result" names them.
+// The outcomes of a call. They are the values of the label "result" in the metrics.
 const (
 	resultOK          = "ok"
 	resultRefused     = "refused"

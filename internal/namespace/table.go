@@ -21,23 +21,25 @@ type Table struct {
 
 type entry struct {
 	prefix string
-	parent int // index of the entry with the longest prefix of prefix
+	parent int // index of the entry that this one inherits from, which has a shorter prefix
 	policy Policy
 
-	// The classes that this prefix and the shorter ones set, without defaults.
+	// These fields hold the access rules that this prefix and the shorter ones set, before defaults
+	// are applied.
 	access, centrifugeOnly Access
 }
 
 // New returns the table for the given namespaces. Several of them may have the same prefix. If they
-// set the same setting, the later one wins. A class for all protocols wins over a class for
-// Centrifuge clients only, whatever the order.
+// set the same setting, the later one wins. The exception is an access rule (a Class) of a
+// namespace with CentrifugeOnly: it loses to a rule for all protocols, whatever the order.
 func New(defaults Defaults, namespaces ...Namespace) *Table {
 	t := &Table{entries: []entry{{policy: Policy{
 		Expire: defaults.Expire, PublishLimits: PublishLimits{Rate: defaults.PublishRate, Bytes: defaults.PublishBytes},
 	}}}}
 	byPrefix := func(a, b Namespace) int { return strings.Compare(a.Prefix, b.Prefix) }
 	for _, n := range slices.SortedStableFunc(slices.Values(namespaces), byPrefix) {
-		// A prefix sorts after all its own prefixes, so the entry that it inherits from is complete.
+		// In sorted order, "a:" comes before "a:b:". So the entry that n inherits from is already
+		// complete.
 		at := t.find(n.Prefix)
 		if child := t.entries[at]; child.prefix != n.Prefix {
 			child.prefix, child.parent = n.Prefix, at
@@ -72,8 +74,8 @@ func (t *Table) For(key string) *Policy {
 
 // find returns the index of the entry with the longest prefix of key.
 func (t *Table) find(key string) int {
-	// Find the last entry that does not sort after key. Every prefix of key is also a prefix of
-	// that entry.
+	// Find the last entry that does not sort after key. Every entry that is a prefix of key is also
+	// a prefix of that entry, so the result is that entry or one of its ancestors.
 	at, end := 0, len(t.entries)
 	for end-at > 1 {
 		if middle := (at + end) / 2; t.entries[middle].prefix <= key {

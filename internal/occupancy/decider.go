@@ -13,25 +13,27 @@ import (
 	"gopush/internal/store"
 )
 
-// decider appends the events that the changes of names call for. It works only on the leader.
+// decider decides whether a user or key has appeared in the cluster or disappeared from it, and
+// appends the event for that. It works only on the leader.
 type decider struct {
 	cfg  Config
 	ask  events.Procedure[question, []bool]
 	turn chan struct{} // capacity 1; full while a batch is decided, so that batches do not overlap
-	// needsSweep means that a departure may have been left undecided.
+	// needsSweep means that the event for a departure may be missing, so all stored names must be
+	// checked again; see decider.sweep.
 	needsSweep atomic.Bool
 	schedule   schedule
 
 	mu           sync.Mutex // guards the following fields
-	members      []string   // as last seen
-	memberChange hold       // began when the members last changed
+	members      []string   // the names of the cluster's nodes, as observeMembers last saw them
+	memberChange hold       // the hold that began when that list of nodes last changed
 }
 
 func newDecider(cfg Config, answer func(context.Context, question) ([]bool, error)) *decider {
 	return &decider{cfg: cfg, ask: events.NewProcedure(cfg.Nodes, "occupancy.ask", answer), turn: make(chan struct{}, 1)}
 }
 
-// observeMembers returns the members, and the hold that began when they last changed.
+// observeMembers returns the cluster's nodes, and the hold that began when they last changed.
 func (d *decider) observeMembers() ([]string, hold) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,14 +48,16 @@ func (d *decider) observeMembers() ([]string, hold) {
 func (d *decider) handleReport(ctx context.Context, changes []change) (struct{}, error) {
 	undecided, err := d.decide(ctx, changes)
 	if undecided != nil {
-		// The report succeeds, so that one silent member does not delay the arrivals on all others.
+		// Leave the departures to a later sweep, and let the report succeed. Otherwise one node
+		// that does not answer would delay the arrivals on all other nodes.
 		d.needsSweep.Store(true)
 	}
 	return struct{}{}, err
 }
 
-// decide appends the events for a batch of changes with distinct names. If it cannot find out
-// whether names are gone, it still processes the arrivals, and returns the cause as "undecided".
+// decide appends the events for a batch of changes, each for a different user or key. If it cannot
+// confirm the departures, for example because a node does not answer, it still processes the
+// arrivals, and returns the cause in the result "undecided".
 func (d *decider) decide(ctx context.Context, changes []change) (undecided, err error) {
 	select {
 	case d.turn <- struct{}{}:
@@ -86,7 +90,8 @@ func (d *decider) decide(ctx context.Context, changes []change) (undecided, err 
 	return undecided, d.complete(ctx, next)
 }
 
-// load returns the record of each change, and completes the pending ones.
+// load returns the stored record for each change. If the event of a record is still pending, load
+// appends it first.
 func (d *decider) load(ctx context.Context, changes []change) ([]record, error) {
 	names := make([]string, len(changes))
 	for i, c := range changes {
@@ -138,13 +143,14 @@ func (d *decider) save(ctx context.Context, records []record) error {
 	return nil
 }
 
-// departure is a name whose last event is an arrival, and that may be gone.
+// departure is a user or key that may have left the cluster, and whose last event is an arrival.
 type departure struct {
 	record
-	left int64 // as in change.Time
+	left int64 // when it left, in Unix milliseconds; 0 if that is unknown
 }
 
-// confirmDepartures returns the next record of each name that no member has and no hold covers.
+// confirmDepartures returns a pending record for each user or key that has really left: no node has
+// it, and no hold delays its departure.
 func (d *decider) confirmDepartures(ctx context.Context, departures []departure) (gone []record, err error) {
 	if len(departures) == 0 {
 		return nil, nil
@@ -173,10 +179,11 @@ func (d *decider) confirmDepartures(ctx context.Context, departures []departure)
 	return gone, nil
 }
 
-// askAll asks the members, and reports for each name whether any of them has it. It fails unless
-// all of them answer.
+// askAll asks the given nodes about the users and keys in q, and reports for each whether any node
+// has it. It fails unless all nodes answer.
 func (d *decider) askAll(ctx context.Context, members []string, q question) ([]bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout/4) // The arrivals need the remaining time.
+	// Leave most of the timeout for processing the arrivals.
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout/4)
 	defer cancel()
 	answers, errs := make([][]bool, len(members)), make([]error, len(members))
 	var wg sync.WaitGroup

@@ -11,9 +11,10 @@ import (
 	"gopush/internal/store"
 )
 
-// A hold gives clients time to return after they have lost their node. Until it ends, the names
-// that arrived before it began do not count as gone. When it ends, the decider sweeps. Holds are
-// kept in the store, so that they outlast the process that began them, and any leader.
+// A hold is a period in which departures cause no events, so that clients have time to reconnect
+// after they have lost their node. It protects only the users and keys that arrived before it
+// began. When it ends, the decider checks all stored names again. Holds are kept in the store, so
+// that they survive a restart of the node and a change of the leader.
 type hold struct {
 	Begins, Ends int64 // in Unix milliseconds
 }
@@ -23,7 +24,8 @@ const holdSet = "occupancy:holds"
 // holdLinger is how long a hold stays in the store after its end, so that the decider notices it.
 const holdLinger = 10 * time.Minute
 
-// covers reports whether the hold protects a name that arrived at the given time.
+// covers reports whether the hold still delays the departure of a user or key that arrived at the
+// given time. Both times are in Unix milliseconds.
 func (h hold) covers(arrived, now int64) bool { return arrived <= h.Begins && now < h.Ends }
 
 // readHolds returns the holds of all nodes.
@@ -42,8 +44,8 @@ func readHolds(ctx context.Context, items store.Items) ([]hold, error) {
 	return holds, nil
 }
 
-// holdWriter stores the holds of this node. It has one for each cause: the start of the process, a
-// drain, and a roster that is full.
+// holdWriter stores the holds of this node. A node has at most one hold for each cause: the start
+// of the process, a drain, and a roster that has reached its memory limit.
 type holdWriter struct {
 	cfg          Config
 	started      time.Time
@@ -52,7 +54,7 @@ type holdWriter struct {
 	drain        atomic.Pointer[drain]
 
 	writing sync.Mutex      // lets only one goroutine write at a time, and guards "written"
-	written map[string]hold // by cause
+	written map[string]hold // the holds that are in the store, by cause
 }
 
 // drain describes the node's latest drain.
@@ -61,8 +63,8 @@ type drain struct {
 	wait         time.Duration // how long its clients are told to wait
 }
 
-// drainLease is how far the hold of a drain in progress reaches into the future. It is renewed
-// every second, and so ends soon if the node dies.
+// drainLease is how much longer a drain in progress is assumed to last. Its hold is extended every
+// second, so the hold ends soon if the node dies.
 const drainLease = 3 * time.Second
 
 func newHoldWriter(cfg Config) *holdWriter {

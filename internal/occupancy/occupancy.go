@@ -39,7 +39,8 @@ type Config struct {
 	Events Appender
 	Items  store.Items
 	Grace  func() time.Duration // must not block
-	// Timeout limits each step of the work: a report to the leader, or a page of a sweep.
+	// Timeout limits each step of the work: sending one batch of changes to the leader, or checking
+	// one page of the stored users and keys.
 	Timeout time.Duration
 	Stats   *Stats
 	Log     *slog.Logger
@@ -47,15 +48,17 @@ type Config struct {
 
 // Tracker produces the events of one node's users and keys. It is safe for concurrent use.
 //
-// Online, Offline, Occupied and Vacated do not block. They count their calls: a name is on this
-// node until Offline has been called as often as Online, or Vacated as often as Occupied.
+// Online, Offline, Occupied and Vacated do not block. Their calls are counted: a user is on this
+// node until Offline has been called as often as Online, and a key until Vacated has been called as
+// often as Occupied.
 type Tracker struct {
 	cfg     Config
 	roster  *roster
 	holds   *holdWriter
 	decider *decider
 	report  events.Procedure[[]change, struct{}]
-	// hasDrained means that the node may have left the cluster, although it had clients.
+	// hasDrained means that a drain has begun. The node then keeps reporting its changes, even if
+	// it is no longer a member of the cluster.
 	hasDrained atomic.Bool
 }
 
@@ -94,9 +97,9 @@ func (t *Tracker) leave(name string) {
 	}
 }
 
-// BeginDrain records that the node is about to disconnect its clients, and tells them to wait for
-// the given time. The clients do not count as gone until they have had time to return. The caller
-// must call the result when the drain has ended.
+// BeginDrain records that the node is about to disconnect its clients, and that it will tell them
+// to reconnect after the given time. Their departures cause no events until they have had time to
+// return. The caller must call the returned function when the drain has ended.
 func (t *Tracker) BeginDrain(wait time.Duration) (end func()) {
 	t.hasDrained.Store(true)
 	return t.holds.beginDrain(wait)
@@ -110,7 +113,8 @@ func (t *Tracker) Run(ctx context.Context) {
 	wg.Go(func() { t.repeat(ctx, &t.cfg.Stats.reportErr, t.reportChanges) })
 	wg.Go(func() { t.repeat(ctx, &t.cfg.Stats.sweepErr, t.decider.sweepIfDue) })
 	wg.Wait()
-	// The drain may have ended just now, and the next process needs its hold.
+	// A drain may have ended just now. Store its hold, so that its clients have time to reconnect
+	// after the restart.
 	if err := t.holds.write(context.WithoutCancel(ctx)); err != nil {
 		t.cfg.Log.Warn("clients that return late after this restart may cause events", "err", err)
 	}
@@ -122,12 +126,12 @@ const (
 	retryInterval = 500 * time.Millisecond
 )
 
-// toleratedFailures is how often a job may fail in a row before operators are told. A few failures
-// are normal while a node starts or the leader changes.
+// toleratedFailures is how often a job may fail in a row before the failure is logged and shown in
+// the metrics. A few failures are normal while a node starts or the leader changes.
 const toleratedFailures = 4
 
-// repeat runs a job until ctx ends. While the job keeps failing, its last error is in "failure".
-// The beginning and the end of that time are logged.
+// repeat runs a job again and again until ctx ends. While the job keeps failing, repeat stores its
+// last error in the parameter "failure". It logs when the failures begin and when they end.
 func (t *Tracker) repeat(ctx context.Context, failure *atomic.Pointer[error], job func(context.Context) error) {
 	for failures := 0; ; {
 		pause := interval

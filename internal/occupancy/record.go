@@ -16,23 +16,27 @@ const (
 
 const recordSet = "occupancy:names"
 
-// record is the last event of a name. The decider stores it first as pending, then appends the
-// event, and then stores it as appended. If the decider fails in between, the next attempt finds
-// the pending record and appends the event again, which has no effect if the event exists.
+// record is the last event of a user or key. The decider first stores the record as pending, then
+// appends the event, and then stores the record as appended. If the decider fails in between, the
+// next attempt finds the pending record and appends the event again, which has no effect if the
+// event exists.
 type record struct {
 	name string
 	// number counts the events of the name. It is odd for arrivals and even for departures, and 0 if
 	// there is no record. The event's ID depends only on the name and the number. So two nodes that
 	// both act as the leader for a moment produce the same event, and it is stored once.
 	number     int64
-	time       int64 // of the event, in Unix milliseconds
+	time       int64 // the time of the event, in Unix milliseconds
 	isAppended bool
 }
 
-// The record of a departure is removed after departureLifetime. The name's numbers then begin anew,
-// at a value that is derived from the time. That value must be the same on two nodes that decide at
-// once, so it changes only once in each numberPeriod. It must also exceed all earlier numbers of
-// the name, so the record outlasts the period, and a period has more numbers than a name can use.
+// The record of a departure expires after departureLifetime. The next event of that name then needs
+// a new starting value for record.number, which is derived from the clock:
+//
+//   - Two nodes that both act as the leader must choose the same value. So the value changes only
+//     once in each numberPeriod.
+//   - The value must exceed all earlier numbers of the name, or event IDs would repeat. So a record
+//     lives longer than a period, and a period has more numbers than a name can use.
 const (
 	numberPeriod      = 10 * time.Minute
 	numbersPerPeriod  = 1 << 20
@@ -44,12 +48,13 @@ func parseRecord(name string, item *store.Item) record {
 	if item == nil {
 		return record{name: name, isAppended: true}
 	}
-	at, _ := strconv.ParseInt(string(item.Value), 10, 64) // A damaged time reads as 0, which all holds cover.
+	// A damaged time reads as 0, so the name counts as having arrived before every hold.
+	at, _ := strconv.ParseInt(string(item.Value), 10, 64)
 	return record{name, item.Version >> 1, at, item.Version&1 == 1}
 }
 
-// item returns r for the store. Every step of a name raises the version, so a late write of a
-// previous leader has no effect.
+// item converts r to an item of the store. Each change of a record raises the item's version, so a
+// late write of a previous leader has no effect.
 func (r record) item() store.Item {
 	item := store.Item{Set: recordSet, Name: r.name, Version: r.number << 1, Value: strconv.AppendInt(nil, r.time, 10)}
 	if r.isAppended {

@@ -14,7 +14,7 @@ type change struct {
 	Time      int64 // in Unix milliseconds; 0 if it is unknown
 }
 
-// A batch of changes ends with the name that takes it to one of these limits.
+// A batch of changes is full as soon as it has reached one of these limits.
 const (
 	batchNames = 1000
 	batchBytes = 256 << 10
@@ -33,7 +33,8 @@ func (b *batch) isFull() bool { return len(b.changes) >= batchNames || b.bytes >
 // reportChanges sends the changes of the roster to the leader. A change stays in the roster until
 // the leader has confirmed it.
 func (t *Tracker) reportChanges(ctx context.Context) error {
-	// The leader cannot ask a node that has not joined, and would take the node's names for gone.
+	// Do not report before this node has joined the cluster. The leader asks only members, so it
+	// would conclude that this node's users and keys have left.
 	if !t.hasDrained.Load() && !slices.Contains(t.cfg.Nodes.Members(), t.cfg.Nodes.Self()) {
 		return nil
 	}
@@ -63,7 +64,8 @@ func (t *Tracker) send(ctx context.Context, changes []change) error {
 	return err
 }
 
-// question is what the decider asks every member.
+// question asks a node which of some users and keys it has. The decider sends it to every member of
+// the cluster.
 type question struct {
 	Names     [][]byte // the answer says for each of them whether the roster has it
 	ReportAll bool     // the node must report all its names again
@@ -73,7 +75,8 @@ var errStarting = errors.New("the node has only just started")
 
 // answer answers a question of the decider.
 func (t *Tracker) answer(_ context.Context, q question) ([]bool, error) {
-	// Without the hold, the decider would not wait for the clients of this node's previous process.
+	// Refuse until the hold for this node's start is stored. Otherwise the decider would report the
+	// clients of the previous process as departed, before they have had time to reconnect.
 	if !t.holds.hasWrittenStart() {
 		return nil, errStarting
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// roster holds the names that are on this node, or were until recently. It is divided into shards,
-// so that an event loop never waits long for a lock.
+// roster holds the users and keys that are on this node, or were until recently. It is divided into
+// shards, so that an event loop never waits long for a lock.
 type roster struct {
 	grace   func() time.Duration
 	started time.Time
@@ -19,16 +19,18 @@ type roster struct {
 type shard struct {
 	mu      sync.Mutex
 	entries map[string]entry
-	// unsettled has all names that are unreported or have left. It may have others.
+	// unsettled holds the names that may need a report to the leader: all names whose arrival is
+	// not reported yet, all that have left, and possibly others.
 	unsettled map[string]struct{}
-	leftBytes int // the memory of the entries that have left
+	leftBytes int // the memory, in bytes, of the entries whose name has left
 }
 
 type entry struct {
-	arrived, left int64         // in Unix milliseconds
-	graceEnds     time.Duration // since roster.started; valid if count is 0
-	count         int32         // arrivals minus departures
-	isReported    bool          // the leader has confirmed the arrival
+	arrived, left int64 // in Unix milliseconds
+	// the end of the grace period, relative to roster.started; valid if count is 0
+	graceEnds  time.Duration
+	count      int32 // arrivals minus departures
+	isReported bool  // the leader has confirmed the arrival
 }
 
 // maxLeftBytes limits the memory that a shard uses for names that have left. All shards together
@@ -88,7 +90,8 @@ func (r *roster) arrive(name string) {
 	s.entries[name] = e
 }
 
-// leave undoes one call of arrive. It returns false if it had to forget the name for lack of memory.
+// leave undoes one call of arrive. It returns false if it had to forget the name at once, without a
+// grace period, because the shard has reached maxLeftBytes.
 func (r *roster) leave(name string) (isKept bool) {
 	s := r.lock(name)
 	defer s.mu.Unlock()

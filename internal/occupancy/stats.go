@@ -9,7 +9,8 @@ import (
 
 // Stats tells operators whether a Tracker works.
 type Stats struct {
-	Dropped atomic.Int64 // names that were too long, or did not fit into the roster
+	// number of users and keys that were too long, or did not fit into the roster
+	Dropped atomic.Int64
 
 	holdErr, reportErr, sweepErr atomic.Pointer[error] // the last error of each job, or nil
 }

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// checkInterval is how often the leader looks for holds that have ended.
+	// checkInterval is how often the leader checks whether a sweep is due, for example because the
+	// time for clients to reconnect (a hold) has ended.
 	checkInterval = 500 * time.Millisecond
-	// maxSweepInterval is the longest time between two sweeps. Such a sweep repairs what nothing
-	// else reveals, such as a store that has lost data.
+	// maxSweepInterval is the longest time between two sweeps. These regular sweeps repair damage
+	// that nothing signals, for example after the store has lost data.
 	maxSweepInterval = 10 * time.Minute
 )
 
@@ -22,7 +23,7 @@ const (
 type schedule struct {
 	checked time.Time // when sweepIfDue last succeeded
 	swept   time.Time // when the last complete sweep began; zero if this node has just become leader
-	ended   []hold    // the holds that had ended by then
+	ended   []hold    // the holds that had ended when that sweep began
 }
 
 // sweepIfDue sweeps if this node is the leader and departures may have gone unnoticed.
@@ -53,7 +54,7 @@ func (d *decider) sweepIfDue(ctx context.Context) error {
 	return nil
 }
 
-// endedHolds returns those of the stored holds and the given one that have ended.
+// endedHolds returns the holds that have ended, among the stored holds and memberChange.
 func (d *decider) endedHolds(ctx context.Context, memberChange hold, now time.Time) ([]hold, error) {
 	if _, err := d.cfg.Nodes.Leader(); err != nil {
 		return nil, err
@@ -64,9 +65,10 @@ func (d *decider) endedHolds(ctx context.Context, memberChange hold, now time.Ti
 	return slices.DeleteFunc(append(holds, memberChange), func(h hold) bool { return h.Ends > now.UnixMilli() }), err
 }
 
-// sweep compares all records with the rosters, in both directions. It treats each stored name as if
-// a node had reported its departure. Then it tells the members to report their names again, because
-// a member may have been taken for dead while it kept its clients.
+// sweep compares the stored records with the rosters of all nodes. To find missed departures, it
+// treats each stored name as if a node had reported its departure. To find missed arrivals, it then
+// tells all nodes to report their names again, because a node may have been considered dead while
+// it kept its clients.
 func (d *decider) sweep(ctx context.Context) (err error) {
 	for from := lowestName; from != ""; {
 		if from, err = d.sweepPage(ctx, from); err != nil {
@@ -78,11 +80,12 @@ func (d *decider) sweep(ctx context.Context) (err error) {
 	return err
 }
 
-// lowestName is not above any name.
+// lowestName sorts before or equal to every name, so a sweep starts there.
 const lowestName = min(userPrefix, keyPrefix)
 
-// sweepPage decides about the names that begin at "from". It returns the name at which the next
-// page begins, or "" after the last page.
+// sweepPage checks one page of the stored users and keys for departures. The page starts at the
+// name in the parameter "from". It returns the name at which the next page starts, or "" after the
+// last page.
 func (d *decider) sweepPage(ctx context.Context, from string) (next string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
 	defer cancel()

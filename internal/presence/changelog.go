@@ -25,12 +25,12 @@ type position struct {
 type changeLog struct {
 	mu      sync.Mutex
 	end     position
-	changes []change // the last changes before the field "end"
+	changes []change // the most recent changes; the last one has the number end.Next-1
 	bytes   int
 	grown   chan struct{} // closed at the next change; nil if no reader waits
 
 	markedAt time.Time // when trim last removed changes
-	mark     uint64    // end.Next at that time
+	mark     uint64    // the value of end.Next at the time markedAt
 }
 
 func (cl *changeLog) add(c change) {
@@ -92,7 +92,7 @@ func (cl *changeLog) read(from position) (changes []change, end position, isComp
 	return slices.Clone(cl.changes[len(cl.changes)-int(count):]), cl.end, true
 }
 
-// await waits while the log ends at the given position, or until ctx ends.
+// await blocks until the log no longer ends at the given position, or until ctx ends.
 func (cl *changeLog) await(ctx context.Context, at position) {
 	cl.mu.Lock()
 	if cl.end != at {

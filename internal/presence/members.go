@@ -39,19 +39,19 @@ type Query struct {
 	Key   string
 	After string // only members with a higher client ID are returned
 	Limit int    // maximum number of members
-	Count bool   // set Page.Stats.Users
+	Count bool   // count the different users, for Page.Stats.Users
 }
 
 // Page is the answer to a Query.
 type Page struct {
 	Members []message.Sender // sorted by client ID; shared, so the caller must not change it
 	More    bool             // further members follow
-	Stats   Stats            // of the whole key
+	Stats   Stats            // counts all members of the key, not only this page
 }
 
 // Members returns all members of key, sorted by client ID. The caller must not change the slice. If
-// there are more than limit members or MaxPageBytes, the error is ErrTooMany. Find has the other
-// errors.
+// the members exceed the given limit or MaxPageBytes, the error wraps ErrTooMany. The other errors
+// are those of Find.
 func (p *Presence) Members(ctx context.Context, key string, limit int) ([]message.Sender, error) {
 	page, err := p.Find(ctx, Query{Key: key, Limit: limit})
 	if page.More {
@@ -172,7 +172,7 @@ func (p *Presence) answerMembers(ctx context.Context, r *membersRequest) ([]stri
 // findLocal answers q for this node.
 func (p *Presence) findLocal(ctx context.Context, q Query) (found part, err error) {
 	if !p.cfg.Namespaces().For(q.Key).KeepsPresence {
-		return part{}, ErrNotKept // This node has other namespaces than the one that asks.
+		return part{}, ErrNotKept // The node that asks has a different configuration of namespaces.
 	}
 	members, err := p.rooms.Members(ctx, q.Key, gateway.TrackMembers)
 	if err != nil {
@@ -204,8 +204,9 @@ func firstPage(members []message.Sender, limit int) (page []message.Sender, more
 	return members[:n], n < len(members)
 }
 
-// merge combines the answers of all nodes. Each node's page ends at the same limits as the combined
-// page, so the combined page cannot pass over a member that a node has left out.
+// merge combines the answers of all nodes into one page. No member is skipped: each node has filled
+// its answer up to the same limits, so a member that a node has left out would not fit into the
+// combined page either.
 func merge(parts []part, limit int) (page Page) {
 	var members []message.Sender
 	users := map[string]bool{}

@@ -7,8 +7,9 @@ import (
 	"gopush/internal/message"
 )
 
-// mirrors holds the members that other nodes have in the keys with listeners on this node. Its size
-// is limited by the subscriptions that those nodes accept.
+// mirrors holds this node's copies of the members on other nodes. It covers only the keys that have
+// listeners on this node, that is, subscribers that get joins and leaves. Its size is limited by
+// the subscriptions that the other nodes accept.
 type mirrors struct {
 	mu       sync.Mutex // guards all fields, and every mirror
 	listened map[string]struct{}
@@ -19,8 +20,9 @@ type mirrors struct {
 // mirror holds the members of one other node.
 type mirror struct {
 	members map[string]map[string]mirrored // by key and client ID; has no empty maps
-	stale   map[string]staleness           // the keys that need a snapshot
-	// interrupt ends the current request if that only waits for changes. It may be nil.
+	stale   map[string]staleness           // the keys whose full list of members must be fetched
+	// interrupt cancels the current request to the node, if that request only waits for changes. It
+	// may be nil.
 	interrupt func()
 }
 
@@ -29,14 +31,15 @@ type mirrored struct {
 	isAnnounced bool // the listeners have been sent the member's join
 }
 
-// staleness says why a key needs a snapshot.
+// staleness says why a key needs a snapshot, which is the full list of its members on a node.
 type staleness uint8
 
 const (
-	// firstListener means that the key has just got a listener. The members in the snapshot were
-	// there before it, so they cause no joins.
+	// firstListener means that the key has just got its first listener. The members in the snapshot
+	// joined before that listener, so no joins are sent for them.
 	firstListener staleness = iota + 1
-	// missedChanges means that the listeners must be told how the snapshot differs from the mirror.
+	// missedChanges means that joins or leaves may have been missed. The listeners get a notice for
+	// each difference between the snapshot and the mirror.
 	missedChanges
 )
 
@@ -107,8 +110,8 @@ func (ms *mirrors) remove(m *mirror) noticesByKey {
 	return leaves
 }
 
-// nextSnapshots returns the keys for the next request about m. If there are none, the function
-// "interrupt" is called as soon as there is one.
+// nextSnapshots returns the keys whose snapshots the next request to the node of m should ask for.
+// If there are none, the function "interrupt" is called as soon as a key needs a snapshot.
 func (ms *mirrors) nextSnapshots(m *mirror, interrupt func()) (keys [][]byte) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -135,7 +138,7 @@ func (ms *mirrors) apply(m *mirror, u update) noticesByKey {
 		}
 		ms.mu.Unlock()
 	}
-	// Event loops need the lock too, so it is released after each step.
+	// Event loops also need ms.mu, so it is released after each change and each snapshot.
 	for _, c := range u.changes {
 		ms.applyChange(m, c, notices)
 	}

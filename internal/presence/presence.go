@@ -47,13 +47,14 @@ type Config struct {
 	// Cluster is nil on a single node. Otherwise the caller must pass the queries of other nodes to
 	// Presence.Answer.
 	Cluster Cluster
-	// Occupied is called when a key with key events gets its first subscriber on this node, or
-	// loses its last. It must not block, and may be nil.
+	// Occupied is called when a key with namespace.Policy.KeyEvents gets its first subscriber on
+	// this node, or loses its last. It must not block, and may be nil.
 	Occupied func(key string, hasSubscribers bool)
 	Log      *slog.Logger // nil disables logging
 }
 
-// Presence is one node's part of presence. It is safe for concurrent use.
+// Presence answers queries for the members of keys, and exchanges joins and leaves with the other
+// nodes. It is safe for concurrent use.
 type Presence struct {
 	cfg     Config
 	rooms   Rooms
@@ -123,7 +124,8 @@ func (p *Presence) followPeers(ctx context.Context, following map[string]context
 			defer close(done)
 			p.follow(ctx, node)
 		})
-		// Wait for the leaves of the node, so that they precede its joins if it returns.
+		// Stopping waits until the goroutine has sent leave notices for the node's members. If the
+		// node returns, their joins then come after these leaves.
 		following[node] = func() {
 			cancel()
 			<-done

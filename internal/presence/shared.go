@@ -12,7 +12,8 @@ import (
 type sharedQueries struct {
 	mu sync.Mutex
 	// next has an entry for each query in progress. The value is the query's next run, or nil if no
-	// caller waits for one. The callers' own limits bound the number of entries.
+	// caller waits for one. The map needs no limit, because the callers limit their concurrent
+	// queries.
 	next map[Query]*queryRun
 }
 

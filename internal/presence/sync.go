@@ -9,26 +9,30 @@ import (
 	"gopush/internal/message"
 )
 
-// A node follows another with one request at a time. A request asks for snapshots of some keys, and
-// for the changes since the previous answer. If there is nothing to send, the other node waits.
+// A node reads the joins and leaves of another node by long polling, with one request at a time. A
+// request asks for the changes since the previous answer, and for snapshots (the full lists of
+// members) of some keys. If there is nothing to send, the other node delays its answer.
 
 const (
-	// pollWait is the longest that a node waits for a change before it answers. A link that is being
-	// closed waits for such answers, so it is short.
+	// pollWait is the longest time that a node waits for a change before it answers. It is short,
+	// because closing the link between two nodes waits for the outstanding answers.
 	pollWait = 250 * time.Millisecond
-	// syncTimeout limits a request. It is long, because a link notices a dead node by itself.
+	// syncTimeout limits a request. It can be long, because the link between two nodes detects a
+	// dead node earlier, and then fails the request.
 	syncTimeout = 10 * time.Second
-	// syncInterval is the shortest time between requests, so that an answer has many changes under
-	// load. It does not apply while more snapshots are needed than fit into a request.
+	// syncInterval is the shortest time between two requests, so that under load each answer
+	// combines many changes. It does not apply while more snapshots are needed than fit into a
+	// request.
 	syncInterval = 2 * time.Millisecond
 	// syncRetryDelay is the time between a failed request and the next one.
 	syncRetryDelay = 100 * time.Millisecond
 
-	// A request names at most maxSnapshots keys, and no further key after maxSnapshotKeyBytes.
+	// A request asks for the snapshots of at most maxSnapshots keys. No more keys are added once
+	// their total length exceeds maxSnapshotKeyBytes.
 	maxSnapshots        = 512
 	maxSnapshotKeyBytes = 64 << 10
-	// maxSnapshotBytes limits the members in one answer. Of a single key that has more, the
-	// remaining members get no leaves if their node dies.
+	// maxSnapshotBytes limits the size of the members in one answer. If a single key exceeds it,
+	// its snapshot is cut short, and no leaves are sent for the omitted members if their node dies.
 	maxSnapshotBytes = 32 << 20
 )
 
@@ -43,7 +47,8 @@ type syncHeader struct {
 	End position `json:"end"`
 	// Missed means that some changes since the requested position are not available.
 	Missed bool `json:"missed,omitempty"`
-	// Sizes has the number of members of each snapshot. The last requested keys may be left out.
+	// Sizes holds the number of members in each snapshot, in the order of the request. It is
+	// shorter than the list of keys if the answer had no room for all snapshots.
 	Sizes []int `json:"sizes,omitempty"`
 }
 
@@ -74,7 +79,8 @@ func (p *Presence) answerSync(ctx context.Context, r *syncRequest) ([]string, er
 			texts = append(texts, encodeMember(members[n]))
 			bytes += sizeOf(members[n])
 		}
-		// Stop early, so that the snapshot of the next key is not cut short by the previous ones.
+		// Leave the remaining keys to the next request long before the limit is reached. Otherwise
+		// the previous snapshots could use up the room that the next one needs.
 		if header.Sizes = append(header.Sizes, n); bytes > maxSnapshotBytes/16 {
 			break
 		}
@@ -87,7 +93,7 @@ func (p *Presence) answerSync(ctx context.Context, r *syncRequest) ([]string, er
 }
 
 // follow passes the joins and leaves of the named node to the gateway until ctx ends. It then sends
-// leaves for all members of that node. While the node does not answer, its members stay.
+// leaves for all members of that node. Failed requests alone cause no leaves.
 func (p *Presence) follow(ctx context.Context, node string) {
 	m := p.mirrors.add()
 	defer func() { p.notify(p.mirrors.remove(m)) }()

@@ -20,8 +20,9 @@ type request struct {
 	Members *membersRequest `json:"members,omitempty"`
 }
 
-// An answer is a list of texts. The first is JSON, and the request says of which type. The others
-// hold members, encoded like the sender of a message, or other values that the request names.
+// An answer is a list of strings. The first is a header in JSON, whose type depends on the request.
+// The remaining strings hold members, encoded like the sender of a message, or other values; see
+// syncHeader and partHeader.
 
 var errMalformed = errors.New("malformed query or answer about presence")
 
@@ -39,8 +40,8 @@ func (p *Presence) Answer(ctx context.Context, query string) ([]string, error) {
 	return nil, errMalformed
 }
 
-// ask sends r to the named node. It decodes the first text of the answer into header, and returns
-// the others.
+// ask sends r to the named node, which answers with a list of strings. It decodes the first string
+// as JSON into the parameter "header", and returns the remaining strings.
 func (p *Presence) ask(ctx context.Context, node string, r request, header any) ([]string, error) {
 	texts, err := p.cfg.Cluster.AskNode(ctx, node, Topic, encodeJSON(r))
 	if err != nil {
@@ -84,15 +85,15 @@ func decodeMembers(texts []string) (members []message.Sender, err error) {
 	return members, nil
 }
 
-// memberOverhead is the approximate number of bytes that a member needs besides its texts.
+// memberOverhead is the approximate number of bytes that a member needs besides its strings.
 const memberOverhead = 64
 
 func sizeOf(m message.Sender) int {
 	return memberOverhead + len(m.User) + len(m.Client) + len(m.Info) + len(m.KeyInfo)
 }
 
-// change is a join or a leave, as two texts of an answer. The key has a text of its own, so that a
-// node need not decode the members of keys for which it has no listeners.
+// change is a join or a leave, encoded as two strings of an answer. The key is separate from the
+// member, so that a node need not decode the members of keys for which it has no listeners.
 type change struct {
 	event  string // joinMark or leaveMark, followed by the key
 	member string
@@ -116,7 +117,7 @@ func (c change) key() string { return c.event[len(joinMark):] }
 
 func (c change) isLeave() bool { return c.event[:len(leaveMark)] == leaveMark }
 
-// decodeChanges returns the changes that the texts hold in pairs.
+// decodeChanges decodes a list in which each change takes two strings.
 func decodeChanges(texts []string) ([]change, error) {
 	changes := make([]change, 0, len(texts)/2)
 	for ; len(texts) >= 2 && texts[0] != ""; texts = texts[2:] {

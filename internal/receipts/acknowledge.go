@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// Ack is a client's request to move a position.
+// Ack is a client's request to move its position, which is the highest ID that it has acknowledged.
 type Ack struct {
 	Key    string
 	Holder message.Holder
@@ -22,7 +22,7 @@ type Receipt struct {
 	message.Holder
 	Acknowledged int64     // the position; 0 if nothing was acknowledged
 	Time         time.Time // when that ID was acknowledged; zero if nothing was
-	// Unread is the number of stored messages after the position, except those that the user has sent.
+	// Unread is the number of stored messages after the position, without the user's own messages.
 	Unread int
 	// MoreUnread means that Unread is only a lower bound, because there were too many messages.
 	MoreUnread bool
@@ -35,9 +35,9 @@ func newReceipt(h message.Holder, p position) Receipt {
 	return Receipt{Holder: h, Acknowledged: p.id, Time: time.UnixMilli(p.time)}
 }
 
-// Acknowledge moves a position forward to a.ID, and returns when the position is durable. A lower ID
-// changes nothing, and is not an error. The error is message.ErrNotIssued if the key has not had a
-// message with such a high ID. After any other error, the caller should repeat the request.
+// Acknowledge moves a position forward to a.ID, and returns when the position is durable. A lower
+// ID changes nothing, and is not an error. The error is message.ErrNotIssued if the key has not had
+// a message with such a high ID. After any other error, the caller should repeat the request.
 func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 	id, err := s.checkID(ctx, a.Key, a.ID)
 	if err != nil {
@@ -60,7 +60,8 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 	return receipt, err
 }
 
-// save writes a position unless it is stored already. The map "owned" is the result of load.
+// save writes a position unless it is stored already. The map "owned" holds the stored positions of
+// the same user or token, as Service.load returns them.
 func (s *Service) save(ctx context.Context, at slot, p position, owned map[message.Holder]record) error {
 	stored, isStored := owned[at.holder]
 	switch {
@@ -73,9 +74,9 @@ func (s *Service) save(ctx context.Context, at slot, p position, owned map[messa
 	return nil
 }
 
-// Status returns a position without moving or registering it.
+// Status returns the position of h in key. It does not move the position, and does not create one.
 func (s *Service) Status(ctx context.Context, key string, h message.Holder) (Receipt, error) {
-	if !h.IsReadMarker() { // Read markers are written at once.
+	if !h.IsReadMarker() { // A read marker is written as soon as it moves.
 		s.peers.flushIfResponsive(ctx)
 	}
 	at := slot{key, h}
@@ -95,8 +96,9 @@ func (s *Service) describe(ctx context.Context, at slot, p position) (Receipt, e
 
 // checkID returns the position that results from acknowledging id, or message.ErrNotIssued.
 //
-// A client cannot tell which messages were stored, so it may acknowledge an unstored one. Only the
-// nodes that have emitted such a message know of it. The position is then the last stored ID.
+// A client cannot tell which messages were stored, so it may acknowledge an unstored message, whose
+// ID is above the last stored ID. Only the nodes that have emitted that message know its ID, so
+// checkID asks the nodes. If the ID is valid, the position is the last stored ID.
 func (s *Service) checkID(ctx context.Context, key string, id int64) (int64, error) {
 	info, err := s.cfg.Store.Info(ctx, key)
 	if err != nil || id <= info.Last {

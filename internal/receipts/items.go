@@ -28,7 +28,7 @@ const (
 	tagBytes      = 8
 )
 
-// A slot is the place of one position.
+// A slot identifies one position: that of one device or read marker in one key.
 type slot struct {
 	key    string
 	holder message.Holder
@@ -61,14 +61,14 @@ type record struct {
 
 func keySet(key string) string { return keySetPrefix + key }
 
-// userSet returns the set that lists the keys in which user has positions. A user ID may be longer
-// than the name of a set.
+// userSet returns the name of the set that lists the keys in which user has positions. It uses a
+// hash, because a user ID may be too long for the name of a set.
 func userSet(user string) string {
 	hash := sha256.Sum256([]byte(user))
 	return userSetPrefix + string(hash[:16])
 }
 
-// ownerRange returns the range of names that belongs to the user or token of h.
+// ownerRange returns the range of item names that holds all positions of the user or token of h.
 func ownerRange(h message.Holder) (from, to string) {
 	from = userKind + h.User + separator
 	if h.User == "" {

@@ -30,9 +30,10 @@ type Page struct {
 	Next     string // arbitrary bytes; empty on the last page
 }
 
-// List returns a page of receipts, including what the nodes have not written yet.
+// List returns a page of receipts. It first asks all nodes to write their queued positions.
 func (s *Service) List(ctx context.Context, q Query) (Page, error) {
-	_ = s.Sync(ctx) // If the store is full, the stored positions are still of use.
+	// Ignore the error: if the store is full, listing the stored positions is still useful.
+	_ = s.Sync(ctx)
 	from, to := "", ""
 	if q.User != "" || q.Token != 0 {
 		from, to = ownerRange(message.Holder{User: q.User, Token: q.Token})
@@ -119,7 +120,8 @@ func (s *Service) scan(ctx context.Context, key string, visit func([]store.Item)
 // Forget removes the positions of user in key, or all positions in key if user is empty. It returns
 // their number.
 func (s *Service) Forget(ctx context.Context, key, user string) (removed int, err error) {
-	_ = s.Sync(ctx) // A full store refuses writes, but allows deletions.
+	// Ignore the error: a full store refuses writes, but still allows the deletions below.
+	_ = s.Sync(ctx)
 	if user != "" {
 		return s.registry.forgetUser(ctx, key, user)
 	}

@@ -17,8 +17,8 @@ const (
 	maxMarkersBytes = 256 << 10
 )
 
-// markers tells all nodes about moved read markers. Nothing is repeated, because a client that has
-// missed a notice can ask for the marker.
+// markers notifies all nodes when a read marker has moved, that is, when a user has read messages
+// on any device. A failed notification is not repeated, because a client can ask for the marker.
 type markers struct {
 	cluster *cluster.Cluster // nil on a single node
 	stats   *stats
@@ -36,8 +36,8 @@ func newMarkers(c *cluster.Cluster, st *stats) *markers {
 }
 
 // OnRead sets the function that is called on every node when a user's read marker has moved. Calls
-// may be concurrent. The function should return at once if the node does not have the user. Call
-// OnRead before the node serves.
+// may be concurrent. The function should return at once if the user has no connection to the node.
+// Call OnRead before the node serves requests.
 func (s *Service) OnRead(notify func(context.Context, message.ReadMarker)) { s.markers.notify = notify }
 
 func (m *markers) announce(ctx context.Context, marker message.ReadMarker) {

@@ -12,12 +12,14 @@ const (
 	flushTopic = "receipts-flush"
 	// peerTimeout is how long other nodes have to answer.
 	peerTimeout = time.Second
-	// peerPause is how long subscriptions do not wait for other nodes after one was too slow.
+	// After a node has failed to answer within peerTimeout, new subscriptions do not wait for the
+	// other nodes for the duration peerPause.
 	peerPause = 10 * time.Second
 )
 
-// peers asks the other nodes to write their positions now. Concurrent callers share one request.
-// Nodes of earlier versions refuse the request, and have no positions.
+// peers asks the other nodes to write their queued positions to the store now, so that this node
+// can read them. Concurrent callers share one request. A node of an earlier version refuses the
+// request, which is harmless, because such a node keeps no positions.
 type peers struct {
 	cluster     *cluster.Cluster // nil on a single node
 	rounds      *rounds
@@ -43,8 +45,8 @@ func (p *peers) flush(ctx context.Context) {
 	}
 }
 
-// flushIfResponsive is like flush, but does nothing if a node has recently been too slow. A node that
-// hangs must not slow down the subscriptions of the clients that are leaving it.
+// flushIfResponsive is like flush, but does nothing if a node has recently been too slow. When a
+// node hangs, its clients reconnect to other nodes, and their subscriptions must not wait for it.
 func (p *peers) flushIfResponsive(ctx context.Context) {
 	if time.Now().UnixNano() >= p.pausedUntil.Load() {
 		p.flush(ctx)

@@ -1,14 +1,15 @@
 // Package receipts keeps positions: the highest message ID that a device, or a user on any device,
-// has acknowledged in a key. It also counts unread messages, and reports moved read markers.
+// has acknowledged in a key. The position of a user on any device is called the read marker. The
+// package also counts unread messages, and reports moved read markers.
 //
 //	pongs, XACK ── Confirm ──> writer ── twice a second ──┐
 //	HTTP, rpc ──── Acknowledge ───────────────────────────┼──> store ──> Position, List, Highest
 //	subscription ─ Position (a new device) ───────────────┘
 //
-// The positions of a key are one set of store.Items. An item's version is the position, so the store
-// itself ensures that positions only move forward, and nodes need no locks. A node keeps only the
-// positions that wait to be written. Before it reads positions, it asks the other nodes to write
-// theirs.
+// The positions of a key are one set of store.Items. An item's version is the position, so the
+// store itself ensures that positions only move forward, and nodes need no locks. A node keeps only
+// the positions that wait to be written. Before it reads positions, it asks the other nodes to
+// write theirs.
 //
 // Losing a position is safe: the device then gets messages again, and never skips any. So every
 // limit in this package is enforced by forgetting positions, and not by refusing clients.
@@ -37,8 +38,8 @@ type Store interface {
 // Limits holds the settings that can be reloaded. All must be positive.
 type Limits struct {
 	Keep       time.Duration // how long an unused position is kept
-	MaxDevices int           // the devices of one user or token in one key
-	MaxKeys    int           // the keys in which one user has positions
+	MaxDevices int           // maximum number of devices of one user or token in one key
+	MaxKeys    int           // maximum number of keys in which one user has positions
 }
 
 // Config holds the settings and the parts of the node that a Service needs.
@@ -49,8 +50,8 @@ type Config struct {
 	StoreTimeout time.Duration
 	Limits       func() Limits
 
-	// HighWater returns an ID that no message of key that this node has emitted is above. It may be
-	// nil, and then only stored messages can be acknowledged.
+	// HighWater returns an upper bound for the IDs of the messages of key that this node has
+	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
 	// AdmitNew returns an error if the store has no room for new positions. It may be nil.
 	AdmitNew func() error
@@ -59,7 +60,7 @@ type Config struct {
 	Log *slog.Logger     // nil disables logging
 }
 
-// Service is one node's part of the feature. It is safe for concurrent use.
+// Service reads and moves positions on one node. It is safe for concurrent use.
 type Service struct {
 	cfg      Config
 	stats    stats
@@ -116,7 +117,9 @@ func (s *Service) HolderOf(user string, pass message.VerifiedToken, device strin
 	switch {
 	case user != "":
 		return message.Holder{User: user, Device: device}, nil
-	case auth.IsRegistered(pass): // A JWT is replaced when it expires, so it identifies nobody.
+	// Only a registered token can hold a position itself. A JWT cannot, because the client replaces
+	// it when it expires.
+	case auth.IsRegistered(pass):
 		return message.Holder{Token: pass.Tag(), Device: device}, nil
 	}
 	return message.Holder{}, message.ErrAnonymous
@@ -148,7 +151,8 @@ func (s *Service) Confirm(key string, h message.Holder, id int64) {
 // load returns the current position in a slot, which may not have been written yet. It also returns
 // all stored positions that the slot's user or token has in the key.
 func (s *Service) load(ctx context.Context, at slot) (current position, owned map[message.Holder]record, err error) {
-	// In this order, the position cannot be missed while it moves from the writer to the store.
+	// Look in the writer's queue before the store. In the opposite order, a position that is
+	// written between the two reads would be missed.
 	unwritten := s.writer.lookup(at)
 	if owned, err = s.registry.loadOwned(ctx, at); err != nil {
 		return position{}, nil, fmt.Errorf("read a position: %w", err)
@@ -156,8 +160,9 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 	return owned[at.holder].merge(unwritten), owned, nil
 }
 
-// renew postpones the expiry of a position that is in use, and of the read marker that belongs to
-// it. It skips those that were written recently, so that reconnecting rarely causes a write.
+// renew extends the lifetime of the stored position in the given slot, and of the read marker of
+// the same user or token, so that they do not expire while they are in use. It skips a position
+// that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
 	keep := s.cfg.Limits().Keep
 	fresh := s.cfg.Now().Add(keep - min(keep/16, time.Hour))

@@ -20,23 +20,25 @@ import (
 var errNoRoom = fmt.Errorf("%w: it has no room for new positions", message.ErrUnavailable)
 
 const (
-	// checkPeriod is the longest time for which a position is written without checking that it is
-	// still registered.
+	// checkPeriod is the longest time for which a position is updated without checking that it
+	// still exists in the store. A position that has been removed must be registered again, so that
+	// the limits apply to it.
 	checkPeriod = time.Hour
-	// checkedSlots is the size of registry.checked. With more active positions than that, more writes
-	// are preceded by a read.
+	// checkedSlots is the number of entries in the table registry.checked. If more positions than
+	// that are active, they displace each other, and more writes need a read first.
 	checkedSlots = 1 << 19
 )
 
-// registry adds new positions to the store, and enforces the limits for each user. Above a limit,
-// it forgets what that user has not used for the longest time. Refusing the new position instead
-// would lock out a user who has reinstalled an app often enough.
+// registry adds new positions to the store, which is called registering, and enforces the limits
+// for each user. Above a limit, it removes the user's least recently used positions. Refusing the
+// new position instead would lock out a user who has reinstalled an app often enough.
 type registry struct {
 	cfg   *Config
 	stats *stats
 	seed  maphash.Seed
-	// The table "checked" has the fingerprints of slots that are known to be registered. It is
-	// allocated when it is first used. A new entry overwrites the one at its index.
+	// The table "checked" caches which positions are known to exist in the store. It holds a
+	// fingerprint of each slot, and is allocated when it is first used. A new entry overwrites the
+	// one at its index.
 	checked func() *[checkedSlots]atomic.Uint64
 }
 
@@ -45,8 +47,9 @@ func newRegistry(cfg *Config, st *stats) *registry {
 	return &registry{cfg: cfg, stats: st, seed: maphash.MakeSeed(), checked: sync.OnceValue(newTable)}
 }
 
-// fingerprint returns the entry of the table for a slot, and the value that marks the slot as
-// checked. That value changes once in each checkPeriod, at a different moment for each slot.
+// fingerprint returns the entry of r.checked for a slot, and the value that marks the slot as
+// checked. That value changes once in each checkPeriod, which makes the mark expire. It changes at
+// a different moment for each slot.
 func (r *registry) fingerprint(at slot, now time.Time) (*atomic.Uint64, uint64) {
 	hash := maphash.Comparable(r.seed, at)
 	period := (uint64(now.UnixNano()) + hash>>8) / uint64(checkPeriod)
@@ -77,7 +80,8 @@ func (r *registry) loadOwned(ctx context.Context, at slot) (map[message.Holder]r
 }
 
 // appendItems appends the item for a position to dst. For a user, it also appends the entry in the
-// user's list of keys. That entry outlives every write of the position before the next check.
+// user's list of keys. That entry lives longer by checkPeriod, because for that long the position
+// may be updated without it.
 func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.Time) []store.Item {
 	expires := now.Add(r.cfg.Limits().Keep)
 	if user := at.holder.User; user != "" {
@@ -140,8 +144,8 @@ func (r *registry) limitKeys(ctx context.Context, at slot) error {
 	}
 	keys = slices.DeleteFunc(keys, func(it store.Item) bool { return it.Name == at.key })
 	slices.SortFunc(keys, func(a, b store.Item) int { return cmp.Compare(a.Version, b.Version) })
-	// Make room for a few more keys, so that not every new key needs the list. Also bound the work
-	// after the limit was lowered.
+	// Remove a few more keys than necessary, so that not every new key requires listing them all.
+	// Remove at most maxAtOnce keys, which bounds the work after the limit was lowered.
 	const maxAtOnce = 64
 	oldest := keys[:min(max(len(keys)+1-limit+limit/512, 0), maxAtOnce)]
 	for i := range oldest {

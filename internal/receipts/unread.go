@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// A count stops after this many messages, or bytes of messages.
+	// Counting stops after maxCounted messages, or after maxCountedBytes bytes of messages.
 	maxCounted      = 10_000
 	maxCountedBytes = 64 << 20
 
-	// Most counts need only a first, small page.
+	// These constants limit the pages that are read from the store, in messages and in bytes. The
+	// first page is small, because most users have few unread messages.
 	firstPage, firstPageBytes = 128, 64 << 10
 	laterPage, laterPageBytes = 1024, 1 << 20
-	// maxLongCounts limits the concurrent reads of later pages. Other long counts wait.
+	// maxLongCounts limits the concurrent reads of pages after the first. Further reads wait.
 	maxLongCounts = 4
 )
 
@@ -25,7 +26,7 @@ const (
 // is right after messages have expired or were deleted, and a push costs nothing.
 type counter struct {
 	store Store
-	long  chan struct{} // has an element for each read of a later page
+	long  chan struct{} // semaphore for the reads of pages after the first
 }
 
 func newCounter(s Store) *counter {
@@ -36,7 +37,7 @@ func newCounter(s Store) *counter {
 type newest struct {
 	all    []int64
 	sentBy map[string][]int64 // the IDs of the messages that each user has sent
-	cutAt  int64              // the ID of the newest message that was left out because of a limit, or 0
+	cutAt  int64              // ID of the newest message that a limit has left out, or 0
 }
 
 // count sets the number of unread messages in each receipt. It reads the messages only once.

@@ -18,13 +18,15 @@ const (
 	// maxUnwritten limits the positions in writer.pending, for example during an outage of the store.
 	// Further positions are dropped, and their devices get some messages again.
 	maxUnwritten = 250_000
-	// A position that may be new costs several calls of the store. So that one user cannot delay the
-	// others, at most maxUnchecked such positions of a user or token are queued, and at most
-	// maxChecksPerWrite of them are handled in one write. The others wait for the next write.
+	// Writing a position is expensive if it is unchecked, that is, not known to exist in the store.
+	// So that one user cannot delay other users, at most maxUnchecked such positions of a user or
+	// token are queued, and at most maxChecksPerWrite of them are handled in one write. The rest
+	// wait for the next write.
 	maxUnchecked, maxChecksPerWrite = 10_000, 256
 	// batchSize is the number of positions that must be written within one store timeout.
 	batchSize = 2048
-	// maxStoreCalls is the number of concurrent calls with which the latency of the store is hidden.
+	// maxStoreCalls is how many calls of the store one operation makes concurrently, so that their
+	// latencies overlap.
 	maxStoreCalls = 64
 )
 
@@ -107,7 +109,7 @@ func (w *writer) run(ctx context.Context) {
 	for isLast := false; !isLast; {
 		wanted := w.rounds.wanted
 		if w.isFailing {
-			wanted = nil // Callers must not cause more retries.
+			wanted = nil // Retry only on the ticker, however many callers are waiting.
 		}
 		select {
 		case <-ticker.C:
@@ -154,7 +156,8 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 			}
 		}
 	}
-	writeBatches(checked, w.write) // These come first, because the others take longer.
+	// Write these positions first, because the unchecked ones take longer.
+	writeBatches(checked, w.write)
 	writeBatches(unchecked, w.checkAndWrite)
 
 	w.mu.Lock()

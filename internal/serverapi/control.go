@@ -153,9 +153,9 @@ var controlMembers = []string{
 	"override", "recover_since", "expire_at", "expired", "disconnect",
 }
 
-// checkAnonymous checks the parameters of a command that selects all anonymous clients. Libraries
-// may omit an empty user, so that alone is no mistake. But if the parameters are missing or have an
-// unknown member, the caller has probably tried to name a user.
+// checkAnonymous checks the parameters of a command that has no user, and so selects all anonymous
+// clients. Libraries may omit an empty user, so a missing user alone is not an error. But if the
+// parameters are missing or have an unknown field, the caller has probably tried to name a user.
 func checkAnonymous(params []byte) error {
 	const advice = `send "user":"" to select all anonymous clients`
 	if len(params) == 0 || string(params) == "null" {

@@ -16,7 +16,7 @@ import (
 
 // command is one call of a method, in any form of the API.
 type command struct {
-	ID     uint32          `json:"id"` // echoed by the form with one line for each command
+	ID     uint32          `json:"id"` // POST /api repeats it in the reply
 	Method methodName      `json:"method"`
 	Params json.RawMessage `json:"params"`
 }
@@ -59,7 +59,8 @@ func checkBody(body []byte) ([]byte, error) {
 func parseLines(body []byte) (commands []command, err error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	for {
-		c := command{Method: numberedMethods[0]} // Libraries that use numbers omit the number 0.
+		// Old libraries omit the method if its number is 0 (publish).
+		c := command{Method: numberedMethods[0]}
 		switch err := d.Decode(&c); {
 		case err == io.EOF:
 			return commands, nil
@@ -80,7 +81,7 @@ const maxCommands = 100_000
 var errTooManyCommands = badBody("a request may have at most %d commands", maxCommands)
 
 // parseBatch parses the body of POST /api/batch. A command that names no known method gets an empty
-// Method, and fails alone.
+// Method. It fails when it is run, without affecting the other commands.
 func parseBatch(body []byte) ([]command, error) {
 	var batch struct{ Commands []json.RawMessage }
 	if err := json.Unmarshal(body, &batch); err != nil {
@@ -108,7 +109,7 @@ func parseBatch(body []byte) ([]command, error) {
 	return commands, nil
 }
 
-// parseParams parses the parameters of a command into v. Unknown members are ignored.
+// parseParams parses the parameters of a command into v. Unknown JSON fields are ignored.
 func parseParams(params []byte, v any) error {
 	if hasNoMembers(params) {
 		return nil

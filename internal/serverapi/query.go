@@ -9,8 +9,8 @@ import (
 	"gopush/internal/web"
 )
 
-// maxListed limits the members or channels of one reply. The API has no pages, so a longer list is
-// an error instead of being cut.
+// maxListed limits the members or channels of one reply. The API has no paging, so a longer list
+// causes an error and is not truncated.
 const maxListed = 100_000
 
 // parseChannel returns the parameter "channel" of c.
@@ -64,7 +64,7 @@ func (a *API) history(c *call) (any, error) {
 	return nil, fromProtocolError(failure)
 }
 
-// removeHistory deletes the messages of a key. Its position and its consumer groups stay.
+// removeHistory deletes the messages of a key. The key keeps its last ID and its consumer groups.
 func (a *API) removeHistory(c *call) (any, error) {
 	key, err := a.parseChannel(c)
 	if err != nil {

@@ -23,16 +23,17 @@ type repeatFilter struct {
 	locks [256]sync.Mutex // chosen by the hash of the key
 }
 
-// The sets of items, and how long their items are kept.
+// The names of the filter's sets of items in the store, and how long their items are kept.
 const (
-	versionSet  = "api:version" // by key; the value is a lastVersion
+	versionSet  = "api:version" // has an item for each key, whose value is a lastVersion
 	versionKeep = 30 * 24 * time.Hour
-	unstoredSet = "api:unstored" // by key and idempotency key; no value
-	// unstoredKeep is as long as Centrifugo remembers an idempotency key.
+	unstoredSet = "api:unstored" // has an empty item for each key and idempotency key
+	// unstoredKeep is how long the idempotency key of an unstored message is remembered. Centrifugo
+	// uses the same time.
 	unstoredKeep = 5 * time.Minute
 )
 
-// lastVersion describes the last publication with a version to a key.
+// lastVersion describes the most recent publication to a key that had the parameter "version".
 type lastVersion struct {
 	Version int64  `json:"version"`
 	Epoch   string `json:"epoch,omitempty"`

@@ -14,8 +14,8 @@ type method struct {
 	run   func(a *API, c *call) (result any, err error)
 }
 
-// methods has all methods by name. The method publish has no function, because API.run combines
-// consecutive publications.
+// methods holds all methods by name. The method "publish" has no function, because API.runFirst
+// combines consecutive publications.
 var methods = map[methodName]method{
 	"publish":        {auth.Push, nil},
 	"broadcast":      {auth.Push, (*API).broadcast},
@@ -77,7 +77,7 @@ func (a *API) runFirst(r *http.Request, commands []command) []reply {
 	return []reply{newReply(m.run(a, &call{ctx, caller, first.Params}))}
 }
 
-// rpc answers the method with which Centrifugo's extensions are called.
+// rpc implements the method "rpc", which calls extensions in Centrifugo. It always fails.
 func (*API) rpc(*call) (any, error) {
 	return nil, newError(codeNotFound, "the server API of gopush has no extensions")
 }

@@ -41,7 +41,7 @@ type Config struct {
 	Centrifuge *centrifuge.Protocol
 	Presence   *presence.Presence
 	Namespaces func() *namespace.Table
-	Describe   func() NodeInfo // describes this node for the method info, except for its clients
+	Describe   func() NodeInfo // describes this node for the method "info"; it need not set Clients
 }
 
 // API serves the server API.

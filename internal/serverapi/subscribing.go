@@ -16,9 +16,10 @@ import (
 const subscribeWait = 700 * time.Millisecond
 
 // subscribing tracks the subscriptions that one command has started. The command waits for them, so
-// that the clients get a message that the backend publishes next.
+// that the clients do not miss a message that the backend publishes right after the command.
 type subscribing struct {
-	// remaining counts the subscriptions in progress, and is one higher until wait is called.
+	// remaining counts the subscriptions in progress. It starts at 1, and the method "wait"
+	// subtracts that 1, so that it cannot reach 0 while subscriptions are still being started.
 	remaining atomic.Int64
 	finished  chan struct{} // closed when remaining becomes 0
 	failure   atomic.Pointer[centrifuge.Error]

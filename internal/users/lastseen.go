@@ -17,8 +17,9 @@ import (
 // connection, and each process saves only a heartbeat of its own. If that process is dead, the user
 // was last seen at its last heartbeat.
 const (
-	// seenSet has an item for each user. Its version is the time of the sighting in Unix milliseconds.
-	// Its value is the ID of the process if the user was online, and is empty otherwise.
+	// seenSet has an item for each user. Its version is the time at which the user was last seen,
+	// in Unix milliseconds. Its value is the ID of the process if the user was online, and is empty
+	// otherwise.
 	seenSet = "users:seen"
 	// heartbeatSet has an item for each process, whose version is the time in Unix milliseconds.
 	heartbeatSet = "users:heartbeats"
@@ -31,7 +32,7 @@ const (
 // sighting says that a user had a connection to this node at some time.
 type sighting struct {
 	at       int64 // in Unix milliseconds
-	isOnline bool  // the connection stayed open
+	isOnline bool  // the user was still connected after that time
 }
 
 // lastSeen keeps the times at which users were last connected.
@@ -76,7 +77,8 @@ func (ls *lastSeen) isUnsaved(user string) bool {
 	return ok
 }
 
-// recordOlder is like record, but for a sighting that the gateway may have overtaken with another.
+// recordOlder is like record, but keeps an unsaved sighting of user if there is one, because that
+// sighting may be newer.
 func (ls *lastSeen) recordOlder(user string, seen sighting) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -147,8 +149,9 @@ func (ls *lastSeen) put(ctx context.Context, items []store.Item) error {
 	return ls.cfg.Store.PutItems(ctx, items)
 }
 
-// read returns for each of the given offline users when the store has last seen the user, in Unix
-// milliseconds, or 0. The slice "alive" lists the processes that are known not to have these users.
+// read returns from the store when each of the given offline users was last seen, in Unix
+// milliseconds, or 0. The slice "alive" lists the processes that are running and have reported
+// these users as offline. Any other process is assumed to have died.
 func (ls *lastSeen) read(ctx context.Context, users, alive []string) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, ls.cfg.StoreTimeout)
 	defer cancel()

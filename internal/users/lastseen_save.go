@@ -17,7 +17,7 @@ const (
 	finalSaveTimeout = 2 * time.Second
 )
 
-// saveLastSeen saves the sightings of users until ctx ends, and then once more.
+// saveLastSeen regularly saves when users were last seen, until ctx ends, and then once more.
 func (s *Service) saveLastSeen(ctx context.Context) {
 	heartbeat, renewed := time.Time{}, time.Now()
 	for sleep(ctx, saveInterval) {
@@ -40,7 +40,8 @@ func (s *Service) saveLastSeen(ctx context.Context) {
 	_, _ = s.lastSeen.save(ctx)
 }
 
-// renewOnlineUsers records a sighting of every user who is online on this node.
+// renewOnlineUsers records that all users of this node are still online, so that their items in the
+// store do not expire.
 func (s *Service) renewOnlineUsers(ctx context.Context) error {
 	count := 0
 	for user := range s.gateway.Users() {
@@ -57,7 +58,7 @@ func (s *Service) renewOnlineUsers(ctx context.Context) error {
 	return nil
 }
 
-// recordIfOnline records a sighting of user if the user has a connection to this node.
+// recordIfOnline records that user is online now, if the user has a connection to this node.
 func (s *Service) recordIfOnline(user string) {
 	// Read the clock first, so that the sighting is older than a disconnect that follows the check.
 	if now := s.nowMilli(); s.gateway.HasUser(user) {
@@ -65,12 +66,13 @@ func (s *Service) recordIfOnline(user string) {
 	}
 }
 
-// announceLeft tells the nodes that the store now shows the given users as offline. A node that
-// still has one of them saves the user as online again. Otherwise, if that node were killed, the
-// user would seem to have been absent since closing another connection.
+// announceLeft tells the other nodes that this node has saved the given users as offline. A node
+// that still has a connection of such a user saves the user as online again. Without that, if the
+// other node were killed later, last_seen would show when the user left this node, which is too
+// early.
 func (s *Service) announceLeft(ctx context.Context, users []string) {
 	for _, list := range splitUsers(users) {
-		// A node that does not answer corrects the items when it renews them.
+		// A node that does not answer corrects the items in its next call of renewOnlineUsers.
 		s.inquire(ctx, leftTopic, list, func([]string) error { return nil })
 	}
 }

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// revokedSet has an item for each revocation. The item's name is the cutoff in big-endian byte
-	// order, followed by the user. So the newest revocations can be listed without the others.
+	// revokedSet has an item for each revocation. The item's name is revokedPeriod.Cutoff in
+	// big-endian byte order, followed by the user. So the names sort by time, and the newest
+	// revocations can be listed without the older ones.
 	revokedSet  = "users:revoked"
 	cutoffBytes = 8
 
@@ -23,8 +24,9 @@ const (
 	// At the limit, revocations for further users are refused.
 	maxRevocations = 1_000_000
 
-	// syncOverlap is how far before the previous read a read of the newest revocations begins. It
-	// allows for slow writes, and for differences between the clocks of the nodes.
+	// syncOverlap is how far a read of the newest revocations reaches back before the time of the
+	// previous read. It allows for slow writes, and for differences between the clocks of the
+	// nodes.
 	syncOverlap = time.Minute
 	// fullSyncInterval is how often all revocations are read, in case syncOverlap was not enough.
 	fullSyncInterval = 10 * time.Minute
@@ -68,7 +70,8 @@ type revocations struct {
 	cfg      *Config
 	failures failures
 
-	// These fields are owned by the caller of sync. They hold when the last successful reads began.
+	// These fields hold when the last successful sync began, and the last one that read all
+	// revocations. They are owned by the caller of sync.
 	synced, fullySynced time.Time
 
 	mu     sync.RWMutex
@@ -101,7 +104,8 @@ func (rs *revocations) covers(user string, issuedAt int64) bool {
 	return ok && issuedAt < period.Cutoff && rs.cfg.Now().Unix() < period.Expires
 }
 
-// add adds r to the copy, and reports whether it revokes more than the copy did.
+// add adds r to this node's copy of the revocations. It does nothing and returns false if the user
+// already has the same revocation or a later one.
 func (rs *revocations) add(r revocation) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -114,7 +118,7 @@ func (rs *revocations) add(r revocation) bool {
 }
 
 // create stores a revocation of the tokens that are issued to user up to the end of the current
-// second. It does not add the revocation to the copy.
+// second. It does not add the revocation to rs.byUser.
 func (rs *revocations) create(ctx context.Context, user string) (revocation, error) {
 	previous, hasPrevious := rs.get(user)
 	if !hasPrevious && rs.count() >= maxRevocations {
@@ -128,7 +132,7 @@ func (rs *revocations) create(ctx context.Context, user string) (revocation, err
 		return revocation{}, fmt.Errorf("store the revocation: %w", err)
 	}
 	if hasPrevious && previous.Cutoff < cutoff {
-		// If this fails, the item does no harm until it expires.
+		// Delete the user's previous revocation. If this fails, it does no harm until it expires.
 		_ = rs.cfg.Store.DeleteItems(ctx, []store.Item{revocation{user, previous}.item()})
 	}
 	return r, nil

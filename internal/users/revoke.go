@@ -61,8 +61,9 @@ func (s *Service) Revoke(ctx context.Context, user string) (Closed, error) {
 // revokeLocal applies a revocation that has just been stored.
 func (s *Service) revokeLocal(ctx context.Context, r revocation) ([]int, error) {
 	s.revocations.add(r)
-	// Before the cutoff, the user cannot have a new token yet. So all connections are closed, even
-	// those whose token comes from a backend with a clock that is ahead.
+	// Until the time r.Cutoff, Revoke has not returned, so the user cannot have a new token yet.
+	// All connections are then closed, even if a token seems newer because the backend's clock is
+	// ahead.
 	closesAll := s.cfg.Now().Unix() < r.Cutoff
 	return s.closeLocal(ctx, r.User, gateway.CloseCode{}, func(c gateway.Session) bool {
 		return closesAll || c.Identity().IssuedAt < r.Cutoff
@@ -76,8 +77,10 @@ func (s *Service) followRevocations(ctx context.Context) {
 	if s.cfg.IsShared {
 		interval = syncInterval
 	}
-	// New revocations refuse tokens immediately, but their connections are closed one round later.
-	// This leaves them to the notification, which counts them for the caller of Revoke.
+	// A revocation that is found in the store refuses tokens immediately, but its connections are
+	// closed only in the next iteration. The notification from Revoke usually arrives in between.
+	// It should be the one to close them, because Revoke returns the number of connections that it
+	// closed.
 	var found []revocation
 	for sleep(ctx, interval) {
 		for _, r := range found {

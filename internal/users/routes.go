@@ -39,12 +39,13 @@ type Details struct {
 	Gaps
 }
 
-// Routes returns the routes of the feature for the admin listeners.
+// Routes returns the routes under /v1/users, for the admin listeners.
 func (s *Service) Routes(list ConnectionLister) []web.Route {
 	h := handlers{s, list}
 	return []web.Route{
 		{Pattern: "POST /v1/users/online", Right: auth.Read, Serve: h.serveOnline},
-		// That path takes precedence over /v1/users/{user}, but "online" is a valid user.
+		// The path above takes precedence over /v1/users/{user}. This route keeps GET working for a
+		// user whose ID is "online".
 		{Pattern: "GET /v1/users/online", Right: auth.Read, JSON: forUser(func(r *http.Request, _ string) (any, error) { return h.serveDetails(r, "online") })},
 		{Pattern: "GET /v1/users/{user}", Right: auth.Read, JSON: forUser(h.serveDetails)},
 		{Pattern: "DELETE /v1/users/{user}/connections", Audit: "disconnect a user", JSON: forUser(h.serveDisconnect)},
@@ -128,7 +129,8 @@ func (h handlers) serveDisconnect(r *http.Request, user string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// An empty value is a variable that was not set. It must not close all connections.
+	// An empty value probably comes from an unset variable in the caller's script. It must not
+	// close all connections.
 	if q.Has("client") && q.Get("client") == "" {
 		return nil, web.BadParameter("client is empty; leave it out to close all connections of the user")
 	}
@@ -161,7 +163,8 @@ func (h handlers) serveRevoke(r *http.Request, user string) (any, error) {
 	if _, err := web.ParseQuery(r); err != nil {
 		return nil, err
 	}
-	// The similar route of a key takes one token in its body. Do not revoke all tokens instead.
+	// The corresponding route for keys revokes only the token in its body. A caller that sends a
+	// body here probably expects the same, so refuse instead of revoking all tokens.
 	if r.ContentLength != 0 {
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path revokes all tokens of the user, and takes no body"}
 	}

@@ -47,7 +47,8 @@ func (s *Service) Statuses(ctx context.Context, users []string) (Statuses, error
 	if err := s.cfg.Cluster.RequireNewNodes(); err != nil {
 		return Statuses{}, err
 	}
-	// Ask the nodes before the store. A sighting that is being saved is then found in one of them.
+	// Ask the nodes before the store. In the opposite order, a time of last seen that a node saves
+	// between the two reads would be missed.
 	alive := s.addNodeStatuses(ctx, users, &result)
 	if err := s.addStoredTimes(ctx, result.Users, alive); err != nil {
 		result.LastSeenError = err.Error()

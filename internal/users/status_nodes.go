@@ -16,7 +16,7 @@ const (
 	leftTopic   = "user-left"   // the query is a list of users, and there is no answer
 
 	userSeparator = "\xff"    // separates the users of a list; it does not occur in UTF-8
-	maxListBytes  = 960 << 10 // A list must fit into one frame of a link.
+	maxListBytes  = 960 << 10 // A list must fit into one frame between nodes.
 
 	inquiryTimeout = time.Second
 )
@@ -46,8 +46,8 @@ func (s *Service) inquire(ctx context.Context, topic string, list []string, onAn
 // nodeStatus is what one node knows about a list of users.
 type nodeStatus struct {
 	process string // see lastSeen.process
-	// times has timeBytes bytes for each user, in big-endian order. Their value is isOnline, or else
-	// the user's lastSeen.unsavedTime.
+	// times holds a big-endian number of timeBytes bytes for each user. The number is the constant
+	// isOnline if the user is online, and otherwise the result of lastSeen.unsavedTime.
 	times []byte
 }
 
@@ -92,7 +92,8 @@ func (s *Service) localStatus(users []string) nodeStatus {
 	return nodeStatus{s.lastSeen.process, times}
 }
 
-// addTo adds n to the statuses of the users in its list. The time "now" is in Unix milliseconds.
+// addTo merges the node's answer into statuses, which must have the same users in the same order as
+// the request. The time "now" is in Unix milliseconds.
 func (n nodeStatus) addTo(statuses []Status, now int64) {
 	for i := range statuses {
 		at := int64(binary.BigEndian.Uint64(n.times[timeBytes*i:]))

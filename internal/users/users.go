@@ -40,7 +40,8 @@ type Config struct {
 	Log *slog.Logger     // nil disables logging
 }
 
-// Service is one node's part of the feature. It implements gateway.UserObserver.
+// Service reports the status of users, disconnects them, and revokes their tokens. Each node has
+// one. It implements gateway.UserObserver.
 type Service struct {
 	cfg         Config
 	gateway     *gateway.Gateway
@@ -110,7 +111,8 @@ func (s *Service) Offline(user string) {
 
 func (s *Service) nowMilli() int64 { return s.cfg.Now().UnixMilli() }
 
-// checkRequest returns an error unless user is valid and all nodes know about users.
+// checkRequest returns an error if user is invalid, or if a node's version is too old to support
+// users.
 func (s *Service) checkRequest(user string) error {
 	if err := message.CheckUser(user); err != nil {
 		return err

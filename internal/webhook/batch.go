@@ -13,7 +13,7 @@ import (
 )
 
 // The limits of a batch keep the body below the 100 kB that web frameworks often accept by default.
-// Only a single event can be larger.
+// The body is larger only if a single event is.
 const (
 	maxBatchEvents = 100
 	maxBatchBytes  = 64 << 10
@@ -24,10 +24,11 @@ type batch struct {
 	after, last int64 // the batch covers the messages with after < ID <= last
 	oldest      time.Time
 	events      [][]byte
-	losses      int // how many of the events are events.lost
+	losses      int // number of events of the type "events.lost"
 }
 
-// prepareBatch sets s.batch to the batch after the position, or to nil if all events are delivered.
+// prepareBatch sets s.batch to the events that follow s.position, or to nil if all events have been
+// delivered.
 func (s *Sender) prepareBatch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
 	defer cancel()
@@ -69,8 +70,9 @@ func (s *Sender) readBatch(ctx context.Context) (*batch, error) {
 	return b, nil
 }
 
-// addLoss adds an events.lost event if the batch has not reached the given ID, which belongs to a
-// message that no longer exists.
+// addLoss reports messages that were removed from the store before they were sent. The ID upTo is
+// the last message that may be missing. If it is above b.last, addLoss adds an event of the type
+// "events.lost", and extends the batch to that ID.
 func (b *batch) addLoss(upTo int64) error {
 	if upTo <= b.last {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-// The items of the webhook. The position is the Version of its item, so it only moves forward.
+// The webhook keeps its progress in two items of the store. The position, which is the ID of the
+// last delivered message, is the Version of its item, so it only moves forward.
 const (
 	itemSet      = "webhook"
 	positionItem = "position"
@@ -48,8 +49,9 @@ func (s *Sender) Progress(ctx context.Context) (p Progress, err error) {
 	return p, err
 }
 
-// loadPosition returns the saved position. A new webhook begins with the oldest stored event, and
-// earlier events do not count as lost.
+// loadPosition returns the saved position. If there is none, it saves the position just before the
+// oldest stored event, so that events that expired before the webhook was set up are not reported
+// as lost.
 func (s *Sender) loadPosition(ctx context.Context) (int64, error) {
 	items, err := s.cfg.Store.GetItems(ctx, itemSet, []string{positionItem})
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 
 const (
 	// maxWait is the longest wait that a backend can ask for. It is also the wait after the status
-	// 410, which tells a sender to disable the endpoint. There is only one endpoint and no way to
-	// enable it again, so the sender keeps the events and asks again rarely.
+	// 410, with which a backend asks the sender to disable the endpoint. A disabled endpoint could
+	// not be enabled again, so the sender keeps the events and retries rarely instead.
 	maxWait = time.Hour
 	// maxResponseBytes is how much of a response is read, so that the connection can be reused.
 	maxResponseBytes = 64 << 10
@@ -87,7 +87,7 @@ func sign(keys [][]byte, id, timestamp string, body []byte) string {
 // refusal is a response whose status is not 2xx.
 type refusal struct {
 	status     int
-	retryAfter time.Duration // 0 if the response does not say
+	retryAfter time.Duration // from the header Retry-After; 0 if there is none
 }
 
 func (r *refusal) Error() string {

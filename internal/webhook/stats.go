@@ -9,11 +9,12 @@ import (
 
 // Stats tells operators what the Sender of this node has done.
 type Stats struct {
-	Accepted, Failed atomic.Int64 // requests
+	Accepted, Failed atomic.Int64 // numbers of requests, by outcome
 	Events, Losses   atomic.Int64 // delivered events, and how many of them were events.lost
 
-	failure atomic.Pointer[error] // of the last attempt, or nil
-	oldest  atomic.Int64          // when the oldest waiting event was stored, in Unix milliseconds, or 0
+	failure atomic.Pointer[error] // the error of the last attempt, or nil
+	// oldest is when the oldest waiting event was stored, in Unix milliseconds, or 0.
+	oldest atomic.Int64
 }
 
 func (s *Stats) countDelivery(b *batch) {

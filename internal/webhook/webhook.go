@@ -20,7 +20,7 @@ import (
 // Endpoint is the receiver of the requests.
 type Endpoint struct {
 	URL     string        // if empty, nothing is sent
-	Keys    [][]byte      // a request has one signature for each key
+	Keys    [][]byte      // signing keys; a request has one signature for each
 	Timeout time.Duration // for one request
 }
 
@@ -47,7 +47,7 @@ type Config struct {
 type Sender struct {
 	cfg      Config
 	client   *http.Client
-	reloaded chan struct{} // capacity 1
+	reloaded chan struct{} // signals a call of Reload; has a capacity of 1
 
 	// Only Run uses the following fields.
 	position int64  // the ID of the last delivered message, which the store may not have yet
@@ -95,7 +95,7 @@ func (s *Sender) Run(ctx context.Context) {
 	}
 }
 
-// standBy forgets the state of a sender that is no longer in charge.
+// standBy resets the sender's state, because this node is not the leader or has no webhook URL.
 func (s *Sender) standBy() {
 	s.batch, s.failures, s.limit = nil, 0, maxBatchEvents
 	s.cfg.Stats.failure.Store(nil)
@@ -155,7 +155,7 @@ func (s *Sender) backOff(ctx context.Context, err error) {
 	backoff := min(minBackoff<<min(s.failures, 10), maxBackoff)
 	wait := max(backoff/2+rand.N(backoff/2), requestedWait(err))
 	s.failures++
-	// Log the first failures and then ever fewer of them, and each new cause.
+	// Log a failure if its number is a power of two, or if its cause differs from the previous one.
 	if before := s.cfg.Stats.failure.Swap(&err); s.failures&(s.failures-1) == 0 || (*before).Error() != err.Error() {
 		s.cfg.Log.Warn("events are not delivered to the webhook", "err", err, "failures", s.failures, "retry_in", wait.Round(time.Millisecond))
 	}
@@ -166,8 +166,8 @@ func (s *Sender) backOff(ctx context.Context, err error) {
 	}
 }
 
-// sleep reports whether the given time has passed. It returns early if ctx ends, after a reload, or
-// if "wake" receives a value.
+// sleep waits for the duration d and returns true. It returns false early if ctx ends, after a
+// reload, or if the channel "wake" receives a value.
 func (s *Sender) sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-time.After(d):

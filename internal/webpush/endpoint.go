@@ -19,12 +19,12 @@ type pushService struct {
 	name string // in lower case, and without the default port
 	host string // a name, an IP address, or "*." followed by a domain
 	port string
-	// mayBePrivate means that the host may have any address. It is set only if the operator has
-	// written the full name of the host.
+	// mayBePrivate allows the host to resolve to an address that is not public. It is set only if
+	// the operator has listed the full name of the host.
 	mayBePrivate bool
 }
 
-// wellKnownHosts returns the hosts for which "well-known" stands in webpush.services.
+// wellKnownHosts returns the hosts that the value "well-known" in webpush.services stands for.
 func wellKnownHosts() []string {
 	return []string{
 		"fcm.googleapis.com",                // Chrome, and most browsers that are based on it
@@ -61,8 +61,9 @@ func parseServices(setting []string) pushServices {
 			add(name, false)
 		}
 	}
-	// The order must not depend on that of the setting, because it decides about an endpoint's queue.
-	// The character "*" sorts before letters and digits.
+	// Sort the services, because the first match decides which queue an endpoint uses, and that
+	// must not depend on the order in the setting. Descending order puts the wildcards last,
+	// because "*" sorts before letters and digits.
 	slices.SortFunc(all, func(a, b pushService) int { return strings.Compare(b.name, a.name) })
 	return all
 }
@@ -82,7 +83,7 @@ func (s pushService) matches(host, port string) bool {
 
 // endpoint is the URL of a subscription at an allowed push service.
 type endpoint struct {
-	url     string // a secret: it lets its holder send to the browser
+	url     string // must be kept secret, because it is what allows sending to the browser
 	host    string // in lower case, and without the default port
 	service string // the name of the pushService
 }
@@ -100,8 +101,8 @@ func (all pushServices) parseEndpoint(text string) (endpoint, error) {
 		return endpoint{}, errEndpoint
 	}
 	u, err := url.Parse(text)
-	// Percent-encoding could hide letters that are not ASCII in the host, and ToLower maps some of
-	// those to ASCII. So the host must stand in the text as it is.
+	// The host must appear literally in the text. Percent-encoding could hide non-ASCII letters in
+	// the host, and ToLower maps some of those letters to ASCII.
 	if err != nil || u.Scheme != "https" || u.User != nil || u.Host == "" || !strings.HasPrefix(text[len("https://"):], u.Host) || strings.HasSuffix(u.Host, ":") {
 		return endpoint{}, errEndpoint
 	}
@@ -136,7 +137,7 @@ var (
 	// do not know.
 	specialNetworks = []netip.Prefix{
 		netip.MustParsePrefix("0.0.0.0/8"),
-		netip.MustParsePrefix("100.64.0.0/10"), // shared by the customers of a provider
+		netip.MustParsePrefix("100.64.0.0/10"), // carrier-grade NAT
 		netip.MustParsePrefix("192.0.0.0/24"),
 		netip.MustParsePrefix("192.0.2.0/24"),
 		netip.MustParsePrefix("198.18.0.0/15"),
@@ -145,13 +146,14 @@ var (
 		netip.MustParsePrefix("240.0.0.0/4"),
 		netip.MustParsePrefix("2001::/23"), // includes Teredo, which embeds IPv4 addresses
 		netip.MustParsePrefix("2001:db8::/32"),
-		netip.MustParsePrefix("2002::/16"), // 6to4, which embeds them too
+		netip.MustParsePrefix("2002::/16"), // 6to4, which also embeds IPv4 addresses
 	}
 )
 
 // isPublic reports whether a is an address on the internet.
 func isPublic(a netip.Addr) bool {
-	if a = a.Unmap(); nat64.Contains(a) { // A network without IPv4 reaches IPv4 servers in this way.
+	// A NAT64 address embeds an IPv4 address, so check that address.
+	if a = a.Unmap(); nat64.Contains(a) {
 		a = netip.AddrFrom4([4]byte(a.AsSlice()[12:]))
 	}
 	isSpecial := slices.ContainsFunc(specialNetworks, func(p netip.Prefix) bool { return p.Contains(a) })

@@ -14,8 +14,8 @@ import (
 // A notification contains the message, and a subscription lasts much longer than a connection. So
 // the node decides again before each notification whether the client may still read the key.
 
-// grant is what a subscription keeps of the credential with which it was registered. The credential
-// cannot be derived from it.
+// grant holds the facts about a client's credential that are needed to check its access again
+// later. The credential cannot be derived from it.
 type grant struct {
 	User     string `json:"user,omitempty"`
 	IssuedAt int64  `json:"issued_at,omitempty"` // see message.Identity
@@ -29,7 +29,7 @@ type grant struct {
 
 var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
 
-// maxMetaBytes limits the size of a stored subscription.
+// maxMetaBytes limits grant.Meta, to keep stored subscriptions small. A larger value is left out.
 const maxMetaBytes = 4 << 10
 
 // newGrant returns the grant for a client that has sent token, and has been admitted to key.
@@ -41,8 +41,9 @@ func (s *Service) newGrant(ctx context.Context, key, token string, pass message.
 		}
 	}
 	if pass.Proof() == message.TokenProof {
-		// A pass does not say which kind of token it is from. If in doubt, treat it as a registered
-		// token, which must be found in the store before each notification.
+		// The parameter "pass" does not say whether the token was a JWT or a registered token, so
+		// try to verify it as a JWT. If that fails, treat it as a registered token, which must be
+		// found in the store before each notification.
 		if jwt, err := s.cfg.Guard.JWT.Admit(ctx, key, token); err != nil {
 			g.TokenHash = pass.Hash[:]
 		} else if g.IsKeyJWT = true; jwt.RecheckIn > 0 {
@@ -66,9 +67,10 @@ func (g *grant) owner() message.Holder {
 // checkGrant returns an error that wraps message.ErrToken if the client of g has lost its access to
 // key. After any other error, the check must be repeated.
 //
-// It also reports whether the client may see payloads. That is not so if its access depends on a
-// JWT for the key that has expired. Such JWTs usually last for minutes, so the subscription must
-// outlive them, but only the backend knows whether it would issue another.
+// It also reports whether the client may see payloads. The client may not if its access depends on
+// a JWT for the key, and that JWT has expired. Such JWTs usually last only minutes, so the
+// subscription must outlive them. But only the backend knows whether it would issue a new JWT, so
+// the notification is then sent without the payload.
 func (s *Service) checkGrant(ctx context.Context, key string, g *grant) (maySeePayload bool, err error) {
 	if g.User != "" && s.cfg.Revoked(g.User, g.IssuedAt) {
 		return false, auth.ErrRevoked
@@ -102,7 +104,8 @@ func (s *Service) checkGrant(ctx context.Context, key string, g *grant) (maySeeP
 
 var errTokenGone = fmt.Errorf("%w: it was revoked or has expired", message.ErrToken)
 
-// checkRegisteredToken does not renew the token, because the client is not using it.
+// checkRegisteredToken returns an error unless the token with the given hash is still valid for
+// key. It does not renew the token, because the client is not using it.
 func (s *Service) checkRegisteredToken(ctx context.Context, key string, hash []byte) error {
 	if len(hash) != 32 {
 		return errTokenGone

@@ -10,14 +10,15 @@ import (
 	"time"
 )
 
-// health decides whether a push service is failing. A service is failing from a failed request
-// until it accepts one, or until no request is repeated any more.
+// health tracks whether a push service is failing. A service counts as failing from a failed
+// request until it accepts a request, or until so much time has passed that no retry can still be
+// pending.
 type health struct {
 	service pushService
 	log     *slog.Logger
 
 	mu       sync.Mutex
-	failures int // consecutive requests that have failed or were refused
+	failures int // number of consecutive requests that have failed or were refused
 	cause    error
 	until    time.Time // when the failure is forgotten
 }
@@ -30,11 +31,13 @@ const (
 	retryMargin = time.Minute
 )
 
-// note records an answer. The parameter "backoff" is the least wait before a failed request is
-// repeated.
+// note records the result of a request. The parameter "backoff" is the minimum wait before a failed
+// request is repeated.
 func (h *health) note(a answer, backoff time.Duration) {
 	if dns, ok := errors.AsType[*net.DNSError](a.err); ok && dns.IsNotFound && h.service.isWildcard() {
-		return // A client may have invented the host.
+		// With a wildcard, a client can register a host that does not exist. That is not a failure
+		// of the service.
+		return
 	}
 	h.mu.Lock()
 	before := h.failures
@@ -54,7 +57,7 @@ func (h *health) note(a answer, backoff time.Duration) {
 	switch {
 	case failures == 0 && before > 0:
 		h.log.Info("a push service accepts notifications again", "failures", before)
-	case failures > 0 && failures&(failures-1) == 0: // Log the first failures, and then ever fewer.
+	case failures > 0 && failures&(failures-1) == 0: // Log only when the count is a power of two.
 		h.log.Warn("a push service has not accepted a notification", "err", a.err, "failures", failures)
 	}
 }

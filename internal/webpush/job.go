@@ -18,7 +18,8 @@ import (
 type job struct {
 	Key          string         `json:"key"`
 	Subscription subscriptionID `json:"subscription"`
-	// The wake-up is for the message First, and covers the later messages up to Last.
+	// The job is about the messages with IDs from First to Last. First is the message that was not
+	// acknowledged in time.
 	First    int64     `json:"first"`
 	Last     int64     `json:"last"`
 	Created  time.Time `json:"created"`
@@ -32,7 +33,7 @@ func (j *job) item(q *queue, due time.Time) store.Item {
 	return store.Item{Set: q.set, Name: fmt.Sprintf("%s %s %d %s", timeName(due), j.Subscription, j.First, j.Key), Value: value, Expires: j.Expires}
 }
 
-// timeName returns a text that sorts as t does.
+// timeName formats t so that the strings sort in the order of their times.
 func timeName(t time.Time) string { return fmt.Sprintf("%012x", t.UnixMilli()) }
 
 // parseTimeName returns when the job with the given name is due, in Unix milliseconds.
@@ -42,12 +43,13 @@ func parseTimeName(name string) int64 {
 	return milli
 }
 
-// Two more items hold what the jobs of a browser must know of each other:
+// The jobs of one browser coordinate through two more items in the store:
 //
-//   - The progress item of a subscription has the version 2×First of its newest job, plus 1 once that
-//     job is done. A job with a lower version is dropped. So a browser gets one notification for a key
-//     after an outage, and a repeated wake-up does not repeat the notification.
-//   - The pause item of a browser exists until the time that its push service has given in Retry-After.
+//   - The progress item of a subscription has the version 2×First of its newest job, plus 1 once
+//     that job is done. A job with a lower version is dropped. So a browser gets one notification
+//     for a key after an outage, and a repeated wake-up does not repeat the notification.
+//   - The pause item of a browser exists until the time that its push service has given in
+//     Retry-After. The browser's jobs wait until then.
 
 func (j *job) stateSet() string { return "webpush:state:" + j.Subscription.owner() }
 
@@ -63,7 +65,8 @@ func (j *job) pauseItem(until time.Time) store.Item {
 	return store.Item{Set: j.stateSet(), Name: j.Subscription.browser(), Version: until.UnixMilli(), Expires: until}
 }
 
-// readState reports whether j is done or replaced. It also returns the end of the pause, if any.
+// readState reports whether j is already done, or was replaced by a newer job. It also returns the
+// time until which the push service has asked to get no requests for this browser, if any.
 func (j *job) readState(ctx context.Context, items store.Items) (isObsolete bool, pausedUntil time.Time, err error) {
 	queued := j.progressItem(false)
 	found, err := items.GetItems(ctx, j.stateSet(), []string{queued.Name, j.Subscription.browser()})
@@ -107,7 +110,9 @@ func (s *Service) enqueue(ctx context.Context, j job, subscriptions []*subscript
 	)
 	for _, sub := range subscriptions {
 		to, err := s.services.parseEndpoint(sub.Endpoint)
-		if err != nil { // The subscription stays, because the setting may have been changed by mistake.
+		// Keep the subscription, because its service may have been removed from webpush.services by
+		// mistake.
+		if err != nil {
 			refused = append(refused, newResult(sub, answer{err: err}))
 			continue
 		}

@@ -32,12 +32,14 @@ func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*noti
 	return &notification{to: to, keys: sub.Keys, key: j.Key, content: encodeContent(&found[0], maySeePayload), expires: found[0].Expires}, nil
 }
 
-// freshness is how long the decision of package wake is trusted, which spares most jobs a read.
+// freshness is how long a new job relies on package wake having found its message unacknowledged.
+// Most jobs run within this time, and so need not read the user's position again.
 const freshness = time.Second
 
 // firstUnacknowledged returns the lowest ID of j that the owner has not acknowledged.
 func (s *Service) firstUnacknowledged(ctx context.Context, j *job, owner message.Holder) (int64, error) {
-	// Package wake decides for all tokens together, so a token must always be checked.
+	// Package wake treats all tokens without a user as one user, so the position of a single token
+	// must always be read.
 	if owner.User != "" && j.Failures == 0 && time.Since(j.Created) < freshness {
 		return j.First, nil
 	}
@@ -49,7 +51,8 @@ func (s *Service) firstUnacknowledged(ctx context.Context, j *job, owner message
 func encodeContent(m *message.Message, withPayload bool) []byte {
 	head := message.AppendKey([]byte(`{"key":`), m.Key)
 	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
-	// A payload shrinks at most by its white space, so a very large one is not worth encoding.
+	// Encoding removes at most the white space of a payload. A payload that is far too large is
+	// unlikely to fit afterwards, so it is not encoded at all.
 	if withPayload && len(m.Payload) < 16*maxNotificationBytes {
 		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
 			return whole

@@ -19,16 +19,18 @@ type queue struct {
 	client  *http.Client
 	added   chan struct{} // capacity 1; signals that this node has added jobs
 	health  health
-	// oldestDue is when the job that waits for a worker was due, in Unix milliseconds, or 0.
+	// oldestDue is the due time, in Unix milliseconds, of the oldest job that waits for a free
+	// worker. It is 0 if no job waits.
 	oldestDue atomic.Int64
 
 	// Only runQueue uses the following fields.
 	active map[string]bool // the names of the jobs in progress
-	ended  chan string     // receives such a name when its worker has ended
+	ended  chan string     // receives the name of a job when its worker has ended
 }
 
 const (
-	// maxActiveJobs is the most jobs of one queue that are in progress. The others wait in the store.
+	// maxActiveJobs limits the jobs of one queue that are in progress. Further jobs wait in the
+	// store.
 	maxActiveJobs = 128
 	// pollInterval is how often the leader looks for jobs that have become due.
 	pollInterval = time.Second
@@ -63,15 +65,16 @@ func (s *Service) runQueue(ctx context.Context, q *queue) {
 	}
 }
 
-// startJobs starts a page of the jobs that are due, beginning at the given name. It waits while all
-// workers are busy. It returns the name at which the next page begins, or "" if there is none.
+// startJobs reads one page of the jobs that are due, beginning at the given item name, and starts a
+// worker for each job. It waits while all workers are busy. It returns the name at which the next
+// page begins, or "" if there is none.
 func (s *Service) startJobs(ctx context.Context, q *queue, from string) (next string) {
 	if !s.cfg.IsLeader() {
 		q.health.reset()
 		return ""
 	}
-	// A name must not leave q.active between the read and the filter below, or a job that has just
-	// ended would be started again.
+	// Remove the ended jobs from q.active only before reading the store. A job that ends during the
+	// read may still be in the result, and q.active must then keep it from being started again.
 	for len(q.ended) > 0 {
 		delete(q.active, <-q.ended)
 	}

@@ -27,7 +27,7 @@ const (
 	keySetPrefix   = "webpush:key:"
 	ownerSetPrefix = "webpush:owner:"
 
-	// maxBrowsers is the most subscriptions that one owner can have for one key. A further one
+	// maxBrowsers limits the subscriptions of one user or token for one key. A further subscription
 	// replaces the oldest, which most likely belongs to a browser that no longer exists.
 	maxBrowsers = 10
 	// pageSize is how many items are read or written in one call of the store.

@@ -25,7 +25,8 @@ const (
 	maxResponseBytes = 16 << 10
 	// maxRetryAfter is the longest wait that a push service can ask for.
 	maxRetryAfter = 24 * time.Hour
-	// connectTimeout ends attempts to connect, which net/http continues after their request has ended.
+	// connectTimeout limits an attempt to connect. The request's timeout is not enough, because
+	// net/http keeps connecting after the request has ended.
 	connectTimeout = 30 * time.Second
 )
 
@@ -54,7 +55,7 @@ type notification struct {
 	keys    browserKeys
 	key     string
 	content []byte
-	expires time.Time // of the message
+	expires time.Time // when the message expires
 }
 
 // topic returns the Topic header, with which a push service replaces an older notification of the
@@ -62,7 +63,8 @@ type notification struct {
 func (n *notification) topic() string {
 	mac := hmac.New(sha256.New, n.keys.Auth)
 	mac.Write([]byte("topic " + n.key))
-	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:24]) // 32 characters: RFC 8030, section 5.4
+	// RFC 8030, section 5.4, allows 32 characters, which encode 24 bytes.
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:24])
 }
 
 // newRequest returns the request for a notification: RFC 8030, section 5.
@@ -100,7 +102,7 @@ func (s *Service) newRequest(ctx context.Context, n *notification) (*http.Reques
 	return r, nil
 }
 
-// outcome says what follows from a request. It is a label of a metric.
+// outcome classifies the result of a request. It is also the value of a label in the metrics.
 type outcome string
 
 const (
@@ -114,7 +116,7 @@ const (
 type answer struct {
 	outcome    outcome
 	status     int           // 0 if there was no response
-	retryAfter time.Duration // 0 if the response does not say
+	retryAfter time.Duration // from the header Retry-After; 0 if there is none
 	err        error         // nil if the request was accepted; never contains the endpoint's path
 }
 
@@ -130,7 +132,9 @@ func post(ctx context.Context, client *http.Client, r *http.Request, timeout tim
 		return answer{outcome: failed, err: withoutURL(err)}
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // The body may repeat the endpoint, so it is not shown.
+	// Discard the body instead of logging it, because it may contain the secret URL of the
+	// endpoint.
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes)
 	status := response.StatusCode
 	a := answer{outcome: outcomeOf(status), status: status, retryAfter: parseRetryAfter(response.Header.Get("Retry-After"))}
 	if a.outcome != accepted {

@@ -73,7 +73,8 @@ func (s *Service) serveRemove(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A client sends its subscription in the body. Do not remove all subscriptions instead.
+	// The public DELETE route removes only the subscription in its body. A caller that sends a body
+	// here probably expects the same, so refuse instead of removing all subscriptions.
 	if r.ContentLength != 0 {
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path takes no body; select subscriptions with ?id= or ?user="}
 	}
@@ -85,8 +86,9 @@ func (s *Service) serveRemove(r *http.Request) (any, error) {
 	return removed{count}, err
 }
 
-// selectedPrefix returns the beginning of the IDs that the parameter "id" or "user" selects. An
-// empty parameter is an error, because a variable that was not set must not select everything.
+// selectedPrefix returns the prefix of the subscription IDs that the parameter "id" or "user"
+// selects. An empty parameter is an error, because an unset variable in the caller's script must
+// not select all subscriptions.
 func selectedPrefix(q url.Values) (string, error) {
 	switch {
 	case q.Has("id") && (q.Has("user") || len(q.Get("id")) != subscriptionIDBytes):

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Authorizer returns the pass of the client that sent r, or an error unless that client may
-// subscribe to key.
+// Authorizer returns the verified token of the client that sent r, or an error unless that client
+// may subscribe to key.
 type Authorizer func(r *http.Request, key string) (message.VerifiedToken, error)
 
 // PublicRoutes returns the routes of the public listeners.
@@ -42,8 +42,8 @@ func (s *Service) serveKey(r *http.Request) (any, error) {
 // maxRequestBytes is the size of the largest body that a client may send.
 const maxRequestBytes = 16 << 10
 
-// forClient returns a handler that checks the client's credential and reads the body. It calls
-// serve with a subscription that has no keys yet.
+// forClient returns a handler that reads the body and checks the client's credential. The handler
+// then calls serve with a subscription whose encryption keys are not set yet.
 func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *subscription, *pushSubscription) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if !s.IsOn() {
@@ -52,7 +52,8 @@ func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *sub
 		if _, err := web.ParseQuery(r, "token"); err != nil {
 			return nil, err
 		}
-		// The body comes first, so that a client cannot delay it until its credential is revoked.
+		// Read the body before checking the credential. Otherwise a client could pass the check,
+		// delay the body, and register after its credential has been revoked.
 		body, err := readPushSubscription(r)
 		if err != nil {
 			return nil, err

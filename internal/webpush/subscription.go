@@ -22,10 +22,11 @@ type subscription struct {
 	Keys     browserKeys `json:"keys"`
 	Grant    grant       `json:"grant"`
 
-	// The following fields come from the other parts of the store's item.
+	// The following fields are not in the JSON. They come from the set, name, version and expiry of
+	// the store's item.
 	key     string
 	id      subscriptionID
-	renewed int64 // in Unix milliseconds
+	renewed int64 // when the browser last registered, in Unix milliseconds
 	expires time.Time
 }
 
@@ -96,8 +97,9 @@ func (p *pushSubscription) browserKeys() (browserKeys, error) {
 	return keys, nil
 }
 
-// decodeBase64 returns nil if text is invalid. It accepts both alphabets and padding, because some
-// pages encode the result of getKey themselves.
+// decodeBase64 decodes text, or returns nil if it is invalid. It accepts the standard and the URL
+// alphabet, with or without padding, because some web pages encode the result of
+// PushSubscription.getKey themselves.
 func decodeBase64(text string) []byte {
 	b, err := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(text, "=")))
 	if err != nil {

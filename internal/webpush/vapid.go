@@ -44,8 +44,9 @@ type vapidToken struct {
 }
 
 const (
-	// Apple asks senders not to sign a new token more than once an hour. The lifetime may be at most
-	// 24 hours. The margins on both sides tolerate a clock that is wrong.
+	// A signed token is used for tokenReuse, and is valid for tokenLifetime. Apple asks senders not
+	// to sign a new token more than once an hour, and the lifetime may be at most 24 hours. Both
+	// values keep a margin, in case a clock is wrong.
 	tokenReuse    = 3 * time.Hour
 	tokenLifetime = 12 * time.Hour
 	// maxTokens limits the cache of tokens, which is emptied when it is full.
@@ -83,7 +84,8 @@ func (k *vapidKey) authorization(origin, contact string, now time.Time) (string,
 		clear(k.tokens)
 	}
 	header := "vapid t=" + token + ", k=" + k.public
-	k.tokens[origin] = vapidToken{header, now.Round(0)} // The token expires by the wall clock.
+	// Round(0) drops the monotonic clock reading, because the token expires by the wall clock.
+	k.tokens[origin] = vapidToken{header, now.Round(0)}
 	return header, nil
 }
 

@@ -74,7 +74,7 @@ type Service struct {
 	registry registry
 	services pushServices
 	queues   map[string]*queue // by name of the push service; empty while Web Push is off
-	readers  chan struct{}     // holds a value for each message that is being read
+	readers  chan struct{}     // semaphore that limits the concurrent reads of messages to maxReaders
 	stats    stats
 }
 

@@ -19,15 +19,15 @@ const (
 	// The wait after a failure doubles from minBackoff to maxBackoff.
 	minBackoff = time.Second
 	maxBackoff = 5 * time.Minute
-	// restAfterFailure keeps a worker busy after a failure. It limits a push service that is down to
-	// maxActiveJobs requests a second, however many jobs are due.
+	// restAfterFailure is how long a worker pauses after a failure. A push service that is down
+	// therefore gets at most maxActiveJobs requests a second, however many jobs are due.
 	restAfterFailure = time.Second
 	// restAfterStoreError delays the next attempt of a job that could not be removed from its queue.
 	restAfterStoreError = 10 * time.Second
 )
 
-// work makes one attempt of the job in an item, and then removes the item. It returns how long the
-// worker should rest.
+// work makes one attempt to send the job in the given item, and then removes the item. A retry is
+// stored as a new item. It returns how long the worker should pause.
 func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.Duration) {
 	var j job
 	var next []store.Item
@@ -39,7 +39,8 @@ func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.
 	// A node that is stopping completes these writes, so that the notification is not sent again.
 	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	if len(next) > 0 { // A full store refuses writes, but must not keep a job from ending.
+	// Skip an empty write: a full store would refuse it, and the job could then never be removed.
+	if len(next) > 0 {
 		if err := s.cfg.Store.PutItems(writeCtx, next); err != nil {
 			s.noteError(ctx, err)
 			return restAfterStoreError
@@ -96,8 +97,8 @@ func (s *Service) attempt(ctx context.Context, q *queue, j *job) []store.Item {
 // maxHookTime is the highest value of the setting hooks.timeout.
 const maxHookTime = time.Minute
 
-// handleUnsent handles an error that has kept the node from sending a request. It returns what
-// attempt does.
+// handleUnsent handles an error that has kept the node from sending a request. It returns the items
+// for a retry, or nil if the job has ended.
 func (s *Service) handleUnsent(ctx context.Context, q *queue, j *job, sub *subscription, cause error) []store.Item {
 	writeCtx, cancel := s.withStoreTimeout(ctx)
 	defer cancel()
@@ -117,7 +118,8 @@ func (s *Service) handleUnsent(ctx context.Context, q *queue, j *job, sub *subsc
 	return j.planRetry(q, 0)
 }
 
-// handleAnswer acts on the answer of a push service. It returns what attempt does.
+// handleAnswer acts on the answer of a push service. It returns the items for a retry, or nil if
+// the job has ended.
 func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subscription, a answer) []store.Item {
 	if a.outcome == failed && ctx.Err() != nil {
 		return j.planRetry(q, 0)
@@ -139,7 +141,7 @@ func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subsc
 	return nil
 }
 
-// backoff returns the least wait after the next failure of j.
+// backoff returns the minimum wait after the next failure of j.
 func (j *job) backoff() time.Duration { return min(minBackoff<<min(j.Failures, 20), maxBackoff) }
 
 // planRetry counts a failure, and returns the items for the next attempt. The parameter
@@ -171,7 +173,8 @@ func (s *subscription) host() string {
 	return strings.ToLower(u.Host)
 }
 
-// addResults records results for operators. A job does not depend on that.
+// addResults records the results of j for operators. A failure to record them does not affect the
+// job.
 func (s *Service) addResults(ctx context.Context, j *job, results ...wake.Result) {
 	s.noteError(ctx, s.cfg.AddResults(ctx, j.Key, j.First, results...))
 }
