@@ -49,7 +49,10 @@ func (p *Protocol) decide(s gateway.Session, action auth.Action, key string) aut
 }
 
 // permission is the backend's answer about a client that wants to read a key without subscribing.
-type permission struct{ err error }
+type permission struct {
+	key string
+	err error
+}
 
 // authorizeRead checks that the client may read the history or the presence of key. If the client
 // may, the result "allowed" is true. Otherwise the other results are those of Protocol.execute. If
@@ -58,6 +61,9 @@ func (p *Protocol) authorizeRead(s gateway.Session, c *client, action auth.Actio
 	var asked *permission
 	if c.extra != nil {
 		asked, c.extra.permission = c.extra.permission, nil
+	}
+	if asked != nil && asked.key != key {
+		asked = nil // The command that asked has ended without the answer, for example after a reload.
 	}
 	switch verdict := p.decide(s, action, key); {
 	case verdict == auth.Allowed:
@@ -73,7 +79,7 @@ func (p *Protocol) authorizeRead(s gateway.Session, c *client, action auth.Actio
 	from.User = userFor(s, s.Proof(key))
 	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		_, err := p.cfg.Hooks.Subscribe(ctx, from, hooks.SubscribeRequest{Key: key})
-		return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{err} }
+		return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, err} }
 	}
 	return false, nil, false
 }
