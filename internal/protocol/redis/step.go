@@ -60,6 +60,7 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 			reply = dst
 		}
 		return reply, func(s gateway.Session) {
+			user := s.User()
 			if then != nil {
 				then(c.Session)
 				p.renewPasses(s, c)
@@ -67,7 +68,9 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 			// The command may have been HELLO with AUTH, which can switch between RESP2 and RESP3.
 			c.updateEncoding(s)
 			p.resetDeadline(s, c)
-			if isCheck && p.hasRevokedSubscription(s, c) {
+			// A ban finds connections by their user. So a client that replaces the token of its user
+			// must not keep the subscriptions that this token has opened.
+			if (isCheck || s.User() != user) && p.hasRevokedSubscription(s, c) {
 				s.Disconnect()
 			}
 		}
@@ -81,8 +84,11 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		then := ask(ctx, from)
 		return dst, func(s gateway.Session) {
+			user := s.User()
 			then(c.Session)
-			p.renewPasses(s, c)
+			if p.renewPasses(s, c); s.User() != user && p.hasRevokedSubscription(s, c) {
+				s.Disconnect()
+			}
 		}
 	}
 }
@@ -102,7 +108,7 @@ func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 }
 
 // hasRevokedSubscription reports whether c subscribes to a key that it may no longer access,
-// because the key's token was revoked.
+// because the key's token was revoked or replaced.
 func (p *Protocol) hasRevokedSubscription(s gateway.Session, c *client) bool {
 	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !p.server.MaySubscribe(c.Session, key) })
 }
