@@ -35,6 +35,22 @@ func (h *httpStream) session(s gateway.Session) string {
 	return base64.RawURLEncoding.EncodeToString(append(b, h.secret[:]...))
 }
 
+// publishesOrCalls reports whether the commands include a publish or an rpc. It ignores what
+// follows a malformed command, because the connection is closed there.
+func (c *client) publishesOrCalls(commands []byte) bool {
+	for len(commands) > 0 {
+		cmd, n, err := c.parseNext(commands)
+		if err != nil {
+			return false
+		}
+		if cmd.Publish != nil || cmd.RPC != nil {
+			return true
+		}
+		commands = commands[n:]
+	}
+	return false
+}
+
 // Stream returns a handler that opens a connection over HTTP. The first command is the body of a
 // POST request, or the cf_connect parameter of a GET request. If the handler returns an error, the
 // caller must send it to the client.
@@ -52,7 +68,11 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 		case r.Header.Get("Content-Type") == "application/octet-stream":
 			c.format, contentType = lineProtobuf, "application/octet-stream"
 		}
-		c.setHeaders(p.cfg.Hooks.Forwarded(r))
+		// A link or an image on any website can cause a GET request with the user's cookies and
+		// without an Origin header. Such a request must not act in the name of the user.
+		if headers := p.cfg.Hooks.Forwarded(r); headers != "" && (r.Method != http.MethodGet || !c.publishesOrCalls(first)) {
+			c.setHeaders(headers)
+		}
 		rand.Read(c.stream.secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)
 		if refusal := (*gateway.Refusal)(nil); errors.As(err, &refusal) {
