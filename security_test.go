@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,9 +63,12 @@ func unsafeComparison(n ast.Node) string {
 	return ""
 }
 
+// notCredentials lists the errors and constants whose names only look like those of credentials.
+var notCredentials = []string{"message.ErrToken", "namespace.Token", "auth.NeedsToken"}
+
 func isCredential(e ast.Expr) bool {
 	name := dottedName(e)
-	return credentialName.MatchString(name[strings.LastIndexByte(name, '.')+1:])
+	return !slices.Contains(notCredentials, name) && credentialName.MatchString(name[strings.LastIndexByte(name, '.')+1:])
 }
 
 // isConstant reports whether an expression is a literal, a function call, nil or none.

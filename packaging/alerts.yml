@@ -154,7 +154,7 @@ groups:
             "gopush top" names the cause. Repair the key file or the identity provider. The node then recovers without a restart.
           manual: docs/jwt.md#change-keys
 
-      - alert: GopushWebPushFails
+      - alert: GopushWebpushFails
         expr: gopush_webpush_failing == 1
         for: 5m
         labels: {severity: warning}

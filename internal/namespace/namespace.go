@@ -1,8 +1,8 @@
 // Package namespace finds the policy of a key: who may use the key, how long its messages are
 // stored, whether presence is kept, and which limits apply.
 //
-// A Namespace sets some parts of the policy for the keys that begin with its prefix. Each part comes
-// from the longest prefix that sets it:
+// A Namespace sets some parts of the policy for the keys that begin with its prefix. Each part
+// comes from the longest prefix that sets it:
 //
 //	"chat:"         subscribe = users, expire = 30d
 //	"chat:typing:"  expire = 0s

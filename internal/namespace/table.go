@@ -62,7 +62,7 @@ func (e *entry) apply(n *Namespace) {
 }
 
 // zeroPolicy is the policy of every key in a nil Table. It is never changed.
-var zeroPolicy Policy
+var zeroPolicy = Policy{}
 
 // For returns the policy of key. It never returns nil, and does not allocate.
 func (t *Table) For(key string) *Policy {

@@ -403,7 +403,7 @@ func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, 
 	n, last := d.countRefusals(found.refused, since, len(found.all) > 1)
 	if how = "it was refused"; last == nil {
 		n, last = d.countRefusals(found.refusedWithoutKey, since, true)
-		if last == nil || last.User == "" {
+		if last == nil || last.User == "" || d.client.user == "" {
 			how = "a client at its address was refused"
 		}
 	}
@@ -432,9 +432,9 @@ func (d *delivery) countRefusals(all []*records.Record, since time.Time, onlySim
 }
 
 // resembles reports whether the attempt r has the address or token of one of the client's
-// connections. If the attempt has a user, only the user counts.
+// connections. If both the attempt and the client have a user, only the user counts.
 func (c *client) resembles(r *records.Record) bool {
-	if r.User != "" {
+	if r.User != "" && c.user != "" {
 		return r.User == c.user
 	}
 	for _, own := range c.connections {
