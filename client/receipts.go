@@ -71,7 +71,8 @@ func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []Devic
 }
 
 // ForgetReceipts removes the positions and the read marker of user in key, and returns their number.
-// Call it when a user leaves a room, so that the user is no longer woken for its messages.
+// It also removes the user's Web Push subscriptions for key. Call it when a user leaves a room, so
+// that the user is no longer woken for its messages.
 func (p *Publisher) ForgetReceipts(ctx context.Context, key, user string) (int, error) {
 	var response struct {
 		Deleted int `json:"deleted"`

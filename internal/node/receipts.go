@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"gopush/internal/config"
@@ -17,6 +18,9 @@ func (n *Node) openReceipts(cfg *config.Config) {
 		},
 		AdmitNew: func() error { return n.quota.AdmitGroupWrite() }, // n.quota is opened later
 		Now:      n.faults.now(), Log: partLogger(n.log, "receipts"),
+	}
+	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
+		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
 	}
 	if n.member != nil {
 		rc.Cluster = n.member.cluster

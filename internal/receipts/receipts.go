@@ -55,6 +55,9 @@ type Config struct {
 	HighWater func(key string) int64
 	// AdmitNew returns an error if the store has no room for new positions. It may be nil.
 	AdmitNew func() error
+	// RemoveWebPush removes the Web Push subscriptions that user has for key, or all those of key if
+	// user is empty, and returns their number. Only the handlers of Routes need it.
+	RemoveWebPush func(ctx context.Context, key, user string) (int, error)
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging

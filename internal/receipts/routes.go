@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -58,6 +59,11 @@ type pageJSON struct {
 	Next     string        `json:"next,omitempty"`
 }
 
+type forgottenJSON struct {
+	Deleted        int `json:"deleted"`
+	DeletedWebPush int `json:"deleted_webpush,omitempty"`
+}
+
 func (r *Receipt) status() statusJSON {
 	return statusJSON{message.FormatID(r.Acknowledged), r.Unread, r.MoreUnread}
 }
@@ -83,6 +89,10 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// If a device in the body were overlooked, the request would mark the messages as read.
+	if hasBody(r) {
+		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path takes no body; send the ID and the device as ?id=ID&device=NAME"}
+	}
 	a := Ack{Key: r.PathValue("key")}
 	if a.ID, err = message.ParseWholeID(params.Get("id")); err != nil {
 		return nil, web.BadParameter("id is the ID of the last message that the client has handled: %v", err)
@@ -95,6 +105,15 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_id", Message: err.Error()}
 	}
 	return receipt.status(), err
+}
+
+// hasBody reports whether the body of r is not empty. It may consume a byte of the body.
+func hasBody(r *http.Request) bool {
+	if r.ContentLength >= 0 {
+		return r.ContentLength > 0
+	}
+	_, err := io.ReadFull(r.Body, make([]byte, 1))
+	return !errors.Is(err, io.EOF)
 }
 
 func (h publicHandlers) serveStatus(r *http.Request) (any, error) {
@@ -155,8 +174,13 @@ func (s *Service) serveForget(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	removed, err := s.Forget(r.Context(), r.PathValue("key"), params.Get("user"))
-	return map[string]int{"deleted": removed}, err
+	// A user with a Web Push subscription would still be woken, and would get the key's messages.
+	var response forgottenJSON
+	if response.DeletedWebPush, err = s.cfg.RemoveWebPush(r.Context(), r.PathValue("key"), params.Get("user")); err != nil {
+		return nil, err
+	}
+	response.Deleted, err = s.Forget(r.Context(), r.PathValue("key"), params.Get("user"))
+	return response, err
 }
 
 // parseAdminQuery is like web.ParseQuery, and also checks the parameter "user".

@@ -147,6 +147,20 @@ func (s *Service) RemoveUser(ctx context.Context, user string) error {
 	return nil
 }
 
+// RemoveFromKey removes the subscriptions that user has for key, or all subscriptions of key if user
+// is empty. It returns their number. Their waiting notifications are not sent.
+func (s *Service) RemoveFromKey(ctx context.Context, key, user string) (int, error) {
+	prefix := ""
+	if user != "" {
+		prefix = ownerID(message.Holder{User: user})
+	}
+	count, err := s.registry.removeOfKey(ctx, key, prefix)
+	if err != nil {
+		return count, fmt.Errorf("remove Web Push subscriptions: %w", err)
+	}
+	return count, nil
+}
+
 // withStoreTimeout returns a context for a few calls of the store.
 func (s *Service) withStoreTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, 4*s.cfg.StoreTimeout)
