@@ -40,6 +40,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	case v.err != nil:
 		return c.refuseCredentials(s, v, cmd.Connect.Token, do), true
 	}
+	p.logIgnoredOptions(cmd.Connect.Data, "")
 	if f := c.useConnectData(cmd.Connect.Data, v); f != nil {
 		return &reply{Error: f}, true
 	}

@@ -1,8 +1,10 @@
 package centrifuge
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"strings"
 
 	"gopush/internal/gateway"
@@ -54,6 +56,22 @@ func parseDeviceOptions(data []byte, defaults deviceOptions) (deviceOptions, err
 		return defaults, errAckMode
 	}
 	return o, nil
+}
+
+// logIgnoredOptions logs the members of data that parseDeviceOptions ignores. They may be mistakes,
+// but cannot be refused, because an application may mean them for its hooks. The key is empty for
+// the data of a connect command.
+func (p *Protocol) logIgnoredOptions(data []byte, key string) {
+	if len(data) == 0 || !p.cfg.Log.Enabled(context.Background(), slog.LevelDebug) {
+		return
+	}
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(data, &members) // Data that is not an object has no members.
+	for _, name := range []string{"device", "ack"} {
+		if _, isString := stringOf(members[name]); !isString && members[name] != nil {
+			p.cfg.Log.Debug("a member of the client's data is ignored, because it is not a string", "member", name, "key", key)
+		}
+	}
 }
 
 // stringOf decodes a JSON value if it is a string. Invalid UTF-8 is kept, so that callers can

@@ -1,6 +1,8 @@
 package centrifuge
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
 	"gopush/internal/message"
@@ -23,4 +25,21 @@ func FuzzDeviceData(f *testing.F) {
 			t.Errorf("%q is understood as %+v", data, r)
 		}
 	})
+}
+
+func TestOptionsThatAreNotStringsAreLoggedAndNotRefused(t *testing.T) {
+	t.Parallel()
+	for data, want := range map[string]string{
+		`{"device":7}`: "member=device", `{"device":"a","ack":false}`: "member=ack", `{"device":"a","other":1}`: "", `[1]`: "",
+	} {
+		var log strings.Builder
+		p := &Protocol{cfg: Config{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}}
+		p.logIgnoredOptions([]byte(data), "k")
+		if got := log.String(); !strings.Contains(got, want) || strings.Count(got, "\n") != min(1, len(want)) {
+			t.Errorf("%s is logged as %q, want %q", data, got, want)
+		}
+		if _, err := parseDeviceOptions([]byte(data), deviceOptions{}); err != nil {
+			t.Errorf("%s is refused: %v", data, err)
+		}
+	}
 }

@@ -92,6 +92,7 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	case atSubscriptionLimit(s, do):
 		return ErrLimit
 	}
+	p.logIgnoredOptions(r.Data, key)
 	device, err := parseDeviceOptions(r.Data, c.deviceDefaults())
 	if device.name != "" && device.ack != ackManual && c.keepAlive == noPongs {
 		err = errNoPongs
