@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/why"
+	"gopush/internal/message"
 	"gopush/internal/records"
 	"gopush/internal/wake"
 )
@@ -15,6 +16,9 @@ type Notification struct {
 	Via      string   `json:"via,omitempty"`      // webhook, webpush or events; absent while it is due
 	Receiver string   `json:"receiver,omitempty"` // the host of the push service
 	Users    []string `json:"users,omitempty"`
+	// Message is the ID of the message that has caused the notification. It may differ from the
+	// explained message, which the notification then covers. It is absent while the state is due.
+	Message string `json:"message,omitempty"`
 	// Time is the deadline while the notification is due. Later it is the time of the latest attempt
 	// or, if that is not known, the time at which the deadline was handled.
 	Time   time.Time `json:"time"`
@@ -24,9 +28,13 @@ type Notification struct {
 
 func convertNotifications(source []why.Notification) (all []Notification) {
 	for _, n := range source {
-		all = append(all, Notification{
+		row := Notification{
 			State: string(n.State), Via: n.Via, Receiver: n.Receiver, Users: n.Users, Time: n.Time.UTC(), Status: n.Status, Error: n.Error,
-		})
+		}
+		if n.State != why.Due {
+			row.Message = message.FormatID(n.First)
+		}
+		all = append(all, row)
 	}
 	return all
 }
@@ -70,6 +78,7 @@ func withResult(n why.Notification, r *wake.Result) why.Notification {
 	if n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error; r.Error != "" {
 		n.State = why.Failed
 	}
+	n.IsRetried, n.IsRemoved = r.IsRetried, r.IsRemoved
 	if !r.Time.IsZero() {
 		n.Time = r.Time
 	}

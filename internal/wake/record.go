@@ -77,6 +77,9 @@ type Result struct {
 	Time     time.Time // when the attempt was made; zero if that is not known
 	Status   int       // the HTTP status, or 0 if there was none or it is not known
 	Error    string    // empty if the receiver has accepted the notification
+
+	IsRetried bool `json:",omitempty"` // the notifier has planned another attempt
+	IsRemoved bool `json:",omitempty"` // the notifier has removed the subscription
 }
 
 // AddResults stores the results of notifications about a message. A result replaces an earlier one
@@ -111,19 +114,24 @@ type Report struct {
 const (
 	maxReportRecords = 1024
 	maxReports       = 32
+	maxLaterReports  = 4
 	maxReportResults = 1000
 )
 
 // Reports returns the wake-ups of the last 24 hours that cover messages of key with
 // from <= ID <= to, oldest first. A wake-up covers the IDs from its Message to its Last. If there
-// are many wake-ups, Reports leaves out the oldest. It works on any node.
+// are many wake-ups, Reports leaves out the oldest. They are followed by the first few wake-ups for
+// later messages, because a user who is woken for a message is not woken for earlier ones any more.
+// Reports works on any node.
 func (s *Service) Reports(ctx context.Context, key string, from, to int64) (reports []Report, err error) {
 	records, err := s.listRecords(ctx, key, max(from, 0), maxReportRecords)
 	if err != nil {
 		return nil, fmt.Errorf("read the wake-ups of %q: %w", key, err)
 	}
+	later := slices.DeleteFunc(slices.Clone(records), func(r Record) bool { return r.Message <= to })
+	slices.SortStableFunc(later, func(a, b Record) int { return a.Time.Compare(b.Time) })
 	records = slices.DeleteFunc(records, func(r Record) bool { return r.Message > to || r.Last < from })
-	for _, r := range records[max(0, len(records)-maxReports):] {
+	for _, r := range slices.Concat(records[max(0, len(records)-maxReports):], later[:min(len(later), maxLaterReports)]) {
 		report := Report{Record: r}
 		if report.Results, err = s.readResults(ctx, &r); err == nil {
 			err = s.addWebhookResult(ctx, &report)

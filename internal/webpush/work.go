@@ -128,13 +128,17 @@ func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subsc
 	defer cancel()
 	s.stats.countRequest(q.service, a.outcome)
 	q.health.note(a, j.backoff())
-	s.addResults(writeCtx, j, newResult(sub, a))
+	result := newResult(sub, a)
+	if a.outcome == gone {
+		err := s.registry.removeOfOwner(writeCtx, sub.id.owner(), sub.id.browser())
+		s.noteError(ctx, err)
+		result.IsRemoved = err == nil
+	}
+	s.addResults(writeCtx, j, result)
 	switch a.outcome {
 	case failed:
 		return j.planRetry(q, a.retryAfter)
-	case gone:
-		s.noteError(ctx, s.registry.removeOfOwner(writeCtx, sub.id.owner(), sub.id.browser()))
-	default:
+	case accepted, refused:
 		// If this write fails, a notification may be repeated, but none is lost.
 		s.noteError(ctx, s.cfg.Store.PutItems(writeCtx, []store.Item{j.progressItem(true)}))
 	}
@@ -157,7 +161,7 @@ func (j *job) planRetry(q *queue, retryAfter time.Duration) []store.Item {
 }
 
 func newResult(sub *subscription, a answer) wake.Result {
-	r := wake.Result{Receiver: sub.host(), User: sub.Grant.User, Target: string(sub.id), Time: time.Now(), Status: a.status}
+	r := wake.Result{Receiver: sub.host(), User: sub.Grant.User, Target: string(sub.id), Time: time.Now(), Status: a.status, IsRetried: a.outcome == failed}
 	if a.err != nil {
 		r.Error = a.err.Error()
 	}

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -76,7 +77,12 @@ func (f *Facts) describePush(m *target) string {
 	case m.stored.Expires.Sub(f.Now) > noExpiryThreshold:
 		return "pushed and stored until it is trimmed"
 	}
-	return "pushed and stored for " + formatDuration(m.stored.Expires.Sub(m.pushed).Round(time.Second))
+	// The time in an ID can be a little ahead of the clock, which must not turn 7 days into 6.
+	lifetime := m.stored.Expires.Sub(m.pushed).Round(time.Second)
+	if lifetime >= 10*time.Minute {
+		lifetime = lifetime.Round(time.Minute)
+	}
+	return "pushed and stored for " + formatDuration(lifetime)
 }
 
 // appendClientEvents appends the events of a client, starting with its last connection before the
@@ -98,10 +104,25 @@ func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event 
 			all = append(all, f.connectionRole(m, d, r))
 		}
 		if r == d.received && (d.received == d.sent || d.isReplaced) {
-			return all
+			return f.appendDeviceEvents(all, m, d.client, d.client.connections[i+1:])
 		}
 		if !r.Open && !r.Ended.IsZero() && r != d.received {
 			all = append(all, Event{r.Ended, r.Node, fmt.Sprintf("%s closed: %s", formatAddress(r), findCause(r).event)})
+		}
+	}
+	return all
+}
+
+// appendDeviceEvents appends an event for each device of the client to which the message was sent
+// on one of the given connections.
+func (f *Facts) appendDeviceEvents(all []Event, m *target, c *client, connections []*records.Record) []Event {
+	for _, p := range c.positions {
+		if p.IsReadMarker() {
+			continue
+		}
+		d := f.traceDevice(c, p, m)
+		if r := cmp.Or(d.received, d.sent); slices.Contains(connections, r) {
+			all = append(all, f.connectionRole(m, &d, r))
 		}
 	}
 	return all

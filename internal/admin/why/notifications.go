@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"gopush/internal/message"
 )
 
 // NotificationState says how far a notification has got.
@@ -28,7 +30,9 @@ const (
 
 // Notification tells a receiver that users have not acknowledged a message in time.
 type Notification struct {
-	First, Last int64 // the notification covers the messages with these IDs, and those in between
+	// First is the ID of the message that has caused the notification. The notification also covers
+	// the later messages up to Last, and the earlier ones that its users have not acknowledged.
+	First, Last int64
 	State       NotificationState
 	Via         string    // empty if State is Due
 	Receiver    string    // the host of the push service; empty unless it has been tried
@@ -36,6 +40,8 @@ type Notification struct {
 	Time        time.Time // the deadline, the time of the latest attempt, or else that of the wake-up
 	Status      int       // the HTTP status of the answer, or 0
 	Error       string
+	IsRetried   bool // the node has planned another attempt to reach the push service
+	IsRemoved   bool // the node has removed the Web Push subscription
 }
 
 // maxNotifications is the maximum number of notifications in an answer.
@@ -44,17 +50,12 @@ const maxNotifications = 20
 // findNotifications returns the notifications that concern the message, failed ones first.
 func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notification) {
 	for _, n := range f.Notifications {
-		if m.id < n.First || m.id > n.Last {
-			continue
+		if n.First <= m.id && m.id <= n.Last && n.keepUsers(func(user string) bool { return f.isRecipient(m, user) }) {
+			all = append(all, n)
 		}
-		if f.User != "" {
-			// A notification without users concerns a key that has none, and so any user.
-			if len(n.Users) > 0 && !slices.Contains(n.Users, f.User) {
-				continue
-			}
-			n.Users = slices.DeleteFunc(slices.Clone(n.Users), func(user string) bool { return user != f.User })
-		}
-		all = append(all, n)
+	}
+	if m.stored != nil {
+		all = f.appendLaterNotifications(all, m)
 	}
 	if deadline, ok := f.Deadlines[m.id]; ok && m.stored != nil && f.mayWake(m, found, all) {
 		all = append(all, Notification{State: Due, Time: deadline})
@@ -63,6 +64,58 @@ func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notificat
 		return slices.Index([]NotificationState{Failed, Queued, Due, Accepted, Stored}, n.State)
 	}
 	slices.SortStableFunc(all, func(a, b Notification) int { return cmp.Compare(rank(a), rank(b)) })
+	return all
+}
+
+// isRecipient reports whether the answer is about user, and user can be woken for the message.
+func (f *Facts) isRecipient(m *target, user string) bool {
+	return (f.User == "" || user == f.User) && user != m.sender()
+}
+
+// keepUsers reduces the users of n to the wanted ones, and reports whether n is still of interest.
+// A notification without users concerns a key that has none, and so any user.
+func (n *Notification) keepUsers(isWanted func(user string) bool) bool {
+	if len(n.Users) == 0 {
+		return true
+	}
+	n.Users = slices.DeleteFunc(slices.Clone(n.Users), func(user string) bool { return !isWanted(user) })
+	return len(n.Users) > 0
+}
+
+// appendLaterNotifications appends the notifications for later messages that cover m. For each user,
+// these are the notifications of the first later wake-up, unless the user has acknowledged m or one
+// of the given notifications is for that user.
+func (f *Facts) appendLaterNotifications(all []Notification, m *target) []Notification {
+	if !slices.ContainsFunc(f.Notifications, func(n Notification) bool { return n.First > m.id }) {
+		return all
+	}
+	// coveredBy has, for each user, the ID of the message that has settled m for the user. The user ""
+	// stands for any user, and decides about the notifications without users.
+	coveredBy := make(map[string]int64)
+	cover := func(id int64, users ...string) {
+		coveredBy[""] = cmp.Or(coveredBy[""], id)
+		for _, user := range users {
+			coveredBy[user] = id
+		}
+	}
+	for i := range f.Positions {
+		if p := &f.Positions[i]; p.ID >= m.id && (p.User == "" || p.User != m.sender()) {
+			cover(m.id, p.User)
+		}
+	}
+	for _, n := range all {
+		cover(m.id, n.Users...)
+	}
+	for _, n := range f.Notifications {
+		isOpen := func(user string) bool { return cmp.Or(coveredBy[user], n.First) == n.First }
+		if n.First <= m.id || len(n.Users) == 0 && !isOpen("") {
+			continue
+		}
+		if n.keepUsers(func(user string) bool { return f.isRecipient(m, user) && isOpen(user) }) {
+			cover(n.First, n.Users...)
+			all = append(all, n)
+		}
+	}
 	return all
 }
 
@@ -98,7 +151,7 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 	isNamed := make(map[string]bool)
 	for i := range a.Notifications {
 		n := &a.Notifications[i]
-		text := f.describeNotification(n)
+		text := f.describeNotification(m, n) + n.describeSequel()
 		a.Events = append(a.Events, Event{n.Time, "", "a " + text})
 		if !isNamed[n.Via] {
 			isNamed[n.Via], a.Text = true, a.Text+" A "+text+"."
@@ -112,7 +165,7 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 }
 
 // describeNotification returns a sentence about n, without its article and its full stop.
-func (f *Facts) describeNotification(n *Notification) string {
+func (f *Facts) describeNotification(m *target, n *Notification) string {
 	subject, receiver := "notification", "the webhook"
 	if n.Via == ViaWebPush {
 		subject, receiver = "Web Push notification", cmp.Or(n.Receiver, "the push service")
@@ -121,6 +174,11 @@ func (f *Facts) describeNotification(n *Notification) string {
 		subject += fmt.Sprintf(" for user %q", n.Users[0])
 	} else if len(n.Users) > 1 {
 		subject += " for " + plural(len(n.Users), "user", "users")
+	}
+	if n.State != Due && n.First < m.id {
+		subject += " about the earlier message " + message.FormatID(n.First) + ", which covers this one,"
+	} else if n.First > m.id {
+		subject += " about the later message " + message.FormatID(n.First) + ", which covers this one,"
 	}
 	switch left := n.Time.Sub(f.Now); {
 	case n.State == Due && left > 0:
@@ -139,4 +197,15 @@ func (f *Facts) describeNotification(n *Notification) string {
 		return fmt.Sprintf("%s was sent to %s, which accepted it with status %d", subject, receiver, n.Status)
 	}
 	return subject + " was sent to " + receiver + ", which accepted it"
+}
+
+// describeSequel returns a clause that says what the node does after a failure, or "".
+func (n *Notification) describeSequel() string {
+	switch {
+	case n.IsRemoved:
+		return "; the subscription was removed"
+	case n.IsRetried:
+		return "; the node tries again, unless the message is acknowledged or a newer notification replaces this one"
+	}
+	return ""
 }

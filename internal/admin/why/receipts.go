@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -52,10 +53,8 @@ func (d *delivery) state(m *target) State {
 
 func (d *delivery) receipt(m *target, h message.Holder) Receipt {
 	r := Receipt{Holder: h, State: d.state(m)}
-	if d.readMarker != nil {
-		r.Time = d.readMarker.Time
-	} else if d.proof != nil {
-		r.Time = d.proof.Time
+	if p := cmp.Or(d.readMarker, d.proof); p != nil && !p.Time.IsZero() {
+		r.Time = maxTime(p.Time, m.pushed) // The time in an ID can be ahead of the clocks.
 	}
 	return r
 }
@@ -63,19 +62,23 @@ func (d *delivery) receipt(m *target, h message.Holder) Receipt {
 // deviceReceipts returns a receipt for each device of the client.
 func (f *Facts) deviceReceipts(c *client, m *target) (all []Receipt) {
 	for _, p := range c.positions {
-		if p.IsReadMarker() {
-			continue
+		if !p.IsReadMarker() {
+			d := f.traceDevice(c, p, m)
+			all = append(all, d.receipt(m, p.Holder))
 		}
-		device := client{owner: c.owner, positions: []*Position{p}}
-		for _, r := range c.connections {
-			if r.Device == p.Device {
-				device.addConnection(r, false)
-			}
-		}
-		d := f.traceClient(&device, m)
-		all = append(all, d.receipt(m, p.Holder))
 	}
 	return all
+}
+
+// traceDevice follows the message through the connections of the client's device with position p.
+func (f *Facts) traceDevice(c *client, p *Position, m *target) delivery {
+	device := client{owner: c.owner, positions: []*Position{p}}
+	for _, r := range c.connections {
+		if r.Device == p.Device {
+			device.addConnection(r, false)
+		}
+	}
+	return f.traceClient(&device, m)
 }
 
 // listReceipts returns the receipts of the users and tokens, beginning with those that have not

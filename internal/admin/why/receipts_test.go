@@ -111,7 +111,7 @@ func TestExplainWithPositions(t *testing.T) {
 func TestExplainNotifications(t *testing.T) {
 	t.Parallel()
 	sent := func(state why.NotificationState, via string, status int) []why.Notification {
-		return []why.Notification{{First: m0, Last: m1, State: state, Via: via, Receiver: "push.example", Users: []string{"bob"}, Status: status, Error: "timeout"}}
+		return []why.Notification{{First: m1, Last: m1, State: state, Via: via, Receiver: "push.example", Users: []string{"bob"}, Status: status, Error: "timeout"}}
 	}
 	for name, test := range map[string]struct {
 		position      int64
@@ -133,6 +133,64 @@ func TestExplainNotifications(t *testing.T) {
 		}
 		if a := f.Explain(m1); !strings.Contains(a.Text, test.want) || len(a.Notifications) != min(1, len(test.want)) {
 			t.Errorf("%s: the notifications are %+v, want %q:\n%s", name, a.Notifications, test.want, a.Text)
+		}
+	}
+}
+
+func TestExplainNotificationsOfOtherMessages(t *testing.T) {
+	t.Parallel()
+	type sent = []why.Notification
+	wake := func(first, last int64, users ...string) why.Notification {
+		return why.Notification{First: first, Last: last, State: why.Accepted, Via: why.ViaWebhook, Users: users}
+	}
+	earlier, later := "about the earlier message "+message.FormatID(m0), "about the later message "+message.FormatID(m2)
+	for name, test := range map[string]struct {
+		notifications sent
+		want          string // empty if the answer must have no notification
+	}{
+		"earlier":         {sent{wake(m0, m1, "bob")}, `for user "bob" ` + earlier + ", which covers this one, was sent"},
+		"ended before":    {sent{wake(m0, m0, "bob")}, ""},
+		"later":           {sent{wake(m2, m2, "bob", "carol"), wake(m2+4, m2+4, "bob")}, `for user "bob" ` + later},
+		"its own":         {sent{wake(m1, m1, "bob"), wake(m2, m2, "bob")}, `for user "bob" was sent`},
+		"acknowledged":    {sent{wake(m2, m2, "carol")}, ""},
+		"only its sender": {sent{wake(m0, m1, "dave"), wake(m2, m2, "dave")}, ""},
+	} {
+		f := why.Facts{
+			Now: afterNoon(time.Hour), Stored: storedMessages(m0, m1, m2), Last: m2, Notifications: test.notifications,
+			Positions: []why.Position{position("bob", "phone", 0), position("carol", "phone", m1)},
+		}
+		f.Stored[1].Sender = "dave"
+		if a := f.Explain(m1); !strings.Contains(a.Text, test.want) || len(a.Notifications) != min(1, len(test.want)) {
+			t.Errorf("%s: the notifications are %+v, want %q:\n%s", name, a.Notifications, test.want, a.Text)
+		}
+	}
+}
+
+func TestExplainListsEachDevice(t *testing.T) {
+	t.Parallel()
+	f := why.Facts{Now: afterNoon(time.Hour), Stored: storedMessages(m1), Last: m1}
+	for _, device := range []string{"a", "b", "c"} {
+		f.Records = append(f.Records, onDevice(tab("bob", -time.Minute, m1), device))
+		f.Positions = append(f.Positions, position("bob", device, m1))
+	}
+	if got := describe(f.Explain(m1)); strings.Count(got, `sent to user "bob"`) != 3 {
+		t.Errorf("the answer does not have one line for each of 3 devices:\n%s", got)
+	}
+}
+
+func TestExplainMessageWhoseIDIsAheadOfTheClock(t *testing.T) {
+	t.Parallel()
+	pushed, p := message.IDTime(m1), position("bob", "phone", m1)
+	p.Time = pushed.Add(-time.Second)
+	stored := []why.Message{{ID: m1, Expires: pushed.Add(7*24*time.Hour - 2*time.Second)}}
+	f := why.Facts{Now: afterNoon(time.Hour), Stored: stored, Last: m1, Positions: []why.Position{p}}
+	a := f.Explain(m1)
+	if !strings.Contains(describe(a), "stored for 7 days") {
+		t.Errorf("the answer lacks the lifetime of 7 days:\n%s", describe(a))
+	}
+	for _, r := range a.Receipts {
+		if !r.Time.Equal(pushed) {
+			t.Errorf("the time of the receipt %+v is not that of the push, %v", r, pushed)
 		}
 	}
 }
