@@ -142,7 +142,7 @@ func (b *benchPositionsCmd) Run(ctx context.Context, app *kong.Kong) error {
 type benchDeadlinesCmd struct {
 	benchFlags
 	Keys int           `short:"k" default:"100000" help:"Number of keys, each with one deadline."`
-	Lead time.Duration `default:"15s" help:"Time from the first measured push until the deadlines. If the pushes take longer, the deadlines are spread over more than a second."`
+	Lead time.Duration `default:"40s" help:"Time from the first measured push until the deadlines. If the pushes take longer, the deadlines are spread over more than a second, and the CPU times of the pushes include the work for events."`
 }
 
 // Help returns the text that is printed after the command's description.
