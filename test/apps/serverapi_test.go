@@ -121,7 +121,6 @@ func TestServerAPIDropsRepeatsAndOldVersions(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
 	stream := testkit.OpenStream(t, n.Public[0], "/v1/sub/k")
-	stream.ReadStart()
 	publish := func(data int, more string) string {
 		return testkit.DoHTTP(t, "POST", n.AdminURL("/api/publish"), fmt.Sprintf(`{"channel":"k","data":%d,%s}`, data, more)).Body
 	}
