@@ -112,7 +112,8 @@ func (a *acknowledger) send(ctx context.Context) error {
 	}
 	_, err := a.post(ctx, last.id)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == "bad_id" {
-		// The message was unstored, and the nodes that knew of it have stopped.
+		// The server does not know the ID: the message was not stored, and the nodes that knew of
+		// it have stopped. Acknowledge the previous stored message instead.
 		_, err = a.post(ctx, last.prev)
 	}
 	if err == nil || isRefusal(err) {

@@ -37,7 +37,8 @@ func (r *ackRoute) call(ctx context.Context, a *address, method string, query ur
 	u.RawQuery = query.Encode()
 	err = r.caller.call(ctx, request{method: method, url: u, contentType: "application/json"}, &p)
 	if failure, ok := errors.AsType[*url.Error](err); ok {
-		return p, fmt.Errorf("%s: %w", a.host, failure.Err) // The URL contains the token.
+		// Leave out the URL, because it contains the token.
+		return p, fmt.Errorf("%s: %w", a.host, failure.Err)
 	}
 	refusal, ok := errors.AsType[*Error](err)
 	switch {

@@ -13,7 +13,8 @@ import (
 // Position says up to which message a device has acknowledged a key, or a user has read it.
 type Position struct {
 	Acknowledged string `json:"acknowledged"` // the ID of that message, or "0-0" if there is none
-	// Unread is the number of stored messages after that one, except those that the user has sent.
+	// Unread is the number of stored messages after the acknowledged one, except those that the
+	// user has sent.
 	Unread int `json:"unread"`
 	// MoreUnread means that the server has stopped counting, so Unread is only a lower bound.
 	MoreUnread bool `json:"more_unread"`
@@ -70,9 +71,9 @@ func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []Devic
 	}
 }
 
-// ForgetReceipts removes the positions and the read marker of user in key, and returns their number.
-// It also removes the user's Web Push subscriptions for key. Call it when a user leaves a room, so
-// that the user is no longer woken for its messages.
+// ForgetReceipts removes the positions and the read marker of user in key, and returns how many it
+// has removed. It also removes the user's Web Push subscriptions for key. Call it when a user
+// leaves a room, so that the user is no longer woken for its messages.
 func (p *Publisher) ForgetReceipts(ctx context.Context, key, user string) (int, error) {
 	var response struct {
 		Deleted int `json:"deleted"`

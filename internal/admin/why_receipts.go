@@ -36,8 +36,8 @@ func convertReceipts(source []why.Receipt) (all []Receipt) {
 // maxPositions is the maximum number of saved positions that are read for one answer.
 const maxPositions = 5 * receipts.MaxPageSize
 
-// addPositions adds the saved positions of the key to f. If user is not empty, it adds only those of
-// that user.
+// addPositions adds the saved positions of the key to f. If user is not empty, it adds only the
+// positions of that user.
 func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string) error {
 	q := receipts.Query{Key: f.Key, User: user, SkipUnread: true}
 	for {

@@ -22,8 +22,8 @@ type Request struct {
 	Action     Action
 	Key        string
 	User       string        // empty for an anonymous client
-	Proof      message.Proof // what the client has shown for Key
-	Centrifuge bool          // the client speaks the Centrifuge protocol, so the setting rules applies
+	Proof      message.Proof // the kind of credential that the client has for Key
+	Centrifuge bool          // the client uses the Centrifuge protocol, so the setting "rules" applies
 }
 
 // Verdict is the decision about a Request.
@@ -62,8 +62,8 @@ type Access struct {
 	// such as "room#1", so the marker "#" is ignored in keys for which no class is set.
 	HasUsers bool
 	Sealed   string // a key that no client may use, whatever its token says; may be empty
-	// PersonalPrefix precedes a user's ID in the user's personal key. It is empty if there are no such
-	// keys. A personal key is reserved for its user, and for clients with a token for it.
+	// PersonalPrefix precedes a user's ID in the user's personal key. It is empty if there are no
+	// personal keys. Such a key is reserved for its user, and for clients with a token for it.
 	PersonalPrefix string
 }
 
@@ -94,9 +94,9 @@ func (a *Access) Decide(r Request) Verdict {
 	return Allowed
 }
 
-// holdsKey reports whether the client belongs to the class namespace.Token. A subscriber that the
-// backend has admitted gets the other rights of that class too, so that they can be limited to
-// subscribers.
+// holdsKey reports whether the client belongs to the class namespace.Token. A client that the
+// backend's hook has admitted as a subscriber also belongs to that class, for all actions except
+// Subscribe. This lets a namespace limit such an action to the key's subscribers.
 func (r Request) holdsKey() bool {
 	return r.Proof == message.TokenProof || r.Proof == message.BackendProof && r.Action != Subscribe
 }
@@ -124,14 +124,14 @@ func (a *Access) IsDefault(key string) bool {
 	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && !a.isPersonal(key)
 }
 
-// AcceptsRegistered reports whether registered tokens without a user have any use for key. With
-// auth = none, they have only if the key is personal or a namespace sets a class for it.
+// AcceptsRegistered reports whether a registered token that names no user can grant any access to
+// key. With auth = none, that is so only if the key is personal or a namespace sets a class for it.
 func (a *Access) AcceptsRegistered(key string) bool {
 	return !a.OpenByDefault || a.isPersonal(key) || a.Namespaces.For(key).Access != namespace.Access{}
 }
 
-// Class returns the class of clients that may perform the action of r on its key, apart from
-// markers. The result is never namespace.Unset.
+// Class returns the class of clients that may perform the action of r on its key, ignoring the
+// markers "$" and "#" in the key. The result is never namespace.Unset.
 func (a *Access) Class(r Request) namespace.Class {
 	grant, _ := a.grantFor(r)
 	return grant.Class

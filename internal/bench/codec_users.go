@@ -13,7 +13,8 @@ import (
 const (
 	// jwtSecret signs the tokens of users. The servers listen only on loopback.
 	jwtSecret = "not secret: nobody else is here"
-	// roomPrefix begins the keys of subscribers with a user. In tools/centrifuge, it turns presence on.
+	// roomPrefix is the prefix of the keys that subscribers with a user subscribe to. The server in
+	// tools/centrifuge turns presence on for these keys.
 	roomPrefix = "room:"
 )
 

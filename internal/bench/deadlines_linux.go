@@ -44,7 +44,8 @@ func (cfg *DeadlinesConfig) run(ctx context.Context, s subject) (run FigureRun, 
 	if err != nil {
 		return run, err
 	}
-	// If the pushes took longer than the lead, the last ones had a deadline of one second.
+	// If the pushes took longer than cfg.Lead, the last ones had a wake_after of one second, so the
+	// deadlines are spread over a longer time.
 	spread := max(time.Second, time.Second-time.Until(d.due))
 	t.clock.sleepUntil(ctx, t.clock.now()+time.Until(d.due)-time.Second/2)
 	run, err = d.measureEvents(ctx)

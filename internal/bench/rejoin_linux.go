@@ -52,7 +52,7 @@ func (cfg *RejoinConfig) run(ctx context.Context, s subject) (run FigureRun, err
 	peak, peakErr := t.server.peakRSS()
 	all, err := t.pushToEachConnection(ctx)
 	run.Tally.add(all.tally)
-	// A member is due its own join and the joins of all later members.
+	// Each member should receive its own join and the joins of all later members.
 	due := cfg.Members * (cfg.Members + 1) / 2
 	run.Figures = append(figures{
 		{"seconds", "s until all are back", "%.2f", latencyOf(storm.subscribed).Max / 1e6},

@@ -12,12 +12,13 @@ import (
 
 // Deadlines keeps the deadlines by which messages must be acknowledged.
 type Deadlines interface {
-	// Delay returns the time until the deadline of p's message, or 0 if it gets none. An error makes
-	// the push fail. Delay must not block.
+	// Delay returns the time until the deadline of p's message, or 0 if the message gets no
+	// deadline. An error makes the push fail. Delay must not block.
 	Delay(p *message.Push) (time.Duration, error)
 	// SaveDeadlines stores deadlines durably. It may reorder the slice.
 	SaveDeadlines(ctx context.Context, deadlines []message.Deadline) error
-	// ToItems returns the items that SaveDeadlines would store, for a caller that stores them itself.
+	// ToItems returns the items that SaveDeadlines would store, for a caller that stores them
+	// itself.
 	ToItems(deadlines []message.Deadline) []store.Item
 }
 
@@ -32,8 +33,9 @@ func (a *appender) setDelay(p *pendingPush) (err error) {
 	return err
 }
 
-// store stores the deadlines before the entries or together with them, and returns a result for each
-// entry. So no crash leaves a message without its deadline. A deadline without a message is harmless.
+// store stores the entries and their deadlines, and returns a result for each entry. The deadlines
+// are stored first or in the same write, so no crash leaves a message without its deadline. A
+// deadline without a message is harmless.
 func (a *appender) store(ctx context.Context, s store.Store, entries []store.Entry, deadlines []message.Deadline) []error {
 	if len(deadlines) == 0 {
 		return s.Append(ctx, entries)
@@ -52,7 +54,8 @@ func (a *appender) store(ctx context.Context, s store.Store, entries []store.Ent
 	return appendExcept(ctx, s, entries, failed, fmt.Errorf("%w: the deadline for wake_after was not saved: %v", store.ErrUnavailable, err))
 }
 
-// appendExcept appends the entries whose keys have not failed. The result of the others is err.
+// appendExcept appends the entries whose keys are not in the set "failed". It returns a result for
+// each entry, which is err for the entries that it has skipped.
 func appendExcept(ctx context.Context, s store.Store, entries []store.Entry, failed map[string]bool, err error) []error {
 	results := slices.Repeat([]error{err}, len(entries))
 	others := slices.DeleteFunc(slices.Clone(entries), func(e store.Entry) bool { return failed[e.Key] })

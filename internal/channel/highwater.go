@@ -1,7 +1,7 @@
 package channel
 
-// HighWater returns an ID that no unstored message of key that this node has emitted is above. If
-// the key has no channel, the result may be the ID of another key's message.
+// HighWater returns an upper bound for the IDs of the unstored messages of key that this node has
+// emitted. If the key has no channel, the result may be the ID of another key's message.
 func (h *Hub) HighWater(key string) int64 {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 // A node that drains leaves the registry first, and disconnects its clients afterwards. The other
 // nodes keep their links to it until it stops, so that they can still ask it about those clients.
 
-// LivePeers returns the sorted names of the other nodes that may have clients: the registered gopush
-// nodes, and those that are still linked although they are not registered. c may be nil, which
-// stands for a single node.
+// LivePeers returns the sorted names of the other nodes that may have clients: the registered
+// gopush nodes, and those that are still linked although they are not registered. c may be nil,
+// which stands for a single node.
 func (c *Cluster) LivePeers() (names []string) {
 	if c == nil {
 		return nil
@@ -49,8 +49,9 @@ func (c *Cluster) withDepartedPeers(peers []link.Peer) []link.Peer {
 	return peers
 }
 
-// forgetIfDeparted stops dialling the named node, whose link is down, if it is no longer registered.
-// If the view is being updated, that update or a later call does so instead.
+// forgetIfDeparted stops dialling the named node, whose link is down, if that node is no longer
+// registered. It does nothing while the view is being updated; that update or a later call then
+// stops the dialling.
 func (c *Cluster) forgetIfDeparted(name string) {
 	if !c.viewMu.TryLock() {
 		return

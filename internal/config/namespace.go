@@ -32,9 +32,9 @@ type Namespace struct {
 // table. A flag or an environment variable has the list as JSON.
 type Namespaces []Namespace
 
-// NamespaceTable returns the policies of all keys. Besides the namespaces, it contains the settings
-// rules and slow_consumers, and the defaults that a namespace can override. The given namespaces are
-// added to it, and override those of c that have the same prefix.
+// NamespaceTable returns the policies of all keys. They come from the namespaces of c, from the
+// settings "rules" and "slow_consumers", and from the defaults that a namespace can override. The
+// namespaces in builtIn are added, and override those of c that have the same prefix.
 func (c *Config) NamespaceTable(builtIn ...namespace.Namespace) *namespace.Table {
 	var all []namespace.Namespace
 	for _, r := range c.Rules {

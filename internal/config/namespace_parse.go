@@ -73,7 +73,8 @@ func decodeObjects(text []byte) (objects []map[string]any, err error) {
 	return objects, nil
 }
 
-// parseNamespace converts the table at the given index of the list. A field that is null is not set.
+// parseNamespace converts the table at the given index of the list of namespaces. A field whose
+// value is null counts as not set.
 func parseNamespace(index int, table map[string]any) (n Namespace, mistakes namespaceMistakes) {
 	label := fmt.Sprintf("namespace number %d", index+1)
 	if prefix, ok := table["prefix"].(string); ok {

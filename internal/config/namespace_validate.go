@@ -65,8 +65,8 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 	return found
 }
 
-// describeEmptyClass returns a warning if n grants a right to a class to which no client can belong,
-// and "" otherwise.
+// describeEmptyClass returns a warning if n grants a right to a class to which no client can
+// belong, and "" otherwise.
 func (c *Config) describeEmptyClass(n *Namespace) string {
 	classes := []string{valueOrZero(n.Subscribe), valueOrZero(n.Publish), valueOrZero(n.History), valueOrZero(n.Presence)}
 	switch {
@@ -79,7 +79,7 @@ func (c *Config) describeEmptyClass(n *Namespace) string {
 	return ""
 }
 
-// isWider reports whether class a admits clients without asking for what class b demands.
+// isWider reports whether class a admits some clients that class b refuses.
 func isWider(a, b namespace.Class) bool {
 	return a != b && b != namespace.Everybody && (a == namespace.Everybody || a == namespace.Users)
 }

@@ -126,8 +126,9 @@ func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 		return
 	}
 	sub := d.track(l, c, s, *j.holder)
-	// The next pong also acknowledges the client's own position, or a gap that the answer reports.
-	// The client can send any ID, so the result is limited to the stored messages of the key.
+	// Let the next pong also acknowledge the ID from which the client has resumed, or the messages
+	// of a gap that the answer reports. The client can send any ID, so the acknowledged ID is
+	// limited to the stored messages of the key.
 	if j.Check && (j.HasGap || !j.Restored && j.After > 0) {
 		d.setSent(l, sub, min(s.seen, j.first.upto))
 	}

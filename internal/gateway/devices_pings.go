@@ -22,8 +22,8 @@ const (
 	// pingTick is the shortest time for which the loop waits for the end of a pause, so that it
 	// handles many connections at once.
 	pingTick = 10 * time.Millisecond
-	// maxUnansweredPings is the number of unanswered pings at which a connection is sent no more for
-	// acknowledgements. The next pong lets them continue.
+	// maxUnansweredPings limits the unanswered pings of a connection. At the limit, the connection
+	// gets no further pings for acknowledgements until its next pong.
 	maxUnansweredPings = 8
 )
 
@@ -31,8 +31,8 @@ const (
 // Join.Pongs. It must call Session.HandlePong for each answer.
 type Pinging interface {
 	Protocol
-	// AppendPing appends a ping to dst. It also returns the number of the connection's pings that have
-	// not been answered, whatever they were sent for, including the new one.
+	// AppendPing appends a ping to dst. It also returns the number of the connection's unanswered
+	// pings, including the new one and those sent for other purposes.
 	AppendPing(s Session, dst []byte) (ping []byte, unanswered int)
 }
 
@@ -113,7 +113,8 @@ func (d *devices) Leave(c *conn, s *subscription) {
 	if pc.subscriptions--; pc.subscriptions == 0 {
 		d.conns, c.isPinged = without(d.conns, c.index), false
 	}
-	// Searching the lists for each subscription would take quadratic time when the connection closes.
+	// Remove ended subscriptions from the lists in batches. Removing each one at once would take
+	// quadratic time when the connection closes.
 	if pc.ended++; pc.ended > pc.subscriptions {
 		pc.changed = slices.DeleteFunc(pc.changed, func(sub *pingedSubscription) bool { return sub.hasEnded })
 		pc.marks = slices.DeleteFunc(pc.marks, func(m pingMark) bool { return m.sub.hasEnded })
@@ -121,8 +122,8 @@ func (d *devices) Leave(c *conn, s *subscription) {
 	}
 }
 
-// Sent is called when the given messages of s have been queued for c, as far as their IDs do not
-// exceed s.seen. The caller must have checked c.isPinged.
+// Sent is called when those of the given messages of s whose IDs are at most s.seen have been
+// queued for c. The caller must have checked c.isPinged.
 func (d *devices) Sent(l *loop, c *conn, s *subscription, messages ...*message.Message) {
 	for _, m := range slices.Backward(messages) {
 		if m.ID <= s.seen && m.Stored() {

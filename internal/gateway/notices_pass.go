@@ -71,9 +71,9 @@ func hasRoomForNotices(l *loop, c *conn) bool {
 	return c.out == nil
 }
 
-// send sends the notices of the current pass to c, apart from the given number of first ones. It
-// returns how many steps of a turn's budget that has taken. The bytes do not count as messages, so
-// they never make c exceed its limits on pending output.
+// send sends the notices of the current pass to c, except for the first few, whose number is the
+// argument "skipped". It returns how many steps of a turn's budget that has taken. The bytes do not
+// count as messages, so they never make c exceed its limits on pending output.
 func (q *noticeQueue) send(l *loop, c *conn, v variant, skipped int) (steps int) {
 	steps = 1 + q.pass.bytes/noticeBytesPerStep
 	if skipped > 0 {

@@ -6,8 +6,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Proof returns what the client has shown for its subscription to key. It returns message.NoProof
-// if the client has not subscribed.
+// Proof returns the kind of credential with which the client has subscribed to key. It returns
+// message.NoProof if the client has not subscribed.
 func (s Session) Proof(key string) message.Proof {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
 		return message.ProofOf(sub.tag)
@@ -51,7 +51,8 @@ func (tc *tokenChecker) endForbidden(l *loop, c *conn, rights Rights) int {
 	var forbidden []string
 	for s := range c.subscriptions() {
 		sub := Subscriber{Key: l.subs.NameOf(s.ref).name, Proof: message.ProofOf(s.tag), Reads: s.kinds&follows != 0}
-		// Without a credential of its own, the subscription would outlive that of the user.
+		// Count the user only if the subscription was made with a credential. Otherwise the
+		// subscription would keep the user's rights after the user's credential has ended.
 		if s.tag != 0 {
 			sub.User = Session{l, c}.User()
 		}

@@ -22,8 +22,9 @@ type ConnectRequest struct {
 
 // Connected is the result of the connect hook.
 type Connected struct {
-	// Connection describes the client as a connection token would. Its IssuedAt is the time of the
-	// call, so a revocation that happens during the call applies. It has no Signer.
+	// Connection has the same information about the client as a connection token would have. Its
+	// IssuedAt is the time at which the hook was called, so that revoking the user during the call
+	// also revokes this connection. Its Signer is not set, because no token was signed.
 	auth.Connection
 	// Data is passed on to the client. Like the data in the results of all hooks, it is compact
 	// JSON, unless the backend sent other bytes in base64.

@@ -19,7 +19,7 @@ type Holder struct {
 // IsReadMarker reports whether h stands for the read marker, which belongs to no device.
 func (h Holder) IsReadMarker() bool { return h.Device == "" }
 
-// DefaultDevice is the device as which a client acknowledges if it has not named one, but its
+// DefaultDevice is the device name that is used for a client that has named no device, but whose
 // acknowledgements are needed to cancel wake-ups.
 const DefaultDevice = "default"
 

@@ -29,8 +29,8 @@ func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	return a
 }
 
-// endForbidden ends the subscriptions that the current namespaces do not allow.
-// Package centrifuge checks its own clients, because the setting rules applies to them too.
+// endForbidden ends the subscriptions that the current namespaces do not allow. Package centrifuge
+// checks its own clients, because the setting "rules" applies to them too.
 func (n *Node) endForbidden(ctx context.Context) {
 	if ended := n.gateway.EndForbidden(ctx, n.centrifuge, n.access.guard.Rights); ended > 0 {
 		n.log.Info("subscriptions ended that the namespaces no longer allow", "subscriptions", ended)

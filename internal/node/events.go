@@ -112,8 +112,9 @@ type clusterNodes struct {
 func (c clusterNodes) Self() string   { return c.name }
 func (c clusterNodes) IsLeader() bool { return c.cluster.Owns(events.Key) }
 
-// Leader fails while the cluster has old nodes. They neither report their clients nor protect the
-// key of the events.
+// Leader returns the name of the node that orders the events. It fails while the cluster has nodes
+// of an older version, because these neither report their clients nor restrict access to
+// events.Key.
 func (c clusterNodes) Leader() (string, error) {
 	name := c.cluster.OrderingNode(events.Key)
 	if name == "" {

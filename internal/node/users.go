@@ -30,8 +30,8 @@ func (n *Node) withUsers(gc gateway.Config) gateway.Config {
 	return gc
 }
 
-// connectUsers completes n.users once the gateway exists, and lets read markers reach the connections
-// of their users.
+// connectUsers completes n.users once the gateway exists. It also makes the gateway notify a user's
+// connections when the user's read marker moves.
 func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
 	n.receipts.OnRead(n.gateway.NotifyRead)

@@ -44,8 +44,9 @@ func readHolds(ctx context.Context, items store.Items) ([]hold, error) {
 	return holds, nil
 }
 
-// holdWriter stores the holds of this node. A node has at most one hold for each cause: the start
-// of the process, a drain, and a roster that has reached its memory limit.
+// holdWriter stores this node's holds, the periods in which departures cause no events. A node has
+// at most one hold for each of three causes: the process has started, the node drains, or its list
+// of users and keys (the roster) has reached its memory limit.
 type holdWriter struct {
 	cfg          Config
 	started      time.Time

@@ -30,13 +30,15 @@ type record struct {
 	isAppended bool
 }
 
-// The record of a departure expires after departureLifetime. The next event of that name then needs
-// a new starting value for record.number, which is derived from the clock:
+// The record of a departure expires after departureLifetime. If that user or key arrives again
+// later, its previous record.number is lost, so the new number is derived from the clock. There are
+// two requirements:
 //
-//   - Two nodes that both act as the leader must choose the same value. So the value changes only
-//     once in each numberPeriod.
-//   - The value must exceed all earlier numbers of the name, or event IDs would repeat. So a record
-//     lives longer than a period, and a period has more numbers than a name can use.
+//   - Two nodes that both act as the leader must choose the same number. So the starting number
+//     changes only once in each numberPeriod.
+//   - The number must exceed all earlier numbers of that user or key, or event IDs would repeat. So
+//     a record is kept for longer than one period, and numbersPerPeriod is more than the events
+//     that a user or key can have in one period.
 const (
 	numberPeriod      = 10 * time.Minute
 	numbersPerPeriod  = 1 << 20

@@ -79,9 +79,10 @@ func (r *registry) loadOwned(ctx context.Context, at slot) (map[message.Holder]r
 	return owned, err
 }
 
-// appendItems appends the item for a position to dst. For a user, it also appends the entry in the
-// user's list of keys. That entry lives longer by checkPeriod, because for that long the position
-// may be updated without it.
+// appendItems appends the store item for a position to dst. If the position belongs to a user, it
+// also appends the item that lists the key among that user's keys. This second item expires
+// checkPeriod later, because the position may be renewed for that long without renewing the second
+// item.
 func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.Time) []store.Item {
 	expires := now.Add(r.cfg.Limits().Keep)
 	if user := at.holder.User; user != "" {

@@ -58,9 +58,10 @@ type Items interface {
 	// GetItems returns one result for each name, in order. The result is nil for an absent item.
 	GetItems(ctx context.Context, set string, names []string) ([]*Item, error)
 
-	// ListItems returns the first limit items of set with from <= Name < to, in the byte order of
-	// their names. An empty to means no upper bound, and a limit of 0 means no limit. Fewer than limit
-	// items mean that there are no more. The next page begins at [NameAfter] the last name.
+	// ListItems returns the items of set with from <= Name < to, in the byte order of their names,
+	// up to the given limit. If the argument "to" is empty, there is no upper bound, and a limit of
+	// 0 means no limit. A result with fewer items than the limit is the last page. To get the next
+	// page, pass [NameAfter] of the last name as "from".
 	ListItems(ctx context.Context, set, from, to string, limit int) ([]Item, error)
 
 	// DeleteItems deletes each item, unless the stored item has a higher Version; see [AnyVersion].

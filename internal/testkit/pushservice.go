@@ -30,8 +30,9 @@ import (
 // PushContact is the value of webpush.contact in PushService.Flags.
 const PushContact = "mailto:ops@example.com"
 
-// PushService is a mock of a browser's push service (RFC 8030), which listens on loopback. It checks
-// the VAPID token of each request and decrypts the body, and fails the test if either is invalid.
+// PushService is a mock of a browser's push service (RFC 8030), which listens on loopback. It
+// checks the VAPID token of each request and decrypts the body, and fails the test if either is
+// invalid.
 type PushService struct {
 	Host   string // HOST:PORT, for the setting webpush.services
 	CAFile string // for the setting webpush.tls_ca
@@ -43,8 +44,8 @@ type PushService struct {
 	total    int                     // requests to any path
 }
 
-// StartPushService starts a push service whose certificate is signed by the given authority. If that
-// is nil, the service has an authority of its own.
+// StartPushService starts a push service whose certificate is signed by ca. If ca is nil, the
+// service gets a certificate authority of its own.
 func StartPushService(t *testing.T, ca *Authority) *PushService {
 	t.Helper()
 	if ca == nil {

@@ -72,12 +72,14 @@ func (s *Service) recordIfOnline(user string) {
 // early.
 func (s *Service) announceLeft(ctx context.Context, users []string) {
 	for _, list := range splitUsers(users) {
-		// A node that does not answer corrects the items in its next call of renewOnlineUsers.
+		// The answers are ignored. A node that misses this query saves its users as online again in
+		// its next call of renewOnlineUsers.
 		s.inquire(ctx, leftTopic, list, func([]string) error { return nil })
 	}
 }
 
-// answerLeft handles the announceLeft of another node.
+// answerLeft handles the query in which another node lists the users that it has saved as offline
+// (see announceLeft). It records as online those users who are still connected to this node.
 func (s *Service) answerLeft(_ context.Context, query string) ([]string, error) {
 	for user := range strings.SplitSeq(query, userSeparator) {
 		s.recordIfOnline(user)

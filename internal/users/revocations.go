@@ -70,8 +70,8 @@ type revocations struct {
 	cfg      *Config
 	failures failures
 
-	// These fields hold when the last successful sync began, and the last one that read all
-	// revocations. They are owned by the caller of sync.
+	// synced is the start time of the last successful call of sync, and fullySynced is that of the
+	// last call that read all revocations. Only the goroutine that calls sync uses these fields.
 	synced, fullySynced time.Time
 
 	mu     sync.RWMutex

@@ -14,8 +14,8 @@ import (
 	"gopush/internal/store"
 )
 
-// maxItemDeadlines is the most deadlines in one item. They fit even if all keys are of the maximum
-// length.
+// maxItemDeadlines is the maximum number of deadlines in one store item. That many fit into an item
+// even if all their keys have the maximum length.
 const maxItemDeadlines = 512
 
 // SaveDeadlines stores the deadlines of messages that are about to be appended. Their delays begin
@@ -46,16 +46,17 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 	return items
 }
 
-// deadlineItem returns an item with the given deadlines. The argument "misses" says how often their
-// messages were not found.
+// deadlineItem returns a store item that holds the given deadlines and is due at the given time.
+// The argument "misses" says how often the leader has already looked for their messages without
+// finding them.
 func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store.Item {
 	name := timePrefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
 	return store.Item{Set: deadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 
-// deadlineFormat is the first byte of the value of an item with deadlines. The second byte is the
-// number of misses. Then each deadline has its message ID in 8 bytes, its delay in milliseconds as
-// a varint, the length of its key in one byte, and the key.
+// deadlineFormat is the first byte of the value of a store item with deadlines. The second byte
+// says how often their messages were not found. The deadlines follow, each as its message ID in 8
+// bytes, its delay in milliseconds as a varint, the length of its key in one byte, and the key.
 const deadlineFormat = 1
 
 var errMalformed = errors.New("malformed or unknown format")

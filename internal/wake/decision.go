@@ -12,35 +12,40 @@ import (
 	"gopush/internal/receipts"
 )
 
-// A decision says whom to wake for the due deadlines of one key. In it, the user "" stands for the
-// clients without a user, and for the backend if the key has no user that could be woken.
+// A decision says which users to wake for the due deadlines of one key. The empty user ID stands
+// for the clients without a user. It is also used if the key has no user that could be woken, so
+// that the backend still gets an event.
 type decision struct {
 	wakeUps []*wakeUp
 	missing []dueDeadline // the deadlines whose messages were not found
 
-	// reached has, for each user, the ID up to which the user has acknowledged or has been woken.
-	reached     map[string]int64
-	named       []string        // two users of the key other than "", or all if there are fewer
+	// reached maps each user to the highest message ID for which that user needs no wake-up,
+	// because the user has acknowledged the message or has already been woken for it.
+	reached map[string]int64
+	// up to two non-empty user IDs of the key; enough to tell whether it has a user besides the
+	// sender
+	named       []string
 	subscribers map[string]bool // the users that the notifier can reach
 	earlier     []Record
 }
 
-// A wakeUp is a Record with what is needed to act on it.
+// A wakeUp is a Record together with the data that its event and its notifications need.
 type wakeUp struct {
 	Record
 	isRepeat    bool // the record is already stored
 	details     details
-	expires     time.Time // of the message
+	expires     time.Time // when the message expires
 	subscribers []string  // the users of the record that the notifier can reach
 }
 
-// decide fills d. The deadlines belong to one key, and are sorted by ID.
+// decide determines the wake-ups for the given deadlines, and stores them in d. The deadlines must
+// belong to one key and be sorted by message ID.
 func (d *decision) decide(ctx context.Context, s *Service, deadlines []dueDeadline, positions []receipts.UserPosition) error {
 	key, highest := deadlines[0].Key, deadlines[len(deadlines)-1].ID
 	if err := d.load(ctx, s, deadlines[0].Deadline, positions); err != nil {
 		return err
 	}
-	var behind []string // the users that some of the deadlines may concern
+	var behind []string // the users who have not reached the last deadline's message
 	for user, id := range d.reached {
 		if id < highest && user != "" {
 			behind = append(behind, user)
@@ -53,11 +58,13 @@ func (d *decision) decide(ctx context.Context, s *Service, deadlines []dueDeadli
 		}
 		behind = slices.DeleteFunc(behind, func(user string) bool { return d.reached[user] >= highest })
 	}
-	d.reached, d.subscribers, d.earlier = nil, nil, nil // A page keeps many decisions.
+	// Free the memory, because many decisions are kept at once.
+	d.reached, d.subscribers, d.earlier = nil, nil, nil
 	return nil
 }
 
-// load reads the users of a key, and the wake-ups that may cover its first due message.
+// load reads the users of a key, and the stored wake-up records that may cover the message of the
+// key's first due deadline or a later message.
 func (d *decision) load(ctx context.Context, s *Service, first message.Deadline, positions []receipts.UserPosition) (err error) {
 	d.reached = make(map[string]int64, len(positions))
 	for _, p := range positions {
@@ -103,8 +110,8 @@ func (d *decision) cover(r *Record) {
 	}
 }
 
-// decideOne adds the wake-ups for one message. The sorted list "behind" has all named users that
-// may need one.
+// decideOne adds the wake-ups for the message of one deadline to d. The sorted list "behind" has
+// all non-empty user IDs that may need a wake-up.
 func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, behind []string) error {
 	repeats, users := d.recordsOf(due.ID), d.usersBefore(due.ID, behind)
 	if len(users) == 0 && len(repeats) == 0 {
@@ -115,7 +122,8 @@ func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, b
 		return err
 	}
 	for _, r := range repeats {
-		// The record covers later messages, so it counts even if its message was deleted since.
+		// Repeat the stored wake-up even if its message has been deleted since, because the wake-up
+		// also covers later messages.
 		d.add(r, cmp.Or(m, &message.Message{Expires: r.Time.Add(Retention)}), true)
 	}
 	if m == nil {
@@ -155,7 +163,8 @@ func (d *decision) recordsOf(id int64) (records []Record) {
 	return records
 }
 
-// usersBefore returns the sorted users that have not reached a message, including its sender.
+// usersBefore returns, sorted, the users who have neither acknowledged the message with the given
+// ID nor been woken for it. The result may include the sender of the message.
 func (d *decision) usersBefore(id int64, behind []string) (users []string) {
 	if d.reached[""] < id && (len(d.named) < 2 || d.subscribers[""]) {
 		users = append(users, "")
@@ -189,8 +198,8 @@ func senderOf(m *message.Message) string {
 // when the deadline is handled, so all leaders agree on it.
 func coverBound(d message.Deadline) int64 { return d.ID + int64(d.Delay/message.IDTick) }
 
-// readMessage returns the message of a deadline, or nil if it is not stored. It also returns the ID
-// of the last message that a wake-up for it covers.
+// readMessage returns the message of a deadline, or nil if that message is not stored. It also
+// returns the ID of the last stored message that a wake-up for this deadline covers.
 func (s *Service) readMessage(ctx context.Context, d message.Deadline) (m *message.Message, last int64, err error) {
 	found, err := s.cfg.Store.Range(ctx, d.Key, d.ID, coverBound(d), false, 2, 0)
 	if err != nil || len(found) == 0 || found[0].ID != d.ID {
@@ -206,8 +215,9 @@ func (s *Service) readMessage(ctx context.Context, d message.Deadline) (m *messa
 	return &found[0], newest[0].ID, nil
 }
 
-// A record ends with the user that takes it to one of these limits. An event then usually stays
-// below the 100 kB that web frameworks often accept by default, and always below events.MaxBytes.
+// Users are added to a record until their number or the total length of their IDs reaches one of
+// these limits. The record's event then usually stays below the 100 kB that web frameworks often
+// accept by default, and always below events.MaxBytes.
 const (
 	maxRecordUsers = 1000
 	maxRecordBytes = 32 << 10

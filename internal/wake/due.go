@@ -8,12 +8,14 @@ import (
 	"gopush/internal/message"
 )
 
-// maxSearchedItems is the most items that Due reads from each of its starting points.
+// maxSearchedItems is the maximum number of store items that Due reads in each of its two searches:
+// from the front of the queue, and from the time at which it expects the deadlines.
 const maxSearchedItems = 2000
 
-// Due returns the deadlines that are still to be handled for the messages of key with
-// from <= ID <= to, by message ID. Deadlines are ordered by time and not by key, so on a busy node
-// Due may miss one, above all if its push has set its own wake_after.
+// Due returns the times of the unhandled deadlines of the messages of key with from <= ID <= to,
+// indexed by message ID. The store orders deadlines by time and not by key, and Due searches only
+// some of them. So on a busy node it may miss a deadline, especially if the push has set its own
+// wake_after.
 func (s *Service) Due(ctx context.Context, key string, from, to int64) (map[int64]time.Time, error) {
 	if !s.hasReceiver() {
 		return nil, nil
@@ -26,7 +28,8 @@ func (s *Service) Due(ctx context.Context, key string, from, to int64) (map[int6
 			return nil, fmt.Errorf("read deadlines: %w", err)
 		}
 		for i := range items {
-			misses, deadlines, _ := decodeDeadlines(items[i].Value) // The leader reports a malformed item.
+			// A malformed item is skipped here; the leader logs it.
+			misses, deadlines, _ := decodeDeadlines(items[i].Value)
 			for _, d := range deadlines {
 				if misses == 0 && d.Key == key && from <= d.ID && d.ID <= to {
 					due[d.ID] = dueTime(&items[i])

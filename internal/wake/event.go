@@ -10,11 +10,11 @@ import (
 
 const eventType = "message.unacknowledged"
 
-// maxPayloadBytes is the most of a payload that an event includes. A notification of APNs or FCM
-// has room for 4,096 bytes.
+// maxPayloadBytes is the maximum number of payload bytes that an event includes. For comparison, a
+// mobile notification of Apple (APNs) or Google (FCM) has room for 4,096 bytes.
 const maxPayloadBytes = 2048
 
-// details has the members of an event that describe its message.
+// details holds the JSON fields of an event that describe the unacknowledged message.
 type details struct {
 	Sender  string            `json:"sender,omitempty"`
 	Tags    map[string]string `json:"tags,omitempty"`
@@ -23,7 +23,8 @@ type details struct {
 	Preview string            `json:"preview,omitempty"`
 }
 
-// describe returns the details of m. They do not refer to its payload, which may be large.
+// describe returns the details of m. The result shares no memory with the payload, so that a large
+// payload can be freed.
 func describe(m *message.Message) details {
 	d := details{Sender: senderOf(m), Size: len(m.Payload)}
 	if m.Meta != nil && m.Meta.Size() <= maxPayloadBytes {

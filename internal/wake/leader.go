@@ -15,15 +15,17 @@ import (
 )
 
 const (
-	// maxScanItems is the most items that one scan reads.
+	// maxScanItems is the maximum number of store items that one scan of the deadline queue reads.
 	maxScanItems = 512
-	// A page ends with the item that takes it to pageDeadlines.
+	// Items are added to a page until it has at least pageDeadlines deadlines.
 	pageDeadlines = 8192
-	// The keys of a page are handled in groups, several at a time, so that one group is read while
-	// others are written. A group is small enough that pushes do not wait long for its writes.
+	// The keys of a page are handled in groups of groupKeys keys, up to maxGroups groups at a time,
+	// so that one group is read while others are written. A group is small enough that pushes do
+	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
-	// groupTimeouts is the time for one group, in multiples of store_timeout.
+	// groupTimeouts is the time limit for handling one group of keys, in multiples of
+	// store_timeout.
 	groupTimeouts = 10
 	// maxMisses is how often the leader looks again for a message that it has not found, after 2, 4,
 	// 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow append
@@ -55,7 +57,8 @@ func (s *Service) watchDeadlines(ctx context.Context) {
 	}
 }
 
-// handleDue acts on the first deadlines that are due. It returns the time until the next call.
+// handleDue acts on the oldest deadlines that are due. It returns how long the caller should wait
+// before it calls handleDue again.
 func (s *Service) handleDue(ctx context.Context) (pause time.Duration, err error) {
 	scanCtx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
 	defer cancel()
@@ -80,7 +83,7 @@ func (s *Service) handleDue(ctx context.Context) (pause time.Duration, err error
 	return pause, nil
 }
 
-// A page has deadlines that are handled together.
+// A page is a batch of due deadlines that are handled, and then removed, together.
 type page struct {
 	items []store.Item
 	keys  map[string][]dueDeadline
@@ -91,7 +94,7 @@ type dueDeadline struct {
 	misses int // how often the message was not found
 }
 
-// readPage returns a page of the first items.
+// readPage decodes items from the start of the slice until the page is full, and returns the page.
 func (s *Service) readPage(items []store.Item) *page {
 	p := &page{keys: map[string][]dueDeadline{}}
 	for i, total := 0, 0; i < len(items) && total < pageDeadlines; i++ {
@@ -107,8 +110,8 @@ func (s *Service) readPage(items []store.Item) *page {
 	return p
 }
 
-// handlePage decides about the deadlines of p, stores the outcome, and then removes the deadlines.
-// It is safe to repeat after a failure at any point.
+// handlePage decides which users to wake for the deadlines of p, stores the outcome, and then
+// removes the deadlines. It is safe to repeat after a failure at any point.
 func (s *Service) handlePage(ctx context.Context, p *page) error {
 	groups := slices.Collect(slices.Chunk(slices.Sorted(maps.Keys(p.keys)), groupKeys))
 	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleKeys(ctx, p, groups[i]) }); err != nil {
@@ -122,7 +125,8 @@ func (s *Service) handlePage(ctx context.Context, p *page) error {
 	return nil
 }
 
-// handleKeys decides about some keys of p, and stores the outcome.
+// handleKeys decides which users to wake in the given keys of p. It stores the records and events,
+// queues the notifications, and postpones the deadlines whose messages were not found.
 func (s *Service) handleKeys(ctx context.Context, p *page, keys []string) error {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeouts*s.cfg.StoreTimeout)
 	defer cancel()
@@ -170,7 +174,8 @@ type outcome struct {
 	records       []store.Item
 	notifications []*wakeUp
 	events        []events.Event
-	missing       [maxMisses][]message.Deadline // indexed by the number of earlier misses
+	// deadlines whose messages were not found, indexed by how often that has happened before
+	missing [maxMisses][]message.Deadline
 }
 
 func (o *outcome) add(s *Service, d *decision) {
@@ -192,7 +197,8 @@ func (o *outcome) add(s *Service, d *decision) {
 	}
 }
 
-// postpone returns the items with which the leader looks for missing messages again.
+// postpone returns store items with new, later deadlines for the messages that were not found, so
+// that the leader looks for these messages again.
 func (s *Service) postpone(missing [maxMisses][]message.Deadline) (items []store.Item) {
 	for misses, deadlines := range missing {
 		for part := range slices.Chunk(deadlines, maxItemDeadlines) {

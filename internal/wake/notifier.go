@@ -11,21 +11,26 @@ import (
 // A Notifier wakes users without the backend, for example by Web Push. Its methods are called
 // concurrently. The user "" stands for the clients without a user.
 type Notifier interface {
-	// Users returns the users that have a subscription for key, in any order. They may repeat. Users
-	// is called for every key with a deadline that is due, so it should be one cheap read.
+	// Users returns the users that have a subscription for key, in any order and possibly with
+	// duplicates. It is called for every key with a due deadline, so it should cost only one cheap
+	// read.
 	Users(ctx context.Context, key string) ([]string, error)
 
-	// Notify durably queues notifications about m, of which only Key, ID and Expires are set. They
-	// also cover the later messages up to the ID "last". Notify must not wait for their receivers,
-	// because all deadlines wait for it. It is called again after a failure or a crash. The notifier
-	// adds what the receivers answer with Service.AddResults, under the ID of m.
+	// Notify durably queues notifications about m for the given users. Only the fields Key, ID and
+	// Expires of m are set. The notifications also cover the later messages up to the ID "last".
+	//
+	// Notify must not wait until they are delivered, because that would delay all other deadlines.
+	// It is called again after a failure or a crash. The notifier reports the receivers' answers
+	// with Service.AddResults, passing the ID of m.
 	Notify(ctx context.Context, m *message.Message, last int64, users []string) error
 }
 
-// maxNotifyCalls is the most calls of Notify in progress. Concurrent writes share commits.
+// maxNotifyCalls is the maximum number of concurrent calls of Notify for one group of keys. The
+// calls are concurrent so that the store can commit their writes together.
 const maxNotifyCalls = 128
 
-// notify passes wake-ups that have subscribers to the notifier.
+// notify calls Notifier.Notify for each wake-up, with those of its users that the notifier can
+// reach.
 func (s *Service) notify(ctx context.Context, wakeUps []*wakeUp) error {
 	return parallel.Each(len(wakeUps), maxNotifyCalls, func(i int) error {
 		w := wakeUps[i]

@@ -15,8 +15,8 @@ const deadlineSet = "wake:deadlines"
 // A scanner finds the items that are due. Only the goroutine of Service.Run uses it.
 type scanner struct {
 	items     store.Items
-	start     string    // where a scan begins
-	restarted time.Time // when a scan last began at the front
+	start     string    // the item name at which the next scan begins
+	restarted time.Time // when a scan last began at the front of the queue
 }
 
 const (
@@ -33,7 +33,8 @@ const (
 
 func timePrefix(t time.Time) string { return sortable(t.UnixMilli()) }
 
-// sortable returns 8 bytes that sort as the number n, which must not be negative.
+// sortable encodes n in 8 bytes whose byte order is the order of the numbers. n must not be
+// negative.
 func sortable(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n))) }
 
 // dueTime returns the time at which an item of the queue is due.
@@ -43,8 +44,8 @@ func dueTime(it *store.Item) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(prefix[:])))
 }
 
-// scan returns at most limit of the first items that are due. If there are none, it returns the
-// time until the next scan.
+// scan returns the oldest items that are due, up to the given limit. It also returns how long to
+// wait before the next scan.
 func (q *scanner) scan(ctx context.Context, now time.Time, limit int) (due []store.Item, pause time.Duration, err error) {
 	if time.Since(q.restarted) > restartInterval {
 		q.start, q.restarted = "", time.Now()

@@ -26,7 +26,7 @@ type Record struct {
 	Users   []string `json:"u"`
 	EventID string   `json:"e,omitempty"` // empty if the backend gets no event
 
-	bound int64  // the result of coverBound
+	bound int64  // the highest message ID that the wake-up may cover; see coverBound
 	part  string // distinguishes the records of one message
 }
 
@@ -38,12 +38,13 @@ func setOf(kind, key string) string {
 	return "wake:" + kind + ":" + strconv.Itoa(int(crc32.ChecksumIEEE([]byte(key))%recordSets))
 }
 
-// nameOf returns the beginning of the names of items that belong to a key and a number. A key has
-// no control characters, so the names of one key are adjacent, and are ordered by the number.
+// nameOf returns the prefix of an item name for a key and a message ID n. A key has no control
+// characters, so the names of one key are adjacent in a set, and are ordered by n.
 func nameOf(key string, n int64) string { return key + "\x00" + sortable(n) }
 
-// item returns r as an item. If two leaders record the same wake-up, the store keeps the record
-// that covers fewer messages, because the backend may have got the event of either leader.
+// item returns r as a store item. If two nodes both act as the leader and record the same wake-up,
+// the store keeps the record that covers fewer messages. The backend may have got the event of
+// either node, and only those messages are covered by both events.
 func (r *Record) item() store.Item {
 	value, _ := json.Marshal(r) // A Record can always be encoded.
 	return store.Item{
@@ -52,8 +53,8 @@ func (r *Record) item() store.Item {
 	}
 }
 
-// listRecords returns the first records of key that may cover the message with the given ID or a
-// later message.
+// listRecords returns the records of key that may cover the message with the given ID or a later
+// message. It returns only the first ones, up to the given limit.
 func (s *Service) listRecords(ctx context.Context, key string, id int64, limit int) ([]Record, error) {
 	items, err := s.cfg.Store.ListItems(ctx, setOf("records", key), nameOf(key, id), key+"\x01", limit)
 	var records []Record
@@ -118,11 +119,13 @@ const (
 	maxReportResults = 1000
 )
 
-// Reports returns the wake-ups of the last 24 hours that cover messages of key with
-// from <= ID <= to, oldest first. A wake-up covers the IDs from its Message to its Last. If there
-// are many wake-ups, Reports leaves out the oldest. They are followed by the first few wake-ups for
-// later messages, because a user who is woken for a message is not woken for earlier ones any more.
-// Reports works on any node.
+// Reports returns the wake-ups of the last 24 hours that cover messages of key with from <= ID <=
+// to, oldest first. A wake-up covers the IDs from Record.Message to Record.Last. If there are many
+// wake-ups, Reports leaves out the oldest.
+//
+// The result ends with the first few wake-ups for messages after that range. These matter because a
+// user who has been woken for a later message is no longer woken for earlier ones. Reports works on
+// any node.
 func (s *Service) Reports(ctx context.Context, key string, from, to int64) (reports []Report, err error) {
 	records, err := s.listRecords(ctx, key, max(from, 0), maxReportRecords)
 	if err != nil {

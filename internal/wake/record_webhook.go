@@ -10,8 +10,9 @@ import (
 	"gopush/internal/message"
 )
 
-// addWebhookResult adds to r what the webhook has answered. It derives that from the position of
-// the webhook, so that sending an event needs no write for each wake-up.
+// addWebhookResult adds to r how the webhook has answered the event of the wake-up. The answer is
+// derived from how far the webhook has got in the stream of events, so that no result has to be
+// stored for each wake-up.
 func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	if r.EventID == "" || s.cfg.WebhookProgress == nil || !s.cfg.HasWebhook() {
 		return nil
@@ -27,7 +28,8 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	r.IsEventWaiting = progress.Position < id
 	a := progress.Attempt
 	switch {
-	// A request that fails for earlier events holds this event back, too.
+	// The last request contained this event, or it failed for earlier events and so delays this
+	// event too.
 	case a != nil && (a.After < id && id <= a.Last || r.IsEventWaiting && a.Error != ""):
 		r.Webhook = &Result{Receiver: "webhook", Time: a.Time, Status: a.Status, Error: a.Error}
 	case !r.IsEventWaiting:
@@ -36,15 +38,16 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// findEvent reads at most searchPages pages, with these limits.
+// findEvent reads at most searchPages pages of events. The other two constants limit each page.
 const (
 	searchPages      = 64
 	searchPageEvents = 1024
 	searchPageBytes  = 1 << 20
 )
 
-// findEvent returns the message ID of the event of r, or 0 if it does not find the event. The event
-// was stored soon after the record, but possibly by a node whose clock is a second behind.
+// findEvent returns the message ID under which the event of r is stored in events.Key, or 0 if it
+// does not find the event. The search starts one second before the time of the record, because the
+// event may have been stored by a node whose clock is behind.
 func (s *Service) findEvent(ctx context.Context, r *Record) (int64, error) {
 	prefix := []byte(`{"id":"` + r.EventID + `"`)
 	from := message.IDAt(r.Time.Add(-time.Second))

@@ -8,14 +8,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// overdueAfter is how long a deadline may wait for the leader before that is a problem.
+// overdueAfter is how long a due deadline may remain unhandled before Stats.Err reports an error.
 const overdueAfter = 15 * time.Second
 
 // Stats has the counters and the state of a Service.
 type Stats struct {
 	Deadlines, WakeUps, Failures atomic.Int64
 
-	// waitingSince is when the oldest deadline that is known to wait was due, or nil.
+	// waitingSince is the time at which the oldest unhandled deadline became due. It is nil if no
+	// deadline is known to be due.
 	waitingSince atomic.Pointer[time.Time]
 	failure      atomic.Pointer[error] // the error of the last attempt, or nil
 }
@@ -27,8 +28,9 @@ func (s *Stats) noteIdle() {
 
 func (s *Stats) noteWaiting(d time.Duration) { s.waitingSince.Store(new(time.Now().Add(-d))) }
 
-// noteFailure records a failure. If the deadlines cannot even be read, the node assumes that some
-// are due, unless it has never seen any.
+// noteFailure records a failed attempt to handle deadlines. If the attempt could not even read the
+// deadlines, it is unknown whether any are due. The node then assumes that some are, unless it has
+// never set a deadline or recorded a wake-up.
 func (s *Stats) noteFailure(err error) {
 	s.Failures.Add(1)
 	s.failure.Store(&err)

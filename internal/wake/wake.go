@@ -39,16 +39,20 @@ type Config struct {
 	Store        Store
 	StoreTimeout time.Duration
 	Readers      int // how many keys of a group the service reads from the store at once
-	// Positions is receipts.Service.Highest.
+	// Positions returns, for each key, the users who have a position in it, with the highest ID
+	// that each has acknowledged; see receipts.Service.Highest.
 	Positions  func(ctx context.Context, keys []string) ([][]receipts.UserPosition, error)
 	Namespaces func() *namespace.Table
 	IsLeader   func() bool
-	// RequireNewNodes returns an error while the cluster has nodes that do not know deadlines.
+	// RequireNewNodes returns an error while the cluster has nodes of an older version that does
+	// not support deadlines.
 	RequireNewNodes func() error
 
-	// AppendEvents is events.Log.Append. It is nil if events are off.
+	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are
+	// off.
 	AppendEvents func(ctx context.Context, events ...events.Event) error
-	// WebhookProgress is webhook.Sender.Progress. It is nil if events are off.
+	// WebhookProgress reports how far the webhook has got in the stream of events; see
+	// webhook.Sender.Progress. It is nil if events are off.
 	WebhookProgress func(ctx context.Context) (webhook.Progress, error)
 	HasWebhook      func() bool
 
@@ -70,15 +74,16 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, scanner: scanner{items: cfg.Store}}
 }
 
-// SetNotifier makes the service notify through n, too. It must be called before the node runs.
+// SetNotifier makes the service pass wake-ups to n, in addition to any events for the backend. It
+// must be called before the node runs.
 func (s *Service) SetNotifier(n Notifier) { s.notifier = n }
 
 func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.notifier != nil }
 
 // Delay returns the time within which the message of p must be acknowledged, or 0 if the message
-// gets no deadline. If p asks for a deadline that cannot work, the error wraps
-// message.ErrWakeAfter. The deadline of a namespace never causes an error: it only applies where it
-// can work.
+// gets no deadline. If p itself sets a wake_after that cannot work, the error wraps
+// message.ErrWakeAfter. If the wake_after of the key's namespace cannot work for p, the result is 0
+// and no error.
 func (s *Service) Delay(p *message.Push) (time.Duration, error) {
 	switch {
 	case p.WakeAfter > 0:
@@ -110,7 +115,7 @@ func (s *Service) checkDelay(p *message.Push) error {
 }
 
 // Run acts on deadlines while this node is the leader. It returns when ctx ends, or at once if
-// there is nothing to notify.
+// events are off and there is no Notifier.
 func (s *Service) Run(ctx context.Context) {
 	if s.hasReceiver() {
 		s.watchDeadlines(ctx)

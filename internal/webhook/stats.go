@@ -10,7 +10,9 @@ import (
 // Stats tells operators what the Sender of this node has done.
 type Stats struct {
 	Accepted, Failed atomic.Int64 // numbers of requests, by outcome
-	Events, Losses   atomic.Int64 // delivered events, and how many of them were events.lost
+	// Events counts the delivered events. Losses counts those of the type events.lost, which tell
+	// the backend that it has missed events.
+	Events, Losses atomic.Int64
 
 	failure atomic.Pointer[error] // the error of the last attempt, or nil
 	// oldest is when the oldest waiting event was stored, in Unix milliseconds, or 0.

@@ -42,8 +42,9 @@ func (s *Service) serveKey(r *http.Request) (any, error) {
 // maxRequestBytes is the size of the largest body that a client may send.
 const maxRequestBytes = 16 << 10
 
-// forClient returns a handler that reads the body and checks the client's credential. The handler
-// then calls serve with a subscription whose encryption keys are not set yet.
+// forClient returns a handler that parses the request body, checks the client's credential, and
+// then calls serve. serve gets the subscription to store or remove, which has no encryption keys
+// yet, and the parsed body, which contains those keys.
 func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *subscription, *pushSubscription) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if !s.IsOn() {

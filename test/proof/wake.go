@@ -20,7 +20,8 @@ const (
 	wakeAfter   = 2 * time.Second
 	wakePushers = 2
 
-	// The users of each conversation. The first never acknowledges a message with a deadline.
+	// Each conversation has these two users. The sleeper never acknowledges a message that has a
+	// deadline.
 	sleeper = "sleeper"
 	reader  = "reader"
 )
@@ -29,7 +30,8 @@ const (
 type conversation struct {
 	key    string
 	pushed []int64 // the IDs of the acknowledged pushes with wake_after
-	// readInTime is the ID that the reader has acknowledged before any deadline can have passed, or 0.
+	// readInTime is the ID that the reader has acknowledged before any deadline can have passed. It
+	// is 0 if the reader was not that fast.
 	readInTime int64
 }
 
@@ -99,7 +101,8 @@ func (r *run) acknowledge(ctx context.Context, key, user string, id int64, rng *
 	})
 }
 
-// postWithRetries sends a request to random nodes, and reports whether it succeeded before ctx ended.
+// postWithRetries sends a request to random nodes until it succeeds, and reports whether it did
+// before ctx ended.
 func (r *run) postWithRetries(ctx context.Context, rng *rand.Rand, out any, header http.Header, target func(*Node) string) bool {
 	for nodes := r.cfg.Topology.Nodes; ctx.Err() == nil; sleep(ctx, randomDuration(rng, 300*time.Millisecond)) {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)

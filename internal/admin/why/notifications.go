@@ -34,14 +34,17 @@ type Notification struct {
 	// the later messages up to Last, and the earlier ones that its users have not acknowledged.
 	First, Last int64
 	State       NotificationState
-	Via         string    // empty if State is Due
-	Receiver    string    // the host of the push service; empty unless it has been tried
-	Users       []string  // as in records.Record; clients without a user are not listed
-	Time        time.Time // the deadline, the time of the latest attempt, or else that of the wake-up
-	Status      int       // the HTTP status of the answer, or 0
-	Error       string
-	IsRetried   bool // the node has planned another attempt to reach the push service
-	IsRemoved   bool // the node has removed the Web Push subscription
+	Via         string // ViaWebhook, ViaWebPush or ViaEvents; empty if State is Due
+	Receiver    string // the host of the push service; empty before the first attempt
+	// user IDs in the form of records.UserOf; clients without a user are not listed
+	Users []string
+	// the deadline if State is Due; otherwise the time of the latest attempt or, if that is
+	// unknown, of the wake-up
+	Time      time.Time
+	Status    int // the HTTP status of the answer, or 0
+	Error     string
+	IsRetried bool // the node has planned another attempt to reach the push service
+	IsRemoved bool // the node has removed the Web Push subscription
 }
 
 // maxNotifications is the maximum number of notifications in an answer.
@@ -67,13 +70,15 @@ func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notificat
 	return all
 }
 
-// isRecipient reports whether the answer is about user, and user can be woken for the message.
+// isRecipient reports whether user is among the users that the question is about, and is not the
+// sender of the message. A sender is not woken for its own message.
 func (f *Facts) isRecipient(m *target, user string) bool {
 	return (f.User == "" || user == f.User) && user != m.sender()
 }
 
-// keepUsers reduces the users of n to the wanted ones, and reports whether n is still of interest.
-// A notification without users concerns a key that has none, and so any user.
+// keepUsers removes from n the users for which isWanted is false, and reports whether n is still of
+// interest. A notification that lists no users is for a key without users, and is always of
+// interest.
 func (n *Notification) keepUsers(isWanted func(user string) bool) bool {
 	if len(n.Users) == 0 {
 		return true
@@ -82,15 +87,16 @@ func (n *Notification) keepUsers(isWanted func(user string) bool) bool {
 	return len(n.Users) > 0
 }
 
-// appendLaterNotifications appends the notifications for later messages that cover m. For each user,
-// these are the notifications of the first later wake-up, unless the user has acknowledged m or one
-// of the given notifications is for that user.
+// appendLaterNotifications appends to the list "all" the notifications that later messages have
+// caused and that also cover m. For each user, it takes those of the first later wake-up. It skips
+// a user who has acknowledged m or already has a notification in the list.
 func (f *Facts) appendLaterNotifications(all []Notification, m *target) []Notification {
 	if !slices.ContainsFunc(f.Notifications, func(n Notification) bool { return n.First > m.id }) {
 		return all
 	}
-	// coveredBy has, for each user, the ID of the message that has settled m for the user. The user ""
-	// stands for any user, and decides about the notifications without users.
+	// coveredBy maps each user to the ID of the message whose notification covers m for that user,
+	// or to the ID of m if the user has acknowledged m. The entry "" has the first such ID of any
+	// user, and is used for the notifications that list no users.
 	coveredBy := make(map[string]int64)
 	cover := func(id int64, users ...string) {
 		coveredBy[""] = cmp.Or(coveredBy[""], id)
@@ -144,7 +150,8 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 	return !hasPositions && len(sent) == 0
 }
 
-// addNotifications adds the notifications to a. Its text names one for each way.
+// addNotifications adds the notifications about the message to the answer. The answer's text
+// mentions only the first notification for each value of Notification.Via.
 func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer {
 	all := f.findNotifications(m, found)
 	a.Notifications, a.MoreNotifications = all[:min(len(all), maxNotifications)], len(all) > maxNotifications

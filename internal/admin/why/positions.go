@@ -9,13 +9,13 @@ import (
 )
 
 // Saved positions outlive the connection records, and come from the client application instead of
-// its operating system. They add two kinds of knowledge. A position that has reached a message proves
-// that its holder has the message. A position that is behind shows that its holder belongs to the
-// key, and is expected to get the message, however long ago the holder left.
+// its operating system. They add two kinds of knowledge. A position that has reached a message
+// proves that its holder has the message. A position that is before the message shows that its
+// holder uses the key, and is expected to get the message, however long ago the holder left.
 
 // Position is the highest message ID that a device has acknowledged, or a read marker.
 type Position struct {
-	message.Holder           // the user is given as in records.Record
+	message.Holder           // Holder.User has the form of records.UserOf
 	ID             int64     // 0 if nothing was acknowledged
 	Time           time.Time // when that ID was acknowledged
 }
@@ -27,7 +27,7 @@ func (p *Position) resumes() bool { return !p.IsReadMarker() && p.Device != mess
 // that has positions. The zero value stands for a client that has neither.
 type owner struct {
 	user  string
-	token uint32 // as in records.Record
+	token uint32 // the token's tag, as in records.Record.Token
 }
 
 func (p *Position) owner() owner { return owner{p.User, uint32(p.Token >> 32)} }
@@ -54,9 +54,10 @@ func (f *Facts) isPosition(id int64) bool {
 	return slices.ContainsFunc(f.Positions, func(p Position) bool { return p.ID == id })
 }
 
-// proves reports whether the position alone proves that its holder has the message. A position also
-// passes the messages that were removed before its holder came for them. The default device passes
-// all messages that were pushed while it was offline.
+// proves reports whether the position alone proves that its holder has the message. A position
+// beyond the message is not always proof. The message may have been removed before the holder
+// resumed. Also, the default device does not resume, so it skips all messages that were pushed
+// while it was offline.
 func (f *Facts) proves(p *Position, m *target) bool {
 	return p.ID == m.id || p.ID > m.id && p.Device != message.DefaultDevice && f.wasStoredAt(m, p.Time)
 }
@@ -75,7 +76,8 @@ func (f *Facts) countsByPosition(c *client, m *target) bool {
 
 // tracePositions updates d with what the client's positions prove.
 func (f *Facts) tracePositions(d *delivery, m *target) {
-	// If the client was sent the message and has skipped nothing since, any later position is proof.
+	// If the client was sent the message and has skipped nothing since, any position at or after
+	// the message proves that the message has arrived.
 	wasNotSkipped := d.received != nil || d.sent != nil && d.notRequested == nil && d.returned == nil
 	for _, p := range d.client.positions {
 		if !f.proves(p, m) && (p.ID < m.id || !wasNotSkipped) {

@@ -15,8 +15,8 @@ import (
 // the connections of other clients, they may overlap, because a user can have several tabs and
 // devices. The user has a message once any of them has received it or read it from the history.
 
-// addOwners adds a client for each owner of the given connections, which are sorted oldest first. It
-// also assigns the reads of the history and the positions to all clients.
+// addOwners adds a client for each owner (a user or token) of the given connections, which are
+// sorted oldest first. It also assigns each read of the history and each position to its client.
 func (k *clientSet) addOwners(f *Facts, connections []*records.Record, ownerOf func(*records.Record) owner) {
 	indexOf := make(map[owner]int)
 	clientOf := func(o owner) *client {
@@ -77,8 +77,8 @@ func (k *clientSet) addAnonymousReads(reads []records.Read) {
 	}
 }
 
-// keepRefusalsOf removes the refused attempts that nothing links to the user, who is the only
-// client in k, if there is one.
+// keepRefusalsOf removes the refused connection attempts that neither name the user nor resemble
+// the user's connections. k must have no client other than that user.
 func (k *clientSet) keepRefusalsOf(user string) {
 	isUnrelated := func(r *records.Record) bool {
 		return r.User != user && (len(k.all) == 0 || !k.all[0].resembles(r))
@@ -178,8 +178,8 @@ func (f *Facts) isExcused(c *client, m *target) bool {
 	return left.Reason == "kicked" || left.Reason == "peer_closed" && f.Now.Sub(left.Ended) > reloadWindow
 }
 
-// leftBefore returns the connection with whose end the client went offline before the push. It
-// returns nil if the client was or may have been subscribed at the time of the push.
+// leftBefore returns the client's last connection that ended before m was pushed. It returns nil if
+// the client was or may have been subscribed at the time of the push.
 func (c *client) leftBefore(m *target) (left *records.Record) {
 	for _, r := range c.connections {
 		switch {

@@ -22,8 +22,9 @@ func accessRequest(s gateway.Session, action auth.Action, key string) auth.Reque
 	return r
 }
 
-// userFor returns the user as whom the client acts on a key for which it has shown the given proof.
-// A user that only the token for one key has named does not open other keys.
+// userFor returns the user to assume when checking access to a key for which the client has the
+// given proof. If the connection has its user only from the token for one key, that user gives no
+// access to other keys, and the result for those is "".
 func userFor(s gateway.Session, proof message.Proof) string {
 	if extra := s.State().(*client).extra; extra != nil && extra.hasKeyUser && proof != message.TokenProof {
 		return ""

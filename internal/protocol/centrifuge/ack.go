@@ -39,8 +39,9 @@ type ackResult struct {
 
 var errAckData = errors.New(`the data of gopush.ack is a JSON object with "key", and optionally "id" and "device"`)
 
-// parseAck parses the data of a call. It refuses unknown members and null, because a call whose
-// device was overlooked would mark the messages as read.
+// parseAck parses the data of a call of ackMethod. It refuses unknown JSON fields and null values.
+// Otherwise a misspelled "device" would be ignored, and a call without a device marks the messages
+// as read.
 func parseAck(data []byte, maxKeyBytes int) (r ackRequest, err error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil {

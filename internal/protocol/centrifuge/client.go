@@ -14,7 +14,7 @@ type client struct {
 	format      format
 	isConnected bool // the connect command has succeeded
 	hasTried    bool // the client has sent a connect command
-	pinged      bool // the client has sent no pong since the last ping that keeps it alive
+	pinged      bool // the client has sent no pong since the last keep-alive ping
 	// serverRefreshes means that the client is not told when the connection expires. The server
 	// asks the backend at that time.
 	serverRefreshes bool
@@ -42,17 +42,18 @@ type client struct {
 type extra struct {
 	headers hooks.Headers // of the connection's first request; sent to every hook
 	meta    string        // from the connection token or the connect hook; only hooks see it
-	// hasKeyUser means that the client has connected without a user, and has then sent a token for a
-	// key that names one.
+	// hasKeyUser means that the client has connected without a user, and has then sent a token for
+	// one key that names a user.
 	hasKeyUser bool
 	device     deviceOptions // from the connect command
 
 	// expiries holds, by key, the Unix times that a backend has set for the end of subscriptions. The
 	// gateway handles the expiry of subscription tokens.
-	expiries   map[string]int64
-	publishes  []heldPublish // in order; the publish hook has been called for the first one
-	permission *permission   // like client.checked, but for Protocol.authorizeRead
-	end        *endReason    // the close code and text, if the gateway's reason does not imply them
+	expiries  map[string]int64
+	publishes []heldPublish // in order; the publish hook has been called for the first one
+	// the backend's answer for Protocol.authorizeRead, kept until the command is repeated
+	permission *permission
+	end        *endReason // the close code and text, if the gateway's reason does not imply them
 }
 
 func (c *client) ensureExtra() *extra {

@@ -100,7 +100,8 @@ func (c *client) useConnectData(data []byte, v *credentials) *Error {
 	switch {
 	case err != nil:
 		return ErrBadRequest.because(err)
-	// These subscriptions would fail, and the protocol could not report that later.
+	// Refuse an anonymous client that names a device and gets keys from its credentials. Its
+	// subscriptions to these keys would fail, and the protocol could not report that later.
 	case o.name != "" && v.User == "" && len(v.Channels) > 0:
 		return ErrDenied.because(message.ErrAnonymous)
 	case o != deviceOptions{}:

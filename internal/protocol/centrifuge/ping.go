@@ -26,7 +26,8 @@ const (
 	noPongs // the client is sent pings, and is told not to answer them
 )
 
-// keepAliveFor returns the mode for a client whose connect command is r, and whose credentials are v.
+// keepAliveFor returns the keep-alive mode for a client with the connect command r and the
+// credentials v.
 func (p *Protocol) keepAliveFor(c *client, r *connectRequest, v *credentials) keepAliveMode {
 	switch {
 	case c.format.isFrame():

@@ -24,7 +24,8 @@ func (s *Store) GetItems(ctx context.Context, set string, names []string) ([]*st
 		var name []byte
 		for _, i := range order {
 			name = appendItemKey(name[:0], set, names[i])
-			if !iter.SeekPrefixGE(name) { // The prefix of a pebble key is the whole pebble key.
+			// Pebble treats the whole key as its prefix, so this is an exact match.
+			if !iter.SeekPrefixGE(name) {
 				if err := iter.Error(); err != nil {
 					return err
 				}

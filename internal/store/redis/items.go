@@ -64,9 +64,9 @@ type itemPart struct {
 	bytes int
 }
 
-// splitItems groups the items by set, and splits each group into parts that fit into one call. A
-// call may be repeated after later ones, so items with the same name stay in one part, in their
-// order.
+// splitItems groups the items by set, and splits each group into parts that fit into one script
+// call. A call may be retried after later calls have run. So items with the same name stay in one
+// part, where their order is kept.
 func splitItems(items []store.Item) (parts []itemPart) {
 	sorted := make([]*store.Item, len(items))
 	for i := range items {
@@ -84,7 +84,8 @@ func splitItems(items []store.Item) (parts []itemPart) {
 
 // leadingItemPart returns the first part of the sorted items.
 func leadingItemPart(sorted []*store.Item) itemPart {
-	// Only a name that is repeated very often is split, because Lua limits the arguments of a command.
+	// Items with the same name are split only if there are very many of them, because Lua limits
+	// the number of arguments of a command.
 	const maxWithRepeats = 8 * maxCallItems
 	n, bytes := 0, 0
 	for ; n < min(len(sorted), maxWithRepeats) && sorted[n].Set == sorted[0].Set; n++ {
@@ -152,9 +153,9 @@ func (s *Store) CreateItem(ctx context.Context, it store.Item) (stored store.Ite
 	return stored, created, nil
 }
 
-// findDurableItem returns the stored item with the set and name of it, if the replicas have that
-// item. Otherwise, and after any error, it returns nil. A full Redis refuses scripts that may
-// write, but allows this read.
+// findDurableItem returns the stored item that has the same set and name as the argument, if the
+// replicas have that item. Otherwise, and after any error, it returns nil. A full Redis refuses
+// scripts that may write, but allows this read.
 func (s *Store) findDurableItem(ctx context.Context, it *store.Item) *store.Item {
 	name := s.name(itemKind, it.Set)
 	reply, err := s.readDurable(ctx, name, s.client.B().Hget().Key(name).Field(it.Name).Build())

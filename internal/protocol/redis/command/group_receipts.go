@@ -33,9 +33,10 @@ func (c *call) holderOf(g *groupRef) (h message.Holder, ok bool) {
 	return h, err == nil
 }
 
-// highestAcknowledged returns the highest of the IDs of an XACK, of which the given number were
-// pending. The store does not say which ones, so IDs above the key's last message are left out. The
-// result is 0 if that cannot be done.
+// highestAcknowledged returns the highest ID that an XACK has acknowledged. The argument "pending"
+// says how many of the IDs were pending; the store does not say which ones. If not all were, it
+// ignores the IDs above the key's last message, and returns 0 if it cannot read the ID of that
+// message.
 func (g *groupRef) highestAcknowledged(ctx context.Context, ids []int64, pending int) (highest int64) {
 	if pending == len(ids) {
 		return slices.Max(ids)

@@ -23,7 +23,8 @@ type Guard interface {
 	AskSubscribe(ctx context.Context, from hooks.Caller, key, token string, identity message.VerifiedToken) (message.VerifiedToken, auth.Options, error)
 }
 
-// identityKey is the name under which a keyring holds a connection token. No key is empty.
+// identityKey is the name under which a keyring holds a connection token. It cannot collide with a
+// key, because keys are never empty.
 const identityKey = ""
 
 // maxConcurrentAsks is the number of keys of one command about which the backend is asked at once.
@@ -172,11 +173,11 @@ func (s *Session) applyAnswers(answers []authorizedKey, err error) {
 	}
 }
 
-// isFromBackend reports whether the subscribe hook has opened o.key.
+// isFromBackend reports whether the subscribe hook has granted the access to o.key.
 func (o *authorizedKey) isFromBackend() bool { return o.pass.Proof() == message.BackendProof }
 
-// forgetAnswers removes the keys that the backend has opened. It is called when the connection
-// token ends, because the backend has allowed these keys for the user of that token.
+// forgetAnswers removes the keys to which the subscribe hook has granted access. It is called when
+// the connection token ends, because the backend has allowed these keys for the user of that token.
 func (k *keyring) forgetAnswers() {
 	*k = slices.DeleteFunc(*k, func(o authorizedKey) bool { return o.isFromBackend() })
 }
