@@ -18,7 +18,7 @@ func consoleCluster(t *testing.T, b *browser) {
 
 	p := b.openConsoleTab(t, first.AdminURL("/#/connections"))
 	for _, m := range c.Members {
-		p.await(`[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("client-of-` + m.Name + `") && r.cells[3].innerText === "` + m.Name + `")`)
+		p.await(`[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("client-of-` + m.Name + `") && r.cells[4].innerText === "` + m.Name + `")`)
 	}
 	p.press("/")
 	p.insertText("client-of-n2")

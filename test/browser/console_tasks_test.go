@@ -218,7 +218,7 @@ func consoleKeyboard(t *testing.T, b *browser) {
 	}
 	p.openConsole(console + "/#/key/user-42")
 	seen := map[string]bool{}
-	for range 40 {
+	for presses := 0; presses < 80 && !seen["Copy"]; presses++ { // "Copy" ends the page.
 		p.press("Tab")
 		seen[p.evaluate(`document.activeElement.getAttribute("aria-label") ?? document.activeElement.innerText.split("\n")[0]`)] = true
 	}
