@@ -97,7 +97,12 @@ func summarizeResponses(t *testing.T, addr, stream string) (all []string) {
 		if resp.StatusCode == http.StatusContinue {
 			continue
 		}
-		body, _ := io.ReadAll(resp.Body)
+		// The response to a HEAD request announces a body but has none. Reading it would consume a
+		// part of the next response.
+		var body []byte
+		if next, _ := r.Peek(len("HTTP/1.")); string(next) != "HTTP/1." {
+			body, _ = io.ReadAll(resp.Body)
+		}
 		if resp.StatusCode == http.StatusRequestHeaderFieldsTooLarge {
 			// Headers that are both malformed and too long may get either status.
 			resp.StatusCode, body = http.StatusBadRequest, []byte("400 Bad Request")
