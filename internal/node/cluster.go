@@ -59,6 +59,14 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	return nil
 }
 
+// clusterOrNil returns the node's cluster, or nil on a single node.
+func (n *Node) clusterOrNil() *cluster.Cluster {
+	if n.member == nil {
+		return nil
+	}
+	return n.member.cluster
+}
+
 // describeSelf returns the description of this node for other nodes.
 func describeSelf(cfg *config.Config, bound *sockets) cluster.Node {
 	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: cfg.AdvertiseAdmin, Self: true}

@@ -35,11 +35,7 @@ func (n *Node) openEvents(cfg *config.Config) {
 	if !cfg.HasEvents() {
 		return
 	}
-	var nodes events.Nodes = singleNode(n.name)
-	if n.member != nil {
-		nodes = clusterNodes{n.name, n.member.cluster}
-	}
-	storeTimeout := time.Duration(cfg.StoreTimeout)
+	nodes, storeTimeout := n.eventNodes(), time.Duration(cfg.StoreTimeout)
 	e.log = events.NewLog(n.hub, nodes, &e.logStats)
 	e.occupancy = occupancy.New(occupancy.Config{
 		Nodes: nodes, Events: e.log, Items: n.storage.store, Timeout: 2 * storeTimeout, Stats: &e.occupancyStats, Log: partLogger(n.log, "events"),
@@ -52,6 +48,15 @@ func (n *Node) openEvents(cfg *config.Config) {
 	n.users.Observe(e.occupancy)
 	n.drain.onDisconnecting = e.occupancy.BeginDrain
 	n.tasks = append(n.tasks, e.occupancy.Run, e.webhook.Run)
+}
+
+// eventNodes returns the nodes that share the work on events. Their leader also handles wake-ups
+// and sends Web Push notifications, even while events are off.
+func (n *Node) eventNodes() events.Nodes {
+	if n.member == nil {
+		return singleNode(n.name)
+	}
+	return clusterNodes{n.name, n.member.cluster}
 }
 
 func (s *settings) webhookEndpoint() webhook.Endpoint {

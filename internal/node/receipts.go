@@ -11,7 +11,7 @@ import (
 // openReceipts creates n.receipts. The gateway needs it, so it is opened before the gateway.
 func (n *Node) openReceipts(cfg *config.Config) {
 	rc := receipts.Config{
-		Node: n.name, Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
+		Node: n.name, Cluster: n.clusterOrNil(), Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
 		Limits: func() receipts.Limits {
 			c := n.settings.config()
 			return receipts.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
@@ -21,9 +21,6 @@ func (n *Node) openReceipts(cfg *config.Config) {
 	}
 	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
 		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
-	}
-	if n.member != nil {
-		rc.Cluster = n.member.cluster
 	}
 	n.receipts = receipts.New(rc)
 	n.receipts.RegisterMetrics(n.metrics)

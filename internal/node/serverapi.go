@@ -12,7 +12,7 @@ import (
 func (n *Node) openServerAPI() {
 	instance := rand.Text()
 	cfg := serverapi.Config{
-		Node: n.name, Keys: n.keys, Items: n.storage.store, Gateway: n.gateway, Centrifuge: n.centrifuge,
+		Node: n.name, Cluster: n.clusterOrNil(), Keys: n.keys, Items: n.storage.store, Gateway: n.gateway, Centrifuge: n.centrifuge,
 		Presence: n.presence, Namespaces: n.settings.namespaces,
 		Describe: func() serverapi.NodeInfo {
 			stats := admin.NodeStats(n.hub, n.gateway)
@@ -21,9 +21,6 @@ func (n *Node) openServerAPI() {
 				Users: n.gateway.NumUsers(), Keys: stats.Keys, Subscriptions: stats.Subscriptions,
 			}
 		},
-	}
-	if n.member != nil {
-		cfg.Cluster = n.member.cluster
 	}
 	n.serverAPI = serverapi.New(cfg)
 }

@@ -12,13 +12,10 @@ import (
 // openUsers creates n.users, and reads the revocations of users from the store.
 func (n *Node) openUsers(ctx context.Context, cfg *config.Config) (err error) {
 	uc := users.Config{
-		Node: n.name, Store: n.storage.store, IsShared: n.storage.traits.Shared, StoreTimeout: time.Duration(cfg.StoreTimeout),
+		Node: n.name, Cluster: n.clusterOrNil(), Store: n.storage.store, IsShared: n.storage.traits.Shared, StoreTimeout: time.Duration(cfg.StoreTimeout),
 		RevocationsKeep: func() time.Duration { return time.Duration(n.settings.config().RevocationsKeep) },
 		LastSeenKeep:    func() time.Duration { return time.Duration(n.settings.config().LastSeenKeep) },
 		Now:             n.faults.now(), Log: partLogger(n.log, "users"),
-	}
-	if n.member != nil {
-		uc.Cluster = n.member.cluster
 	}
 	n.users, err = users.Open(ctx, uc)
 	return err

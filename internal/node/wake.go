@@ -3,9 +3,7 @@ package node
 import (
 	"time"
 
-	"gopush/internal/cluster"
 	"gopush/internal/config"
-	"gopush/internal/events"
 	"gopush/internal/wake"
 )
 
@@ -15,13 +13,9 @@ const sharedStoreReaders = 128
 
 // openWake creates n.wake. Call it when n.events and n.receipts exist.
 func (n *Node) openWake(cfg *config.Config) {
-	var c *cluster.Cluster // nil on a single node
-	if n.member != nil {
-		c = n.member.cluster
-	}
 	wc := wake.Config{
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Readers: 1, Positions: n.receipts.Highest,
-		Namespaces: n.settings.namespaces, IsLeader: func() bool { return c == nil || c.Owns(events.Key) }, RequireNewNodes: c.RequireNewNodes,
+		Namespaces: n.settings.namespaces, IsLeader: n.eventNodes().IsLeader, RequireNewNodes: n.clusterOrNil().RequireNewNodes,
 		HasWebhook: func() bool { return n.settings.config().WebhookURL != "" }, Now: n.faults.now(), Log: partLogger(n.log, "wake"),
 	}
 	if n.storage.traits.Shared {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"gopush/internal/config"
-	"gopush/internal/events"
 	"gopush/internal/message"
 	"gopush/internal/receipts"
 	"gopush/internal/webpush"
@@ -24,7 +23,7 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 		Contact: cfg.WebPushContact, PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: roots,
 		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), AdmitWrite: n.quota.AdmitGroupWrite,
-		IsLeader: func() bool { return n.member == nil || n.member.cluster.Owns(events.Key) },
+		IsLeader: n.eventNodes().IsLeader,
 		Guard:    n.access.guard, Revoked: n.users.Revoked, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
 		Log: partLogger(n.log, "webpush"),
 	})
