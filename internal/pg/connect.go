@@ -1,0 +1,145 @@
+package pg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgconn/ctxwatch"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"gopush/internal/store"
+)
+
+const (
+	// oldestVersion is the oldest supported major version of PostgreSQL.
+	oldestVersion = 15
+
+	// connectTimeout is the default of connect_timeout, which applies to each host of the URL.
+	connectTimeout = 5 * time.Second
+
+	// cancelGrace is how long a statement may go on after its context has ended. Interrupting a
+	// statement costs its connection, and most statements end within this time.
+	cancelGrace = 100 * time.Millisecond
+
+	// deadPeerTimeout is how long the server's machine may leave packets unacknowledged before the
+	// connection counts as broken. A machine that loses power does not close its connections.
+	deadPeerTimeout = 10 * time.Second
+)
+
+// CheckURL returns an error if url cannot be used. It reads the certificate files that url names.
+// The error does not contain the password.
+func CheckURL(url string) error {
+	_, err := parseURL(url)
+	return err
+}
+
+func parseURL(url string) (*pgxpool.Config, error) {
+	c, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, describeParseError(err)
+	}
+	return c, nil
+}
+
+// describeParseError returns the reason of err without the URL. The driver quotes the URL, and
+// cannot always find the password in a malformed one.
+func describeParseError(err error) error {
+	if file, ok := errors.AsType[*os.PathError](err); ok {
+		return fmt.Errorf("cannot read a file that the PostgreSQL URL names: %w", file)
+	}
+	if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		bare := *parse
+		bare.ConnString = ""
+		_, reason, _ := strings.Cut(bare.Error(), ": ")
+		if !strings.HasPrefix(reason, "failed to configure TLS") {
+			reason, _, _ = strings.Cut(reason, " (") // the details may quote a part of the URL
+		}
+		return fmt.Errorf("not a valid PostgreSQL URL: %s; the form is postgres://USER:PASSWORD@HOST:5432/DATABASE, with special characters percent-encoded", reason)
+	}
+	return errors.New("not a valid PostgreSQL URL")
+}
+
+func (db *DB) poolConfig() (*pgxpool.Config, error) {
+	c, err := parseURL(db.config.URL)
+	if err != nil {
+		return nil, err
+	}
+	c.MaxConns = int32(db.config.MaxConnections)
+	c.MaxConnLifetimeJitter = c.MaxConnLifetime / 4
+	c.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false } // see acquire
+	c.BeforeConnect = db.beforeConnect
+	c.AfterConnect = db.afterConnect
+
+	conn := c.ConnConfig
+	if !strings.Contains(db.config.URL, "default_query_exec_mode") {
+		// Named prepared statements belong to a session, which a pooler does not keep.
+		conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	}
+	if conn.ValidateConnect == nil {
+		conn.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+	}
+	if conn.ConnectTimeout == 0 {
+		conn.ConnectTimeout = connectTimeout
+	}
+	if conn.RuntimeParams["application_name"] == "" {
+		conn.RuntimeParams["application_name"] = "gopush"
+	}
+	conn.RuntimeParams["client_encoding"] = "UTF8"
+	dialer := &net.Dialer{
+		Timeout:         conn.ConnectTimeout,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deadPeerTimeout / 2, Interval: time.Second, Count: 5},
+		Control:         limitRetransmission,
+	}
+	conn.DialFunc = dialer.DialContext
+	conn.OnNotice = noteCancelledWait
+	conn.BuildContextWatcherHandler = func(c *pgconn.PgConn) ctxwatch.Handler {
+		return &pgconn.DeadlineContextWatcherHandler{Conn: c.Conn(), DeadlineDelay: cancelGrace}
+	}
+	return c, nil
+}
+
+// beforeConnect completes c, which is a copy for one new connection.
+func (db *DB) beforeConnect(_ context.Context, c *pgx.ConnConfig) error {
+	// Parsing again reads the certificate files again, so that renewed certificates are used. While
+	// the files are being replaced, the certificates that Open read stay in use.
+	if fresh, err := parseURL(db.config.URL); err == nil {
+		c.TLSConfig, c.Fallbacks = fresh.ConnConfig.TLSConfig, fresh.ConnConfig.Fallbacks
+	}
+	if db.config.Password != nil {
+		if password := db.config.Password(); password != "" {
+			c.Password = password
+		}
+	}
+	db.hosts.preferLast(&c.Config)
+	return nil
+}
+
+func (db *DB) afterConnect(ctx context.Context, conn *pgx.Conn) error {
+	if err := checkVersion(conn.PgConn().ParameterStatus("server_version")); err != nil {
+		return err
+	}
+	db.hosts.remember(conn.PgConn().Conn())
+	if db.config.OnConnect == nil {
+		return nil
+	}
+	ctx, cancel := db.limit(ctx)
+	defer cancel()
+	return db.config.OnConnect(ctx, conn)
+}
+
+// checkVersion takes a version such as "15.4 (Debian 15.4-1)" or "18beta1".
+func checkVersion(version string) error {
+	digits := strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789"))
+	if major, err := strconv.Atoi(digits); err == nil && major < oldestVersion {
+		return fmt.Errorf("%w: the server is PostgreSQL %s, and gopush needs %d or later", store.ErrIncompatible, version, oldestVersion)
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package pg
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// hosts remembers which of the URL's hosts accepted the last connection. Without it, every new
+// connection after a failover would first wait for the former primary to time out.
+type hosts struct {
+	mu    sync.Mutex
+	names map[string]string // the host name for each IP address of the last connection attempts
+	last  string            // host name and port
+	local net.Addr
+}
+
+// LocalAddr returns the local address of the newest connection, or nil if there has been none.
+func (db *DB) LocalAddr() net.Addr {
+	db.hosts.mu.Lock()
+	defer db.hosts.mu.Unlock()
+	return db.hosts.local
+}
+
+// maxNames bounds hosts.names, which is emptied when it is full.
+const maxNames = 256
+
+// preferLast moves the last good host to the front of c's hosts.
+func (h *hosts) preferLast(c *pgconn.Config) {
+	lookup := c.LookupFunc
+	c.LookupFunc = func(ctx context.Context, name string) ([]string, error) {
+		addresses, err := lookup(ctx, name)
+		h.noteAddresses(name, addresses)
+		return addresses, err
+	}
+
+	h.mu.Lock()
+	last := h.last
+	h.mu.Unlock()
+	rank := func(f *pgconn.FallbackConfig) int {
+		if net.JoinHostPort(f.Host, strconv.Itoa(int(f.Port))) == last {
+			return 0
+		}
+		return 1
+	}
+	// The sort is stable because a host has two entries, with TLS and without, if sslmode is prefer.
+	all := append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
+	slices.SortStableFunc(all, func(a, b *pgconn.FallbackConfig) int { return rank(a) - rank(b) })
+	c.Host, c.Port, c.TLSConfig, c.Fallbacks = all[0].Host, all[0].Port, all[0].TLSConfig, all[1:]
+}
+
+func (h *hosts) noteAddresses(name string, addresses []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.names == nil || len(h.names) >= maxNames {
+		h.names = map[string]string{}
+	}
+	for _, address := range addresses {
+		h.names[address] = name
+	}
+}
+
+// remember records that conn leads to a primary.
+func (h *hosts) remember(conn net.Conn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.local = conn.LocalAddr()
+	if ip, port, err := net.SplitHostPort(conn.RemoteAddr().String()); err == nil {
+		h.last = net.JoinHostPort(h.names[ip], port)
+	}
+}

@@ -1,0 +1,118 @@
+// Package pg connects to PostgreSQL for the store and the outbox. It has the connection pool,
+// decides whether a failed write may have been applied, and migrates the schema.
+//
+// The package keeps no state in a session, so it works behind PgBouncer in transaction mode. A read
+// or a write takes one round trip.
+//
+// All SQL is written with the prefix "gopush." before the names of tables and functions. The
+// package replaces the prefix with the configured schema.
+package pg
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// Defaults for the fields of [Config].
+const (
+	DefaultMaxConnections = 16
+	DefaultTimeout        = 30 * time.Second
+)
+
+// Config describes how to reach a database. Only URL is required.
+type Config struct {
+	// URL is a libpq connection URL or keyword string. It may name several hosts.
+	URL string
+
+	// Password is called for each new connection. A result other than "" replaces the URL's password.
+	Password func() string
+
+	// Schema holds the tables and functions. The default is [DefaultSchema].
+	Schema Schema
+
+	// MaxConnections is the size of the pool.
+	MaxConnections int
+
+	// Timeout limits each call whose context has no deadline.
+	Timeout time.Duration
+
+	// OnConnect is called for each new connection before its first use. If it fails, the connection
+	// is closed, and the waiting call fails with ErrUnavailable. SQL that is sent on conn must go
+	// through [Schema.Expand]. Behind a pooler, the server can change without a new connection.
+	OnConnect func(ctx context.Context, conn *pgx.Conn) error
+}
+
+// DB is a pool of connections to the primary server. It is safe for concurrent use.
+type DB struct {
+	config Config
+	pool   *pgxpool.Pool
+	hosts  *hosts
+}
+
+// Open checks the configuration and returns a pool. It does not connect.
+func Open(c Config) (*DB, error) {
+	c.Schema = cmp.Or(c.Schema, DefaultSchema)
+	c.MaxConnections = cmp.Or(c.MaxConnections, DefaultMaxConnections)
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	if err := c.Schema.Check(); err != nil {
+		return nil, err
+	}
+	db := &DB{config: c, hosts: new(hosts)}
+	poolConfig, err := db.poolConfig()
+	if err != nil {
+		return nil, err
+	}
+	if db.pool, err = pgxpool.NewWithConfig(context.Background(), poolConfig); err != nil {
+		return nil, fmt.Errorf("create the PostgreSQL pool: %w", err)
+	}
+	return db, nil
+}
+
+// Separate returns a second DB for the same database, with its own pool of n connections, for work
+// that must not wait for a busy pool. It does not call OnConnect. The caller closes it.
+func (db *DB) Separate(n int) (*DB, error) {
+	c := db.config
+	c.MaxConnections, c.OnConnect = n, nil
+	return Open(c)
+}
+
+// Close waits for the calls and transactions in progress, and closes all connections.
+func (db *DB) Close() { db.pool.Close() }
+
+// Reset closes all connections. A connection that is in use is closed when its call ends.
+func (db *DB) Reset() { db.pool.Reset() }
+
+// Schema returns the configured schema.
+func (db *DB) Schema() Schema { return db.config.Schema }
+
+// Stats describes the use of a pool.
+type Stats struct {
+	InUse, Idle, Max int           // connections
+	Opened           int64         // attempts to open a connection
+	Waited           time.Duration // total time for which calls have waited for a connection
+}
+
+// Stats returns the current use of the pool.
+func (db *DB) Stats() Stats {
+	s := db.pool.Stat()
+	return Stats{
+		InUse:  int(s.AcquiredConns()),
+		Idle:   int(s.IdleConns()),
+		Max:    int(s.MaxConns()),
+		Opened: s.NewConnsCount(),
+		Waited: s.EmptyAcquireWaitTime(),
+	}
+}
+
+// limit gives ctx the default timeout if it has no deadline.
+func (db *DB) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, db.config.Timeout)
+}
