@@ -5,10 +5,10 @@ import (
 	"syscall"
 )
 
-// killWithParent makes the kernel kill cmd when the test binary exits for any reason.
-func killWithParent(cmd *exec.Cmd) {
+// killWithParent makes the kernel send sig to cmd when the test binary exits for any reason.
+func killWithParent(cmd *exec.Cmd, sig syscall.Signal) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	cmd.SysProcAttr.Pdeathsig = sig
 }

@@ -2,7 +2,10 @@
 
 package server
 
-import "os/exec"
+import (
+	"os/exec"
+	"syscall"
+)
 
 // killWithParent does nothing on this system, so a process outlives a test binary that is killed.
-func killWithParent(*exec.Cmd) {}
+func killWithParent(*exec.Cmd, syscall.Signal) {}

@@ -42,6 +42,10 @@ type Process struct {
 	// Log is the file that the output is appended to. If it is empty, the output stays in memory.
 	Log string
 
+	// isPostgres means that the program has child processes, which Kill, Pause and Resume include,
+	// and that its main process needs SIGQUIT instead of SIGKILL to release its shared memory.
+	isPostgres bool
+
 	output lockedBuffer
 
 	mu   sync.Mutex
@@ -115,6 +119,7 @@ func (p *Process) launch() error {
 	if cmd.Stderr == nil {
 		cmd.Stderr = output
 	}
+	killWithParent(cmd, p.killSignal())
 	r, err := startRun(cmd)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)
@@ -125,7 +130,6 @@ func (p *Process) launch() error {
 
 // startRun starts cmd and a goroutine that waits for it to exit.
 func startRun(cmd *exec.Cmd) (*run, error) {
-	killWithParent(cmd)
 	r := &run{cmd: cmd, exited: make(chan struct{})}
 	started := make(chan error)
 	go func() {
@@ -219,9 +223,20 @@ func (p *Process) Signal(sig os.Signal) error {
 // running.
 func (p *Process) Kill() {
 	if r := p.lastRun(); r != nil {
-		_ = r.cmd.Process.Kill() // An error means that the process has already exited.
+		if p.isPostgres {
+			p.killPostgres()
+		} else {
+			_ = r.cmd.Process.Kill() // An error means that the process has already exited.
+		}
 		<-r.exited
 	}
+}
+
+func (p *Process) killSignal() syscall.Signal {
+	if p.isPostgres {
+		return syscall.SIGQUIT
+	}
+	return syscall.SIGKILL
 }
 
 // Terminate sends SIGTERM and waits until the process has exited or ctx ends. It does not report

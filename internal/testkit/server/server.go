@@ -5,7 +5,9 @@
 //   - Launch runs any command until the test ends, and returns its Process.
 //   - StartRedis, StartEtcd, StartZooKeeper and their variants return a Server. It listens on a
 //     free loopback port, has its own directory, and is killed when the test ends.
-//   - NewRedis, NewEtcd and NewZooKeeper return a Process that is not started yet, for callers that
+//   - StartPostgres does the same for PostgreSQL. SharedPostgres is cheaper, for tests that do not
+//     disturb the server.
+//   - NewRedis, NewEtcd and the like return a Process that is not started yet, for callers that
 //     choose the address and the lifetime themselves.
 package server
 
@@ -19,7 +21,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// Server is a Redis, etcd or ZooKeeper server that belongs to a test.
+// Server is a Redis, PostgreSQL, etcd or ZooKeeper server that belongs to a test.
 type Server struct {
 	Addr string // host:port; stays the same across restarts
 	Dir  string // the directory for its data and its log
