@@ -23,7 +23,7 @@ const (
 	oldestVersion = 15
 
 	// connectTimeout is the default of connect_timeout, which applies to each host of the URL.
-	connectTimeout = 5 * time.Second
+	connectTimeout = 3 * time.Second
 
 	// cancelGrace is how long a statement may go on after its context has ended. Interrupting a
 	// statement costs its connection, and most statements end within this time.
@@ -42,11 +42,25 @@ func CheckURL(url string) error {
 }
 
 func parseURL(url string) (*pgxpool.Config, error) {
+	if hasStrayAt(url) {
+		return nil, errors.New("not a valid PostgreSQL URL: percent-encode the characters @ / ? and # in the user, the password and the parameters, as %40 %2F %3F and %23")
+	}
 	c, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, describeParseError(err)
 	}
 	return c, nil
+}
+
+// hasStrayAt reports whether url has an @ that does not end its user and password. In such a URL, a
+// part of the password could be taken for the host or the database, and errors would show it.
+func hasStrayAt(url string) bool {
+	if !strings.HasPrefix(url, "postgres://") && !strings.HasPrefix(url, "postgresql://") {
+		return false
+	}
+	_, rest, _ := strings.Cut(url, "://")
+	last := strings.LastIndex(rest, "@")
+	return last >= 0 && strings.ContainsAny(rest[:last], "@/?#")
 }
 
 // describeParseError returns the reason of err without the URL. The driver quotes the URL, and
@@ -62,7 +76,7 @@ func describeParseError(err error) error {
 		if !strings.HasPrefix(reason, "failed to configure TLS") {
 			reason, _, _ = strings.Cut(reason, " (") // the details may quote a part of the URL
 		}
-		return fmt.Errorf("not a valid PostgreSQL URL: %s; the form is postgres://USER:PASSWORD@HOST:5432/DATABASE, with special characters percent-encoded", reason)
+		return fmt.Errorf("not a valid PostgreSQL URL: %s; the form is postgres://HOST:5432/DATABASE?user=USER", reason)
 	}
 	return errors.New("not a valid PostgreSQL URL")
 }

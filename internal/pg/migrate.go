@@ -48,7 +48,7 @@ func (db *DB) Migrate(ctx context.Context, parts ...Part) error {
 	for _, part := range parts {
 		format, err := db.format(ctx, part)
 		if err == nil && format < part.Format {
-			if err := db.Write(ctx, nil, db.Schema().migration(part)); err != nil {
+			if err := db.WriteLocal(ctx, nil, db.Schema().migration(part)); err != nil {
 				return fmt.Errorf("create or migrate the %s in the schema %s: %w", part.Name, db.Schema(), err)
 			}
 			format, err = db.format(ctx, part)

@@ -6,64 +6,100 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// Mode says what a transaction may do, and what its commit waits for.
+type Mode int
+
+// All modes but ReadOnly use the level READ COMMITTED, whatever the server's default is.
 const (
-	// The store's locking is correct only at this level, whatever the server's default is.
-	beginSQL = "BEGIN ISOLATION LEVEL READ COMMITTED"
-
-	// durableSQL raises synchronous_commit for one transaction. Only remote_apply is stronger.
-	durableSQL = "SELECT set_config('synchronous_commit', 'on', true) " +
-		"WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
-
-	volatileSQL = "SET LOCAL synchronous_commit = off"
+	// ReadOnly is for statements that change nothing.
+	ReadOnly Mode = iota
+	// Durable waits for the server's disk, and for its synchronous standbys if it has any.
+	Durable
+	// Local waits only for the server's disk. A failover may undo the commit.
+	Local
+	// Volatile waits for nothing. A crash of the server or a failover may undo the commit.
+	Volatile
 )
 
-// Read runs one statement that changes nothing. It calls scan once for each row, so scan must not
-// call Next. scan may be nil. Every error wraps store.ErrUnavailable.
-func (db *DB) Read(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
-	ctx, cancel := db.limit(ctx)
-	defer cancel()
-	conn, err := db.acquire(ctx)
-	if err != nil {
-		return unavailable(err)
+const beginSQL = "BEGIN ISOLATION LEVEL READ COMMITTED"
+
+// commitSetting returns the statement that sets synchronous_commit for one transaction.
+func (m Mode) commitSetting() string {
+	switch m {
+	case Local:
+		return "SET LOCAL synchronous_commit = local"
+	case Volatile:
+		return "SET LOCAL synchronous_commit = off"
 	}
-	rows, _ := conn.Query(ctx, db.Schema().Expand(sql), args...) // rows has the error, too
-	err = scanRows(rows, scan)
-	db.release(conn, err)
-	return unavailable(err)
+	// Only remote_apply is stronger than on, and it is kept.
+	return "SELECT set_config('synchronous_commit', 'on', true) " +
+		"WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
 }
 
-// Write runs one statement in a transaction of its own, at the level READ COMMITTED. If it returns
-// nil, the commit is on disk, and on the synchronous standbys if the server has any. scan is called
-// as by [DB.Read], but the rows count only if Write returns nil.
+// Statement is one SQL statement with its parameters.
+type Statement struct {
+	SQL  string
+	Args []any
+
+	// Scan is called once for each row, so it must not call Next. It may be nil. The rows count only
+	// if the whole transaction succeeds. An error from Scan does not prevent the commit.
+	Scan func(pgx.Rows) error
+}
+
+// Run runs the statements as one transaction. It sends them at once together with the commit, so a
+// node that freezes holds no locks. If ctx ends, Run asks the server to cancel the transaction.
 //
-// The error wraps store.ErrUnavailable if nothing was changed, and otherwise store.ErrUnknown.
-func (db *DB) Write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
-	return db.write(ctx, durableSQL, scan, sql, args)
-}
-
-// WriteVolatile is like [DB.Write], but waits neither for the disk nor for a standby. A crash of
-// the server or a failover may undo the write.
-func (db *DB) WriteVolatile(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
-	return db.write(ctx, volatileSQL, scan, sql, args)
-}
-
-// write sends the whole transaction at once, so a node that freezes holds no locks.
-func (db *DB) write(ctx context.Context, durability string, scan func(pgx.Rows) error, sql string, args []any) error {
+// The error wraps store.ErrUnavailable if nothing was changed, and otherwise store.ErrUnknown. If
+// the server has reported the error, [Code] returns its SQLSTATE.
+func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error {
 	ctx, cancel := db.limit(ctx)
 	defer cancel()
 	conn, err := db.acquire(ctx)
 	if err != nil {
 		return unavailable(err)
 	}
-	var batch pgx.Batch
-	batch.Queue(beginSQL)
-	batch.Queue(durability)
-	batch.Queue(db.Schema().Expand(sql), args...).Query(func(rows pgx.Rows) error { return scanRows(rows, scan) })
-	batch.Queue("COMMIT")
-	err = conn.SendBatch(ctx, &batch).Close()
-	outcome := commitOutcome(conn.Conn().PgConn(), err)
+	err = conn.SendBatch(ctx, db.newBatch(mode, statements)).Close()
+	outcome := unavailable(err)
+	if mode != ReadOnly {
+		outcome = commitOutcome(conn.Conn().PgConn(), err)
+	}
 	db.release(conn, err)
 	return outcome
+}
+
+func (db *DB) newBatch(mode Mode, statements []Statement) *pgx.Batch {
+	batch := new(pgx.Batch)
+	if mode != ReadOnly { // without BEGIN, a batch is still one transaction
+		batch.Queue(beginSQL)
+		batch.Queue(mode.commitSetting())
+	}
+	for _, s := range statements {
+		batch.Queue(db.Schema().Expand(s.SQL), s.Args...).Query(func(rows pgx.Rows) error { return scanRows(rows, s.Scan) })
+	}
+	if mode != ReadOnly {
+		batch.Queue("COMMIT")
+	}
+	return batch
+}
+
+// Read is [DB.Run] for one statement in the mode [ReadOnly].
+func (db *DB) Read(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+	return db.Run(ctx, ReadOnly, Statement{sql, args, scan})
+}
+
+// Write is [DB.Run] for one statement in the mode [Durable].
+func (db *DB) Write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+	return db.Run(ctx, Durable, Statement{sql, args, scan})
+}
+
+// WriteLocal is [DB.Run] for one statement in the mode [Local].
+func (db *DB) WriteLocal(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+	return db.Run(ctx, Local, Statement{sql, args, scan})
+}
+
+// WriteVolatile is [DB.Run] for one statement in the mode [Volatile].
+func (db *DB) WriteVolatile(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+	return db.Run(ctx, Volatile, Statement{sql, args, scan})
 }
 
 // Into returns a scan function that stores the columns of a row in dest. If the statement returns

@@ -29,7 +29,7 @@ func (db *DB) Begin(ctx context.Context) (*Tx, error) {
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	if err := conn.Conn().PgConn().Exec(ctx, beginSQL+";"+idleLimitSQL+";"+durableSQL).Close(); err != nil {
+	if err := conn.Conn().PgConn().Exec(ctx, beginSQL+";"+idleLimitSQL+";"+Durable.commitSetting()).Close(); err != nil {
 		db.release(conn, err)
 		return nil, unavailable(err)
 	}
