@@ -111,7 +111,7 @@ type Config struct {
 
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist."`
-	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit) or redis (shared by the nodes of a cluster)."`
+	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis,postgres" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit), or redis or postgres (shared by the nodes of a cluster)."`
 	CacheBytes      Bytes    `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses another 16 MiB for writes."`
 	MinFreeBytes    Bytes    `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
 	RecordsKeep     Duration `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
@@ -137,8 +137,17 @@ type Config struct {
 	RedisWaitReplicas   int      `group:"redis" name:"redis.wait-replicas" default:"0" min:"0" max:"16" help:"Number of Redis replicas that must have a message before its push is acknowledged (WAIT). With 0, the node does not wait for replicas."`
 	RedisPrefix         string   `group:"redis" name:"redis.prefix" default:"gopush:" help:"Prefix of all Redis keys that gopush uses, so that other programs can share the same Redis. The prefix must be the same on all nodes."`
 
+	// PostgreSQL, as the store or as the source of the outbox: docs/postgres.md.
+	PostgresURL            Secret `group:"postgres" name:"postgres.url" placeholder:"URL" help:"Address of the database, as a libpq URL or keyword string, such as postgres://USER@HOST:5432/DATABASE?sslmode=verify-full. If it names several hosts, the node uses the one that accepts writes."`
+	PostgresURLFile        string `group:"postgres" name:"postgres.url-file" placeholder:"FILE" help:"File that contains the value of postgres.url."`
+	PostgresPassword       Secret `group:"postgres" name:"postgres.password" placeholder:"PASSWORD" help:"Password for PostgreSQL. It replaces a password in postgres.url."`
+	PostgresPasswordFile   string `group:"postgres" name:"postgres.password-file" placeholder:"FILE" help:"File that contains the value of postgres.password. The node reads the file again for each connection."`
+	PostgresSchema         string `group:"postgres" name:"postgres.schema" default:"gopush" help:"Schema that holds gopush's tables and functions, and nothing else. It must be the same on all nodes of a cluster."`
+	PostgresMaxConnections int    `group:"postgres" name:"postgres.max-connections" default:"16" min:"2" max:"1000" help:"Maximum number of connections that the node opens for storing and reading messages. It opens a few more for monitoring, the registry and the outbox."`
+	PostgresOutbox         bool   `group:"postgres" name:"postgres.outbox" help:"Push the messages that apps commit with SELECT gopush.push(key, payload) in the database at postgres.url. This works with every store."`
+
 	// Cluster: docs/cluster.md.
-	ClusterRegistry       string   `group:"cluster" name:"cluster.registry" placeholder:"URL" help:"How nodes find each other: zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX], or static:NAME=HOST:PORT[*WEIGHT],... with the admin address of every node. If empty, the node runs without a cluster."`
+	ClusterRegistry       string   `group:"cluster" name:"cluster.registry" placeholder:"URL" help:"How nodes find each other: store (through the shared Redis or PostgreSQL), zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX], or static:NAME=HOST:PORT[*WEIGHT],... with the admin address of every node. If empty, the node runs without a cluster."`
 	RegistryUsername      string   `group:"cluster" name:"cluster.registry-username" placeholder:"NAME" help:"User name for etcd, or for ZooKeeper's digest scheme. In ZooKeeper, this user then owns the nodes' entries. If empty, the node does not log in."`
 	RegistryPassword      Secret   `group:"cluster" name:"cluster.registry-password" placeholder:"PASSWORD" help:"Password of cluster.registry_username."`
 	RegistryPasswordFile  string   `group:"cluster" name:"cluster.registry-password-file" placeholder:"FILE" help:"File that contains the value of cluster.registry_password."`
@@ -146,7 +155,7 @@ type Config struct {
 	RegistryTLSCA         string   `group:"cluster" name:"cluster.registry-tls-ca" placeholder:"FILE" help:"CA certificates (PEM) with which to verify the registry's servers. If empty, the system's CA certificates are used."`
 	RegistryTLSCert       string   `group:"cluster" name:"cluster.registry-tls-cert" placeholder:"FILE" help:"Client certificate (PEM) for the registry. The node reads the file again for each connection."`
 	RegistryTLSKey        string   `group:"cluster" name:"cluster.registry-tls-key" placeholder:"FILE" help:"Private key (PEM) of cluster.registry_tls_cert."`
-	ClusterSecret         Secret   `group:"cluster" name:"cluster.secret" reload:"yes" placeholder:"SECRET" help:"Secret with which the nodes authenticate each other. It must be the same on all nodes and have at least 16 bytes."`
+	ClusterSecret         Secret   `group:"cluster" name:"cluster.secret" reload:"yes" placeholder:"SECRET" help:"Secret with which the nodes authenticate each other. It must be the same on all nodes and have at least 16 bytes. If it is empty and cluster.registry is store, the nodes create a secret and keep it in the store."`
 	ClusterSecretFile     string   `group:"cluster" name:"cluster.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of cluster.secret."`
 	ClusterOldSecret      Secret   `group:"cluster" name:"cluster.old-secret" reload:"yes" placeholder:"SECRET" help:"Previous value of cluster.secret. The node still accepts it, so that you can change the secret on one node at a time."`
 	ClusterOldSecretFile  string   `group:"cluster" name:"cluster.old-secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of cluster.old_secret."`
@@ -156,7 +165,7 @@ type Config struct {
 	ClusterTLSCA          string   `group:"cluster" name:"cluster.tls-ca" placeholder:"FILE" help:"CA certificates (PEM) with which to verify the other nodes. If empty, the system's CA certificates are used."`
 	ClusterTLSCert        string   `group:"cluster" name:"cluster.tls-cert" placeholder:"FILE" help:"Client certificate (PEM) that this node sends to other nodes whose admin addresses have tls_client_ca. The node reads the file again when it changes."`
 	ClusterTLSKey         string   `group:"cluster" name:"cluster.tls-key" placeholder:"FILE" help:"Private key (PEM) of cluster.tls_cert."`
-	AdvertiseAdmin        []string `group:"cluster" name:"advertise-admin" placeholder:"HOST:PORT" help:"Addresses at which other nodes reach this node. If empty, the admin addresses are used."`
+	AdvertiseAdmin        []string `group:"cluster" name:"advertise-admin" placeholder:"HOST:PORT" help:"Addresses at which other nodes reach this node. If empty, the admin addresses are used. With cluster.registry = store, an admin address without a host, such as :6970, gets the address from which the node reaches the store."`
 	Relay                 string   `group:"cluster" default:"on" oneof:"on,off" help:"Whether this node relays the messages of keys that other nodes own to its subscribers. With off, a subscription to such a key fails with the reply -n, or with MOVED for Redis clients."`
 	LegacyRPC             string   `group:"cluster" name:"legacy-rpc" default:"off" oneof:"off,on" help:"Whether the web processes of gopush-cluster may call this node with net/rpc on its admin listeners. Calls are accepted from loopback and from trusted_networks."`
 

@@ -39,6 +39,7 @@ func groups() []kong.Group {
 		{Key: "webpush", Title: "Web Push:"},
 		{Key: "store", Title: "Store:"},
 		{Key: "redis", Title: "Redis:"},
+		{Key: "postgres", Title: "PostgreSQL:"},
 		{Key: "cluster", Title: "Cluster:"},
 		{Key: "limits", Title: "Limits:"},
 		{Key: "process", Title: "Process:"},

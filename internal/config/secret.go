@@ -37,6 +37,7 @@ func (f *Flags) readSecrets(l *loader) {
 	c := &f.Config
 	_, c.SentinelPassword = l.readSecret("redis.sentinel_password", c.SentinelPassword, c.SentinelPassFile)
 	_, c.RedisPassword = l.readSecret("redis.password", c.RedisPassword, c.RedisPasswordFile)
+	c.readPostgresSecrets(l)
 	_, c.JWTSecret = l.readSecret("jwt.hmac_secret", c.JWTSecret, c.JWTSecretFile)
 	if !isBlank(c.JWTOldSecretFile) {
 		_, c.JWTOldSecret = l.readSecret("jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile)

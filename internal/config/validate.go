@@ -41,6 +41,7 @@ func (c Config) Validate() Mistakes {
 	c.checkEvents(add)
 	c.checkWebPush(add)
 	c.checkRedis(add)
+	c.checkPostgres(add)
 	c.checkCluster(add)
 	return found
 }
