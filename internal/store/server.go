@@ -23,9 +23,10 @@ type Server interface {
 	CheckWrites(ctx context.Context) error
 
 	// Enter announces that the node p uses the store. The store repeats the announcement until it is
-	// closed, and drops the announcements of nodes that have stopped repeating them. If p is in a
-	// cluster and a serving node is not, or the reverse, the error wraps ErrOccupied, and the node
-	// calls Enter again later. After the first success, Enter does nothing.
+	// closed, and drops the announcements of nodes that have stopped repeating them. If a serving
+	// node differs from p in InCluster or UsesLeases, the error wraps ErrOccupied, and the node
+	// calls Enter again later. After the first success, Enter does nothing. Package announce
+	// implements Enter, ForeignNodes and Conflict.
 	Enter(ctx context.Context, p Process) error
 
 	// Identity returns a random ID that was stored when the data was created, or "" while the ID is
@@ -46,6 +47,8 @@ type Process struct {
 	Name      string
 	Address   string // shown to operators; must not contain spaces
 	InCluster bool   // cluster.registry is set
+	// UsesLeases means that cluster.registry is "store". InCluster is then true as well.
+	UsesLeases bool
 
 	// Listed holds the names in the node's static list, if the node has such a list. Nodes that do
 	// not list each other never dial each other, so only the store shows that they serve side by

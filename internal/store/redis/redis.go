@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/store"
+	"gopush/internal/store/announce"
 )
 
 const (
@@ -82,7 +82,7 @@ type Store struct {
 	// Redis is a proxy for several servers: it has refused a call with CROSSSLOT
 	isSharded atomic.Bool
 
-	presence   presence
+	announcer  *announce.Announcer
 	waitQueues waitQueues
 
 	// These fields limit how often warnings are logged. They need no lock, because only Open and,
@@ -112,7 +112,8 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Store{cfg: cfg, client: client, conns: conns, stop: stop, presence: presence{id: rand.Text()}}
+	s := &Store{cfg: cfg, client: client, conns: conns, stop: stop}
+	s.announcer = s.newAnnouncer()
 	s.maxStored.Store(int64(cfg.MaxStoredPerKey))
 	s.maxGroups.Store(int64(cfg.MaxGroupsPerKey))
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
@@ -122,7 +123,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.running.Go(func() { s.watchHealth(ctx) })
-	s.running.Go(func() { s.keepAnnouncing(ctx) })
+	s.running.Go(func() { s.announcer.Run(ctx) })
 	return s, nil
 }
 
@@ -144,7 +145,7 @@ func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Mil
 // Close implements store.Store. The data stays in Redis.
 func (s *Store) Close() error {
 	s.stop()
-	s.leave()
+	s.announcer.Leave()
 	s.mu.Lock()
 	wasClosed := s.closed.Swap(true)
 	s.mu.Unlock()

@@ -3,9 +3,8 @@
 -- KEYS: a hash of the nodes that use the prefix, by process ID. Each value is "SEEN BEGAN KIND
 --   STATE ADDRESS NAME". SEEN and BEGAN are the times of the latest and the first announcement, in
 --   ms by the clock of Redis. STATE is "serves" or "waits".
--- ARGV: the process ID, the kind ("cluster" or "alone"), the state ("asks" if the node asks to
---   serve, or "serves"), the address, the name, and "static" if the node has a static list of
---   nodes.
+-- ARGV: the process ID, the kind (see announce.Kind), the state ("asks" if the node asks to serve,
+--   or "serves"), the address, the name, and "static" if the node has a static list of nodes.
 -- Reply: "KIND STATE ADDRESS NAME" for each node that prevents this node from serving or, if this
 --   node already serves, for each node outside its cluster. A serving node with a static list gets
 --   all other nodes, and looks them up in the list.
