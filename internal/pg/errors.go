@@ -3,6 +3,7 @@ package pg
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -33,7 +34,17 @@ func unavailable(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: PostgreSQL: %w", store.ErrUnavailable, err)
+	return fmt.Errorf("%w: PostgreSQL: %w", store.ErrUnavailable, oneLine{err})
+}
+
+// oneLine joins the lines of an error. The driver writes one line for each attempt to connect.
+type oneLine struct{ error }
+
+func (e oneLine) Unwrap() error { return e.error }
+
+func (e oneLine) Error() string {
+	lines := slices.Compact(strings.Split(e.error.Error(), "\n\t"))
+	return strings.Replace(strings.Join(lines, "; "), ":; ", ": ", 1)
 }
 
 // commitOutcome classifies the result of statements that end with COMMIT.
@@ -44,7 +55,7 @@ func commitOutcome(c *pgconn.PgConn, err error) error {
 	if err == nil || changedNothing(err) {
 		return unavailable(err)
 	}
-	return fmt.Errorf("%w: PostgreSQL: %w", store.ErrUnknown, err)
+	return fmt.Errorf("%w: PostgreSQL: %w", store.ErrUnknown, oneLine{err})
 }
 
 // changedNothing reports whether err proves that the transaction did not commit.

@@ -42,7 +42,7 @@ func (h *hosts) preferLast(c *pgconn.Config) {
 	last := h.last
 	h.mu.Unlock()
 	rank := func(f *pgconn.FallbackConfig) int {
-		if net.JoinHostPort(f.Host, strconv.Itoa(int(f.Port))) == last {
+		if joinHostPort(f.Host, f.Port) == last {
 			return 0
 		}
 		return 1
@@ -72,4 +72,8 @@ func (h *hosts) remember(conn net.Conn) {
 	if ip, port, err := net.SplitHostPort(conn.RemoteAddr().String()); err == nil {
 		h.last = net.JoinHostPort(h.names[ip], port)
 	}
+}
+
+func joinHostPort(host string, port uint16) string {
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }

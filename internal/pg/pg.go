@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -90,11 +91,21 @@ func (db *DB) Reset() { db.pool.Reset() }
 // Schema returns the configured schema.
 func (db *DB) Schema() Schema { return db.config.Schema }
 
+// Addresses returns the host and port of each server that the URL names.
+func (db *DB) Addresses() []string {
+	c := db.pool.Config().ConnConfig
+	addresses := []string{joinHostPort(c.Host, c.Port)}
+	for _, f := range c.Fallbacks {
+		addresses = append(addresses, joinHostPort(f.Host, f.Port))
+	}
+	return slices.Compact(addresses)
+}
+
 // Stats describes the use of a pool.
 type Stats struct {
-	InUse, Idle, Max int           // connections
-	Opened           int64         // attempts to open a connection
-	Waited           time.Duration // total time for which calls have waited for a connection
+	InUse, Max int           // connections
+	Opened     int64         // attempts to open a connection
+	Waited     time.Duration // total time for which calls have waited for a connection
 }
 
 // Stats returns the current use of the pool.
@@ -102,7 +113,6 @@ func (db *DB) Stats() Stats {
 	s := db.pool.Stat()
 	return Stats{
 		InUse:  int(s.AcquiredConns()),
-		Idle:   int(s.IdleConns()),
 		Max:    int(s.MaxConns()),
 		Opened: s.NewConnsCount(),
 		Waited: s.EmptyAcquireWaitTime(),

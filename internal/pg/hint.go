@@ -1,0 +1,51 @@
+package pg
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// AddHint adds advice for the operator to an error of a [DB], if there is any for its cause.
+func AddHint(err error) error {
+	if hint := hintFor(err); hint != "" {
+		return fmt.Errorf("%w; %s", err, hint)
+	}
+	return err
+}
+
+func hintFor(err error) string {
+	const findPrimary = "the server is a standby, or default_transaction_read_only is on; postgres.url must name the primary, and may name its standbys too"
+	if err == nil {
+		return ""
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return "in postgres.url, sslrootcert must name the CA that signed the server's certificate, and the host must be a name in that certificate"
+	}
+	switch Code(err) {
+	case "28P01": // invalid_password
+		return "check the user in postgres.url, and the password there or in postgres.password or postgres.password_file"
+	case "28000": // invalid_authorization_specification
+		return "check that the role exists and that pg_hba.conf admits it; if the server requires TLS or a client certificate, set sslmode, sslcert and sslkey in postgres.url"
+	case "3D000": // invalid_catalog_name
+		return "gopush creates its schema but no database, so run CREATE DATABASE, or name another database in postgres.url"
+	case "53300": // too_many_connections
+		return "lower postgres.max_connections, raise the server's max_connections, or use PgBouncer"
+	case CodeNoRights:
+		return `let an administrator apply the output of "gopush postgres sql --node-role ROLE", or give the role the right CREATE on the database`
+	case CodeDiskFull:
+		return "enlarge the disk of the database"
+	case CodeReadOnly:
+		return findPrimary
+	}
+	switch {
+	case errors.Is(err, pgconn.ErrReadOnlyConnection):
+		return findPrimary
+	case strings.Contains(err.Error(), "server refused TLS connection") && Code(err) == "":
+		return "turn on ssl in the server, or change sslmode in postgres.url if the network is trusted"
+	}
+	return ""
+}
