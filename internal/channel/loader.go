@@ -29,7 +29,7 @@ func (l *loader) init(cfg *Config) {
 	l.queue.init()
 	switch s := cfg.Store.(type) {
 	case store.RecordBatcher:
-		l.claim = (&batcher[store.Claim, store.Info]{call: s.ClaimKeyBatch, timeout: cfg.StoreTimeout}).do
+		l.claim = (&store.Combiner[store.Claim, store.Info]{Call: s.ClaimKeyBatch, Timeout: cfg.StoreTimeout}).Do
 	case store.Epochs:
 		l.claim = func(ctx context.Context, c store.Claim) (store.Info, error) { return s.ClaimKey(ctx, c.Key, c.Owner) }
 	}

@@ -16,16 +16,16 @@ type reader struct {
 	info func(ctx context.Context, key string) (store.Info, error)
 	// backlogs reads the messages that resuming clients have missed, and combines concurrent reads
 	// into one store call. It is nil if the store does not implement store.BacklogBatcher.
-	backlogs *batcher[store.BacklogQuery, store.Backlog]
+	backlogs *store.Combiner[store.BacklogQuery, store.Backlog]
 }
 
 func (r *reader) init(cfg *Config) {
 	r.store, r.info = cfg.Store, cfg.Store.Info
 	if s, ok := cfg.Store.(store.RecordBatcher); ok {
-		r.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: cfg.StoreTimeout}).do
+		r.info = (&store.Combiner[string, store.Info]{Call: s.InfoBatch, Timeout: cfg.StoreTimeout}).Do
 	}
 	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
-		r.backlogs = &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
+		r.backlogs = &store.Combiner[store.BacklogQuery, store.Backlog]{Call: s.BacklogBatch, Timeout: cfg.StoreTimeout}
 	}
 }
 
