@@ -1,0 +1,161 @@
+package outbox
+
+import (
+	"context"
+	"embed"
+	"log/slog"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+//go:embed sql
+var sqlFiles embed.FS
+
+// Part returns the tables and functions of the outbox.
+func Part() pg.Part {
+	part := pg.Part{Name: "outbox", Format: 1, SQL: pg.JoinSQL(sqlFiles)}
+	for _, payload := range []string{"text", "json", "jsonb", "bytea"} {
+		part.AppFunctions = append(part.AppFunctions, "gopush.push(text, "+payload+", interval, interval, jsonb)")
+	}
+	return part
+}
+
+const (
+	pollInterval = 25 * time.Millisecond
+	// retryDelay is the pause before the relay tries a blocked key or a failed database again.
+	retryDelay = 500 * time.Millisecond
+	// queryTimeout limits each call of the database.
+	queryTimeout = 15 * time.Second
+	// briefTimeout limits the calls that delay the start or the stop of a node.
+	briefTimeout = 3 * time.Second
+)
+
+// Limits has the settings of a node that gopush.push checks in the caller's transaction.
+type Limits struct {
+	MaxKeyBytes, MaxMessageBytes int
+	ReservedKey                  string // the key to which only nodes may push, or ""
+}
+
+// Config connects a Relay to the rest of the node. All fields are required.
+type Config struct {
+	DB   *pg.DB // the app's database; the relay uses one connection at a time
+	Node string // the name of this node
+
+	// Publish returns a receipt for each push, like channel.Hub.Publish.
+	Publish    func(ctx context.Context, pushes []message.Push) []message.Receipt
+	Items      store.Items // the store in which the messages end up
+	IsLeader   func() bool
+	Limits     func() Limits
+	Namespaces func() *namespace.Table
+
+	Stats *Stats
+	Log   *slog.Logger
+}
+
+// Relay moves messages from the outbox to the node. Its methods must not be called concurrently.
+type Relay struct {
+	cfg        Config
+	table      table
+	lease      lease
+	position   position
+	finished   []finishedRow // rows that the relay is done with, but has not removed yet
+	isMigrated bool
+}
+
+// New returns a Relay. It does not connect to the database.
+func New(cfg Config) *Relay {
+	return &Relay{cfg: cfg, table: table{cfg.DB}}
+}
+
+// Prepare creates gopush.push if the database answers soon, so that apps can call the function as
+// soon as the node is ready. Otherwise it reports the failure in Stats, and Run tries again.
+func (r *Relay) Prepare(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	r.report(r.migrate(ctx))
+}
+
+// Run relays messages while this node is the leader. It returns when ctx ends.
+func (r *Relay) Run(ctx context.Context) {
+	defer r.stop(ctx)
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	for {
+		err := r.poll(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		next := ticker.C
+		if err != nil {
+			// The database may have failed over, or may have been restored or created anew.
+			r.position, r.isMigrated = position{}, false
+			r.lease.renewed = time.Time{}
+			r.report(err)
+			next = time.After(retryDelay)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-next:
+		}
+	}
+}
+
+// poll makes one pass if this node is the leader.
+func (r *Relay) poll(ctx context.Context) error {
+	if err := r.migrate(ctx); err != nil {
+		return err
+	}
+	// Unstored messages would be repeated if their rows were read again.
+	if err := r.removeFinished(ctx); err != nil {
+		return err
+	}
+	if !r.cfg.IsLeader() {
+		r.resign(ctx)
+		r.report(nil)
+		return nil
+	}
+	return r.pass(ctx)
+}
+
+func (r *Relay) migrate(ctx context.Context) error {
+	if r.isMigrated {
+		return nil
+	}
+	err := r.cfg.DB.Migrate(ctx, Part())
+	r.isMigrated = err == nil
+	return err
+}
+
+// resign leaves the outbox to another node.
+func (r *Relay) resign(ctx context.Context) {
+	r.position = position{}
+	r.cfg.Stats.setOldest(time.Time{})
+	r.cfg.Stats.rejectedRows.Store(0)
+	r.releaseLease(ctx)
+}
+
+// stop removes the finished rows, so that the next reader repeats no message.
+func (r *Relay) stop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefTimeout)
+	defer cancel()
+	if err := r.removeFinished(ctx); err != nil {
+		r.cfg.Log.Warn("pushed messages remain in the outbox, and the unstored ones will be repeated", "rows", len(r.finished), "err", err)
+	}
+	r.resign(ctx)
+}
+
+// report records why messages are delayed, or nil if none is. It logs the start and the end of a
+// failure.
+func (r *Relay) report(err error) {
+	switch before := r.cfg.Stats.swapFailure(err); {
+	case err != nil && before == nil:
+		r.cfg.Log.Warn("the outbox fails, and its messages wait", "err", err)
+	case err == nil && before != nil:
+		r.cfg.Log.Info("the outbox works again")
+	}
+}

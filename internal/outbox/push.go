@@ -1,0 +1,105 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"time"
+	"unicode/utf8"
+
+	"gopush/internal/message"
+)
+
+// pushRows pushes a page in as few calls as the order allows. Afterwards, each row is in
+// r.finished or has a blocked key, unless ctx has ended.
+func (r *Relay) pushRows(ctx context.Context, rows []*row) {
+	for len(rows) > 0 && ctx.Err() == nil {
+		rows = r.pushRound(ctx, rows)
+	}
+}
+
+// pushRound makes one call of Publish, and returns the rows that need another call, in order.
+func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
+	batch, pushes := r.selectBatch(rows)
+	receipts := r.cfg.Publish(ctx, pushes)
+	waiting := map[string]bool{} // keys with a row in rest
+	next := 0                    // index in batch
+	for _, row := range rows {
+		err := message.ErrSkipped
+		if next < len(batch) && batch[next] == row {
+			err = receipts[next].Err
+			next++
+		}
+		switch {
+		case err == nil:
+			r.finish(row, nil)
+		case r.position.blocked[row.key]:
+		case waiting[row.key] || errors.Is(err, message.ErrSkipped):
+			waiting[row.key] = true
+			rest = append(rest, row)
+		case isPermanent(err) && len(batch) > 1:
+			// The link to another node refuses a whole call because of one push, so the error
+			// counts only if the row gets it alone.
+			r.finish(row, r.cfg.Publish(ctx, []message.Push{r.newPush(row)})[0].Err)
+		default:
+			r.finish(row, err)
+		}
+	}
+	return rest
+}
+
+// selectBatch returns the rows that can share a call of Publish, and their pushes. Publish skips the
+// pushes that follow a failed push to the same key, but it may still emit an unstored message. So an
+// unstored message that follows a stored one waits for the next call.
+func (r *Relay) selectBatch(rows []*row) (batch []*row, pushes []message.Push) {
+	hasStored, isCut := map[string]bool{}, map[string]bool{}
+	for _, row := range rows {
+		push := r.newPush(row)
+		if isCut[row.key] || push.Expire == 0 && hasStored[row.key] {
+			isCut[row.key] = true
+			continue
+		}
+		hasStored[row.key] = push.Expire > 0
+		batch, pushes = append(batch, row), append(pushes, push)
+	}
+	return batch, pushes
+}
+
+// finish acts on the final result of a row's push.
+func (r *Relay) finish(row *row, err error) {
+	switch {
+	case err == nil:
+		r.cfg.Stats.Pushed.Add(1)
+		r.finished = append(r.finished, finishedRow{id: row.id, idem: row.idem})
+	case isPermanent(err):
+		r.cfg.Stats.Rejected.Add(1)
+		r.cfg.Log.Error("a message of the outbox can never be pushed, and moves to the table outbox_rejected", "key", row.key, "err", err)
+		r.finished = append(r.finished, finishedRow{id: row.id, idem: row.idem, reason: err.Error()})
+	default:
+		r.cfg.Stats.Failed.Add(1)
+		r.position.block(row, err)
+	}
+}
+
+// isPermanent reports whether a push would get err again unless the settings change.
+func isPermanent(err error) bool {
+	return errors.Is(err, message.ErrKey) || errors.Is(err, message.ErrTooLarge) || errors.Is(err, message.ErrWakeAfter)
+}
+
+func (r *Relay) newPush(row *row) message.Push {
+	push := message.Push{Key: row.key, Payload: row.payload, Text: utf8.Valid(row.payload), IdemKey: row.idem[:]}
+	if row.expire == nil {
+		r.cfg.Namespaces().For(row.key).SetExpire(&push)
+	} else if push.Expire = time.Duration(*row.expire) * time.Millisecond; push.Expire <= 0 {
+		push.Expire, push.IdemKey = 0, nil // only a stored message can have an idempotency key
+	}
+	if row.wakeAfter != nil {
+		push.WakeAfter = time.Duration(*row.wakeAfter) * time.Millisecond
+		if push.WakeAfter <= 0 {
+			push.WakeAfter = message.NoWake
+		}
+	}
+	if len(row.tags) > 0 {
+		push.Meta = &message.Meta{Tags: row.tags}
+	}
+	return push
+}

@@ -1,0 +1,124 @@
+-- Nodes call the functions in this file. The outbox is usually empty when a plan is made, and may
+-- be huge when the plan is used, so the functions allow only index scans.
+
+-- outbox_begin_v1 begins a pass. It returns the current snapshot, and the lowest and highest ID of
+-- the rows that were committed since the snapshot "seen". The IDs are 0 if there are no such rows.
+-- All rows count if "seen" is NULL or may come from another history of the database.
+CREATE FUNCTION gopush.outbox_begin_v1(
+    seen pg_snapshot, seen_server timestamptz,
+    OUT snapshot pg_snapshot, OUT server timestamptz, OUT first_id bigint, OUT last_id bigint
+) LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    snapshot := pg_current_snapshot();
+    server := pg_postmaster_start_time();
+    IF seen_server = server AND pg_snapshot_xmax(seen) <= pg_snapshot_xmax(snapshot) THEN
+        -- This skips the deleted rows that an old snapshot keeps in the table, and the rows of a
+        -- long transaction until it has ended.
+        WITH committed AS MATERIALIZED (
+            SELECT id FROM gopush.outbox
+            WHERE xid >= pg_snapshot_xmax(seen) AND xid < pg_snapshot_xmax(snapshot)
+            UNION ALL
+            SELECT id FROM gopush.outbox
+            WHERE xid = ANY (ARRAY(
+                SELECT x FROM pg_snapshot_xip(seen) x WHERE pg_visible_in_snapshot(x, snapshot)))
+        )
+        SELECT coalesce(min(id), 0), coalesce(max(id), 0) INTO first_id, last_id FROM committed;
+    ELSE
+        SELECT coalesce(min(id), 0), coalesce(max(id), 0) INTO first_id, last_id FROM gopush.outbox;
+    END IF;
+
+    -- A commit can be visible before it is on the disk and on the synchronous standby: the app may
+    -- have turned off synchronous_commit, or cancelled its wait. A row lock writes to the WAL, so
+    -- the commit of this call waits for all earlier commits. Unlike an update, it leaves no dead row.
+    IF last_id > 0 THEN
+        PERFORM FROM gopush.outbox_limits FOR KEY SHARE;
+    END IF;
+END
+$$;
+
+-- outbox_read_v1 returns the next rows of a pass, by ID, except those of the skipped keys. It stops
+-- after max_rows rows, or after the row that reaches max_bytes. Durations are in milliseconds.
+CREATE FUNCTION gopush.outbox_read_v1(
+    snapshot pg_snapshot, server timestamptz, first_id bigint, last_id bigint, skipped bytea[],
+    max_rows integer, max_bytes integer
+) RETURNS TABLE (
+    id bigint, idem uuid, age bigint, key bytea, payload bytea,
+    expire bigint, wake_after bigint, tags bytea
+) LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    -- A visible row with this or a higher transaction ID was copied from another server.
+    future xid8 := pg_snapshot_xmax(pg_current_snapshot());
+BEGIN
+    IF server <> pg_postmaster_start_time() THEN
+        RAISE 'the database has restarted or failed over';
+    END IF;
+    RETURN QUERY
+    SELECT p.id, p.idem, (extract(epoch FROM statement_timestamp() - p.created) * 1000)::bigint,
+        convert_to(p.key, 'UTF8'), p.payload, ceil(extract(epoch FROM p.expire) * 1000)::bigint,
+        ceil(extract(epoch FROM p.wake_after) * 1000)::bigint, convert_to(p.tags::text, 'UTF8')
+    FROM (
+        SELECT o.*, sum(length(o.payload) + coalesce(octet_length(o.tags::text), 0)) OVER (
+            ORDER BY o.id ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+        FROM gopush.outbox o
+        WHERE o.id BETWEEN first_id AND last_id
+            AND (pg_visible_in_snapshot(o.xid, snapshot) OR o.xid >= future)
+            AND convert_to(o.key, 'UTF8') NOT IN (SELECT unnest(skipped))
+        ORDER BY o.id LIMIT max_rows
+    ) p
+    WHERE coalesce(p.bytes_before, 0) < max_bytes
+    ORDER BY p.id;
+END
+$$;
+
+-- outbox_remove_v1 deletes rows, and moves the rejected ones among them to outbox_rejected. The
+-- idempotency keys must match too, because a failover may have given an ID to another row.
+CREATE FUNCTION gopush.outbox_remove_v1(
+    ids bigint[], idems uuid[], rejected_idems uuid[], reasons text[]
+) RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    WITH removed AS (
+        -- IS TRUE makes the planner use a hash table, instead of a join that may be quadratic.
+        DELETE FROM gopush.outbox WHERE id = ANY (ids) AND (idem IN (SELECT unnest(idems))) IS TRUE
+        RETURNING *
+    )
+    INSERT INTO gopush.outbox_rejected (reason, created, key, payload, expire, wake_after, tags)
+    SELECT reason, created, key, payload, expire, wake_after, tags
+    FROM removed JOIN unnest(rejected_idems, reasons) r (idem, reason) USING (idem)
+    ORDER BY id;
+END
+$$;
+
+-- outbox_claim_v1 takes or renews the reader's lease. If a node with another store has the lease,
+-- the function only returns that node's name as "rival". Otherwise it also saves the limits, deletes
+-- old rejected rows, and counts the remaining ones up to 10,000.
+CREATE FUNCTION gopush.outbox_claim_v1(
+    my_store text, my_node text, lease interval, keep_rejected interval,
+    key_bytes integer, message_bytes integer, reserved text,
+    OUT rival text, OUT rejected_rows bigint
+) LANGUAGE plpgsql SET jit = off AS $$
+BEGIN
+    rejected_rows := 0;
+    SELECT CASE WHEN store <> my_store AND expires > clock_timestamp() THEN node END
+    INTO STRICT rival FROM gopush.outbox_reader FOR UPDATE;
+    IF rival IS NOT NULL THEN
+        RETURN;
+    END IF;
+    UPDATE gopush.outbox_reader
+    SET store = my_store, node = my_node, expires = clock_timestamp() + lease WHERE one;
+
+    INSERT INTO gopush.outbox_limits AS l VALUES (true, key_bytes, message_bytes, reserved)
+    ON CONFLICT (one) DO UPDATE
+    SET max_key_bytes = key_bytes, max_message_bytes = message_bytes, reserved_key = reserved
+    WHERE (l.max_key_bytes, l.max_message_bytes, l.reserved_key)
+        <> (key_bytes, message_bytes, reserved);
+
+    DELETE FROM gopush.outbox_rejected WHERE id = ANY (ARRAY(
+        SELECT id FROM gopush.outbox_rejected WHERE rejected < now() - keep_rejected LIMIT 1000));
+    SELECT count(*) INTO rejected_rows FROM (SELECT FROM gopush.outbox_rejected LIMIT 10000) r;
+END
+$$;

@@ -1,0 +1,132 @@
+package outbox
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/pg"
+)
+
+// A page ends at either limit, so the relay holds at most pageBytes and one more message in memory.
+const (
+	pageRows  = 1000
+	pageBytes = 4 << 20
+)
+
+// table calls the SQL functions in sql/30-relay.sql, which describes them.
+type table struct{ db *pg.DB }
+
+// snapshot says which transactions had ended at some moment. In the zero value, none had.
+type snapshot struct {
+	text   *string    // a pg_snapshot
+	server *time.Time // when the server was started; another server may use the same transaction IDs
+}
+
+// span selects the rows that are visible in a snapshot, and have an ID from first to last.
+type span struct {
+	snapshot
+	first, last int64
+}
+
+func (s *span) isEmpty() bool { return s.last == 0 || s.first > s.last }
+
+// row is a message in the outbox.
+type row struct {
+	id                int64
+	idem              [16]byte
+	created           time.Time // by the clock of this node
+	key               string
+	payload           []byte
+	expire, wakeAfter *int64 // in milliseconds; nil if the key's namespace decides
+	tags              map[string]string
+}
+
+// finishedRow is a row that must leave the outbox.
+type finishedRow struct {
+	id     int64
+	idem   [16]byte
+	reason string // why the row was rejected; empty if it was pushed
+}
+
+// begin returns a span with all rows that were committed since the given snapshot. No crash of the
+// database and no failover to a synchronous standby can undo these rows.
+func (t table) begin(ctx context.Context, seen snapshot) (s span, err error) {
+	err = t.write(ctx, pg.Into(&s.text, &s.server, &s.first, &s.last),
+		"SELECT snapshot::text, server, first_id, last_id FROM gopush.outbox_begin_v1($1::text::pg_snapshot, $2)", seen.text, seen.server)
+	return s, err
+}
+
+// read returns the first page of s without the rows of the blocked keys, and removes the page
+// from s.
+func (t table) read(ctx context.Context, s *span, blocked map[string]bool) (page []*row, err error) {
+	skipped := make([][]byte, 0, len(blocked))
+	for key := range blocked {
+		skipped = append(skipped, []byte(key))
+	}
+	// This is a write because a plain read would use the database's default isolation level. At
+	// SERIALIZABLE, reading the outbox could make the app's transactions fail.
+	err = t.write(ctx, func(rows pgx.Rows) error {
+		r, err := scanRow(rows)
+		page = append(page, r)
+		return err
+	}, "SELECT * FROM gopush.outbox_read_v1($1::text::pg_snapshot, $2, $3, $4, $5, $6, $7)",
+		s.text, s.server, s.first, s.last, skipped, pageRows, pageBytes)
+	if err != nil {
+		return nil, err
+	}
+	s.first = s.last + 1
+	if len(page) > 0 {
+		s.first = page[len(page)-1].id + 1
+	}
+	return page, nil
+}
+
+func scanRow(rows pgx.Rows) (*row, error) {
+	r := new(row)
+	var age int64
+	var key, tags []byte
+	if err := rows.Scan(&r.id, &r.idem, &age, &key, &r.payload, &r.expire, &r.wakeAfter, &tags); err != nil {
+		return nil, err
+	}
+	r.key, r.created = string(key), time.Now().Add(-time.Duration(age)*time.Millisecond)
+	if tags != nil {
+		if err := json.Unmarshal(tags, &r.tags); err != nil {
+			return nil, fmt.Errorf("the tags in row %d of the outbox: %w", r.id, err)
+		}
+	}
+	return r, nil
+}
+
+func (t table) remove(ctx context.Context, rows []finishedRow) error {
+	var ids []int64
+	var idems, rejected [][16]byte
+	var reasons []string
+	for _, r := range rows {
+		ids, idems = append(ids, r.id), append(idems, r.idem)
+		if r.reason != "" {
+			rejected, reasons = append(rejected, r.idem), append(reasons, r.reason)
+		}
+	}
+	return t.write(ctx, nil, "SELECT gopush.outbox_remove_v1($1, $2, $3, $4)", ids, idems, rejected, reasons)
+}
+
+// claim takes or renews the lease. If a node with another store has it, claim returns its name.
+func (t table) claim(ctx context.Context, store, node string, l Limits) (rival *string, rejectedRows int64, err error) {
+	err = t.write(ctx, pg.Into(&rival, &rejectedRows), "SELECT * FROM gopush.outbox_claim_v1($1, $2, $3, $4, $5, $6, $7)",
+		store, node, leaseDuration, keepRejected, l.MaxKeyBytes, l.MaxMessageBytes, l.ReservedKey)
+	return rival, rejectedRows, err
+}
+
+func (t table) release(ctx context.Context, store, node string) error {
+	return t.write(ctx, nil, "UPDATE gopush.outbox_reader SET expires = '-infinity' WHERE store = $1 AND node = $2", store, node)
+}
+
+func (t table) write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	return t.db.Write(ctx, scan, sql, args...)
+}
