@@ -139,9 +139,7 @@ func (p *Postgres) StartSyncStandby() *Postgres {
 // CatchUp waits until the standby p has applied everything that primary has committed.
 func (p *Postgres) CatchUp(primary *Postgres) {
 	p.t.Helper()
-	var position string
-	primary.Scan("SELECT pg_current_wal_lsn()::text", &position)
-	p.WaitFor("SELECT pg_last_wal_replay_lsn() >= $1::text::pg_lsn", position)
+	p.must(p.postgres.CatchUp(context.Background(), primary.postgres))
 }
 
 // Detach disconnects the standby p from its primary for good, so that it misses all later commits.

@@ -126,7 +126,7 @@ func (d *Database) Scan(sql string, dest ...any) {
 // WaitFor repeats a query until it returns true, for at most a minute.
 func (d *Database) WaitFor(sql string, args ...any) {
 	d.t.Helper()
-	if err := waitForQuery(context.Background(), d.URL(), sql, args...); err != nil {
+	if err := WaitForQuery(context.Background(), d.URL(), sql, args...); err != nil {
 		d.t.Fatal(err)
 	}
 }

@@ -19,7 +19,8 @@ import (
 
 // PostgresVariable names the environment variable that holds the directory of the PostgreSQL
 // programs to use, such as initdb. If the variable is not set, tests use localpg.FindPrograms.
-const PostgresVariable = "GOPUSH_TEST_POSTGRES_BIN"
+// The name has no GOPUSH_ prefix, because a node refuses such a variable unless it is a setting.
+const PostgresVariable = "TEST_POSTGRES_BIN"
 
 // NeedPostgres declares that the test needs PostgreSQL, and returns the directory of its programs.
 func NeedPostgres(t testing.TB) (programs string) {
@@ -123,7 +124,7 @@ func (p *PostgresProcess) Exec(ctx context.Context, sql string) error {
 
 // WaitFor repeats a query until it returns true, or ctx ends.
 func (p *PostgresProcess) WaitFor(ctx context.Context, sql string, args ...any) error {
-	return waitForQuery(ctx, localpg.URL(p.Addr), sql, args...)
+	return WaitForQuery(ctx, localpg.URL(p.Addr), sql, args...)
 }
 
 // Set changes a setting of the running server, and waits until new connections have the value.
@@ -170,6 +171,17 @@ func (p *PostgresProcess) WaitForStandby(ctx context.Context, name, state string
 		WHERE application_name = $1 AND state = 'streaming' AND sync_state = $2)`, name, state)
 }
 
+// CatchUp waits until the standby p has applied everything that primary has committed.
+func (p *PostgresProcess) CatchUp(ctx context.Context, primary *PostgresProcess) error {
+	return withConn(ctx, localpg.URL(primary.Addr), func(c *pgx.Conn) error {
+		var position string
+		if err := c.QueryRow(ctx, "SELECT pg_current_wal_lsn()::text").Scan(&position); err != nil {
+			return err
+		}
+		return p.WaitFor(ctx, "SELECT pg_last_wal_replay_lsn() >= $1::text::pg_lsn", position)
+	})
+}
+
 // Promote turns a standby into a primary, and waits until it accepts writes.
 func (p *PostgresProcess) Promote(ctx context.Context) error {
 	if err := p.Exec(ctx, "SELECT pg_promote(wait => false)"); err != nil {
@@ -187,7 +199,8 @@ func withConn(ctx context.Context, url string, use func(*pgx.Conn) error) error 
 	return use(c)
 }
 
-func waitForQuery(ctx context.Context, url, sql string, args ...any) error {
+// WaitForQuery connects to url and repeats a query until it returns true, for at most a minute.
+func WaitForQuery(ctx context.Context, url, sql string, args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err := withConn(ctx, url, func(c *pgx.Conn) error {
