@@ -70,7 +70,7 @@ type ClusterView struct {
 
 // ClusterRegistry describes the registry through which nodes find each other.
 type ClusterRegistry struct {
-	Kind    string `json:"kind"` // zookeeper, etcd, static
+	Kind    string `json:"kind"` // store, zookeeper, etcd, static
 	Healthy bool   `json:"healthy"`
 	Error   string `json:"error,omitempty"` // since when and why the registry is unreachable
 }

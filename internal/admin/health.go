@@ -45,6 +45,9 @@ type healthService struct {
 func newHealthService(cfg *Config) *healthService {
 	c := &healthService{cfg: cfg, history: health.NewHistory(gateway.LatencyBounds()), cacheLock: make(chan struct{}, 1)}
 	c.unreachable.since = map[string]time.Time{}
+	if cfg.Cluster != nil && !cfg.Cluster.ForgetsDeadNodes() {
+		c.unreachable.retention = unreachableRetention
+	}
 	c.streamsCtx, c.endStreams = context.WithCancel(context.Background())
 	c.reportQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "health", c.localReport)
 	c.chartQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "charts", c.localCharts)

@@ -10,12 +10,14 @@ import (
 
 // unreachableRetention is how long after becoming unreachable a node is still reported as down, if
 // it has also disappeared from the registry. A node that shut down cleanly is never reported as
-// down, because it was still reachable when it left the registry.
+// down, because it was still reachable when it left the registry. The retention does not apply if the
+// cluster forgets dead nodes.
 const unreachableRetention = time.Hour
 
 // unreachableNodes remembers which nodes cannot be reached.
 type unreachableNodes struct {
-	since map[string]time.Time // when each node became unreachable, by name
+	since     map[string]time.Time // when each node became unreachable, by name
+	retention time.Duration        // unreachableRetention, or 0
 }
 
 // update notes which of the links to other nodes are down.
@@ -38,7 +40,7 @@ func (a *unreachableNodes) update(now time.Time, links []*link.Link, self string
 		}
 		return false
 	}
-	maps.DeleteFunc(a.since, func(name string, since time.Time) bool { return now.Sub(since) > unreachableRetention && !listed(name) })
+	maps.DeleteFunc(a.since, func(name string, since time.Time) bool { return now.Sub(since) >= a.retention && !listed(name) })
 }
 
 func (a *unreachableNodes) snapshot() map[string]time.Time { return maps.Clone(a.since) }

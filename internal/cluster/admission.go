@@ -262,6 +262,11 @@ func (c *Cluster) heartbeatInterval() time.Duration {
 // acting on the outcome, for example because some nodes have not answered yet. The argument
 // "waited" is how long the caller has been asking.
 func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
+	if r, ok := c.cfg.Registry.(StoreRegistry); ok {
+		if reason = r.CheckAddresses(); reason != nil {
+			return reason, true
+		}
+	}
 	others := c.collectVotes(ctx, onlyJoined)
 	c.updateLastRefusal()
 	beats := int(waited / c.heartbeatInterval())
@@ -455,6 +460,10 @@ func (c *Cluster) notAdmittedError() error {
 	return fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, c.cfg.Self().Name)
 }
 
+// maxReachErrors limits admission.reachErrors. At the limit, the errors are forgotten, and are logged
+// again if they recur.
+const maxReachErrors = 256
+
 // logReachError logs that this node cannot reach a node that wants to join, unless the error is the
 // same as the last time.
 func (c *Cluster) logReachError(name string, err error) {
@@ -464,7 +473,13 @@ func (c *Cluster) logReachError(name string, err error) {
 	}
 	c.admission.mu.Lock()
 	before := c.admission.reachErrors[name]
-	c.admission.reachErrors[name] = text
+	delete(c.admission.reachErrors, name)
+	if len(c.admission.reachErrors) >= maxReachErrors {
+		clear(c.admission.reachErrors)
+	}
+	if text != "" {
+		c.admission.reachErrors[name] = text
+	}
 	c.admission.mu.Unlock()
 	if text != "" && text != before {
 		c.cfg.Log.Warn("a node that is to join is not reached: see its advertise_admin", "node", name, "err", err)

@@ -123,7 +123,7 @@ func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	c.hub = hub
 	cfg := c.cfg.Links
 	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = localKeys{hub, c}, linkHandler{c}, c.hello, c.cfg.Log
-	cfg.StoreTimeout, cfg.IsListed = c.cfg.StoreTimeout, c.isListed
+	cfg.StoreTimeout, cfg.IsListed, cfg.OnAnnounce = c.cfg.StoreTimeout, c.isListed, c.refreshRegistry
 	c.links = link.New(cfg)
 	return c.links
 }

@@ -67,6 +67,7 @@ func (c linkHandler) recordHello(h link.Hello) {
 
 // Left implements link.Handler.
 func (c linkHandler) Left(name string) {
+	c.refreshRegistry()
 	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
 		p.MarkDead(name)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,6 +108,9 @@ func (s *lagStats) record(name string, id int64, now time.Time) {
 	if w := s.worst[name]; lag >= w.lag || now.Sub(w.when) > lagWindow {
 		if s.worst == nil {
 			s.worst = map[string]worstLag{}
+		}
+		if w.when.IsZero() { // Nodes with new names must not make the map grow.
+			maps.DeleteFunc(s.worst, func(_ string, old worstLag) bool { return now.Sub(old.when) > lagWindow })
 		}
 		s.worst[name] = worstLag{lag, now}
 	}

@@ -39,3 +39,28 @@ type Registry interface {
 	// it is not, and the reported nodes may be out of date.
 	Healthy() error
 }
+
+// StoreRegistry is implemented by the registry in the shared store. That registry has no watches,
+// and its nodes may have chosen their addresses by themselves.
+type StoreRegistry interface {
+	Registry
+	// Refresh makes the registry read the nodes soon. It does not block.
+	Refresh()
+	// CheckAddresses returns an error that wraps ErrNotReached if the registered addresses show that
+	// this node and an earlier one cannot reach each other. This node must not join meanwhile.
+	CheckAddresses() error
+}
+
+// refreshRegistry is called when another node announces on its link that it has joined or left.
+func (c *Cluster) refreshRegistry() {
+	if r, ok := c.cfg.Registry.(StoreRegistry); ok {
+		r.Refresh()
+	}
+}
+
+// ForgetsDeadNodes reports whether nodes are expected to come and go under new names, so that a
+// dead node is no problem once the registry has removed it.
+func (c *Cluster) ForgetsDeadNodes() bool {
+	_, ok := c.cfg.Registry.(StoreRegistry)
+	return ok
+}

@@ -55,6 +55,8 @@ func (w *settingsWatcher) check() {
 			w.compareLimits(h)
 		}
 	}
+	maps.DeleteFunc(w.mismatchBeats, func(name string, _ int) bool { return w.links.To(name) == nil })
+	maps.DeleteFunc(w.loggedLimits, func(name, _ string) bool { return w.links.To(name) == nil })
 }
 
 // compare checks the settings that all nodes must share against h, the Hello of the node at the

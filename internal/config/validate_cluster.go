@@ -14,6 +14,9 @@ const minClusterSecret = 16
 // maxClusterWeight is the highest weight of a node. It equals the maximum of cluster.weight.
 const maxClusterWeight = 1000
 
+// storeRegistry is the value of cluster.registry with which nodes find each other through the store.
+const storeRegistry = "store"
+
 // checkCluster reports settings that would keep the node from joining a cluster.
 func (c *Config) checkCluster(add func(name, text string)) {
 	checkHostPorts("advertise_admin", c.AdvertiseAdmin, add)
@@ -24,9 +27,11 @@ func (c *Config) checkCluster(add func(name, text string)) {
 	checkRegistry(c.ClusterRegistry, c.Node, add)
 	c.checkRegistryAccess(add)
 	if c.Store == "pebble" || c.Store == "memory" {
-		add("store", "the nodes of a cluster share one store, and only one node can use this one: set store = redis and redis.address, or leave cluster.registry out to run a single node")
+		add("store", "the nodes of a cluster share one store, and only one node can use this one: set store = redis and redis.address, or store = postgres and postgres.url, or leave cluster.registry out to run a single node")
 	}
 	switch {
+	case c.ClusterSecret == "" && c.ClusterRegistry == storeRegistry:
+		// The nodes create a secret and keep it in the store.
 	case c.ClusterSecret == "":
 		add("cluster.secret", "missing: the nodes of a cluster prove it to each other; set cluster.secret or cluster.secret_file to the same 16 bytes or more on all, or leave cluster.registry out to run a single node")
 	case len(c.ClusterSecret) < minClusterSecret:
@@ -47,7 +52,7 @@ func (c *Config) checkReachability(add func(name, text string)) {
 		if len(c.AdvertiseAdmin) > 0 {
 			break
 		}
-		if a.isWildcard() {
+		if a.isWildcard() && c.ClusterRegistry != storeRegistry {
 			add("advertise_admin", "missing: admin = "+a.HostPort+" does not say where other nodes reach this one; set advertise_admin = HOST:PORT")
 		}
 		if a.TLS() && !c.ClusterTLS {
@@ -132,6 +137,9 @@ func (c *Config) checkRegistryAccess(add func(name, text string)) {
 	if strings.HasPrefix(c.ClusterRegistry, "static:") && (c.RegistryUsername != "" || c.RegistryTLS) {
 		add("cluster.registry", "is a list of nodes, which has no server: leave cluster.registry_username and cluster.registry_tls out")
 	}
+	if c.ClusterRegistry == storeRegistry && (c.RegistryUsername != "" || c.RegistryTLS) {
+		add("cluster.registry", "uses the login and the TLS settings of the store: leave cluster.registry_username and cluster.registry_tls out")
+	}
 	if !c.RegistryTLS && c.RegistryTLSCA+c.RegistryTLSCert+c.RegistryTLSKey != "" {
 		add("cluster.registry_tls", "must be true: with certificates the registry is spoken to with TLS")
 		return
@@ -151,7 +159,10 @@ func (c *Config) checkRegistryAccess(add func(name, text string)) {
 // checkRegistry checks the syntax of a registry URL. The servers that it names are not contacted
 // until the node starts.
 func checkRegistry(url, node string, add func(name, text string)) {
-	const forms = "must be zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX] or static:NAME=HOST:PORT[*WEIGHT],..."
+	const forms = "must be store, zookeeper://HOST:PORT,...[/PREFIX], etcd://HOST:PORT,...[/PREFIX] or static:NAME=HOST:PORT[*WEIGHT],..."
+	if url == storeRegistry {
+		return
+	}
 	if list, ok := strings.CutPrefix(url, "static:"); ok {
 		checkStaticRegistry(list, node, add)
 		return

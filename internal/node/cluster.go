@@ -26,9 +26,13 @@ const maxPeerMessage = 64 << 20
 
 // openCluster creates the cluster that cfg describes, and sets n.member.
 func (n *Node) openCluster(cfg *config.Config) error {
-	self := describeSelf(cfg, &n.sockets)
+	addrs, err := advertisedAddresses(cfg, n.sockets.addrs.Admin, n.storage.store)
+	if err != nil {
+		return err
+	}
+	self := describeSelf(cfg, &n.sockets, addrs)
 	m := &membership{self: self, servesRPC: cfg.LegacyRPC == "on", log: n.log}
-	reg, err := m.openRegistry(cfg)
+	reg, err := m.openRegistry(cfg, n.storage.store)
 	if err != nil {
 		return fmt.Errorf("cluster.registry: %w", err)
 	}
@@ -67,12 +71,9 @@ func (n *Node) clusterOrNil() *cluster.Cluster {
 	return n.member.cluster
 }
 
-// describeSelf returns the description of this node for other nodes.
-func describeSelf(cfg *config.Config, bound *sockets) cluster.Node {
-	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: cfg.AdvertiseAdmin, Self: true}
-	if len(self.Admin) == 0 {
-		self.Admin = addrStrings(bound.addrs.Admin)
-	}
+// describeSelf returns the description of this node for other nodes, which reach it at addrs.
+func describeSelf(cfg *config.Config, bound *sockets, addrs []string) cluster.Node {
+	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: addrs, Self: true}
 	host, _, _ := net.SplitHostPort(self.Admin[0])
 	self.TCP = replaceWildcards(bound.clientAddresses(cfg.AdvertiseTCP), host)
 	self.WS = replaceWildcards(bound.clientAddresses(cfg.AdvertiseWS), host)

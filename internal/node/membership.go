@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
+	"gopush/internal/cluster/instore"
 	"gopush/internal/cluster/link"
 	"gopush/internal/cluster/registry"
+	"gopush/internal/config"
 	"gopush/internal/web"
 )
 
@@ -26,6 +28,8 @@ type membership struct {
 	registry registry.Kind
 	log      *slog.Logger
 
+	// storeRegistry is the registry if it is in the store, and otherwise nil.
+	storeRegistry *instore.Registry
 	// messageRegistry lets processes of gopush-cluster find this node. It is nil unless the
 	// registry is ZooKeeper.
 	messageRegistry messageRegistry
@@ -85,6 +89,15 @@ func (m *membership) announce(ctx context.Context) {
 	}
 }
 
+// setSecrets applies the cluster's secrets after a reload.
+func (m *membership) setSecrets(cfg *config.Config) {
+	if m.storeRegistry != nil {
+		m.storeRegistry.SetSecrets(string(cfg.ClusterSecret), string(cfg.ClusterOldSecret))
+		return
+	}
+	m.links.SetSecrets([]byte(cfg.ClusterSecret), []byte(cfg.ClusterOldSecret))
+}
+
 // hasOtherNodes reports whether another node can take the subscribers of this one.
 func (m *membership) hasOtherNodes() bool {
 	return slices.ContainsFunc(m.cluster.Nodes(), func(o cluster.Node) bool { return !o.Self })
@@ -107,10 +120,16 @@ func (m *membership) checkJoined() error {
 	if reason := m.cluster.AdmissionError(); reason != nil {
 		return fmt.Errorf("the cluster does not admit this node, which owns no keys: %w", reason)
 	}
-	if !m.cluster.Joined() {
-		return errNotJoined
+	if m.cluster.Joined() {
+		return nil
 	}
-	return nil
+	for _, other := range m.cluster.Nodes() {
+		if other.Name == m.self.Name && !other.Self && len(other.Admin) > 0 {
+			return fmt.Errorf("%w: the process at %s has the name %s; unless this process is its standby or its successor, set another name with --node",
+				errNotJoined, other.Admin[0], other.Name)
+		}
+	}
+	return errNotJoined
 }
 
 // join keeps the node in the cluster until ctx ends. The node owns keys whenever the registry is

@@ -40,7 +40,7 @@ func (m *monitor) Status() admin.NodeStatus {
 		s.Address = addrs[0]
 	}
 	if m.member != nil {
-		s.Share = m.member.keyShare()
+		s.Address, s.Share = m.member.self.Admin[0], m.member.keyShare()
 	}
 	switch phase := m.drain.Status().Phase; {
 	case phase == phaseDrained.String():

@@ -2,19 +2,24 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/etcd"
+	"gopush/internal/cluster/instore"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/cluster/static"
 	"gopush/internal/cluster/zookeeper"
 	"gopush/internal/config"
+	"gopush/internal/store"
 )
 
-// openRegistry returns the registry that cfg names, and sets m.registry and m.messageRegistry.
-func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) {
+// openRegistry returns the registry that cfg names, and sets m.registry, m.storeRegistry and
+// m.messageRegistry.
+func (m *membership) openRegistry(cfg *config.Config, s store.Backend) (cluster.Registry, error) {
 	setting, err := registry.Parse(cfg.ClusterRegistry)
 	if err != nil {
 		return nil, err
@@ -26,6 +31,18 @@ func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) 
 	}
 	timeout, log := time.Duration(cfg.ClusterSessionTimeout), partLogger(m.log, "registry")
 	switch setting.Kind {
+	case registry.Store:
+		leases, err := leasesOf(s)
+		if err != nil {
+			return nil, err
+		}
+		host, _ := os.Hostname() // Without a host name, all nodes count as being on one machine.
+		m.storeRegistry, err = instore.New(instore.Config{
+			Store: leases, Timeout: timeout, Node: m.self, Host: host, Log: log,
+			Secret: string(cfg.ClusterSecret), OldSecret: string(cfg.ClusterOldSecret),
+			OnSecrets: func(secret, old []byte) { m.links.SetSecrets(secret, old) },
+		})
+		return m.storeRegistry, err
 	case registry.Static:
 		return static.New(m.self, setting.Nodes)
 	case registry.ZooKeeper:
@@ -39,6 +56,15 @@ func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) 
 		return etcd.New(etcd.Config{Servers: setting.Servers, Prefix: setting.Prefix, Timeout: timeout, Access: access, Node: m.self, Log: log})
 	}
 	return nil, fmt.Errorf("no registry %q is known", setting.Kind)
+}
+
+// leasesOf returns the leases of a store, through which nodes can find each other.
+func leasesOf(s store.Backend) (store.Leases, error) {
+	leases, ok := s.(store.Leases)
+	if !ok {
+		return nil, errors.New("nodes cannot find each other through this store")
+	}
+	return leases, nil
 }
 
 // registryAccess returns the credentials and TLS settings for the registry's servers.

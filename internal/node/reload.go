@@ -28,7 +28,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	n.storage.setLimits(&cfg)
 	n.hub.SetLimits(int(cfg.MaxKeyBytes), int(cfg.MaxMessageBytes), cfg.MaxSubscribersPerKey)
 	if n.member != nil {
-		n.member.links.SetSecrets([]byte(cfg.ClusterSecret), []byte(cfg.ClusterOldSecret))
+		n.member.setSecrets(&cfg)
 	}
 	n.access.reload(&cfg)
 	n.settings.use(&cfg)

@@ -43,7 +43,7 @@ type Leases interface {
 	// returns it.
 	OfferSecret(ctx context.Context, secret string) error
 
-	// LocalIP returns the address of this machine from which the store is connected to its server.
-	// It returns the zero Addr if the connection uses a Unix socket.
-	LocalIP(ctx context.Context) (netip.Addr, error)
+	// LocalIP returns the address of this machine from which the store has connected to its server.
+	// It returns the zero Addr if the connection uses a Unix socket. LocalIP does not block.
+	LocalIP() netip.Addr
 }

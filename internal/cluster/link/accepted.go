@@ -294,6 +294,9 @@ func (a *acceptedConn) handleHello(text string) bool {
 	a.setPeer(h)
 	a.links.mu.Unlock()
 	a.updateLimits()
+	if onAnnounce := a.links.cfg.OnAnnounce; onAnnounce != nil {
+		onAnnounce()
+	}
 	return true
 }
 

@@ -39,6 +39,10 @@ type Config struct {
 	// nodes are allowed.
 	IsListed func(name string) bool
 
+	// OnAnnounce, if not nil, is called when a node that has dialled this one sends a changed Hello,
+	// as it does after joining the cluster. It must not block.
+	OnAnnounce func()
+
 	// TLS, if not nil, is used for dialling. An empty ServerName defaults to the host of the
 	// address.
 	TLS *tls.Config
@@ -264,6 +268,7 @@ func (ls *Links) stopFormerPeer(l *Link) bool {
 		return false
 	}
 	delete(ls.leaving, l.name)
+	ls.secrets.remember(l.name, nil)
 	l.running = false
 	return true
 }

@@ -71,6 +71,10 @@ func (s *secrets) candidates(peer string) [][]byte {
 func (s *secrets) remember(peer string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if secret == nil {
+		delete(s.lastWorking, peer)
+		return
+	}
 	s.lastWorking[peer] = secret
 }
 

@@ -19,6 +19,7 @@ const (
 	ZooKeeper Kind = "zookeeper"
 	Etcd      Kind = "etcd"
 	Static    Kind = "static"
+	Store     Kind = "store" // the shared store
 )
 
 // MaxWeight is the largest weight of a node. Entries with a larger weight are rejected.
@@ -27,24 +28,28 @@ const MaxWeight = 1000
 // Setting is the parsed value of cluster.registry.
 type Setting struct {
 	Kind    Kind
-	Servers []string       // HOST:PORT of at least one server; empty for Static
+	Servers []string       // HOST:PORT of at least one server; empty for Static and Store
 	Prefix  string         // path prefix; empty, or with a leading and no trailing slash
 	Nodes   []cluster.Node // name, weight and admin address of each node; only for Static
 }
 
 // Parse parses the value of cluster.registry, which has one of these forms:
 //
+//	store
 //	zookeeper://HOST:PORT,...[/PREFIX]
 //	etcd://HOST:PORT,...[/PREFIX]
 //	static:NAME=HOST:PORT[*WEIGHT],...
 func Parse(setting string) (Setting, error) {
+	if Kind(setting) == Store {
+		return Setting{Kind: Store}, nil
+	}
 	if list, ok := strings.CutPrefix(setting, "static:"); ok {
 		return parseStatic(list)
 	}
 	scheme, rest, _ := strings.Cut(setting, "://")
 	kind := Kind(scheme)
 	if kind != ZooKeeper && kind != Etcd {
-		return Setting{}, fmt.Errorf("%q must begin with static:, zookeeper:// or etcd://", setting)
+		return Setting{}, fmt.Errorf("%q must be store, or begin with static:, zookeeper:// or etcd://", setting)
 	}
 	hosts, prefix, slash := strings.Cut(rest, "/")
 	s := Setting{Kind: kind, Servers: strings.Split(hosts, ",")}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -15,7 +16,8 @@ import (
 type connTracker struct {
 	mu        sync.Mutex
 	open      map[*trackedConn]struct{}
-	lastReset time.Time // when reset last closed the connections
+	lastReset time.Time  // when reset last closed the connections
+	localIP   netip.Addr // the result of Store.LocalIP
 }
 
 // minResetInterval is the minimum time between two closings of all connections. After a failover,
@@ -51,6 +53,9 @@ func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer,
 	defer d.mu.Unlock()
 	if d.open == nil {
 		d.open = map[*trackedConn]struct{}{}
+	}
+	if at, err := netip.ParseAddrPort(c.LocalAddr().String()); err == nil && !d.localIP.IsGlobalUnicast() {
+		d.localIP = at.Addr()
 	}
 	tracked := &trackedConn{c, d}
 	d.open[tracked] = struct{}{}

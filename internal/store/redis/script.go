@@ -38,6 +38,11 @@ var (
 	announceScript   = newPresenceScript("announce")
 	leaveScript      = newPresenceScript("leave")
 
+	renewLeaseScript  = newPresenceScript("leases", "renewlease")
+	endLeaseScript    = newPresenceScript("leases", "endlease")
+	rosterScript      = newPresenceScript("leases", "roster")
+	offerSecretScript = newPresenceScript("offersecret")
+
 	repairGroupsScript   = newRemover("record", "mendgroups")
 	createGroupScript    = newWriter("record", "group", "creategroup")
 	setGroupScript       = newRemover("record", "group", "setgroup")

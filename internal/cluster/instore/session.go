@@ -1,0 +1,180 @@
+package instore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/cluster/registry"
+	"gopush/internal/store"
+)
+
+const (
+	// maxReadInterval limits the time between two reads of the leases.
+	maxReadInterval = time.Second
+	// retryDelay limits the delay before another attempt after an error.
+	retryDelay = 300 * time.Millisecond
+	// shutdownTimeout is the timeout for ending the lease at shutdown.
+	shutdownTimeout = time.Second
+)
+
+// session is the state of the registry's goroutine.
+type session struct {
+	r        *Registry
+	reporter registry.Reporter
+
+	renewed   time.Time // when the lease was last renewed; zero if this process has no lease
+	isStandby bool      // at the last read, another process served under this node's name
+	// yieldUntil is the time until which this process, a standby that has lost its lease, lets the
+	// serving process register first.
+	yieldUntil time.Time
+}
+
+// run calls reconcile periodically and after each wake-up, until ctx ends.
+func (s *session) run(ctx context.Context) {
+	next := time.NewTimer(0)
+	defer next.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-next.C:
+		case <-s.r.wake:
+		}
+		next.Reset(s.reconcile(ctx))
+	}
+}
+
+// reconcile corrects the secret and this process's lease, and reports the nodes. It returns the
+// maximum delay until it must be called again.
+func (s *session) reconcile(ctx context.Context) time.Duration {
+	started, interval := time.Now(), min(maxReadInterval, s.r.cfg.Timeout/6)
+	record, done := s.r.registration.Pending()
+	roster, err := s.synchronize(ctx, record)
+	if err != nil {
+		if ctx.Err() == nil {
+			s.r.health.MarkDown(err)
+			s.reporter.MarkDown(started)
+		}
+		return min(retryDelay, interval)
+	}
+	s.r.health.MarkUp()
+	s.reporter.MarkUp(time.Now())
+
+	serving := s.r.servingProcesses(roster.Leases)
+	own := indexOf(serving, s.r.cfg.Node.Name)
+	s.isStandby = own >= 0 && !serving[own].Self
+	addressErr := checkAddresses(process{s.r.cfg.Node, s.r.cfg.Host}, serving)
+	s.r.addressErr.Store(&addressErr)
+	if done != nil && s.hasLease(roster) == (record != nil) {
+		s.r.registration.MarkApplied(done)
+	}
+	s.reporter.Update(time.Now(), nodesOf(serving))
+	// The report may have waited for links to new nodes, which must not delay the next renewal.
+	return max(interval-time.Since(started), interval/10)
+}
+
+// synchronize writes the secret and the lease if necessary, and returns the resulting roster. If
+// record is nil, this process must have no lease.
+func (s *session) synchronize(ctx context.Context, record []byte) (store.Roster, error) {
+	roster, err := s.read(ctx)
+	if err != nil {
+		return roster, err
+	}
+	s.detectLoss(roster)
+	offer := s.r.secrets.offerFor(roster.Secret, time.Now())
+	if offer != "" {
+		if err := s.call(ctx, func(ctx context.Context) error { return s.r.cfg.Store.OfferSecret(ctx, offer) }); err != nil {
+			return roster, err
+		}
+	}
+	if err := s.correctLease(ctx, roster, record); err != nil {
+		return roster, err
+	}
+	if offer != "" || s.hasLease(roster) != (record != nil) {
+		if roster, err = s.read(ctx); err != nil {
+			return roster, err
+		}
+	}
+	return roster, s.r.secrets.adopt(roster.Secret, s.r.cfg.Log)
+}
+
+// detectLoss checks whether the store has lost this process's lease or the secret. The other nodes
+// have then probably lost their leases too, and get time to register again.
+func (s *session) detectLoss(roster store.Roster) {
+	now := time.Now()
+	if s.r.secrets.isMissingFrom(roster) {
+		s.r.cfg.Log.Warn("the store has lost the secret of the cluster: this node writes it back")
+		s.reporter.MarkDataLost(now)
+	}
+	if s.renewed.IsZero() || s.hasLease(roster) {
+		return
+	}
+	s.r.cfg.Log.Info("the lease of this process in the store has expired or was lost: a new one begins")
+	s.renewed = time.Time{}
+	s.reporter.MarkDataLost(now)
+	if s.isStandby {
+		s.yieldUntil = now.Add(s.r.cfg.Timeout * 2 / 3)
+	}
+}
+
+// correctLease begins, renews or ends the lease of this process. It also ends a lease that a
+// delayed renewal has brought back after Leave.
+func (s *session) correctLease(ctx context.Context, roster store.Roster, record []byte) error {
+	cfg, now := &s.r.cfg, time.Now()
+	switch {
+	case record == nil && s.hasLease(roster):
+		s.renewed = time.Time{}
+		return s.call(ctx, func(ctx context.Context) error { return cfg.Store.EndLease(ctx, s.r.id) })
+	case record == nil, now.Sub(s.renewed) < cfg.Timeout/8:
+		return nil
+	case now.Before(s.yieldUntil) && indexOf(s.r.servingProcesses(roster.Leases), cfg.Node.Name) < 0:
+		return nil
+	}
+	err := s.call(ctx, func(ctx context.Context) error {
+		return cfg.Store.RenewLease(ctx, store.Lease{ID: s.r.id, Data: string(record)}, cfg.Timeout)
+	})
+	if err == nil {
+		s.renewed, s.yieldUntil = now, time.Time{}
+	}
+	return err
+}
+
+func (s *session) hasLease(roster store.Roster) bool {
+	return slices.ContainsFunc(roster.Leases, func(l store.Lease) bool { return l.ID == s.r.id })
+}
+
+func (s *session) read(ctx context.Context) (roster store.Roster, err error) {
+	err = s.call(ctx, func(ctx context.Context) (err error) {
+		roster, err = s.r.cfg.Store.Roster(ctx)
+		return err
+	})
+	return roster, err
+}
+
+// call makes one request to the store. The timeout leaves time for another attempt, perhaps on
+// another server, before the lease expires.
+func (s *session) call(ctx context.Context, request func(context.Context) error) error {
+	timeout := s.r.cfg.Timeout / 4
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := request(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("the store did not answer within %v: %w", timeout, err)
+	}
+	return err
+}
+
+// close ends the lease if the store is reachable.
+func (s *session) close() {
+	if s.renewed.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	if err := s.r.cfg.Store.EndLease(ctx, s.r.id); err != nil {
+		s.r.cfg.Log.Debug("the lease in the store is left to expire", "error", err)
+	}
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+
+	"gopush/internal/cluster/instore"
+	"gopush/internal/cluster/registry"
+	"gopush/internal/config"
+	"gopush/internal/store"
+)
+
+// advertisedAddresses returns the addresses at which other nodes reach this node, whose admin
+// listeners are bound to the given addresses.
+func advertisedAddresses(cfg *config.Config, admin []net.Addr, s store.Backend) ([]string, error) {
+	if len(cfg.AdvertiseAdmin) > 0 {
+		return cfg.AdvertiseAdmin, nil
+	}
+	if registry.Kind(cfg.ClusterRegistry) != registry.Store {
+		return addrStrings(admin), nil
+	}
+	leases, err := leasesOf(s)
+	if err != nil {
+		return nil, fmt.Errorf("cluster.registry: %w", err)
+	}
+	var bound []netip.AddrPort
+	for _, addr := range admin {
+		bound = append(bound, addr.(*net.TCPAddr).AddrPort())
+	}
+	addrs, err := instore.Machine{StoreIP: leases.LocalIP(), IPs: interfaceIPs()}.Advertise(bound)
+	if err != nil {
+		return nil, fmt.Errorf("cluster.registry = store: %w", err)
+	}
+	return addrs, nil
+}
+
+// interfaceIPs returns the addresses of the network interfaces that are in operation. It returns
+// nil if the system does not let this process read them, as the packaged systemd unit does not.
+func interfaceIPs() (ips []netip.Addr) {
+	interfaces, _ := net.Interfaces()
+	for _, i := range interfaces {
+		if i.Flags&net.FlagRunning == 0 {
+			continue
+		}
+		addrs, _ := i.Addrs()
+		for _, addr := range addrs {
+			if prefix, err := netip.ParsePrefix(addr.String()); err == nil {
+				ips = append(ips, prefix.Addr())
+			}
+		}
+	}
+	return ips
+}
