@@ -19,6 +19,19 @@ type hosts struct {
 	local net.Addr
 }
 
+// Addresses returns the host and port of each server that url names, or nil if url is invalid.
+func Addresses(url string) []string {
+	c, err := parseURL(url)
+	if err != nil {
+		return nil
+	}
+	addresses := []string{joinHostPort(c.ConnConfig.Host, c.ConnConfig.Port)}
+	for _, f := range c.ConnConfig.Fallbacks {
+		addresses = append(addresses, joinHostPort(f.Host, f.Port))
+	}
+	return slices.Compact(addresses)
+}
+
 // LocalAddr returns the local address of the newest connection, or nil if there has been none.
 func (db *DB) LocalAddr() net.Addr {
 	db.hosts.mu.Lock()

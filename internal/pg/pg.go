@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -90,16 +89,6 @@ func (db *DB) Reset() { db.pool.Reset() }
 
 // Schema returns the configured schema.
 func (db *DB) Schema() Schema { return db.config.Schema }
-
-// Addresses returns the host and port of each server that the URL names.
-func (db *DB) Addresses() []string {
-	c := db.pool.Config().ConnConfig
-	addresses := []string{joinHostPort(c.Host, c.Port)}
-	for _, f := range c.Fallbacks {
-		addresses = append(addresses, joinHostPort(f.Host, f.Port))
-	}
-	return slices.Compact(addresses)
-}
 
 // Stats describes the use of a pool.
 type Stats struct {
