@@ -55,7 +55,7 @@ groups:
         annotations:
           summary: 'More than 1 % of the pushes to {{ $labels.instance }} fail'
           description: >-
-            The store is too slow or fails intermittently. Search the log for "store", and check the load on the disk or on Redis.
+            The store is too slow or fails intermittently. Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.
           manual: docs/troubleshooting.md#a-push-was-refused
 
       - alert: GopushDiskNearlyFull
@@ -246,6 +246,16 @@ groups:
           description: >-
             Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.
           manual: docs/guarantees.md#with-redis
+
+      - alert: GopushPostgresShared
+        expr: gopush_postgres_foreign_nodes > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Nodes outside the cluster of {{ $labels.instance }} use the same PostgreSQL schema'
+          description: >-
+            Clients of those nodes miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.
+          manual: docs/postgres.md#errors
 
       - alert: GopushRedisShared
         expr: gopush_redis_foreign_nodes > 0

@@ -67,12 +67,12 @@ func consoleURL(c config.Config, addrs node.Addrs) string {
 }
 
 // clusterNote returns the part of the greeting that says whether the node is in a cluster. It
-// points out a node that uses Redis without a cluster, because nodes that share a Redis need one.
+// points out a node that has a shared store but no cluster, which is a mistake if there are others.
 func clusterNote(c config.Config) string {
 	switch {
 	case c.ClusterRegistry != "":
 		return ", in a cluster"
-	case c.Store == "redis":
+	case c.Store == "redis", c.Store == "postgres":
 		return ", no cluster (cluster.registry is not set)"
 	}
 	return ""

@@ -47,7 +47,7 @@ func rules() []rule {
 			"Repair ZooKeeper or etcd, and do not restart any node until the registry works again.",
 		}, {
 			"pushes_fail", Critical, 0, detectFailedPushes,
-			`Search the log for "store", and check the load on the disk or on Redis.`,
+			`Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
 		}, {
 			"disk_nearly_full", Critical, 0, detectFullDisk,
 			"Delete messages or other files, or enlarge the disk.",
@@ -67,8 +67,11 @@ func rules() []rule {
 			"redis_evicts", Warning, 0, detectEvictions,
 			"Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.",
 		}, {
-			"redis_shared", Warning, 0, detectForeignNodes,
+			"redis_shared", Warning, 0, detectForeignNodes("gopush_redis_foreign_nodes", "Redis"),
 			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.",
+		}, {
+			"postgres_shared", Warning, 0, detectForeignNodes("gopush_postgres_foreign_nodes", "PostgreSQL schema"),
+			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.",
 		}, {
 			"token_keys_fail", Warning, 0, detectFailingJWTKeys,
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
@@ -209,11 +212,13 @@ func detectEvictions(m *Metrics) string {
 	return "The Redis server of {node} is configured to delete messages when its memory is full."
 }
 
-func detectForeignNodes(m *Metrics) string {
-	if !(m.Value("gopush_redis_foreign_nodes") > 0) {
-		return ""
+func detectForeignNodes(metric, store string) func(*Metrics) string {
+	return func(m *Metrics) string {
+		if !(m.Value(metric) > 0) {
+			return ""
+		}
+		return withCause("Nodes outside the cluster of {node} use the same "+store+", and their clients miss unstored messages", m.reason(metric))
 	}
-	return withCause("Nodes outside the cluster of {node} use the same Redis, and their clients miss unstored messages", m.reason("gopush_redis_foreign_nodes"))
 }
 
 func detectFailingJWTKeys(m *Metrics) string {
