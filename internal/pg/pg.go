@@ -52,6 +52,8 @@ type DB struct {
 	config Config
 	pool   *pgxpool.Pool
 	hosts  *hosts
+
+	intercept RunFunc // replaces Run if it is not nil
 }
 
 // Open checks the configuration and returns a pool. It does not connect.

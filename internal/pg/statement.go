@@ -54,6 +54,9 @@ type Statement struct {
 func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error {
 	ctx, cancel := db.limit(ctx)
 	defer cancel()
+	if db.intercept != nil {
+		return db.intercept(ctx, mode, statements...)
+	}
 	conn, err := db.acquire(ctx)
 	if err != nil {
 		return unavailable(err)
@@ -65,6 +68,15 @@ func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error
 	}
 	db.release(conn, err)
 	return outcome
+}
+
+// RunFunc has the signature of [DB.Run].
+type RunFunc func(ctx context.Context, mode Mode, statements ...Statement) error
+
+// Intercept returns a DB that shares the pool of db, and whose Run, Read and Write methods call run
+// instead. run can add statements of its own, and pass them on to db. Begin is not intercepted.
+func (db *DB) Intercept(run RunFunc) *DB {
+	return &DB{config: db.config, pool: db.pool, hosts: db.hosts, intercept: run}
 }
 
 func (db *DB) newBatch(mode Mode, statements []Statement) *pgx.Batch {
