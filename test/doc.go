@@ -12,6 +12,7 @@
 //	docs     the manual's examples, the demos and the packages
 //	limits   invalid input, slow and hostile clients, and overload
 //	node     pushing, the commands, start and stop, durability and backups
+//	postgres PostgreSQL as the store and the registry, and the outbox
 //	redis    Redis commands, libraries and tools
 //
 // The folder proof checks the guarantees under injected faults, and runner prints the results of

@@ -22,11 +22,12 @@ const SessionTimeout = 2 * time.Second
 // Cluster is a group of nodes that form one push service, with their own store and registry.
 //
 //	pushers, clients ──> member ── link ──> proxy ──> member
-//	                       └──> store: a redis-server;  registry: static, ZooKeeper or etcd
+//	                       └──> store: Redis or PostgreSQL;  registry: static, ZooKeeper or etcd
 type Cluster struct {
 	T        *testing.T
-	Store    *server.Server
-	Registry string // the value of cluster.registry; a member's flags may override it
+	Store    *server.Server   // the Redis server; nil if the store is PostgreSQL
+	Postgres *server.Database // the database; nil if the store is Redis
+	Registry string           // the value of cluster.registry; a member's flags may override it
 	// config is a configuration file that sets cluster.secret, so that a test can reload the
 	// secret. If config is empty, the members get the secret from a flag.
 	config  string
@@ -59,6 +60,8 @@ type ClusterConfig struct {
 	// Config is a configuration file that sets cluster.secret. If Config is empty, the nodes get
 	// the secret from a flag.
 	Config string
+	// Postgres is the store. If it is nil, the cluster gets a new Redis server.
+	Postgres *server.Database
 }
 
 // FaultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
@@ -70,7 +73,10 @@ func FaultFreeConfig() ClusterConfig {
 // NewCluster starts a cluster and returns when all of its nodes know each other.
 func NewCluster(t *testing.T, cfg ClusterConfig) *Cluster {
 	t.Helper()
-	c := &Cluster{T: t, Store: StartStore(t), config: cfg.Config, Flags: cfg.Flags}
+	c := &Cluster{T: t, Postgres: cfg.Postgres, config: cfg.Config, Flags: cfg.Flags}
+	if c.Postgres == nil {
+		c.Store = StartStore(t)
+	}
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
 	}
@@ -130,12 +136,20 @@ func (m *Member) Launch() (ready func() error) {
 	flags := slices.Concat([]string{
 		"--first-packet-timeout", (2 * WaitTimeout).String(),
 		"--node", m.Name, "--public", m.Addrs[0], "--admin", m.Addrs[1], "--ops", m.Addrs[2], "--advertise-admin", m.Proxy.Addr(),
-		"--store", "redis", "--redis.address", m.Cluster.Store.Addr, "--data", m.data,
+		"--data", m.data,
 		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
 		"--max-stored-per-key", "100000",
-	}, m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
+	}, m.Cluster.storeFlags(), m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
 	m.Node, ready = LaunchNode(m.Cluster.T, m.Cluster.T.TempDir(), []string{cmp.Or(m.Binary, BinaryPath())}, flags...)
 	return ready
+}
+
+// storeFlags returns the flags that give members the store of the cluster.
+func (c *Cluster) storeFlags() []string {
+	if c.Postgres != nil {
+		return PostgresFlags(c.Postgres)
+	}
+	return []string{"--store", "redis", "--redis.address", c.Store.Addr}
 }
 
 // secretFlags returns the flags that give members the secret of the cluster.
