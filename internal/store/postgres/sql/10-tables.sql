@@ -8,6 +8,7 @@ CREATE TABLE gopush.meta (
     created     bigint NOT NULL DEFAULT 0, -- when the first node opened the store, as a message ID
     dropped     bigint NOT NULL DEFAULT 0, -- the highest last ID of all dropped records
     lost        bigint NOT NULL DEFAULT 0, -- any key may have lost messages up to this ID
+    lost_epoch  bigint NOT NULL DEFAULT 0, -- owners of earlier epochs may have lost their claims
     epoch       bigint NOT NULL DEFAULT 0, -- the number of the current epoch
     lower_bound bigint NOT NULL DEFAULT 0  -- the lower bound for the message IDs of that epoch
 );
@@ -34,7 +35,8 @@ CREATE TABLE gopush.keys (
     latest     bigint  NOT NULL DEFAULT 0, -- no message of the key expires after this time
     present    boolean NOT NULL DEFAULT false,
     key        bytea   PRIMARY KEY,
-    owner      bytea,                      -- this and the following columns are null without a claim
+    -- The registered owner, and the time of its claim. The columns are null if there is none.
+    owner      bytea,
     epoch      bigint,
     generation bigint,
     claimed    bigint

@@ -1,56 +1,115 @@
+-- A function keeps its plans for the life of a connection, and may make them while the tables are
+-- empty. So the functions that nodes call turn off the kinds of plans that suit only small tables.
+-- For the same reason, they join through LATERAL subqueries with OFFSET 0, which the planner cannot
+-- reorder, and they change rows by their ctid.
+
 -- The view records has the current record of each key that has a row. Always select from it by key.
 -- To read a record under a lock, lock the row of the key in one statement and read the view in the
 -- next. A single statement would miss the append that it has waited for.
 CREATE VIEW gopush.records AS
-SELECT k.key, k.id, k.since, k.sweep_at, k.owner, k.epoch, k.generation, k.claimed,
+SELECT k.key, k.id, k.ctid AS key_row, k.since, k.sweep_at,
+       k.owner, k.epoch, k.generation, k.claimed,
        coalesce(m.mid, k.last) AS last,
        coalesce(m.added, k.added) AS added,
        coalesce(m.first, k.first) AS first,
        coalesce(m.length, k.length) AS length,
        greatest(m.used, k.used) AS used,
+       coalesce(m.latest, k.latest) AS latest,
        k.present OR m.mid IS NOT NULL AS present,
-       coalesce(m.latest, k.latest) AS latest
+       m.ctid AS message_row -- the message that carries the record, if any
 FROM gopush.keys k
 LEFT JOIN LATERAL (
-    SELECT m.mid, m.added, m.first, m.length, m.used, coalesce(m.latest, m.expires) AS latest
+    SELECT m.ctid, m.mid, m.added, m.first, m.length, m.used,
+           coalesce(m.latest, m.expires) AS latest
     FROM gopush.messages m
     WHERE m.key_id = k.id AND m.mid > k.last
     ORDER BY m.mid DESC LIMIT 1
 ) m ON true;
 
--- lock_keys_v1 locks the rows of the given keys, which must be distinct, until the transaction ends.
--- It creates the missing rows, which the sweeper first looks at at the time p_sweep_at. A new row
--- is not yet a record: its key does not exist.
---
--- All functions that wait for the locks of several keys take them in the order of the keys, so they
--- cannot deadlock.
-CREATE FUNCTION gopush.lock_keys_v1(p_keys bytea[], p_sweep_at bigint) RETURNS void
-LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    v_since   bigint := (SELECT greatest(created, dropped) FROM gopush.meta);
-    v_dropped bigint;
-    v_created bytea[];
+-- unknown_since_v1 returns Info.Since for a key without a record. The third value is the time 30
+-- days ago as a message ID, like message.IDAt.
+CREATE FUNCTION gopush.unknown_since_v1(created bigint, dropped bigint, now bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE
+RETURN greatest(created, dropped, (now - 30 * 86400000::bigint) * 10000);
+
+-- last_after_loss_v1 returns Info.Last for a record, given that messages up to the ID "lost" may
+-- have been lost. The next message then names that ID as its prev, so subscribers notice the gap.
+CREATE FUNCTION gopush.last_after_loss_v1(last bigint, since bigint, lost bigint) RETURNS bigint
+LANGUAGE sql IMMUTABLE
+RETURN CASE WHEN last < since THEN last ELSE greatest(last, lost) END;
+
+-- info_of_v1 returns one row with the store.Info of a key, even of an unknown one.
+CREATE FUNCTION gopush.info_of_v1(p_key bytea, p_now bigint)
+RETURNS TABLE (id bigint, first bigint, last bigint, length bigint, added bigint, since bigint,
+               present boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT r.id, coalesce(r.first, 0),
+           coalesce(gopush.last_after_loss_v1(r.last, r.since, s.lost), 0),
+           coalesce(r.length, 0), coalesce(r.added, 0),
+           greatest(coalesce(r.since, gopush.unknown_since_v1(s.created, s.dropped, p_now)), s.lost),
+           coalesce(r.present, false)
+    FROM (SELECT * FROM gopush.meta WHERE one) s
+    LEFT JOIN (SELECT * FROM gopush.records WHERE key = p_key OFFSET 0) r ON true
+    OFFSET 0
+$$;
+
+-- info_v1 returns the store.Info of each key, in order.
+CREATE FUNCTION gopush.info_v1(p_keys bytea[], p_now bigint)
+RETURNS TABLE (first bigint, last bigint, length bigint, added bigint, since bigint,
+               present boolean)
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-    -- At a higher level, later statements would not see what the previous holder of a lock wrote.
-    IF current_setting('transaction_isolation') <> 'read committed' THEN
-        RAISE EXCEPTION 'gopush needs the isolation level READ COMMITTED'
-        USING HINT = 'Set default_transaction_isolation for the role of gopush.';
-    END IF;
+    RETURN QUERY
+    SELECT i.first, i.last, i.length, i.added, i.since, i.present
+    FROM unnest(p_keys) WITH ORDINALITY k(key, n), gopush.info_of_v1(k.key, p_now) i
+    ORDER BY k.n;
+END $$;
 
+-- lock_keys_v1 locks the rows of the given keys, which must be distinct, until the transaction
+-- ends. It creates the missing rows. A new row alone does not make its key exist. The sweeper first
+-- looks at a new row at the key's time in p_sweep_at, or else after a week.
+--
+-- All functions that wait for the locks of several keys take them here, in the order of the keys,
+-- so they cannot deadlock. The caller must be at the level READ COMMITTED. Otherwise its later
+-- statements would not see what the previous holder of a lock wrote.
+CREATE FUNCTION gopush.lock_keys_v1(p_keys bytea[], p_now bigint, p_sweep_at bigint[] DEFAULT NULL)
+RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
     -- The update changes no row, but locks each row that it conflicts with.
-    WITH created AS (
-        INSERT INTO gopush.keys (key, since, sweep_at)
-        SELECT key, v_since, p_sweep_at FROM unnest(p_keys) key ORDER BY key
-        ON CONFLICT (key) DO UPDATE SET used = 0 WHERE false
-        RETURNING key
-    )
-    SELECT array_agg(key) INTO v_created FROM created;
+    INSERT INTO gopush.keys (key, since, sweep_at)
+    SELECT k.key,
+           (SELECT gopush.unknown_since_v1(created, dropped, p_now) FROM gopush.meta WHERE one),
+           coalesce(k.sweep_at, p_now + 7 * 86400000)
+    FROM unnest(p_keys, p_sweep_at) k(key, sweep_at)
+    ORDER BY k.key
+    ON CONFLICT (key) DO UPDATE SET used = 0 WHERE false;
+END $$;
 
-    -- The sweeper may have dropped an earlier record of a new key in the meantime.
-    IF v_created IS NOT NULL THEN
-        SELECT dropped INTO v_dropped FROM gopush.meta;
-        IF v_dropped > v_since THEN
-            UPDATE gopush.keys SET since = v_dropped WHERE key = ANY (v_created);
-        END IF;
-    END IF;
+-- list_keys_v1 returns the first p_limit rows with p_from <= key < p_to, and whether their keys
+-- exist.
+CREATE FUNCTION gopush.list_keys_v1(p_from bytea, p_to bytea, p_limit bigint)
+RETURNS TABLE (key bytea, present boolean)
+LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT r.key, r.present FROM gopush.records r
+    WHERE r.key >= p_from AND r.key < p_to
+    ORDER BY r.key LIMIT p_limit;
+END $$;
+
+-- count_keys_v1 returns how many keys exist. It reads the rows of all keys.
+CREATE FUNCTION gopush.count_keys_v1() RETURNS bigint
+LANGUAGE plpgsql STABLE SET jit = off AS $$
+BEGIN
+    -- Deleting a key removes all its messages, so a key with a message exists.
+    RETURN (
+        SELECT count(*) FROM gopush.keys k
+        WHERE k.present OR (
+            SELECT true FROM gopush.messages m WHERE m.key_id = k.id AND m.mid > k.last
+            ORDER BY m.mid DESC LIMIT 1));
 END $$;

@@ -1,0 +1,69 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+const appendSQL = `SELECT * FROM gopush.append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12,
+	$13, $14, $15, $16, $17, $18, $19, $20, $21, $22)`
+
+// Append implements store.Store. All keys share one commit.
+func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
+	return s.append(ctx, entries, appendSQL)
+}
+
+// append runs sql, which calls append_v1 with the first parameters and returns its result. The
+// values of further parameters are in extra.
+func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, extra ...any) []error {
+	if len(entries) == 0 {
+		return nil
+	}
+	now := s.now()
+	call := newAppendCall(entries, int(s.maxStored.Load()), now)
+	window := time.Duration(s.idempotencyWindow.Load()).Milliseconds()
+	var r appendReply
+	scan := pg.Into(&r.stored, &r.prevs, &r.lockedOutBy, &r.originals)
+	if err := s.db.Write(ctx, scan, sql, append(call.args(now, now+window), extra...)...); err != nil {
+		return slices.Repeat([]error{fmt.Errorf("append: %w", err)}, len(entries))
+	}
+	results := make([]error, len(entries))
+	for k := range call.keys {
+		r.resolveKey(call, k, results)
+	}
+	return results
+}
+
+// appendReply is the result of append_v1, which describes its fields.
+type appendReply struct {
+	stored                        []int32
+	prevs, lockedOutBy, originals []int64
+}
+
+// resolveKey sets the results for the entries of the call's key number k.
+func (r *appendReply) resolveKey(call *appendCall, k int, results []error) {
+	start, end := call.span(k)
+	firstRefused := start + int(r.stored[k])
+	if firstRefused > start {
+		call.entry(start).Prev = r.prevs[k]
+	}
+	for i := firstRefused; i < end; i++ {
+		e, result := call.entry(i), &results[call.order[i]]
+		twin, hasTwin := call.firstUse(i)
+		switch {
+		case r.lockedOutBy[k] > 0:
+			*result = fmt.Errorf("append %d to %q: %w", e.ID, e.Key, &store.OwnedError{Epoch: r.lockedOutBy[k]})
+		case r.originals != nil && r.originals[i] > 0:
+			*result = &store.DuplicateError{ID: r.originals[i]}
+		case hasTwin && twin < firstRefused:
+			*result = &store.DuplicateError{ID: call.entry(twin).ID}
+		default:
+			*result = fmt.Errorf("append %d after %d to %q: %w", e.ID, e.Prev, e.Key, store.ErrOrder)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package postgres
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"gopush/internal/store"
+)
+
+// noLimit stands for a missing limit on messages or bytes. Sums with it do not overflow.
+const noLimit = math.MaxInt64 / 2
+
+// appendCall contains the arguments of append_v1, which describes the arrays. The node works out
+// everything that does not depend on stored data, because the server's time is the scarcer
+// resource. Indexes in the arrays for the server count from 1.
+type appendCall struct {
+	entries []store.Entry
+	order   []int            // the indexes of the entries, sorted by key
+	uses    map[[16]byte]int // for each name, the first place in order that has it
+
+	// These slices have an element for each key.
+	keys, owners                         [][]byte
+	starts, counts                       []int32
+	prevs, earliest, epochs, generations []int64
+
+	// These slices have an element for each entry.
+	keyNumbers, sizes                          []int32
+	mids, expires, latest, gids, keeps, minIDs []int64
+	forms                                      []int16
+	payloads, metas                            [][]byte
+	names                                      []pgtype.UUID // nil if no entry has an idempotency key
+}
+
+func newAppendCall(entries []store.Entry, maxStored int, now int64) *appendCall {
+	c := &appendCall{entries: entries, order: make([]int, len(entries))}
+	for i := range c.order {
+		c.order[i] = i
+	}
+	slices.SortFunc(c.order, func(a, b int) int {
+		return cmp.Or(strings.Compare(entries[a].Key, entries[b].Key), a-b)
+	})
+	for start, end := 0, 0; start < len(entries); start = end {
+		for end < len(entries) && c.entry(end).Key == c.entry(start).Key {
+			c.addName(end)
+			end++
+		}
+		c.addKey(start, end, now)
+		c.addEntries(start, end, maxStored, now)
+	}
+	return c
+}
+
+// entry returns the entry at place i of the sorted order.
+func (c *appendCall) entry(i int) *store.Entry { return &c.entries[c.order[i]] }
+
+// span returns the places of the entries of key number k, which counts from 0.
+func (c *appendCall) span(k int) (start, end int) {
+	if k+1 < len(c.starts) {
+		return int(c.starts[k]) - 1, int(c.starts[k+1]) - 1
+	}
+	return int(c.starts[k]) - 1, len(c.entries)
+}
+
+// addName adds the name under which the idempotency key of entry i is stored, if it has one.
+func (c *appendCall) addName(i int) {
+	e := c.entry(i)
+	if len(e.IdemKey) == 0 {
+		return
+	}
+	if c.names == nil {
+		c.names, c.uses = make([]pgtype.UUID, len(c.entries)), map[[16]byte]int{}
+	}
+	hash := e.IdemHash()
+	sum := sha256.Sum256(append(hash[:], e.Key...))
+	name := [16]byte(sum[:16])
+	c.names[i] = pgtype.UUID{Bytes: name, Valid: true}
+	if _, used := c.uses[name]; !used {
+		c.uses[name] = i
+	}
+}
+
+// firstUse returns the place of the first entry that has the same key and idempotency key as entry
+// i, and reports whether that is an earlier entry.
+func (c *appendCall) firstUse(i int) (place int, isEarlier bool) {
+	if c.names == nil || !c.names[i].Valid {
+		return i, false
+	}
+	place = c.uses[c.names[i].Bytes]
+	return place, place < i
+}
+
+// chainLength returns how many of a key's entries are stored if the first one follows the key's
+// last message, and if none has an idempotency key that is already stored.
+func (c *appendCall) chainLength(start, end int) int {
+	for i := start; i < end; i++ {
+		e := c.entry(i)
+		_, isDuplicate := c.firstUse(i)
+		if isDuplicate || e.ID <= e.Prev || i > start && e.Prev != c.entry(i-1).ID {
+			return i - start
+		}
+	}
+	return end - start
+}
+
+func (c *appendCall) addKey(start, end int, now int64) {
+	first, earliest := c.entry(start), int64(noLimit)
+	for i := start; i < end; i++ {
+		earliest = min(earliest, c.entry(i).Expires.UnixMilli())
+	}
+	var owner store.Owner
+	if first.Owner != nil {
+		owner = *first.Owner
+	}
+	c.keys = append(c.keys, []byte(first.Key))
+	c.starts = append(c.starts, int32(start+1))
+	c.counts = append(c.counts, int32(c.chainLength(start, end)))
+	c.prevs = append(c.prevs, first.Prev)
+	c.earliest = append(c.earliest, max(earliest, now))
+	c.owners = append(c.owners, []byte(owner.Name))
+	c.epochs = append(c.epochs, owner.Epoch)
+	c.generations = append(c.generations, owner.Generation)
+}
+
+// addEntries adds the entries of the key that was added last. It combines the limits and trims of
+// each entry with those before it, so that the server trims the key only once.
+func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
+	keep, minID, latest := int64(noLimit), int64(0), int64(0)
+	for i := start; i < end; i++ {
+		e := c.entry(i)
+		expires := e.Expires.UnixMilli()
+		if expires > now {
+			keep++ // earlier limits do not apply to this entry
+		}
+		if limit := e.Limit(maxStored); limit > 0 {
+			keep = min(keep, int64(limit))
+		}
+		if e.Trim.Keep != 0 { // a negative Keep keeps nothing
+			keep = min(keep, int64(max(e.Trim.Keep, 0)))
+		}
+		minID = max(minID, min(e.Trim.MinID, min(e.ID, math.MaxInt64-1)+1))
+
+		c.keyNumbers = append(c.keyNumbers, int32(len(c.keys)))
+		c.mids = append(c.mids, e.ID)
+		c.expires = append(c.expires, expires)
+		c.latest = append(c.latest, latest)
+		c.gids = append(c.gids, int64(e.GID))
+		c.sizes = append(c.sizes, int32(e.Size()))
+		c.forms = append(c.forms, int16(e.Form))
+		c.payloads = append(c.payloads, e.Payload)
+		c.metas = append(c.metas, e.Meta.Encode(nil))
+		c.keeps = append(c.keeps, keep)
+		c.minIDs = append(c.minIDs, minID)
+		latest = max(latest, expires)
+	}
+}
+
+func (c *appendCall) args(now, idempotencyExpires int64) []any {
+	return []any{
+		now, idempotencyExpires,
+		c.keys, c.starts, c.counts, c.prevs, c.earliest, c.owners, c.epochs, c.generations,
+		c.keyNumbers, c.mids, c.expires, c.latest, c.gids, c.sizes, c.forms, c.payloads, c.metas,
+		c.keeps, c.minIDs, c.names,
+	}
+}

@@ -1,0 +1,83 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// maxKeyBytes is the length of the longest key.
+const maxKeyBytes = 255
+
+// scanInfo reads a row that has the given columns before those of info_v1.
+func scanInfo(rows pgx.Rows, before ...any) (info store.Info, err error) {
+	err = rows.Scan(append(before, &info.First, &info.Last, &info.Length, &info.Added, &info.Since, &info.Exists)...)
+	return info, err
+}
+
+// Info implements store.Store.
+func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
+	result := s.InfoBatch(ctx, []string{key})[0]
+	return result.Value, result.Err
+}
+
+// InfoBatch implements store.RecordBatcher.
+func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	results := make([]store.Result[store.Info], 0, len(keys))
+	scan := func(rows pgx.Rows) error {
+		info, err := scanInfo(rows)
+		results = append(results, store.Result[store.Info]{Value: info})
+		return err
+	}
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.info_v1($1, $2)", toBytes(keys), s.now())
+	if err == nil && len(results) != len(keys) {
+		err = errNoMeta
+	}
+	if err != nil {
+		return failAll[store.Info](len(keys), fmt.Errorf("read the records of keys: %w", err))
+	}
+	return results
+}
+
+// errNoMeta means that someone has emptied the table meta, or that a restore is still filling it.
+var errNoMeta = fmt.Errorf("%w: PostgreSQL: the table meta is empty", store.ErrUnavailable)
+
+// Keys implements store.Store. It lists the keys in byte order, and a cursor is the last key that
+// the previous call has looked at.
+func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
+	from, to := prefix, prefix+strings.Repeat("\xff", maxKeyBytes+1)
+	if cursor != "" {
+		from = max(from, cursor+"\x00")
+	}
+	limit = max(limit, 1)
+	seen := 0
+	scan := func(rows pgx.Rows) error {
+		var key []byte
+		var exists bool
+		err := rows.Scan(&key, &exists)
+		if exists {
+			keys = append(keys, string(key))
+		}
+		if seen++; seen == limit {
+			next = string(key)
+		}
+		return err
+	}
+	if err := s.db.Read(ctx, scan, "SELECT * FROM gopush.list_keys_v1($1, $2, $3)", []byte(from), []byte(to), limit); err != nil {
+		return nil, "", fmt.Errorf("list keys: %w", err)
+	}
+	return keys, next, nil
+}
+
+// CountKeys implements store.Store. It reads the rows of all keys.
+func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
+	if err := s.db.Read(ctx, pg.Into(&n), "SELECT gopush.count_keys_v1()"); err != nil {
+		return 0, fmt.Errorf("count keys: %w", err)
+	}
+	return n, nil
+}

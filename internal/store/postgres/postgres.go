@@ -1,0 +1,128 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// format is the version of the tables and functions.
+const format = 1
+
+//go:embed sql/*.sql
+var sqlFiles embed.FS
+
+// Part returns the tables and functions of the store.
+func Part() pg.Part { return pg.Part{Name: "store", Format: format, SQL: pg.JoinSQL(sqlFiles)} }
+
+// Config configures a Store. Only DB.URL is required.
+type Config struct {
+	DB pg.Config
+
+	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
+	// first, then the oldest.
+	MaxStoredPerKey int
+	// MaxGroupsPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
+	MaxGroupsPerKey int
+	// IdempotencyWindow is how long idempotency keys are remembered. The default is
+	// store.DefaultIdempotencyWindow.
+	IdempotencyWindow time.Duration
+
+	// SweepInterval is how often the store looks for expired data. The default is five seconds.
+	SweepInterval time.Duration
+
+	Now func() time.Time // default: time.Now
+	Log *slog.Logger     // default: no log
+}
+
+// Store keeps the data of gopush in a PostgreSQL database, which several nodes may share.
+type Store struct {
+	// These fields never change after Open.
+	cfg     Config
+	db      *pg.DB
+	closing context.Context // ends when Close is called
+	cancel  context.CancelFunc
+
+	// The settings that can be reloaded.
+	maxStored, maxGroups atomic.Int64
+	idempotencyWindow    atomic.Int64 // a time.Duration
+
+	tasks   sync.WaitGroup // the goroutines that Close waits for
+	sweeper sweeperState
+}
+
+// Open connects to the database, and creates or migrates the tables. The error wraps
+// store.ErrIncompatible if no retry can help.
+func Open(cfg Config) (*Store, error) {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	cfg.SweepInterval = cmp.Or(cfg.SweepInterval, defaultSweepInterval)
+	db, err := pg.Open(cfg.DB)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{cfg: cfg, db: db}
+	s.closing, s.cancel = context.WithCancel(context.Background())
+	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
+	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
+	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
+	if err := s.prepare(s.closing); err != nil {
+		s.Close()
+		return nil, err
+	}
+	s.background(s.sweepRegularly)
+	return s, nil
+}
+
+// prepare creates or migrates the tables, and notes the creation time of a new store.
+func (s *Store) prepare(ctx context.Context) error {
+	if err := s.db.Migrate(ctx, Part()); err != nil {
+		return err
+	}
+	return s.db.WriteLocal(ctx, nil, "UPDATE gopush.meta SET created = $1 WHERE created = 0", message.IDAt(s.cfg.Now()))
+}
+
+// background runs task in a goroutine. Close ends the task's context and waits for the task.
+func (s *Store) background(task func(context.Context)) { s.tasks.Go(func() { task(s.closing) }) }
+
+// now returns the time as the database keeps it, in Unix milliseconds.
+func (s *Store) now() int64 { return s.cfg.Now().UnixMilli() }
+
+// DB returns the store's pool of connections. It is closed together with the store.
+func (s *Store) DB() *pg.DB { return s.db }
+
+// Traits implements store.Store.
+func (*Store) Traits() store.Traits {
+	return store.Traits{Shared: true, Durable: true, Label: "PostgreSQL"}
+}
+
+// SetMaxStoredPerKey implements store.Backend.
+func (s *Store) SetMaxStoredPerKey(n int) { s.maxStored.Store(int64(n)) }
+
+// SetMaxGroupsPerKey implements store.Backend.
+func (s *Store) SetMaxGroupsPerKey(n int) { s.maxGroups.Store(int64(n)) }
+
+// SetIdempotencyWindow implements store.Backend.
+func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idempotencyWindow.Store(int64(d)) }
+
+// Space implements store.Backend. It reports no limit, because PostgreSQL does not tell its clients
+// how much room its disk has.
+func (*Store) Space() (free, capacity int64) { return 0, 0 }
+
+// Close implements store.Store. It waits for the calls in progress.
+func (s *Store) Close() error {
+	s.cancel()
+	s.tasks.Wait()
+	s.db.Close()
+	return nil
+}

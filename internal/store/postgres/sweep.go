@@ -1,0 +1,88 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/pg"
+)
+
+const (
+	defaultSweepInterval = 5 * time.Second
+
+	// These numbers limit one transaction of a sweep, because appends to its keys wait for it.
+	sweepKeys           = 250
+	sweepMessagesPerKey = 100
+	sweepNames          = 2000
+
+	// While an old transaction is open, the indexes keep the entries of all that was swept. So a sweep
+	// looks only at what has become due since sweepOverlap before the previous sweep. Every
+	// fullSweepInterval, a sweep starts at the beginning, and finds what a node with a slow clock wrote.
+	sweepOverlap      = 15 * time.Second
+	fullSweepInterval = 10 * time.Minute
+)
+
+// sweeperState is written by sweeps, and read by the metrics.
+type sweeperState struct {
+	keys     atomic.Int64 // keys that this node has swept
+	failures atomic.Int64
+	finished atomic.Int64 // the start of the last sweep that succeeded, in Unix milliseconds
+}
+
+// Sweep removes all expired data immediately, without waiting for the background sweeper. It skips
+// the data that is locked.
+func (s *Store) Sweep(ctx context.Context) error { return s.sweep(ctx, 0) }
+
+// sweepRegularly sweeps until ctx ends.
+func (s *Store) sweepRegularly(ctx context.Context) {
+	ticker := time.NewTicker(s.cfg.SweepInterval)
+	defer ticker.Stop()
+	var lastFull time.Time
+	for failing := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		from := s.sweeper.finished.Load() - sweepOverlap.Milliseconds()
+		if failing || time.Since(lastFull) >= fullSweepInterval {
+			from, lastFull = 0, time.Now()
+		}
+		err := s.sweep(ctx, from)
+		if err != nil && ctx.Err() == nil {
+			s.sweeper.failures.Add(1)
+			if !failing {
+				s.cfg.Log.Warn("cannot remove expired data from PostgreSQL", "error", err)
+			}
+		}
+		failing = err != nil
+	}
+}
+
+// sweep removes the data that has expired from the given time until now. A crash of the server may
+// undo a sweep, which does no harm.
+func (s *Store) sweep(ctx context.Context, from int64) error {
+	now := s.now()
+	keys, keysErr := s.sweepAll(ctx, "SELECT gopush.sweep_keys_v1($1, $2, $3, $4)", from, now, sweepKeys, sweepMessagesPerKey)
+	s.sweeper.keys.Add(keys)
+	_, namesErr := s.sweepAll(ctx, "SELECT gopush.sweep_idempotency_v1($1, $2, $3)", from, now, sweepNames)
+	if err := errors.Join(keysErr, namesErr); err != nil {
+		return fmt.Errorf("sweep: %w", err)
+	}
+	s.sweeper.finished.Store(now)
+	return nil
+}
+
+// sweepAll repeats a statement until it returns 0, and returns the sum of its results.
+func (s *Store) sweepAll(ctx context.Context, sql string, args ...any) (total int64, err error) {
+	for {
+		var n int64
+		if err := s.db.WriteVolatile(ctx, pg.Into(&n), sql, args...); err != nil || n == 0 {
+			return total, err
+		}
+		total += n
+	}
+}
