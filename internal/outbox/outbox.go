@@ -128,7 +128,7 @@ func (r *Relay) migrate(ctx context.Context) error {
 	}
 	err := r.cfg.DB.Migrate(ctx, Part())
 	r.isMigrated = err == nil
-	return err
+	return describe(err)
 }
 
 // resign leaves the outbox to another node.

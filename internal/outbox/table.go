@@ -3,12 +3,15 @@ package outbox
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"gopush/internal/pg"
+	"gopush/internal/store"
 )
 
 // A page ends at either limit, so the relay holds at most pageBytes and one more message in memory.
@@ -115,18 +118,27 @@ func (t table) remove(ctx context.Context, rows []finishedRow) error {
 }
 
 // claim takes or renews the lease. If a node with another store has it, claim returns its name.
-func (t table) claim(ctx context.Context, store, node string, l Limits) (rival *string, rejectedRows int64, err error) {
+func (t table) claim(ctx context.Context, identity, node string, l Limits) (rival *string, rejectedRows int64, err error) {
 	err = t.write(ctx, pg.Into(&rival, &rejectedRows), "SELECT * FROM gopush.outbox_claim_v1($1, $2, $3, $4, $5, $6, $7)",
-		store, node, leaseDuration, keepRejected, l.MaxKeyBytes, l.MaxMessageBytes, l.ReservedKey)
+		identity, node, leaseDuration, keepRejected, l.MaxKeyBytes, l.MaxMessageBytes, l.ReservedKey)
 	return rival, rejectedRows, err
 }
 
-func (t table) release(ctx context.Context, store, node string) error {
-	return t.write(ctx, nil, "UPDATE gopush.outbox_reader SET expires = '-infinity' WHERE store = $1 AND node = $2", store, node)
+func (t table) release(ctx context.Context, identity, node string) error {
+	return t.write(ctx, nil, "UPDATE gopush.outbox_reader SET expires = '-infinity' WHERE store = $1 AND node = $2", identity, node)
 }
 
 func (t table) write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return t.db.Write(ctx, scan, sql, args...)
+	return describe(t.db.Write(ctx, scan, sql, args...))
+}
+
+// describe returns an error of the database with advice for the operator. It removes the words that
+// blame the store, which may be another one.
+func describe(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(strings.Replace(pg.AddHint(err).Error(), store.ErrUnavailable.Error()+": ", "", 1))
 }
