@@ -41,12 +41,12 @@ func (r Rules) Claim(ctx context.Context, claim message.Claim, ids []int64) ([]m
 // AutoClaim implements store.Groups.
 func (r Rules) AutoClaim(ctx context.Context, claim message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error) {
 	claim.Count, claim.Force = -1, false
-	c := claimer{Claim: claim}
+	var c claimer
 	next, err = run(ctx, r, claim.Key, claim.Group, func(g *Group) (int64, error) {
 		if err := g.checkConsumerLimit(claim.Consumer); err != nil {
 			return 0, err
 		}
-		c.group = g
+		c = claimer{Claim: claim, group: g}
 		next, err := c.claimFrom(from, count)
 		if err != nil {
 			return 0, err

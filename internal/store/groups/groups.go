@@ -23,16 +23,18 @@
 //	consumers  key, group, consumer   → time of the last activity
 //	pending    key, group, message ID → consumer, time of the last delivery, delivery count
 //
-// Its Begin starts a transaction, reads the key's record with SELECT … FOR SHARE, and reads the
-// group's row with SELECT … FOR UPDATE. Its Commit updates the row and commits.
+// Its Begin may lock the group's row. The PostgreSQL store takes no locks until its Commit, which
+// reports [ErrConflict] if necessary.
 //
 // The file groups.go of store/memory is a complete example, and store/storetest tests the result.
 // The pebble and Redis stores have their own implementations of the rules: pebble reads messages
-// outside of its commits for speed, and Redis runs each operation as one atomic script.
+// outside of its commits for speed, and Redis runs each operation as one atomic script. The
+// PostgreSQL store has its own ReadGroup, Ack and SetGroup, so that each takes one round trip.
 package groups
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"time"
 
@@ -50,10 +52,17 @@ import (
 //   - show Group.Key and the key's messages as of one moment, either by locking the key's record
 //     against appends and deletions, or by reading from one snapshot.
 //
+// In place of the last two points, a store may check in Tx.Commit that the pending entries and
+// consumers that the transaction changes are still as it has read them; see [ErrConflict].
+//
 // After an error, there is no transaction to close. The Group is not used after Tx.Close. A rule
 // that refuses a request has not written anything. So a store whose Tx never fails needs no
 // rollback. Errors of the storage must wrap store.ErrUnavailable or store.ErrUnknown.
 type Begin func(ctx context.Context, key, group string) (*Group, error)
+
+// ErrConflict may be returned by any method of a [Tx] that takes no locks. It means that another
+// transaction has interfered, and that nothing was written. Rules then repeats the operation.
+var ErrConflict = errors.New("another transaction has changed the group")
 
 // Group is a consumer group during one transaction.
 type Group struct {
@@ -157,9 +166,19 @@ func (r Rules) SetGroup(ctx context.Context, key, group string, last int64) erro
 	})
 }
 
-// transact calls rule in a transaction, and commits if it returns nil. The store never sees rule,
-// so rule and the variables that it captures stay on the stack.
+// transact calls rule in a transaction, and commits if it returns nil. After a conflict, it calls
+// rule again in a new transaction. The store never sees rule, so rule and the variables that it
+// captures stay on the stack.
 func (r Rules) transact(ctx context.Context, key, group string, rule func(*Group) error) error {
+	for {
+		if err := r.attempt(ctx, key, group, rule); !errors.Is(err, ErrConflict) {
+			return err
+		}
+	}
+}
+
+// attempt calls rule in one transaction.
+func (r Rules) attempt(ctx context.Context, key, group string, rule func(*Group) error) error {
 	g, err := r.begin(ctx, key, group)
 	if err != nil {
 		return err
