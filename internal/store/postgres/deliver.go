@@ -1,0 +1,111 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+const (
+	// maxDeliveryKeys limits the groups that one transaction locks.
+	maxDeliveryKeys = 512
+	// inlineBytes limits the messages that a delivery returns while it holds its locks. That much fits
+	// into the buffers of a connection, even if the node has stopped reading.
+	inlineBytes = 32 << 10
+)
+
+// ReadGroup implements store.Groups.
+func (s *Store) ReadGroup(ctx context.Context, read message.GroupRead) ([]message.Message, error) {
+	result := s.deliver(ctx, []message.GroupRead{read}, false)[0]
+	return result.Messages, result.Err
+}
+
+// ReadGroupBatch implements store.MessageBatcher.
+func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
+	results := make([]message.GroupResult, 0, len(reads))
+	for part := range slices.Chunk(reads, maxDeliveryKeys) {
+		results = append(results, s.deliver(ctx, part, true)...)
+	}
+	return results
+}
+
+// deliver serves the reads in one transaction. If whole is true, each delivery is all or nothing.
+//
+// It does not wait for the disk, because a delivery may be lost. The commit of a later
+// acknowledgement makes it durable.
+func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bool) []message.GroupResult {
+	const sql = `SELECT n, outcome, extent, coalesce((message).mid, 0), coalesce((message).prev, 0),
+			coalesce((message).expires, 0), coalesce((message).gid, 0), coalesce((message).form, 0),
+			(message).payload, (message).meta
+		FROM gopush.deliver_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`
+	d := deliveries{reads: reads, results: make([]message.GroupResult, len(reads))}
+	err := s.db.WriteVolatile(ctx, d.scan, sql,
+		column(reads, func(r message.GroupRead) []byte { return []byte(r.Key) }),
+		column(reads, func(r message.GroupRead) []byte { return []byte(r.Group) }),
+		column(reads, func(r message.GroupRead) []byte { return []byte(r.Consumer) }),
+		column(reads, func(r message.GroupRead) int64 { return int64(max(r.Count, 0)) }),
+		column(reads, func(r message.GroupRead) int64 { return int64(r.MaxBytes) }),
+		column(reads, func(r message.GroupRead) bool { return r.NoAck }),
+		whole, message.BatchOverhead, inlineBytes, s.maxGroups.Load(), s.maxStored.Load(), s.now())
+	if err != nil {
+		for i, r := range reads {
+			d.results[i] = message.GroupResult{Err: fmt.Errorf("read a group of %q: %w", r.Key, err)}
+		}
+	} else if len(d.ranges) > 0 {
+		d.addRanges(s.RangeBatch(ctx, d.ranges))
+	}
+	return d.results
+}
+
+// deliveries collects the result of deliver_v1.
+type deliveries struct {
+	reads   []message.GroupRead
+	results []message.GroupResult
+
+	// The delivered messages that were not part of the result, and the index of each range's read.
+	ranges  []message.RangeQuery
+	indexes []int
+}
+
+func (d *deliveries) scan(row pgx.Rows) error {
+	var (
+		n       int
+		outcome string
+		extent  []int64
+		m       messageRow
+	)
+	if err := row.Scan(m.columns(&n, &outcome, &extent)...); err != nil {
+		return err
+	}
+	key, result := d.reads[n-1].Key, &d.results[n-1]
+	switch err := outcomeError(outcome); {
+	case errors.Is(err, errDeliveryTooLarge):
+		result.TooLarge = true
+	case err != nil:
+		result.Err = err
+	case extent != nil:
+		d.ranges = append(d.ranges, message.RangeQuery{Key: key, From: extent[0], To: extent[1], Limit: int(extent[2]), MaxBytes: int(extent[3])})
+		d.indexes = append(d.indexes, n-1)
+	default:
+		return m.appendTo(&result.Messages, key)
+	}
+	return nil
+}
+
+// addRanges takes the result of reading d.ranges. If the read has failed, the messages stay pending,
+// as they do when the reply to a consumer is lost.
+func (d *deliveries) addRanges(excerpts []message.Excerpt, err error) {
+	for i, index := range d.indexes {
+		if err != nil {
+			d.results[index].Err = fmt.Errorf("%w: read delivered messages: %v", store.ErrUnknown, err)
+		} else {
+			d.results[index].Messages = excerpts[i].Messages
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/message"
+	"gopush/internal/pg"
+	"gopush/internal/store/groups"
+)
+
+// errDeliveryTooLarge means that a read has delivered nothing, because its messages exceed its
+// byte limit.
+var errDeliveryTooLarge = errors.New("the messages exceed the limit")
+
+// outcomeError returns the error for an outcome that an SQL function has reported for a group.
+func outcomeError(outcome string) error {
+	switch outcome {
+	case "ok":
+		return nil
+	case "no key":
+		return message.ErrNoKey
+	case "no group":
+		return message.ErrNoGroup
+	case "exists":
+		return message.ErrGroupExists
+	case "too many":
+		return message.ErrTooManyGroups
+	case "too large":
+		return errDeliveryTooLarge
+	case "conflict":
+		return groups.ErrConflict
+	}
+	return fmt.Errorf("%w: the database reported the outcome %q", message.ErrUnknown, outcome)
+}
+
+// changeGroup durably runs a statement that takes a key, a group and args, and returns an outcome.
+func (s *Store) changeGroup(ctx context.Context, sql, key, group string, args ...any) error {
+	var outcome string
+	if err := s.db.Write(ctx, pg.Into(&outcome), sql, append([]any{[]byte(key), []byte(group)}, args...)...); err != nil {
+		return fmt.Errorf("change a group of %q: %w", key, err)
+	}
+	return outcomeError(outcome)
+}
+
+// CreateGroup implements store.Groups.
+func (s *Store) CreateGroup(ctx context.Context, key, group string, last int64, create bool) error {
+	return s.changeGroup(ctx, `SELECT gopush.create_group_v1($1, $2, $3, $4, $5, $6)`, key, group,
+		last, create, s.maxGroups.Load(), s.now())
+}
+
+// SetGroup implements store.Groups. It is one statement, so that it takes effect between two
+// deliveries, however busy the group is.
+func (s *Store) SetGroup(ctx context.Context, key, group string, last int64) error {
+	return s.changeGroup(ctx, `SELECT gopush.set_group_v1($1, $2, $3, $4)`, key, group, last, s.now())
+}
+
+// DestroyGroup implements store.Groups.
+func (s *Store) DestroyGroup(ctx context.Context, key, group string) (bool, error) {
+	err := s.changeGroup(ctx, `SELECT gopush.destroy_group_v1($1, $2)`, key, group)
+	if errors.Is(err, message.ErrNoGroup) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// GroupsOf implements store.Groups.
+func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group, err error) {
+	keyExists := false
+	err = s.db.Read(ctx, func(row pgx.Rows) error {
+		var g message.Group
+		var name []byte
+		err := row.Scan(&name, &g.Last, &g.Read, &g.Lag, &g.Consumers, &g.Pending)
+		if keyExists = true; name != nil {
+			g.Name = string(name)
+			found = append(found, g)
+		}
+		return err
+	}, `SELECT * FROM gopush.list_groups_v1($1, $2)`, []byte(key), s.now())
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("list the groups of %q: %w", key, err)
+	case !keyExists:
+		return nil, message.ErrNoKey
+	}
+	return found, nil
+}
+
+// Ack implements store.Groups. It is one statement, which does not wait for deliveries or for the
+// acknowledgements of other messages.
+func (s *Store) Ack(ctx context.Context, key, group string, ids ...int64) (removed int, err error) {
+	if err := s.db.Write(ctx, pg.Into(&removed), `SELECT gopush.ack_v1($1, $2, $3)`, []byte(key), []byte(group), ids); err != nil {
+		return 0, fmt.Errorf("acknowledge messages of %q: %w", key, err)
+	}
+	return removed, nil
+}

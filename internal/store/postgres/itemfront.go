@@ -1,0 +1,74 @@
+package postgres
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+const (
+	// maxFronts limits the sets whose front a store remembers. A further set replaces a random one.
+	maxFronts = 256
+	// frontLifetime is how often a listing begins at the very start of its set. That finds rows that
+	// an operator has copied into the table.
+	frontLifetime = time.Minute
+)
+
+// A front is a result of find_front_v1: where a set began in some snapshot. The zero value means
+// that nothing is known.
+type front struct {
+	head             []byte
+	snapshot, server *string
+	expires          time.Time
+}
+
+// frontCache remembers the fronts of the sets that were recently listed from their beginning.
+type frontCache struct {
+	mu    sync.Mutex
+	bySet map[string]front
+}
+
+func (c *frontCache) get(set string) front {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if f := c.bySet[set]; time.Now().Before(f.expires) {
+		return f
+	}
+	return front{expires: time.Now().Add(frontLifetime)}
+}
+
+func (c *frontCache) put(set string, f front) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bySet == nil {
+		c.bySet = map[string]front{}
+	}
+	delete(c.bySet, set)
+	for other := range c.bySet {
+		if len(c.bySet) < maxFronts {
+			break
+		}
+		delete(c.bySet, other)
+	}
+	c.bySet[set] = f
+}
+
+// listFromFront lists the first items of a set. It skips the deleted rows that an earlier call has
+// passed, so polling a queue stays cheap while a long transaction, such as a backup, keeps those
+// rows from being removed. It calls scan at least once, with the destinations of the last columns.
+func (s *itemStore) listFromFront(ctx context.Context, set, to string, limit int, scan func(pgx.Rows, ...any) error) error {
+	const sql = `SELECT i.name, coalesce(i.version, 0), i.value, coalesce(i.expires, 0),
+			f.front, f.snapshot::text, f.server
+		FROM gopush.find_front_v1($1, $2, $3::text::pg_snapshot, $4) f
+		LEFT JOIN gopush.list_items_v1($1, f.front, nullif($5, ''::bytea), $6, $7) i ON true`
+	old := s.fronts.get(set)
+	next := front{expires: old.expires}
+	err := s.owner.db.Read(ctx, func(row pgx.Rows) error { return scan(row, &next.head, &next.snapshot, &next.server) },
+		sql, []byte(set), old.head, old.snapshot, old.server, []byte(to), limit, s.owner.now())
+	if err == nil {
+		s.fronts.put(set, next)
+	}
+	return err
+}

@@ -1,0 +1,73 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// GetItems implements store.Items.
+func (s *itemStore) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
+	found := make([]*store.Item, len(names))
+	err := s.owner.db.Read(ctx, func(row pgx.Rows) error {
+		var n int
+		it, err := scanItem(row, &n)
+		if err == nil {
+			it.Set, it.Name = set, names[n-1]
+			found[n-1] = &it
+		}
+		return err
+	}, `SELECT * FROM gopush.get_items_v1($1, $2, $3)`, []byte(set), toBytes(names), s.owner.now())
+	if err != nil {
+		return nil, fmt.Errorf("get items: %w", err)
+	}
+	return found, nil
+}
+
+// ListItems implements store.Items.
+func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
+	// A row without a name has no item.
+	scan := func(row pgx.Rows, more ...any) error {
+		var name []byte
+		it, err := scanItem(row, &name, more...)
+		if name != nil {
+			it.Set, it.Name = set, string(name)
+			found = append(found, it)
+		}
+		return err
+	}
+	if from == "" && limit > 0 {
+		err = s.listFromFront(ctx, set, to, limit, scan)
+	} else {
+		err = s.owner.db.Read(ctx, func(row pgx.Rows) error { return scan(row) },
+			`SELECT * FROM gopush.list_items_v1($1, $2, nullif($3, ''::bytea), nullif($4::bigint, 0), $5)`,
+			[]byte(set), []byte(from), []byte(to), max(limit, 0), s.owner.now())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list items: %w", err)
+	}
+	return found, nil
+}
+
+// CountItems implements store.Items.
+func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err error) {
+	if err := s.owner.db.Read(ctx, pg.Into(&n), `SELECT gopush.count_items_v1($1, $2)`, []byte(set), s.owner.now()); err != nil {
+		return 0, fmt.Errorf("count items: %w", err)
+	}
+	return n, nil
+}
+
+// scanItem reads a row whose columns 2 to 4 are the version, the value and the expiry of an item. It
+// stores the other columns in first and more.
+func scanItem(row pgx.Rows, first any, more ...any) (it store.Item, err error) {
+	var expires int64
+	err = row.Scan(append([]any{first, &it.Version, &it.Value, &expires}, more...)...)
+	if it.Expires = store.ItemExpiry(expires); len(it.Value) == 0 {
+		it.Value = nil
+	}
+	return it, err
+}

@@ -1,0 +1,123 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// maxItemCommits limits the commits of PutItems and DeleteItems that are in progress. Further calls
+// wait, and share the next commit.
+const maxItemCommits = 2
+
+// itemStore is the part of a Store that implements store.Items.
+type itemStore struct {
+	owner  *Store
+	writes store.Combiner[itemColumns, struct{}]
+	fronts frontCache
+}
+
+func newItemStore(owner *Store) *itemStore {
+	s := &itemStore{owner: owner}
+	s.writes.Call, s.writes.Timeout, s.writes.MaxCalls = s.commitItems, pg.DefaultTimeout, maxItemCommits
+	return s
+}
+
+// itemColumns holds writes of items as the arrays that write_items_v1 takes. A nil value deletes
+// its item.
+type itemColumns struct {
+	sets, names, values [][]byte
+	versions, expiries  []int64
+}
+
+// toColumns copies the items, because a commit may outlast the call that has asked for it.
+func toColumns(items []store.Item) (c itemColumns) {
+	for i := range items {
+		it := &items[i]
+		c.sets, c.names = append(c.sets, []byte(it.Set)), append(c.names, []byte(it.Name))
+		c.values = append(c.values, append([]byte{}, it.Value...))
+		c.versions, c.expiries = append(c.versions, it.Version), append(c.expiries, it.ExpiresMilli())
+	}
+	return c
+}
+
+func (c *itemColumns) add(other itemColumns) {
+	c.sets, c.names = append(c.sets, other.sets...), append(c.names, other.names...)
+	c.values = append(c.values, other.values...)
+	c.versions, c.expiries = append(c.versions, other.versions...), append(c.expiries, other.expiries...)
+}
+
+func (c itemColumns) args() []any { return []any{c.sets, c.names, c.versions, c.values, c.expiries} }
+
+// itemArgs returns the first five arguments with which write_items_v1 stores the items.
+func itemArgs(items []store.Item) []any { return toColumns(items).args() }
+
+// PutItems implements store.Items.
+func (s *itemStore) PutItems(ctx context.Context, items []store.Item) error {
+	if err := store.CheckItems(items...); err != nil || len(items) == 0 {
+		return err
+	}
+	return s.writeItems(ctx, toColumns(items))
+}
+
+// DeleteItems implements store.Items.
+func (s *itemStore) DeleteItems(ctx context.Context, items []store.Item) error {
+	if err := store.CheckItems(items...); err != nil || len(items) == 0 {
+		return err
+	}
+	c := toColumns(items)
+	clear(c.values)
+	return s.writeItems(ctx, c)
+}
+
+// writeItems applies the writes in a commit that it may share with concurrent calls.
+func (s *itemStore) writeItems(ctx context.Context, c itemColumns) error {
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("write items: %w: %w", store.ErrUnavailable, err)
+	}
+	_, err := s.writes.Do(ctx, c)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil: // The commit may go on for the other calls.
+		return fmt.Errorf("write items: %w: %w", store.ErrUnknown, ctx.Err())
+	}
+	return fmt.Errorf("write items: %w", err)
+}
+
+// commitItems applies the writes of several calls in one transaction.
+func (s *itemStore) commitItems(ctx context.Context, calls []itemColumns) []store.Result[struct{}] {
+	var all itemColumns
+	for _, c := range calls {
+		all.add(c)
+	}
+	err := s.owner.db.Write(ctx, nil, `SELECT gopush.write_items_v1($1, $2, $3, $4, $5, $6)`, append(all.args(), s.owner.now())...)
+	return failAll[struct{}](len(calls), err)
+}
+
+// CreateItem implements store.Items.
+func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (stored store.Item, created bool, err error) {
+	if err := store.CheckItems(it); err != nil {
+		return stored, false, err
+	}
+	err = s.owner.db.Write(ctx, func(row pgx.Rows) (err error) {
+		stored, err = scanItem(row, &created)
+		return err
+	}, `SELECT created, p_version, p_value, p_expires FROM gopush.create_item_v1($1, $2, $3, $4, $5, $6)`,
+		[]byte(it.Set), []byte(it.Name), it.Version, append([]byte{}, it.Value...), it.ExpiresMilli(), s.owner.now())
+	if err != nil {
+		return store.Item{}, false, fmt.Errorf("create an item: %w", err)
+	}
+	stored.Set, stored.Name = it.Set, it.Name
+	return stored, created, nil
+}
+
+// sweepItems removes the items that have expired from the given time until now.
+func (s *itemStore) sweepItems(ctx context.Context, from int64) error {
+	_, err := s.owner.sweepAll(ctx, `SELECT gopush.sweep_items_v1($1, $2, $3)`, from, s.owner.now(), sweepNames)
+	return err
+}
