@@ -1,0 +1,79 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// leases implements store.Leases. It has a connection of its own, so that a busy pool cannot let a
+// lease expire. For the same reason, its writes wait neither for the disk nor for standbys.
+type leases struct {
+	own  *pg.DB // connects at its first use, so it costs nothing with other registries
+	main *pg.DB // the pool of the store
+}
+
+var _ store.Leases = leases{}
+
+// openLeases returns the leases in the database of db. The caller must call closeLeases.
+func openLeases(db *pg.DB) (leases, error) {
+	own, err := db.Separate(1)
+	return leases{own: own, main: db}, err
+}
+
+func (l leases) closeLeases() { l.own.Close() }
+
+// RenewLease implements store.Leases.
+func (l leases) RenewLease(ctx context.Context, lease store.Lease, ttl time.Duration) error {
+	if err := l.own.WriteVolatile(ctx, nil, "SELECT gopush.renew_lease_v1($1, $2, $3)", lease.ID, lease.Data, ttl.Milliseconds()); err != nil {
+		return fmt.Errorf("renew the lease: %w", err)
+	}
+	return nil
+}
+
+// EndLease implements store.Leases.
+func (l leases) EndLease(ctx context.Context, id string) error {
+	if err := l.own.WriteVolatile(ctx, nil, "DELETE FROM gopush.leases WHERE id = $1", id); err != nil {
+		return fmt.Errorf("end the lease: %w", err)
+	}
+	return nil
+}
+
+// Roster implements store.Leases.
+func (l leases) Roster(ctx context.Context) (store.Roster, error) {
+	var roster store.Roster
+	var ids, data []string
+	if err := l.own.Read(ctx, pg.Into(&roster.Secret, &ids, &data), "SELECT * FROM gopush.roster_v1()"); err != nil {
+		return store.Roster{}, fmt.Errorf("read the leases: %w", err)
+	}
+	for i, id := range ids {
+		roster.Leases = append(roster.Leases, store.Lease{ID: id, Data: data[i]})
+	}
+	return roster, nil
+}
+
+const offerSecretSQL = `
+INSERT INTO gopush.cluster_secret AS stored (secret) VALUES ($1)
+ON CONFLICT (one) DO UPDATE SET secret = excluded.secret
+WHERE excluded.secret < stored.secret OR stored.secret = ''`
+
+// OfferSecret implements store.Leases.
+func (l leases) OfferSecret(ctx context.Context, secret string) error {
+	if err := l.own.WriteVolatile(ctx, nil, offerSecretSQL, secret); err != nil {
+		return fmt.Errorf("store the cluster's secret: %w", err)
+	}
+	return nil
+}
+
+// LocalIP implements store.Leases.
+func (l leases) LocalIP() netip.Addr {
+	if addr, ok := l.main.LocalAddr().(*net.TCPAddr); ok {
+		return addr.AddrPort().Addr().Unmap()
+	}
+	return netip.Addr{}
+}
