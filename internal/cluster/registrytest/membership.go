@@ -98,6 +98,9 @@ func testBrokenConnection(t *testing.T, g *group) {
 // testServerFailover gives a process three addresses of the server. Each fails in turn, first by
 // closing connections and then by staying silent.
 func testServerFailover(t *testing.T, g *group) {
+	if g.kind.HasOneAddress {
+		return
+	}
 	m := g.open("n1", 3)
 	m.join()
 	watcher := g.startJoined("n2")[0]

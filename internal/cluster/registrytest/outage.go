@@ -49,10 +49,14 @@ func testKillDuringOutage(t *testing.T, g *group) {
 func testServerDataLoss(t *testing.T, g *group) {
 	all := g.startJoined("n1", "n2")
 	before := reportCounts(all)
-	g.server.Kill()
-	g.server.Wipe()
-	g.wantHealth(all, false)
-	g.server.MustRestart()
+	if g.kind.LoseData != nil {
+		g.kind.LoseData(g.prefix)
+	} else {
+		g.server.Kill()
+		g.server.Wipe()
+		g.wantHealth(all, false)
+		g.server.MustRestart()
+	}
 	g.wantHealth(all, true)
 	all = append(all, g.startJoined("n3")...)
 	g.wantReported(all, all)

@@ -22,6 +22,12 @@ type Kind struct {
 	CreateInvalidEntries func(t testing.TB, addr, prefix, node string)
 	// Timeout is the session timeout.
 	Timeout time.Duration
+
+	// HasOneAddress means that the registry cannot be given several servers to choose from.
+	HasOneAddress bool
+	// LoseData deletes all data under a prefix from the running server. If it is nil, the server is
+	// restarted without its files instead.
+	LoseData func(prefix string)
 }
 
 // Run checks that a kind of registry fulfils the contract of cluster.Registry.

@@ -1,0 +1,46 @@
+package instore_test
+
+import (
+	"testing"
+	"time"
+)
+
+func TestStandbyDoesNotTakeOverAfterOutage(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		active, standby := s.join(t, nodeAt("n1", "10.0.0.1:6970")), s.join(t, nodeAt("n1", "10.0.0.2:6970"))
+		wantServing := func(want bool) {
+			t.Helper()
+			standby.locked(func() {
+				if len(standby.nodes) != 1 || standby.nodes[0].Self != want {
+					t.Errorf("the standby got the report %+v, want one node with Self = %t", standby.nodes, want)
+				}
+			})
+		}
+		active.cutOff(true)
+		standby.cutOff(true)
+		advance(2 * timeout)
+		standby.cutOff(false)
+		advance(time.Second)
+		active.cutOff(false)
+		advance(2 * timeout)
+		wantServing(false)
+
+		active.cutOff(true)
+		advance(timeout + time.Second)
+		wantServing(true)
+	})
+}
+
+func TestRefreshReadsNodesAtOnce(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		n := s.join(t, nodeAt("n1", "10.0.0.1:6970"))
+		s.join(t, nodeAt("n2", "10.0.0.2:6970"))
+		n.Refresh()
+		advance(0)
+		n.locked(func() {
+			if len(n.nodes) != 2 {
+				t.Errorf("after Refresh, the report is %+v, want both nodes", n.nodes)
+			}
+		})
+	})
+}
