@@ -74,6 +74,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 		want  string
 	}{
 		{"another store", func(_ *cluster.Config, h *link.Hello) { h.Store = "S2" }, "redis.address leads to different stores: node "},
+		{"another kind of store", func(_ *cluster.Config, h *link.Hello) { h.Postgres = true }, "store differs: node "},
 		{"another prefix", func(_ *cluster.Config, h *link.Hello) { h.Prefix = "mine:" }, `redis.prefix differs: node `},
 		{"another auth", func(_ *cluster.Config, h *link.Hello) { h.Auth = "token" }, "auth differs: node "},
 		{"an unreachable address", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{unused} }, "see "},

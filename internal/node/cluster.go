@@ -135,7 +135,10 @@ func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 func completeHello(self link.Hello, cfg *config.Config, s store.Backend) link.Hello {
 	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
 	if server, ok := s.(store.Server); ok {
-		self.Prefix, self.Store = cfg.RedisPrefix, server.Identity()
+		self.Store = server.Identity()
+		if self.Postgres = cfg.Store == "postgres"; !self.Postgres {
+			self.Prefix = cfg.RedisPrefix
+		}
 	}
 	return self
 }

@@ -29,6 +29,13 @@ func features() []string {
 
 func (h Hello) supports(feature string) bool { return slices.Contains(h.Features, feature) }
 
+func (h Hello) storeName() string {
+	if h.Postgres {
+		return "postgres"
+	}
+	return "redis"
+}
+
 // ErrDiffers means that two nodes cannot be in the same cluster because a setting differs that must
 // be equal on all nodes.
 var ErrDiffers = errors.New("settings differ that must be the same on all nodes of a cluster")
@@ -47,10 +54,16 @@ func CompareSettings(a, b Hello) error {
 	// Store, so there is nothing to compare.
 	case a.Auth == "" || b.Auth == "":
 		return nil
+	case a.Postgres != b.Postgres:
+		differs("store differs", a.storeName(), b.storeName())
 	case a.Prefix != b.Prefix:
 		differs("redis.prefix differs", fmt.Sprintf("%q", a.Prefix), fmt.Sprintf("%q", b.Prefix))
 	case a.Store != b.Store && a.Store != "" && b.Store != "":
-		differs("redis.address leads to different stores", "store "+quoteUntrusted(a.Store), "store "+quoteUntrusted(b.Store))
+		setting := "redis.address"
+		if a.Postgres {
+			setting = "postgres.url or postgres.schema"
+		}
+		differs(setting+" leads to different stores", "store "+quoteUntrusted(a.Store), "store "+quoteUntrusted(b.Store))
 	}
 	if a.Auth != b.Auth {
 		differs("auth differs", quoteUntrusted(a.Auth), quoteUntrusted(b.Auth))

@@ -91,6 +91,8 @@ type Hello struct {
 	// Store is the ID of the shared store. It is empty if the ID is not known yet.
 	Store  string `json:"store,omitempty"`
 	Prefix string `json:"prefix,omitempty"` // the setting redis.prefix
+	// Postgres says that the shared store is PostgreSQL. Otherwise it is Redis.
+	Postgres bool `json:"postgres,omitempty"`
 	// Limits holds the node's configured limits, by name of the setting. They may differ between
 	// nodes, because operators change them one node at a time.
 	Limits map[string]string `json:"limits,omitempty"`
