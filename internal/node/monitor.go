@@ -10,6 +10,7 @@ import (
 	"gopush/internal/admin/health"
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
+	"gopush/internal/outbox"
 	"gopush/internal/wake"
 	"gopush/internal/web"
 	"gopush/internal/webpush"
@@ -31,6 +32,7 @@ type monitor struct {
 	events   *backendEvents
 	wake     *wake.Stats
 	webPush  *webpush.Service
+	outbox   *outbox.Stats
 }
 
 // Status implements admin.Monitor.
