@@ -1,0 +1,180 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/message"
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+// A failover or a restore can replace the server's data at any time, and behind a pooler even
+// without a new connection. So the guard puts a check at the start of every transaction:
+//
+//	check_term_v1 ─ ok ─> the statements ─> durable writes only: note the WAL position ─> commit
+//	      ^     └─ the server has changed ─> enter_term_v1: was anything lost? ─┐
+//	      └─────────────────────────────────────────────────────────────────────┘
+//
+// sql/31-terms.sql defines terms, and has the rules for losses. The data alone cannot show that a
+// promoted standby is complete, so each node remembers its latest acknowledged commit, and the new
+// server must have that commit.
+
+const (
+	checkTermSQL = "SELECT gopush.check_term_v1($1)"
+	enterTermSQL = "SELECT coalesce(o_term::text, ''), coalesce(o_synchronous, false), coalesce(o_loss, '') " +
+		"FROM gopush.enter_term_v1($1, nullif($2, '')::uuid, $3, $4)"
+
+	// awaitStandbySQL makes the commit wait for the synchronous standby even if the transaction has
+	// changed nothing. A duplicate or an unchanged claim reports what an earlier commit wrote, and
+	// that commit may have stopped waiting.
+	awaitStandbySQL = "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint FROM setval('gopush.barrier', 1)"
+
+	// maxAttempts limits how often a transaction is sent while the server keeps changing.
+	maxAttempts = 3
+)
+
+var errUnconfirmed = fmt.Errorf("%w: a PostgreSQL standby was promoted, and this node waits up to 10 s "+
+	"for other nodes to confirm that nothing was lost", store.ErrUnavailable)
+
+// A term is a row of the table terms.
+type term struct {
+	id            string
+	isSynchronous bool // commits wait for a standby
+}
+
+// A commit describes the latest durable write that the server has acknowledged to this node.
+type commit struct {
+	term     string // empty if there is no such write
+	position int64  // a WAL position just before the commit
+	time     int64  // as a message ID
+}
+
+// A guard keeps transactions away from a server whose data has not been checked for losses.
+type guard struct {
+	main *pg.DB // the store's pool
+	side *pg.DB // a small pool, which works even if all of main's connections wait for a standby
+	now  func() time.Time
+	log  *slog.Logger
+
+	term     atomic.Pointer[term] // nil until enter has succeeded
+	entering chan struct{}        // held during enter; a channel, so that waiting can be canceled
+
+	mu      sync.Mutex
+	latest  commit
+	idLimit int64 // the highest ID limit that this node has written
+}
+
+// run is db.Run with the check of the term. db is g.main or g.side.
+func (g *guard) run(ctx context.Context, db *pg.DB, mode pg.Mode, statements ...pg.Statement) error {
+	for attempt := 1; ; attempt++ {
+		t := g.term.Load()
+		isChecked, err := g.runIn(ctx, db, t, mode, statements)
+		if isChecked || !isTermOver(err) || attempt == maxAttempts {
+			return err
+		}
+		if err := g.enter(ctx, t); err != nil {
+			return err
+		}
+	}
+}
+
+// runIn runs the statements if the term t still lasts, and reports whether it did last.
+func (g *guard) runIn(ctx context.Context, db *pg.DB, t *term, mode pg.Mode, statements []pg.Statement) (isChecked bool, err error) {
+	var position int64
+	all := make([]pg.Statement, 0, len(statements)+2)
+	all = append(all, pg.Statement{SQL: checkTermSQL, Args: []any{t.id}, Scan: func(pgx.Rows) error {
+		isChecked = true
+		return nil
+	}})
+	all = append(all, statements...)
+	if mode == pg.Durable {
+		all = append(all, pg.Statement{SQL: awaitStandbySQL, Scan: pg.Into(&position)})
+	}
+	if err = db.Run(ctx, mode, all...); err == nil && mode == pg.Durable {
+		g.noteCommit(commit{term: t.id, position: position, time: message.IDAt(g.now())})
+	}
+	return isChecked, err
+}
+
+// isTermOver reports whether err is the error of check_term_v1, or shows that the schema is gone.
+func isTermOver(err error) bool { return pg.Code(err) == "GP001" || isSchemaMissing(err) }
+
+func isSchemaMissing(err error) bool {
+	const noSchema, noTable, noFunction = "3F000", "42P01", "42883"
+	code := pg.Code(err)
+	return code == noSchema || code == noTable || code == noFunction
+}
+
+func (g *guard) noteCommit(c commit) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c.term == g.term.Load().id && (c.term != g.latest.term || c.position > g.latest.position) {
+		g.latest = c
+	}
+}
+
+// noteIDLimit records that this node may assign message IDs up to limit.
+func (g *guard) noteIDLimit(limit int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.idLimit = max(g.idLimit, limit)
+}
+
+// enter replaces the term "over" with the server's current term, unless another goroutine has done
+// so. It creates the schema if that is missing. The error wraps store.ErrUnavailable.
+func (g *guard) enter(ctx context.Context, over *term) error {
+	select {
+	case g.entering <- struct{}{}:
+		defer func() { <-g.entering }()
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, ctx.Err())
+	}
+	if g.term.Load() != over {
+		return nil
+	}
+	t, err := g.findTerm(ctx)
+	if isSchemaMissing(err) {
+		if err = g.side.Migrate(ctx, Part()); err == nil {
+			g.log.Warn("the postgres schema was missing, and has been created again", "schema", g.side.Schema())
+			t, err = g.findTerm(ctx)
+		}
+	}
+	switch {
+	case err != nil:
+		// The cause is not wrapped. It may be ErrUnknown, but the caller's statements have not run.
+		return fmt.Errorf("%w: check whether the server has lost data: %v", store.ErrUnavailable, err)
+	case t.id == "":
+		return errUnconfirmed
+	}
+	g.term.Store(t)
+	if over != nil && t.id == over.id {
+		g.main.Reset() // the two pools have reached different servers
+	}
+	return nil
+}
+
+// findTerm calls enter_term_v1. It does not wait for a standby, because a server that has just been
+// promoted often has none, and can still serve reads.
+func (g *guard) findTerm(ctx context.Context) (*term, error) {
+	g.mu.Lock()
+	latest, highest := g.latest, max(g.latest.time, g.idLimit)
+	g.mu.Unlock()
+	var t term
+	var loss string
+	err := g.side.WriteLocal(ctx, pg.Into(&t.id, &t.isSynchronous, &loss), enterTermSQL,
+		message.IDAt(g.now()), latest.term, latest.position, highest)
+	if err == nil && loss != "" {
+		g.log.Warn("postgres may have lost messages: clients that resume get gap notices", "reason", loss)
+		g.mu.Lock()
+		g.latest = commit{}
+		g.mu.Unlock()
+	}
+	return &t, err
+}

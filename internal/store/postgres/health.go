@@ -1,0 +1,155 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+)
+
+const (
+	probeInterval = time.Second
+	retryInterval = 250 * time.Millisecond // replaces probeInterval while the store is unhealthy
+	probeTimeout  = 3 * time.Second        // for each of the two transactions of a probe
+
+	// fullDiskPeriod is how long the store counts as unhealthy after a write has found the disk full.
+	// A probe cannot tell, because it needs no new space.
+	fullDiskPeriod = 5 * time.Second
+
+	// Every role can see the rows of pg_stat_replication, although not their details.
+	probeSQL = "SELECT identity::text, greatest(created, lost), EXISTS (SELECT FROM pg_stat_replication) FROM gopush.meta"
+)
+
+var errStoreClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
+
+// standbyError means that the synchronous standby confirms no commits.
+type standbyError struct{ reason string }
+
+func (e standbyError) Error() string {
+	return "PostgreSQL waits for a synchronous standby, and " + e.reason +
+		"; start a standby, or clear synchronous_standby_names"
+}
+
+// facts holds what the latest probe has read from the table meta.
+type facts struct {
+	identity string
+	created  int64
+}
+
+// A monitor finds out whether the server accepts writes, and refuses the writes that could only
+// wait for a missing standby.
+type monitor struct {
+	guard *guard
+	log   *slog.Logger
+
+	probing     sync.Mutex // held during a probe, so that an older result never replaces a newer one
+	facts       atomic.Pointer[facts]
+	probeErr    atomic.Pointer[error]        // nil if the latest probe succeeded
+	standbyErr  atomic.Pointer[standbyError] // nil unless the latest probe found the standby missing
+	fullDiskErr atomic.Pointer[timedError]   // nil if no write has found the disk full
+}
+
+type timedError struct {
+	error
+	at time.Time
+}
+
+// run runs the transactions of the store. While the standby is missing, it refuses durable writes
+// without sending them. They would hold connections and locks until their deadline, and would then
+// have an unknown outcome.
+func (m *monitor) run(ctx context.Context, mode pg.Mode, statements ...pg.Statement) error {
+	if missing := m.standbyErr.Load(); missing != nil && mode == pg.Durable {
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, *missing)
+	}
+	err := m.guard.run(ctx, m.guard.main, mode, statements...)
+	if pg.Code(err) == pg.CodeDiskFull {
+		m.fullDiskErr.Store(&timedError{err, time.Now()})
+	}
+	return err
+}
+
+// health returns nil if the server accepts appends, and otherwise the reason.
+func (m *monitor) health() error {
+	if err := m.probeErr.Load(); err != nil {
+		return *err
+	}
+	if err := m.fullDiskErr.Load(); err != nil && time.Since(err.at) < fullDiskPeriod {
+		return err.error
+	}
+	return nil
+}
+
+// watch probes the server periodically until ctx ends.
+func (m *monitor) watch(ctx context.Context) {
+	for {
+		interval := probeInterval
+		if m.probeErr.Load() != nil {
+			interval = retryInterval
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+			_ = m.probe(ctx) // probe records and logs its error
+		}
+	}
+}
+
+// probe makes a durable write, records the result, and logs any change.
+func (m *monitor) probe(ctx context.Context) error {
+	m.probing.Lock()
+	defer m.probing.Unlock()
+	err := m.tryWrite(ctx)
+	if ctx.Err() != nil {
+		return err
+	}
+	if missing, ok := errors.AsType[standbyError](err); ok {
+		m.standbyErr.Store(&missing)
+	} else {
+		m.standbyErr.Store(nil)
+	}
+	if err == nil {
+		if m.probeErr.Swap(nil) != nil {
+			m.log.Info("postgres takes stored pushes again")
+		}
+	} else if m.probeErr.Swap(&err) == nil {
+		m.log.Error("postgres takes no stored pushes", "err", err)
+	}
+	return err
+}
+
+func (m *monitor) tryWrite(ctx context.Context) error {
+	hasStandby, err := m.readFacts(ctx)
+	if err != nil {
+		return err
+	}
+	isSynchronous := m.guard.term.Load().isSynchronous
+	if isSynchronous && !hasStandby {
+		return standbyError{"no standby is connected"}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err = m.guard.run(ctx, m.guard.side, pg.Durable)
+	if isSynchronous && errors.Is(err, store.ErrUnknown) && ctx.Err() != nil {
+		return standbyError{fmt.Sprintf("a commit was not confirmed within %v", probeTimeout)}
+	}
+	return err
+}
+
+// readFacts updates m.facts, and reports whether any standby is connected to the server.
+func (m *monitor) readFacts(ctx context.Context) (hasStandby bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var f facts
+	err = m.guard.run(ctx, m.guard.side, pg.ReadOnly, pg.Statement{SQL: probeSQL, Scan: pg.Into(&f.identity, &f.created, &hasStandby)})
+	if err == nil {
+		m.facts.Store(&f)
+	}
+	return hasStandby, err
+}

@@ -1,0 +1,93 @@
+package postgres
+
+import (
+	"context"
+	"sync"
+
+	"gopush/internal/pg"
+	"gopush/internal/store"
+	"gopush/internal/store/announce"
+)
+
+// sideConnections is the size of the pool for probes and announcements. One connection may be
+// waiting for a standby.
+const sideConnections = 2
+
+// A serverWatch is the part of a Store that watches the server and the other nodes. It implements
+// store.Server, store.Health, store.Dated and store.Replicated. Its fields never change.
+type serverWatch struct {
+	guard        *guard
+	monitor      *monitor
+	announcer    *announce.Announcer
+	emptyCommits *store.Combiner[struct{}, struct{}]
+
+	stopped context.Context // ends when stop is called
+	cancel  context.CancelFunc
+	tasks   sync.WaitGroup
+}
+
+// watchServer checks whether the server has lost data, and starts to watch it. It succeeds even if
+// the server accepts no writes at the moment. The caller must call stop.
+func watchServer(ctx context.Context, db *pg.DB, cfg Config) (*serverWatch, error) {
+	side, err := db.Separate(sideConnections)
+	if err != nil {
+		return nil, err
+	}
+	g := &guard{main: db, side: side, now: cfg.Now, log: cfg.Log, entering: make(chan struct{}, 1)}
+	w := &serverWatch{
+		guard:     g,
+		monitor:   &monitor{guard: g, log: cfg.Log},
+		announcer: announce.New(announce.Config{Board: board{g}, Server: "database", Setting: "postgres.schema", Log: cfg.Log}),
+	}
+	w.emptyCommits = &store.Combiner[struct{}, struct{}]{Call: w.commitEmpty, Timeout: pg.DefaultTimeout, MaxCalls: 2}
+	if err = g.enter(ctx, nil); err == nil {
+		err = w.monitor.probe(ctx)
+	}
+	if w.monitor.facts.Load() == nil {
+		side.Close()
+		return nil, err
+	}
+	w.stopped, w.cancel = context.WithCancel(context.Background())
+	w.tasks.Go(func() { w.monitor.watch(w.stopped) })
+	w.tasks.Go(func() { w.announcer.Run(w.stopped) })
+	return w, nil
+}
+
+// guardedDB returns the DB on which the store must run all its transactions.
+func (w *serverWatch) guardedDB() *pg.DB { return w.guard.main.Intercept(w.monitor.run) }
+
+// stop withdraws the announcement, and closes the connections that watchServer has opened.
+func (w *serverWatch) stop() {
+	w.cancel()
+	w.tasks.Wait()
+	w.announcer.Leave()
+	w.guard.side.Close()
+}
+
+// CheckWrites implements store.Server.
+func (w *serverWatch) CheckWrites(ctx context.Context) error { return w.monitor.probe(ctx) }
+
+// Healthy implements store.Health. The result is at most a few seconds old.
+func (w *serverWatch) Healthy() error {
+	if w.stopped.Err() != nil {
+		return errStoreClosed
+	}
+	return w.monitor.health()
+}
+
+// Identity implements store.Server. It changes if the schema is dropped and created again.
+func (w *serverWatch) Identity() string { return w.monitor.facts.Load().identity }
+
+// Created implements store.Dated. A loss of any data counts as a loss of all data.
+func (w *serverWatch) Created() int64 { return w.monitor.facts.Load().created }
+
+// Enter implements store.Server.
+func (w *serverWatch) Enter(ctx context.Context, p store.Process) error {
+	return w.announcer.Enter(ctx, p)
+}
+
+// ForeignNodes implements store.Server.
+func (w *serverWatch) ForeignNodes() int { return w.announcer.ForeignNodes() }
+
+// Conflict implements store.Server.
+func (w *serverWatch) Conflict() error { return w.announcer.Conflict() }
