@@ -1,0 +1,39 @@
+package outbox_test
+
+import "testing"
+
+// Each function makes its plans while the outbox is empty. The test counts pages, not time.
+func TestCostDoesNotGrowWithTheTable(t *testing.T) {
+	t.Parallel()
+	a := newApp(t)
+	a.exec("VACUUM ANALYZE gopush.outbox")
+	pagesOf := func(query string) int {
+		t.Helper()
+		var plans []struct{ Plan map[string]any }
+		if err := a.conn.QueryRow(t.Context(), a.sql("EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query)).Scan(&plans); err != nil {
+			t.Fatal(err)
+		}
+		return int(plans[0].Plan["Shared Hit Blocks"].(float64) + plans[0].Plan["Shared Read Blocks"].(float64))
+	}
+	queries := []string{
+		"SELECT gopush.outbox_begin_v1(pg_current_snapshot(), pg_postmaster_start_time())",
+		"SELECT gopush.outbox_read_v1(pg_current_snapshot(), pg_postmaster_start_time(), 5001, 10000, '{}', 10, 1000000)",
+		"SELECT gopush.outbox_remove_v1('{6000}', ARRAY[gen_random_uuid()], '{}', '{}')",
+	}
+	for _, query := range queries {
+		pagesOf(query)
+	}
+
+	// The table gets 5,000 dead rows, 5,000 live rows, and 5,000 rows of an open transaction.
+	const fill = "INSERT INTO gopush.outbox (key, payload) SELECT 'k', repeat('x', 200)::bytea FROM generate_series(1, 5000);"
+	a.execOn(a.db.Connect(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+	a.exec(fill + fill)
+	a.execOn(a.db.Connect(), "BEGIN;"+fill)
+	a.exec("DELETE FROM gopush.outbox WHERE id <= 5000")
+	for _, query := range queries {
+		pagesOf(query) // The table has changed, so this call may read the catalog.
+		if pages := pagesOf(query); pages > 50 {
+			t.Errorf("%s read %d pages, want at most 50", query, pages)
+		}
+	}
+}
