@@ -50,6 +50,7 @@ type Store struct {
 	db      *pg.DB
 	closing context.Context // ends when Close is called
 	cancel  context.CancelFunc
+	leases
 
 	// The settings that can be reloaded.
 	maxStored, maxGroups atomic.Int64
@@ -72,6 +73,10 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{cfg: cfg, db: db}
+	if s.leases, err = openLeases(db); err != nil {
+		db.Close()
+		return nil, err
+	}
 	s.closing, s.cancel = context.WithCancel(context.Background())
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
@@ -123,6 +128,7 @@ func (*Store) Space() (free, capacity int64) { return 0, 0 }
 func (s *Store) Close() error {
 	s.cancel()
 	s.tasks.Wait()
+	s.closeLeases()
 	s.db.Close()
 	return nil
 }
