@@ -12,6 +12,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/pg"
 	"gopush/internal/store"
+	"gopush/internal/store/groups"
 )
 
 // format is the version of the tables and functions.
@@ -45,6 +46,9 @@ type Config struct {
 
 // Store keeps the data of gopush in a PostgreSQL database, which several nodes may share.
 type Store struct {
+	groups.Rules
+	*itemStore
+
 	// These fields never change after Open.
 	cfg     Config
 	db      *pg.DB
@@ -78,6 +82,8 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.closing, s.cancel = context.WithCancel(context.Background())
+	s.Rules = groups.NewRules(s.beginGroup)
+	s.itemStore = newItemStore(s)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
