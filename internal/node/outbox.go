@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"gopush/internal/config"
+	"gopush/internal/outbox"
+	"gopush/internal/pg"
+)
+
+// openOutbox adds the task that pushes the messages of gopush.push, if postgres.outbox is on. A
+// database that is down is no error, because the node can serve without it. Call openOutbox last:
+// only the task closes the connection.
+func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
+	stats := new(outbox.Stats)
+	stats.Register(n.metrics)
+	n.monitor.outbox = stats
+	if !cfg.PostgresOutbox {
+		return nil
+	}
+	pool := cfg.Postgres()
+	pool.MaxConnections = 1
+	db, err := pg.Open(pool)
+	if err != nil {
+		return fmt.Errorf("postgres.outbox: %w", err)
+	}
+	relay := outbox.New(outbox.Config{
+		DB: db, Node: n.name, Publish: n.keys.Publish, Items: n.storage.store, IsLeader: n.eventNodes().IsLeader,
+		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: partLogger(n.log, "outbox"),
+	})
+	relay.Prepare(ctx)
+	n.tasks = append(n.tasks, func(ctx context.Context) {
+		defer db.Close()
+		relay.Run(ctx)
+	})
+	return nil
+}
+
+func (s *settings) outboxLimits() outbox.Limits {
+	cfg := s.config()
+	return outbox.Limits{MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes), ReservedKey: reservedKey(cfg)}
+}
