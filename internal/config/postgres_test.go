@@ -19,6 +19,7 @@ func TestPostgresMistakes(t *testing.T) {
 		{[]string{store}, "store = postgres needs"},
 		{[]string{"--postgres.outbox"}, "postgres.outbox needs"},
 		{[]string{url}, "nothing uses it"},
+		{[]string{store, url, "--redis.address=redis:6379", "--cluster.registry=store"}, "nothing would be kept"},
 		{[]string{store, url, "--postgres.schema=My-Schema"}, "lowercase letters"},
 		{[]string{store, url, "--postgres.schema=public"}, "a schema of its own"},
 		{[]string{store, url, "--postgres.password-file=missing"}, "postgres.password"},
