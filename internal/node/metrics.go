@@ -17,9 +17,7 @@ func (n *Node) registerMetrics() {
 	n.gateway.Register(reg)
 	n.redis.Register(reg)
 	n.redisProtocol.Register(reg)
-	if s, ok := n.storage.store.(metricsOwner); ok {
-		s.RegisterMetrics(reg)
-	}
+	n.storage.register(reg)
 	n.jwt.register(reg)
 	n.drain.register(reg)
 	n.monitor.register(reg, n.faults.now())

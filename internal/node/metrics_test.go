@@ -48,7 +48,9 @@ func openNodesOfAllKinds(t *testing.T) []*Node {
 	c := &certificate{name: "public"}
 	c.current.Store(&tlsFiles{expires: time.Now().Add(365 * 24 * time.Hour)})
 	member.certs.add(c)
-	return []*Node{member, openNode(t, "--data="+t.TempDir())}
+	db := server.SharedPostgres(t)
+	onPostgres := openNode(t, "--data="+t.TempDir(), "--store=postgres", "--postgres.url="+db.URL(), "--postgres.schema="+db.Schema, "--postgres.outbox")
+	return []*Node{member, onPostgres, openNode(t, "--data="+t.TempDir())}
 }
 
 func openNode(t *testing.T, flags ...string) *Node {
@@ -79,7 +81,7 @@ func metricsReference(t *testing.T, nodes []*Node) string {
 <!-- Written by "go test ./internal/node -update" from what a node registers. -->
 
 ` + "`/metrics`" + ` on an ops listener returns these metrics in the format of Prometheus, and those of the Go runtime and the process (` + "`go_…`, `process_…`" + `).
-Some exist only on nodes that use the feature: a cluster, Redis, the embedded store, TLS, tokens or ` + "`legacy_rpc`" + `. Counters begin at 0 when the node starts.
+Some exist only on nodes that use the feature: a cluster, Redis, PostgreSQL, the embedded store, TLS, tokens or ` + "`legacy_rpc`" + `. Counters begin at 0 when the node starts.
 
 | Metric | Type | Labels | Description |
 | --- | --- | --- | --- |

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/admin"
 	"gopush/internal/admin/health"
 	"gopush/internal/config"
+	"gopush/internal/pg"
 	"gopush/internal/store"
 	"gopush/internal/web"
 )
@@ -27,6 +28,9 @@ type (
 
 	// metricsOwner is a store that has metrics of its own.
 	metricsOwner interface{ RegisterMetrics(prometheus.Registerer) }
+
+	// poolOwner is a store that has a pool of connections to PostgreSQL.
+	poolOwner interface{ DB() *pg.DB }
 
 	// evicter is a store whose server may be configured to delete data when it is short of memory.
 	evicter interface{ MayEvict() bool }
@@ -63,7 +67,7 @@ func (s *storage) writeBackup(ctx context.Context, w io.Writer) error {
 // checkHealth returns an error if the store currently refuses messages.
 func (s *storage) checkHealth() error {
 	if h, ok := s.store.(store.Health); ok {
-		return h.Healthy()
+		return pg.AddHint(h.Healthy())
 	}
 	return nil
 }
@@ -83,6 +87,23 @@ func (s *storage) dependency() admin.Dependency {
 		text = health.FormatBytes(disk.FreeBytes()) + " free"
 	}
 	return newDependency(s.traits.Label, text, s.checkHealth())
+}
+
+// register registers the metrics of the store.
+func (s *storage) register(reg prometheus.Registerer) {
+	if owner, ok := s.store.(metricsOwner); ok {
+		owner.RegisterMetrics(reg)
+	}
+	pool, ok := s.store.(poolOwner)
+	if !ok {
+		return
+	}
+	pool.DB().RegisterMetrics(reg)
+	if server, ok := s.store.(store.Server); ok {
+		registerGauge(reg, "gopush_postgres_foreign_nodes",
+			"Nodes that use the same postgres.schema but are not in this node's cluster. If this is not 0, set the same cluster.registry on all nodes, or give the other nodes a different postgres.schema.",
+			func() float64 { return float64(server.ForeignNodes()) })
+	}
 }
 
 // addHealthMetrics adds the metrics of the store to m.
@@ -105,7 +126,8 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	}
 	if server, ok := s.store.(store.Server); ok {
 		// AddFailure supplies the error text. The Add below replaces the value.
-		m.AddFailure("gopush_redis_foreign_nodes", server.Conflict)
-		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(server.ForeignNodes()) })
+		name := "gopush_" + current().Store + "_foreign_nodes"
+		m.AddFailure(name, server.Conflict)
+		m.Add(name, func() float64 { return float64(server.ForeignNodes()) })
 	}
 }

@@ -9,9 +9,11 @@ import (
 
 	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
+	"gopush/internal/pg"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
+	"gopush/internal/store/postgres"
 	"gopush/internal/store/redis"
 	"gopush/internal/web"
 )
@@ -57,6 +59,15 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 			},
 			noBackup: "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
 		}
+	case "postgres":
+		return storeDriver{
+			open: func() (store.Backend, error) { return openPostgres(cfg, f.now(), log) },
+			server: &storeServer{
+				name: "postgres", addresses: pg.Addresses(string(cfg.PostgresURL)), namespace: "postgres.schema",
+				addHint: func(_ context.Context, err error) error { return pg.AddHint(err) },
+			},
+			noBackup: web.NoBackupError("this node keeps messages in PostgreSQL (store = postgres); back up the database instead, for example with: pg_dump --schema " + cfg.PostgresSchema + " DATABASE"),
+		}
 	}
 	return storeDriver{open: func() (store.Backend, error) { return openPebble(cfg, f, log) }}
 }
@@ -69,6 +80,7 @@ var (
 	_ store.Server = (*redis.Store)(nil)
 	_ evicter      = (*redis.Store)(nil)
 	_ metricsOwner = (*redis.Store)(nil)
+	_ poolOwner    = (*postgres.Store)(nil)
 )
 
 func openMemory(cfg *config.Config, now func() time.Time) store.Backend {
@@ -93,7 +105,7 @@ func openPebble(cfg *config.Config, f faults, log *slog.Logger) (store.Backend, 
 // describeProcess describes this node to other nodes that use the same store.
 func describeProcess(cfg *config.Config, bound Addrs) store.Process {
 	addrs := slices.Concat(cfg.AdvertiseAdmin, addrStrings(bound.Admin), addrStrings(bound.Public), addrStrings(bound.Ops), []string{"?"})
-	p := store.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
+	p := store.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != "", UsesLeases: registry.Kind(cfg.ClusterRegistry) == registry.Store}
 	if setting, err := registry.Parse(cfg.ClusterRegistry); err == nil {
 		for _, listed := range setting.Nodes {
 			p.Listed = append(p.Listed, listed.Name)
@@ -118,6 +130,17 @@ func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (stor
 		}
 	}
 	s, err := redis.Open(rc)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func openPostgres(cfg *config.Config, now func() time.Time, log *slog.Logger) (store.Backend, error) {
+	s, err := postgres.Open(postgres.Config{
+		DB: cfg.Postgres(), MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
+		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), Now: now, Log: log,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -26,9 +26,9 @@ const (
 // neither waiting nor a restart would help.
 var ErrIncompatible = store.ErrIncompatible
 
-// storeOpener opens the store and the hub. With a Redis store it keeps retrying, because many
-// failures are temporary: Redis may be unreachable, loading its data, full or electing a master, or
-// gopush's user may not exist yet.
+// storeOpener opens the store and the hub. With a shared store it keeps retrying, because many
+// failures are temporary: the server may be unreachable, loading its data, full or electing a
+// master, or gopush's user may not exist yet.
 type storeOpener struct {
 	cfg         *config.Config
 	driver      storeDriver

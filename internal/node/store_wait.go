@@ -18,7 +18,7 @@ import (
 	"gopush/internal/web"
 )
 
-// If Redis is not usable at startup, the node waits for it. It goes through these states:
+// If a shared store is not usable at startup, the node waits for it. It has these states:
 //
 //	bound    all addresses are bound, so that an address in use aborts the start at once
 //	waiting  public and admin addresses are closed again; on ops addresses, /livez succeeds
@@ -29,17 +29,17 @@ import (
 // client, backend and load balancer understands a refused connection, in every protocol. Such a
 // caller tries another node at once, and a backend knows for certain that nothing was pushed.
 
-// startupGracePeriod is enough time to connect to a working Redis. Clients that connect during this
-// time are queued instead of refused.
+// startupGracePeriod is enough time to connect to a working server. Clients that connect during
+// this time are queued instead of refused.
 const startupGracePeriod = time.Second
 
-// openHub opens the store and the hub. It waits for Redis until ctx ends.
+// openHub opens the store and the hub. It waits for a shared store until ctx ends.
 func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 	if o.driver.server == nil {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
-	// If ctx ends, openHub does not wait for this goroutine, so a hanging Redis cannot delay the
+	// If ctx ends, openHub does not wait for this goroutine, so a hanging server cannot delay the
 	// exit.
 	go func() { opened <- o.run(ctx) }()
 	grace := time.NewTimer(startupGracePeriod)
@@ -68,8 +68,8 @@ func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 	return n.sockets.bindClientSockets(ctx)
 }
 
-// serveWaiting serves the ops addresses while the node waits for Redis. The caller must call the
-// returned function to stop serving, even if there is an error. The sockets stay open afterwards.
+// serveWaiting serves the ops addresses while the node waits for its store. The caller must call
+// the returned function to stop serving, even if there is an error. The sockets stay open.
 func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
