@@ -10,16 +10,27 @@ import (
 	"gopush/internal/store"
 )
 
-const appendSQL = `SELECT * FROM gopush.append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12,
-	$13, $14, $15, $16, $17, $18, $19, $20, $21, $22)`
+// The last column of these statements has no meaning.
+const (
+	fromAppend = ` FROM gopush.append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14,
+		$15, $16, $17, $18, $19, $20, $21, $22)`
+	appendSQL          = "SELECT *, NULL" + fromAppend
+	appendWithItemsSQL = `SELECT *, CASE WHEN 0 < ANY (stored)
+		THEN gopush.write_items_v1($23, $24, $25, $26, $27, $1) END` + fromAppend
+)
 
 // Append implements store.Store. All keys share one commit.
 func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	return s.append(ctx, entries, appendSQL)
 }
 
-// append runs sql, which calls append_v1 with the first parameters and returns its result. The
-// values of further parameters are in extra.
+// AppendWithItems implements store.ItemAppender.
+func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, items []store.Item) []error {
+	return s.append(ctx, entries, appendWithItemsSQL, itemArgs(items)...)
+}
+
+// append runs one of the statements above. The values of the parameters after those of append_v1
+// are in extra.
 func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, extra ...any) []error {
 	if len(entries) == 0 {
 		return nil
@@ -28,7 +39,7 @@ func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, e
 	call := newAppendCall(entries, int(s.maxStored.Load()), now)
 	window := time.Duration(s.idempotencyWindow.Load()).Milliseconds()
 	var r appendReply
-	scan := pg.Into(&r.stored, &r.prevs, &r.lockedOutBy, &r.originals)
+	scan := pg.Into(&r.stored, &r.prevs, &r.lockedOutBy, &r.originals, nil)
 	if err := s.db.Write(ctx, scan, sql, append(call.args(now, now+window), extra...)...); err != nil {
 		return slices.Repeat([]error{fmt.Errorf("append: %w", err)}, len(entries))
 	}

@@ -64,6 +64,15 @@ type Store struct {
 	sweeper sweeperState
 }
 
+var (
+	_ store.Backend        = (*Store)(nil)
+	_ store.Epochs         = (*Store)(nil)
+	_ store.RecordBatcher  = (*Store)(nil)
+	_ store.BacklogBatcher = (*Store)(nil)
+	_ store.MessageBatcher = (*Store)(nil)
+	_ store.ItemAppender   = (*Store)(nil)
+)
+
 // Open connects to the database, and creates or migrates the tables. The error wraps
 // store.ErrIncompatible if no retry can help.
 func Open(cfg Config) (*Store, error) {

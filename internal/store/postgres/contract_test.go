@@ -1,0 +1,60 @@
+package postgres_test
+
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/pg"
+	"gopush/internal/store/memory"
+	"gopush/internal/store/postgres"
+	"gopush/internal/store/storetest"
+)
+
+func open(t *testing.T, cfg storetest.Config) storetest.Store {
+	return openIn(t, schemaOf(t, cfg.Dir), cfg)
+}
+
+func openIn(t *testing.T, db pg.Config, cfg storetest.Config) *postgres.Store {
+	return openStore(t, postgres.Config{DB: db, MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now})
+}
+
+// openEmptied returns a function that empties one store again and again. The random tests need
+// hundreds of stores, and creating tables and plans for each would take most of their time.
+func openEmptied(t *testing.T) storetest.Open {
+	db := newSchema(t)
+	var s *postgres.Store
+	var current storetest.Config
+	return func(t *testing.T, cfg storetest.Config) storetest.Store {
+		current = cfg
+		if s == nil {
+			s = openIn(t, db, storetest.Config{Now: func() time.Time { return current.Now() }})
+		}
+		s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
+		if err := s.DB().Write(t.Context(), nil, "WITH m AS (DELETE FROM gopush.messages) DELETE FROM gopush.keys"); err != nil {
+			t.Fatalf("empty the store: %v", err)
+		}
+		return unclosed{s}
+	}
+}
+
+// unclosed is a store that stays open until the test ends.
+type unclosed struct{ *postgres.Store }
+
+func (unclosed) Close() error { return nil }
+
+func openMemory(_ *testing.T, cfg storetest.Config) storetest.Store {
+	return memory.New(memory.Config{MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now})
+}
+
+func TestStore(t *testing.T) {
+	t.Parallel()
+	storetest.Run(t, open)
+	storetest.RunReopen(t, open)
+	storetest.RunBatchReader(t, open)
+	storetest.RunModel(t, openEmptied(t))
+}
+
+func TestAgreesWithMemory(t *testing.T) {
+	t.Parallel()
+	storetest.RunAgreement(t, openMemory, openEmptied(t))
+}
