@@ -21,6 +21,7 @@ func (s *Store) IDLimit(ctx context.Context) (limit int64, err error) {
 // SetIDLimit implements store.IDLimits. It does not wait for a standby, because unstored messages
 // need IDs while the standby is missing.
 func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
+	s.guard.noteIDLimit(limit)
 	if err := s.db.WriteLocal(ctx, nil, "SELECT gopush.set_limit_v1($1, $2)", []byte(node), limit); err != nil {
 		return fmt.Errorf("set the ID limit: %w", err)
 	}
@@ -35,9 +36,15 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (e store.Epoch, err
 	return e, nil
 }
 
-// SetLimitIn implements store.Epochs. Like SetIDLimit, it does not wait for a standby.
+// SetLimitIn implements store.Epochs. It waits for the standby only if it returns a later epoch. A
+// failover could otherwise bring back the previous epoch, in which other nodes could raise their
+// limits above the IDs that this node already assigns.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (e store.Epoch, err error) {
-	err = s.db.WriteLocal(ctx, pg.Into(&e.Number, &e.LowerBound), "SELECT * FROM gopush.set_limit_in_v1($1, $2, $3)", epoch, []byte(node), limit)
+	s.guard.noteIDLimit(limit)
+	err = s.readDurably(ctx, func() (bool, error) {
+		err := s.db.WriteLocal(ctx, pg.Into(&e.Number, &e.LowerBound), "SELECT * FROM gopush.set_limit_in_v1($1, $2, $3)", epoch, []byte(node), limit)
+		return e.Number > epoch, err
+	})
 	if err != nil {
 		return store.Epoch{}, fmt.Errorf("set the ID limit: %w", err)
 	}

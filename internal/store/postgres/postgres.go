@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"gopush/internal/message"
 	"gopush/internal/pg"
 	"gopush/internal/store"
 	"gopush/internal/store/groups"
@@ -50,6 +49,7 @@ type Store struct {
 	*itemStore
 
 	// These fields never change after Open.
+	*serverWatch
 	cfg     Config
 	db      *pg.DB
 	closing context.Context // ends when Close is called
@@ -85,31 +85,35 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg, db: db}
-	if s.leases, err = openLeases(db); err != nil {
+	leases, err := openLeases(db)
+	if err != nil {
 		db.Close()
 		return nil, err
 	}
+	s := &Store{cfg: cfg, leases: leases}
+	if s.serverWatch, err = prepare(db, cfg); err != nil {
+		s.closeLeases()
+		db.Close()
+		return nil, err
+	}
+	s.db = s.guardedDB()
 	s.closing, s.cancel = context.WithCancel(context.Background())
 	s.Rules = groups.NewRules(s.beginGroup)
 	s.itemStore = newItemStore(s)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
-	if err := s.prepare(s.closing); err != nil {
-		s.Close()
-		return nil, err
-	}
 	s.background(s.sweepRegularly)
 	return s, nil
 }
 
-// prepare creates or migrates the tables, and notes the creation time of a new store.
-func (s *Store) prepare(ctx context.Context) error {
-	if err := s.db.Migrate(ctx, Part()); err != nil {
-		return err
+// prepare creates or migrates the tables, and starts to watch the server.
+func prepare(db *pg.DB, cfg Config) (*serverWatch, error) {
+	ctx := context.Background()
+	if err := db.Migrate(ctx, Part()); err != nil {
+		return nil, err
 	}
-	return s.db.WriteLocal(ctx, nil, "UPDATE gopush.meta SET created = $1 WHERE created = 0", message.IDAt(s.cfg.Now()))
+	return watchServer(ctx, db, cfg)
 }
 
 // background runs task in a goroutine. Close ends the task's context and waits for the task.
@@ -144,6 +148,7 @@ func (s *Store) Close() error {
 	s.cancel()
 	s.tasks.Wait()
 	s.closeLeases()
+	s.serverWatch.stop()
 	s.db.Close()
 	return nil
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -145,4 +146,16 @@ func (s *Store) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) 
 		return failAll[store.Backlog](len(queries), fmt.Errorf("read backlogs: %w", err))
 	}
 	return results
+}
+
+// RangeDurable implements store.DurableReader. If it finds no message, it needs no standby.
+func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) (found []message.Message, err error) {
+	err = s.readDurably(ctx, func() (bool, error) {
+		found, err = s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
+		return len(found) > 0, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
 }
