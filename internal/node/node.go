@@ -172,7 +172,10 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()
-	return n.listen()
+	if err = n.listen(); err != nil {
+		return err
+	}
+	return n.openOutbox(ctx, cfg)
 }
 
 // openKeys opens the store and the hub, and creates the cluster if one is configured.
