@@ -1,6 +1,8 @@
 package postgres_test
 
 import (
+	"flag"
+	"os"
 	"testing"
 	"time"
 
@@ -44,6 +46,16 @@ func (unclosed) Close() error { return nil }
 
 func openMemory(_ *testing.T, cfg storetest.Config) storetest.Store {
 	return memory.New(memory.Config{MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now})
+}
+
+// TestMain lowers the default number of random tests, because each step is a round trip.
+func TestMain(m *testing.M) {
+	if os.Getenv("RAPID_CHECKS") == "" {
+		if err := flag.Set("rapid.checks", "15"); err != nil {
+			panic(err)
+		}
+	}
+	m.Run()
 }
 
 func TestStore(t *testing.T) {

@@ -103,6 +103,7 @@ func Open(cfg Config) (*Store, error) {
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
+	s.sweeper.finished.Store(s.now())
 	s.background(s.sweepRegularly)
 	return s, nil
 }

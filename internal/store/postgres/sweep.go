@@ -18,9 +18,9 @@ const (
 	sweepMessagesPerKey = 100
 	sweepNames          = 2000
 
-	// While an old transaction is open, the indexes keep the entries of all that was swept. So a sweep
-	// looks only at what has become due since sweepOverlap before the previous sweep. Every
-	// fullSweepInterval, a sweep starts at the beginning, and finds what a node with a slow clock wrote.
+	// While an old transaction is open, the indexes keep the entries of all that was swept. So a
+	// sweep looks only at what has become due since sweepOverlap before the previous sweep. Once in
+	// each fullSweepInterval, it looks at all, and finds what a node with a slow clock wrote.
 	sweepOverlap      = 15 * time.Second
 	fullSweepInterval = 10 * time.Minute
 )
@@ -29,7 +29,8 @@ const (
 type sweeperState struct {
 	keys     atomic.Int64 // keys that this node has swept
 	failures atomic.Int64
-	finished atomic.Int64 // the start of the last sweep that succeeded, in Unix milliseconds
+	// finished is the start of the last sweep that succeeded, or of the store, in Unix milliseconds.
+	finished atomic.Int64
 }
 
 // Sweep removes all expired data immediately, without waiting for the background sweeper. It skips

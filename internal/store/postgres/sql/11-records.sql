@@ -69,7 +69,7 @@ END $$;
 
 -- lock_keys_v1 locks the rows of the given keys, which must be distinct, until the transaction
 -- ends. It creates the missing rows. A new row alone does not make its key exist. The sweeper first
--- looks at a new row at the key's time in p_sweep_at, or else after a week.
+-- looks at a new row at the key's time in p_sweep_at, and after a week at the latest.
 --
 -- All functions that wait for the locks of several keys take them here, in the order of the keys,
 -- so they cannot deadlock. The caller must be at the level READ COMMITTED. Otherwise its later
@@ -82,7 +82,7 @@ BEGIN
     INSERT INTO gopush.keys (key, since, sweep_at)
     SELECT k.key,
            (SELECT gopush.unknown_since_v1(created, dropped, p_now) FROM gopush.meta WHERE one),
-           coalesce(k.sweep_at, p_now + 7 * 86400000)
+           least(k.sweep_at, p_now + 7 * 86400000)
     FROM unnest(p_keys, p_sweep_at) k(key, sweep_at)
     ORDER BY k.key
     ON CONFLICT (key) DO UPDATE SET used = 0 WHERE false;
