@@ -36,7 +36,7 @@ RETURN greatest(created, dropped, (now - 30 * 86400000::bigint) * 10000);
 -- have been lost. The next message then names that ID as its prev, so subscribers notice the gap.
 CREATE FUNCTION gopush.last_after_loss_v1(last bigint, since bigint, lost bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE
-RETURN CASE WHEN last < since THEN last ELSE greatest(last, lost) END;
+RETURN CASE WHEN last >= since THEN greatest(last, lost) ELSE last END; -- null without a record
 
 -- info_of_v1 returns one row with the store.Info of a key, even of an unknown one.
 CREATE FUNCTION gopush.info_of_v1(p_key bytea, p_now bigint)
