@@ -13,6 +13,9 @@ const (
 	// a connection that broke in the meantime would have an unknown outcome.
 	pingAfter   = time.Second
 	pingTimeout = 3 * time.Second
+
+	// If the caller gives up after slowPing, the server is to blame and not the caller's haste.
+	slowPing = time.Second
 )
 
 // connState belongs to the goroutine that has acquired the connection.
@@ -43,6 +46,7 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 		if state.released.IsZero() || time.Since(state.released) < pingAfter {
 			return conn, nil
 		}
+		began := time.Now()
 		pingCtx, cancel := context.WithTimeout(ctx, pingTimeout)
 		err = conn.Ping(pingCtx)
 		cancel()
@@ -50,10 +54,12 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 			return conn, nil
 		}
 		db.release(conn, err)
+		if ctx.Err() == nil || time.Since(began) >= slowPing {
+			db.Reset() // each of the other idle connections would fail in the same way
+		}
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		db.Reset() // the other idle connections would each take as long to fail
 	}
 }
 

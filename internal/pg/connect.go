@@ -122,11 +122,6 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 
 // beforeConnect completes c, which is a copy for one new connection.
 func (db *DB) beforeConnect(_ context.Context, c *pgx.ConnConfig) error {
-	// Parsing again reads the certificate files again, so that renewed certificates are used. While
-	// the files are being replaced, the certificates that Open read stay in use.
-	if fresh, err := parseURL(db.config.URL); err == nil {
-		c.TLSConfig, c.Fallbacks = fresh.ConnConfig.TLSConfig, fresh.ConnConfig.Fallbacks
-	}
 	if db.config.Password != nil {
 		if password := db.config.Password(); password != "" {
 			c.Password = password

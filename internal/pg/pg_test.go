@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/pg"
 	"gopush/internal/store"
@@ -154,6 +155,28 @@ func TestPoolFindsPrimary(t *testing.T) {
 	_ = db.Read(t.Context(), nil, "SELECT 1") // may use the broken connection
 	must(t, db.Write(t.Context(), nil, addNote, "after"))
 	expectNotes(t, db, 2)
+}
+
+// A frozen server, like one whose machine has vanished, neither answers nor closes its connections.
+func TestPoolLeavesFrozenPrimary(t *testing.T) {
+	t.Parallel()
+	primary := server.StartPostgres(t)
+	standby := primary.StartSyncStandby()
+	db, err := pg.Open(pg.Config{URL: server.PostgresURL(primary, standby), MaxConnections: 1})
+	must(t, err)
+	t.Cleanup(db.Close)
+	must(t, db.Migrate(t.Context(), notes))
+	primary.Pause()
+	defer primary.Resume()
+	standby.Promote()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if db.Write(ctx, nil, addNote, "frozen") == nil {
+		t.Fatal("a write to the frozen server has succeeded")
+	}
+	must(t, db.Write(t.Context(), nil, addNote, "promoted"))
+	expectNotes(t, db, 1)
 }
 
 func TestErrorsOfLoginHaveHints(t *testing.T) {

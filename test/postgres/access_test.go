@@ -145,7 +145,7 @@ func TestClusterBehindPgBouncer(t *testing.T) {
 	for _, key := range c.KeysOfAll(c.Members...) {
 		c.Members[0].ExpectDelivery(key)
 	}
-	ledger := testkit.NewLedger(c.KeysOf(c.Members[0], 4)...)
+	ledger := testkit.NewLedger(c.KeysOf(c.Members[0], 5)[1:]...)
 	ledger.PublishAndKill(c.Members[0].Node, 8, 200)
 	c.Members[0].Start()
 	c.AwaitRing(c.Members...)
