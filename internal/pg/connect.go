@@ -131,17 +131,12 @@ func (db *DB) beforeConnect(_ context.Context, c *pgx.ConnConfig) error {
 	return nil
 }
 
-func (db *DB) afterConnect(ctx context.Context, conn *pgx.Conn) error {
+func (db *DB) afterConnect(_ context.Context, conn *pgx.Conn) error {
 	if err := checkVersion(conn.PgConn().ParameterStatus("server_version")); err != nil {
 		return err
 	}
 	db.hosts.remember(conn.PgConn().Conn())
-	if db.config.OnConnect == nil {
-		return nil
-	}
-	ctx, cancel := db.limit(ctx)
-	defer cancel()
-	return db.config.OnConnect(ctx, conn)
+	return nil
 }
 
 // checkVersion takes a version such as "15.4 (Debian 15.4-1)" or "18beta1".

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -40,11 +39,6 @@ type Config struct {
 
 	// Timeout limits each call whose context has no deadline.
 	Timeout time.Duration
-
-	// OnConnect is called for each new connection before its first use. If it fails, the connection
-	// is closed, and the waiting call fails with ErrUnavailable. SQL that is sent on conn must go
-	// through [Schema.Expand]. Behind a pooler, the server can change without a new connection.
-	OnConnect func(ctx context.Context, conn *pgx.Conn) error
 }
 
 // DB is a pool of connections to the primary server. It is safe for concurrent use.
@@ -76,14 +70,14 @@ func Open(c Config) (*DB, error) {
 }
 
 // Separate returns a second DB for the same database, with its own pool of n connections, for work
-// that must not wait for a busy pool. It does not call OnConnect. The caller closes it.
+// that must not wait for a busy pool. The caller closes it.
 func (db *DB) Separate(n int) (*DB, error) {
 	c := db.config
-	c.MaxConnections, c.OnConnect = n, nil
+	c.MaxConnections = n
 	return Open(c)
 }
 
-// Close waits for the calls and transactions in progress, and closes all connections.
+// Close waits for the calls in progress, and closes all connections.
 func (db *DB) Close() { db.pool.Close() }
 
 // Reset closes all connections. A connection that is in use is closed when its call ends.

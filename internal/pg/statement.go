@@ -74,7 +74,7 @@ func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error
 type RunFunc func(ctx context.Context, mode Mode, statements ...Statement) error
 
 // Intercept returns a DB that shares the pool of db, and whose Run, Read and Write methods call run
-// instead. run can add statements of its own, and pass them on to db. Begin is not intercepted.
+// instead. run can add statements of its own, and pass them on to db.
 func (db *DB) Intercept(run RunFunc) *DB {
 	return &DB{config: db.config, pool: db.pool, hosts: db.hosts, intercept: run}
 }
