@@ -101,7 +101,7 @@ func TestFunctionAndNodeAgree(t *testing.T) {
 	}
 	keys := []string{"", "\x00", "\xff", "\xed\xa0\x80", "\u2028", "k\ufeff", "\U0001F600", strings.Repeat("k", 255), strings.Repeat("k", 256), strings.Repeat("€", 85), strings.Repeat("€", 86)}
 	for r := range rune(0x120) {
-		keys = append(keys, "pw"+string(r)+"\u00f0")
+		keys = append(keys, "pw"+string(r), string(r)+"\u00f0")
 	}
 	for _, key := range keys {
 		agree(fmt.Sprintf("key %q", key), message.CheckKey(key, message.MaxKeyBytes), "SELECT gopush.push($1, 'x')", key)

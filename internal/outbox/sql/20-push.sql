@@ -8,38 +8,11 @@ CREATE FUNCTION gopush.push(
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     limits record;
-    utf8 bytea := convert_to(key, 'UTF8');
+    utf8 bytea;
     problem text;
     tag_bytes bigint;
 BEGIN
-    IF key IS NULL OR payload IS NULL THEN
-        RAISE null_value_not_allowed USING MESSAGE = format(
-            'gopush: the %s is NULL', CASE WHEN key IS NULL THEN 'key' ELSE 'payload' END);
-    END IF;
-    SELECT l.max_key_bytes, l.max_message_bytes, l.reserved_key INTO limits
-    FROM gopush.outbox_limits l;
-
-    -- The patterns match the bytes of UTF-8, so that the database's encoding does not matter.
-    problem := CASE
-        WHEN length(utf8) = 0 THEN 'it is empty'
-        WHEN length(utf8) > limits.max_key_bytes THEN
-            format('it has %s bytes, and max_key_bytes is %s', length(utf8), limits.max_key_bytes)
-        WHEN encode(utf8, 'hex') ~ '^(?:..)*(?:[01]|7f|c2[89])' THEN 'it has a control character'
-        WHEN substr(utf8, 1, 3) = decode('efbbbf', 'hex') THEN
-            'it begins with a byte-order mark (U+FEFF)'
-        WHEN key = limits.reserved_key THEN 'only nodes may push to it while events are on'
-    END;
-    IF problem IS NOT NULL THEN
-        RAISE invalid_parameter_value USING MESSAGE = format(
-            'gopush: bad key %s: %s', to_json(left(key, 80)), problem);
-    END IF;
-    IF length(payload) > limits.max_message_bytes THEN
-        RAISE program_limit_exceeded USING MESSAGE = format(
-            'gopush: the payload for key %s has %s bytes, and max_message_bytes is %s',
-            to_json(key), length(payload), limits.max_message_bytes);
-    END IF;
-
-    IF num_nonnulls(expire, wake_after, tags) > 0 THEN
+    IF expire IS NOT NULL OR wake_after IS NOT NULL OR tags IS NOT NULL THEN
         problem := CASE
             WHEN extract(epoch FROM expire) NOT BETWEEN 0 AND 4294967295 THEN
                 'expire must be from 0 to 4294967295 seconds'
@@ -62,6 +35,43 @@ BEGIN
         END IF;
     END IF;
 
+    -- The usual call has a key of printable ASCII. One statement checks and inserts it, because
+    -- PL/pgSQL prepares each expression anew in every transaction.
+    INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
+    SELECT key, payload, expire, wake_after, tags FROM gopush.outbox_limits l
+    WHERE key COLLATE "C" ~ '^[ -~]+$' AND octet_length(key) <= l.max_key_bytes
+        AND key <> l.reserved_key AND length(payload) <= l.max_message_bytes;
+    IF FOUND THEN
+        RETURN;
+    END IF;
+
+    IF key IS NULL OR payload IS NULL THEN
+        RAISE null_value_not_allowed USING MESSAGE = format(
+            'gopush: the %s is NULL', CASE WHEN key IS NULL THEN 'key' ELSE 'payload' END);
+    END IF;
+    utf8 := convert_to(key, 'UTF8');
+    SELECT l.max_key_bytes, l.max_message_bytes, l.reserved_key INTO limits
+    FROM gopush.outbox_limits l;
+
+    -- The patterns match the bytes of UTF-8, so that the database's encoding does not matter.
+    problem := CASE
+        WHEN length(utf8) = 0 THEN 'it is empty'
+        WHEN length(utf8) > limits.max_key_bytes THEN
+            format('it has %s bytes, and max_key_bytes is %s', length(utf8), limits.max_key_bytes)
+        WHEN encode(utf8, 'hex') ~ '^(?:..)*(?:[01]|7f|c2[89])' THEN 'it has a control character'
+        WHEN substr(utf8, 1, 3) = decode('efbbbf', 'hex') THEN
+            'it begins with a byte-order mark (U+FEFF)'
+        WHEN key = limits.reserved_key THEN 'only nodes may push to it while events are on'
+    END;
+    IF problem IS NOT NULL THEN
+        RAISE invalid_parameter_value USING MESSAGE = format(
+            'gopush: bad key %s: %s', to_json(left(key, 80)), problem);
+    END IF;
+    IF length(payload) > limits.max_message_bytes THEN
+        RAISE program_limit_exceeded USING MESSAGE = format(
+            'gopush: the payload for key %s has %s bytes, and max_message_bytes is %s',
+            to_json(key), length(payload), limits.max_message_bytes);
+    END IF;
     INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
     VALUES (key, payload, expire, wake_after, tags);
 END
