@@ -157,7 +157,7 @@ func (s *session) read(ctx context.Context) (roster store.Roster, err error) {
 // call makes one request to the store. The timeout leaves time for another attempt, perhaps on
 // another server, before the lease expires.
 func (s *session) call(ctx context.Context, request func(context.Context) error) error {
-	timeout := s.r.cfg.Timeout / 4
+	timeout := max(s.r.cfg.Timeout/4, min(s.r.cfg.Timeout/2, time.Second))
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := request(ctx)
