@@ -34,8 +34,8 @@ func splitByFirstNode(m *testkit.Member, all []*testClient) (here, other []*test
 	return here, other
 }
 
-// registries returns a function for each kind of registry. The function sets up the registry and
-// returns the value for cluster.registry.
+// registries returns a function for each kind of registry that released versions have, too. The
+// function sets up the registry and returns the value for cluster.registry.
 func registries() map[string]func(*testkit.Cluster) string {
 	return map[string]func(*testkit.Cluster) string{
 		"static":    (*testkit.Cluster).StaticRegistry,
@@ -47,7 +47,9 @@ func registries() map[string]func(*testkit.Cluster) string {
 // forEachRegistry runs test with a cluster on each kind of registry.
 func forEachRegistry(t *testing.T, test func(t *testing.T, c *testkit.Cluster)) {
 	t.Parallel()
-	for name, registry := range registries() {
+	all := registries()
+	all["store"] = storeRegistry
+	for name, registry := range all {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry}))
