@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 )
 
@@ -186,13 +185,4 @@ func (c *clusterRun) report(took time.Duration) ClusterReport {
 		r.Unanswered += len(room.unanswered)
 	}
 	return r
-}
-
-// staticRegistry returns the value of cluster.registry for nodes at the given admin addresses.
-func staticRegistry(admins []string) string {
-	nodes := make([]string, len(admins))
-	for i, addr := range admins {
-		nodes[i] = nodeName(i) + "=" + addr
-	}
-	return "static:" + strings.Join(nodes, ",")
 }

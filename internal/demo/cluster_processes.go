@@ -39,16 +39,12 @@ func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterP
 		return nil, err
 	}
 	admins := ports[1:]
-	secret := filepath.Join(dir, "secret")
-	if err := os.WriteFile(secret, []byte(newSecret()+"\n"), 0o600); err != nil {
-		return p, errors.Join(err, p.close())
-	}
 	for i := range clusterNodes {
 		n := newNode(cfg.Command, "redis", filepath.Join(dir, nodeName(i)), len(cfg.Text.Lines),
 			// Hide the warnings about broken links, which are expected in this demo.
 			"--log-level", "error",
 			"--redis.address", p.storeAddr, "--node", nodeName(i),
-			"--cluster.registry", staticRegistry(admins), "--cluster.secret-file", secret, "--cluster.session-timeout", cfg.Session.String())
+			"--cluster.registry", "store", "--cluster.session-timeout", cfg.Session.String())
 		n.admin = admins[i]
 		p.nodes = append(p.nodes, n)
 	}
@@ -60,10 +56,6 @@ func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterP
 	}
 	return p, nil
 }
-
-// newSecret returns a cluster secret. It need not be strong, because the nodes listen only on
-// loopback.
-func newSecret() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }
 
 // startNodes starts all nodes concurrently, because each node waits for the others.
 func (p *clusterProcesses) startNodes(ctx context.Context) error {
