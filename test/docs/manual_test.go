@@ -1,8 +1,6 @@
 package docs
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -68,46 +66,6 @@ func TestDocsTokens(t *testing.T) {
 	})
 	m.run("gopush push user-17 'for the user'")
 	subscriber.Expect("for the user")
-}
-
-// TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
-func TestDocsClusterTry(t *testing.T) {
-	t.Parallel()
-	testenv.Program(t, "redis-server")
-	m := newSandbox(t)
-	if printed := m.run(testkit.DocsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
-		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
-	}
-}
-
-// TestDocsClusterNodes runs the cluster of docs/cluster.md that has one machine per node.
-func TestDocsClusterNodes(t *testing.T) {
-	t.Parallel()
-	testenv.Program(t, "redis-server")
-	m := newSandbox(t)
-	here := strings.NewReplacer("/etc/gopush", m.dir)
-	m.run(here.Replace(testkit.DocsBlock(t, "docs/cluster.md", "sh secrets")))
-	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"} {
-		m.run("ip addr add " + ip + "/32 dev lo")
-	}
-	testkit.StartProcess(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
-	var nodes []*testkit.Process
-	for _, n := range []string{"1", "2", "3"} {
-		text := here.Replace(testkit.DocsBlock(t, "docs/cluster.md", "toml node"))
-		text = strings.NewReplacer(`"n1"`, `"n`+n+`"`, `["10.0.0.1:`, `["10.0.0.`+n+`:`, `":6969"`, `"10.0.0.`+n+`:6969"`).Replace(text)
-		file := filepath.Join(m.dir, "n"+n+".toml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, testkit.StartProcess(t, m.command("gopush", "serve", "--config", file)))
-	}
-	for _, n := range nodes {
-		n.Await("Try in another terminal:")
-	}
-	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
-	if printed := m.run(strings.ReplaceAll(testkit.DocsBlock(t, "docs/cluster.md", "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
-		t.Errorf("the command that drains a node printed\n%s", printed)
-	}
 }
 
 // TestDocsRedisLogin runs the login commands of docs/redis.md.

@@ -1,0 +1,129 @@
+package docs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+const clusterPage = "docs/cluster.md"
+
+// TestDocsClusterCommand runs the first command of docs/cluster.md on three machines. It uses the
+// variant for Redis, because PostgreSQL refuses to run as the sandbox's root user.
+func TestDocsClusterCommand(t *testing.T) {
+	t.Parallel()
+	m := newNetwork(t)
+	m.startRedis("PASSWORD")
+	page, err := os.ReadFile(filepath.Join("..", "..", clusterPage))
+	if err != nil {
+		t.Fatal(err)
+	}
+	redisFlags := regexp.MustCompile("--store redis [^`]*").FindString(string(page))
+	command := regexp.MustCompile(`--store postgres .*'`).ReplaceAllLiteralString(testkit.DocsBlock(t, clusterPage, "sh cluster"), redisFlags)
+	const secret = "a-secret-that-is-long-enough"
+	m.startMachines(strings.ReplaceAll(command, "SECRET", secret))
+	m.expectThreeNodes(secret)
+
+	// With the default listeners, other machines could not reach the node.
+	if printed := m.run("gopush serve --cluster.registry store " + redisFlags + " 2>&1 || true"); !strings.Contains(printed, "set admin = :6970 and api_keys") {
+		t.Errorf("a node that listens only on loopback printed\n%s", printed)
+	}
+}
+
+// TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
+func TestDocsClusterTry(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "redis-server")
+	m := newSandbox(t)
+	if printed := m.run(testkit.DocsBlock(t, clusterPage, "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
+		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
+	}
+}
+
+// TestDocsClusterNodes runs the configuration file of docs/cluster.md on three machines.
+func TestDocsClusterNodes(t *testing.T) {
+	t.Parallel()
+	m := newNetwork(t)
+	here := strings.NewReplacer("/etc/gopush", m.dir)
+	m.run(here.Replace(testkit.DocsBlock(t, clusterPage, "sh secrets")))
+	m.startRedis("$(cat redis-password)")
+	file := filepath.Join(m.dir, "gopush.toml")
+	if err := os.WriteFile(file, []byte(here.Replace(testkit.DocsBlock(t, clusterPage, "toml node"))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.startMachines("gopush serve --config " + file)
+	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
+	m.expectThreeNodes(secret)
+	if printed := m.run(strings.ReplaceAll(testkit.DocsBlock(t, clusterPage, "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
+		t.Errorf("the command that drains a node printed\n%s", printed)
+	}
+}
+
+// network is a sandbox with the address 10.0.0.9, to which simulated machines can be connected.
+type network struct{ *sandbox }
+
+func newNetwork(t *testing.T) network {
+	t.Helper()
+	testenv.Program(t, "redis-server")
+	m := newSandbox(t)
+	m.run("ip link add name lan type bridge && ip addr add 10.0.0.9/24 dev lan && ip link set dev lan up")
+	return network{m}
+}
+
+// startRedis starts Redis at 10.0.0.9. The shell expands the password.
+func (m network) startRedis(password string) {
+	m.t.Helper()
+	testkit.StartProcess(m.t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "`+password+`"`))
+}
+
+// machineScript sets up the machine with the number $1 in new namespaces, connects it to the network
+// of the process $2, and runs the command $3 in the machine's own directory.
+const machineScript = `set -e
+hostname machine$1
+ip link set dev lo up
+ip link add name eth0 type veth peer name port$1 netns $2
+nsenter --net --target $2 ip link set dev port$1 master lan up
+ip addr add 10.0.0.$1/24 dev eth0
+ip link set dev eth0 up
+mkdir machine$1 && cd machine$1
+eval "$3"`
+
+// startMachines runs the same command on the machines 10.0.0.1 to 10.0.0.3, and waits until their
+// nodes have started.
+func (m network) startMachines(command string) {
+	m.t.Helper()
+	var nodes []*testkit.Process
+	sandboxPID := m.prefix[len(m.prefix)-1]
+	for _, n := range []string{"1", "2", "3"} {
+		nodes = append(nodes, testkit.StartProcess(m.t, m.command("unshare", "--net", "--uts", "sh", "-c", machineScript, "sh", n, sandboxPID, command)))
+	}
+	for _, n := range nodes {
+		n.Await("Try in another terminal:")
+	}
+}
+
+// expectThreeNodes waits until the first node has links to the other two, and checks the names and
+// addresses that all three have chosen.
+func (m network) expectThreeNodes(apiKey string) {
+	m.t.Helper()
+	var view string
+	if !testkit.Poll(func() bool {
+		view = m.run("curl -sS -H 'X-API-Key: " + apiKey + "' http://10.0.0.1:6970/v1/cluster")
+		return strings.Count(view, `"up":true`) == 2 && strings.Count(view, `"name":`) == 3
+	}) {
+		m.t.Fatalf("the first node sees %s, want three linked nodes", view)
+	}
+	for n := 1; n <= 3; n++ {
+		for _, want := range []string{fmt.Sprintf(`"name":"machine%d"`, n), fmt.Sprintf(`"admin":["10.0.0.%d:6970"]`, n)} {
+			if !strings.Contains(view, want) {
+				m.t.Errorf("the first node sees %s, want %s", view, want)
+			}
+		}
+	}
+}
