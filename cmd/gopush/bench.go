@@ -19,9 +19,11 @@ type benchCmd struct {
 	Unicast   benchUnicastCmd   `cmd:"" help:"Push to many keys with one subscriber each."`
 	Mixed     benchMixedCmd     `cmd:"" help:"Push stored messages while clients disconnect and resume."`
 	Store     benchStoreCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
-	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys that are stored in Redis, with a simulated network delay."`
+	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys in any store, with a simulated network delay."`
 	Resume    benchResumeCmd    `cmd:"" help:"Reconnect many clients at once, each with missed messages."`
 	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store, and measure whether the node slows down as the store grows."`
+	Postgres  benchPostgresCmd  `cmd:"" help:"Fill a store in PostgreSQL, and measure pushes, a long transaction, resumes and expiry."`
+	Outbox    benchOutboxCmd    `cmd:"" help:"Push from SQL, and compare the commits with plain INSERTs."`
 	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
 	Connect   benchConnectCmd   `cmd:"" help:"Connect and subscribe many clients."`
 	Idle      benchIdleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
@@ -58,6 +60,8 @@ CPU is the user and system time of the measured server, including the time for h
     gopush bench failover --registry static,etcd
     gopush bench connect --protocol presence --subject gopush,centrifuge
     gopush bench grow
+    gopush bench keys --store postgres --delay 1ms --in-flight 512
+    gopush bench outbox
     gopush bench connect --server 127.0.0.1:6969 --admin 127.0.0.1:6970 --ops 127.0.0.1:6971 --pid $(pidof gopush)
 `
 }
@@ -68,8 +72,8 @@ type benchFlags struct {
 	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
 	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,joins,devices,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence, joins and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence), it also gets joins and leaves (joins), or it names a device and acknowledges with pongs (devices). With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
-	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server. By default, gopush uses the disk and Redis uses memory."`
-	Delay     time.Duration    `help:"With --store redis: the delay that a proxy adds to each round trip to Redis, such as 1ms."`
+	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis,redis-disk,postgres" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server without persistence, and with redis-disk in one that syncs every write. With postgres, gopush stores them in a new PostgreSQL server. By default, gopush uses the disk and Redis uses memory."`
+	Delay     time.Duration    `help:"With --store redis, redis-disk or postgres: the delay that a proxy adds to each round trip to the store, such as 1ms."`
 	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
 	Processes int              `placeholder:"N" help:"Number of processes for the subscribers. Default: as many as the limit of open files requires."`
 	JSON      bool             `name:"json" help:"Print the results of every run as JSON instead of a table."`
@@ -86,8 +90,8 @@ func (f *benchFlags) check() error {
 	if slices.Contains(given, true) && slices.Contains(given, false) {
 		return errors.New("to measure a server that already runs, give --server, --admin and --pid together")
 	}
-	if f.Delay < 0 || f.Delay > 0 && f.Store != bench.InRedis {
-		return fmt.Errorf("--delay=%s: want a positive time, together with --store redis", f.Delay)
+	if f.Delay < 0 || f.Delay > 0 && !f.Store.IsShared() {
+		return fmt.Errorf("--delay=%s: want a positive time, together with --store redis, redis-disk or postgres", f.Delay)
 	}
 	if slices.Contains(f.Subject, "other") != (f.Other != "") {
 		return errors.New("to measure another binary, give --subject other and --other together")

@@ -35,6 +35,8 @@ type Target struct {
 	Ops    string // HOST:PORT that serves /stat; "" for other servers than gopush
 	PID    int    // process ID
 	Name   string // node name in a cluster
+
+	forks bool // child processes do the work, so their CPU time is included
 }
 
 // Config holds the settings that all measurements share.
@@ -47,7 +49,7 @@ type Config struct {
 	Target    *Target       // if not nil, this running server is measured instead of a new one
 	Nodes     int           // number of nodes for the subjects "cluster …"; 0 means 3
 	Store     Store         // where a stored message must be before its push is acknowledged
-	Delay     time.Duration // added to each round trip to the store if Store is InRedis
+	Delay     time.Duration // added to each round trip to Redis or PostgreSQL
 	Runs      int           // number of runs per subject; at least one is made
 	Processes int           // number of subscriber processes; 0 derives it from the file limit
 	// time without any message after which missing ones count as lost; 0 means 10 s
@@ -113,4 +115,27 @@ const (
 	Memory       Store = "memory"  // lost when the process ends
 	Disk         Store = "disk"    // synced to disk
 	InRedis      Store = "redis"   // in a new redis-server without persistence
+	// in a new redis-server that syncs its append-only file before each reply
+	InRedisOnDisk Store = "redis-disk"
+	InPostgres    Store = "postgres" // committed in a new PostgreSQL server with fsync on
 )
+
+// IsShared reports whether the store is a server of its own, which the measurement starts.
+func (s Store) IsShared() bool { return s.isRedis() || s == InPostgres }
+
+func (s Store) isRedis() bool { return s == InRedis || s == InRedisOnDisk }
+
+// label returns the name of the store for reports.
+func (s Store) label() string {
+	switch s {
+	case InRedis:
+		return "Redis"
+	case InRedisOnDisk:
+		return "Redis with appendfsync always"
+	case InPostgres:
+		return "PostgreSQL"
+	case Memory:
+		return "memory"
+	}
+	return "the embedded store"
+}

@@ -101,11 +101,11 @@ func (c *cluster) start(ctx context.Context, opts serverOptions) (*process, erro
 	return p, nil
 }
 
-// clusterStore returns the Redis server for a cluster. If opts.store is InRedis, the caller has
-// already started that server. Otherwise clusterStore starts one.
+// clusterStore returns the store of a cluster. If opts.store is shared, the caller has already
+// started that server. Otherwise clusterStore starts a Redis server.
 func clusterStore(ctx context.Context, opts serverOptions) (*process, error) {
-	if opts.store == InRedis {
-		return &process{Target: Target{Public: opts.redis}, stop: func() {}}, nil
+	if opts.store.IsShared() {
+		return &process{Target: Target{Public: opts.address}, stop: func() {}}, nil
 	}
 	return redisStreams().start(ctx, serverOptions{store: opts.store})
 }
@@ -139,14 +139,16 @@ func (c *cluster) args(i int, admins []string, dir, store string, opts serverOpt
 	args := []string{
 		"serve", "--node", nodeName(i), "--public", free, "--admin", admins[i], "--ops", free, "--log-level", "error",
 		"--drain-rate", "1000000", // The drain rate must not limit how soon clients resume.
-		"--data", filepath.Join(dir, nodeName(i)), "--store", "redis", "--redis.address", store,
-		"--cluster.secret", "not secret: nobody else is here", "--cluster.registry", cmp.Or(c.registry, staticRegistry(admins)),
+		"--data", filepath.Join(dir, nodeName(i)),
 	}
+	opts.address = store
+	if !opts.store.IsShared() {
+		opts.store = InRedis
+	}
+	args = append(args, opts.nodeFlags()...)
+	args = append(args, "--cluster.secret", "not secret: nobody else is here", "--cluster.registry", cmp.Or(c.registry, staticRegistry(admins)))
 	if c.session > 0 {
 		args = append(args, "--cluster.session-timeout", c.session.String())
-	}
-	if opts.maxStored > 0 {
-		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
 	}
 	return append(args, c.protocol.userSettings()...)
 }

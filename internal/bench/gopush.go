@@ -47,20 +47,10 @@ func (g *gopush) start(ctx context.Context, opts serverOptions) (*process, error
 		"serve", "--public", public, "--admin", free, "--ops", free,
 		"--data", filepath.Join(dir, "data"), "--log-level", level,
 	}
-	if opts.maxStored > 0 {
-		args = append(args, "--max-stored-per-key", strconv.Itoa(opts.maxStored))
-	}
+	args = append(args, opts.nodeFlags()...)
 	args = append(args, g.protocol.userSettings()...)
 	if opts.events {
 		args = append(args, "--events")
-	}
-	switch opts.store {
-	case Memory:
-		args = append(args, "--store", "memory")
-	case Disk:
-		args = append(args, "--store", "pebble")
-	case InRedis:
-		args = append(args, "--store", "redis", "--redis.address", opts.redis)
 	}
 	p, err := start(ctx, "ops", g.binary, args...)
 	if err != nil {

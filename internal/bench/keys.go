@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -10,7 +11,8 @@ import (
 type KeysConfig struct {
 	Config
 	Keys     int           // number of keys; each push chooses one at random
-	InFlight int           // number of connections, each with one request in flight
+	InFlight int           // number of pushes in flight
+	Batch    int           // pushes per request; 0 means 1. Each connection has one request in flight.
 	Size     int           // payload size in bytes, at least MinPayload
 	Duration time.Duration // measured part of a run; the warm-up takes another fifth of it
 	Pause    time.Duration // pause of each connection after a reply, to measure an idle server
@@ -20,6 +22,8 @@ type KeysConfig struct {
 type KeysReport struct {
 	Keys     int       `json:"keys"`
 	InFlight int       `json:"in_flight"`
+	Batch    int       `json:"batch"`
+	Store    Store     `json:"store"`
 	Size     int       `json:"payload_bytes"`
 	Runs     []KeysRun `json:"runs"`
 	Tally    Tally     `json:"tally"` // sum of all runs
@@ -33,6 +37,8 @@ type KeysRun struct {
 	CPUPerPush float64 `json:"cpu_us_per_push"`
 	// CPU time of redis-server per push, in microseconds
 	RedisCPUPerPush float64 `json:"redis_cpu_us_per_push"`
+	// CPU time of all processes of PostgreSQL per push, in microseconds
+	PostgresCPUPerPush float64 `json:"postgres_cpu_us_per_push,omitempty"`
 	// CPU time of the publishers and the delay proxy per push, in microseconds
 	LoadCPUPerPush float64 `json:"load_cpu_us_per_push"`
 	AllocsPerPush  float64 `json:"allocs_per_push"` // 0 unless the subject is gopush
@@ -41,28 +47,55 @@ type KeysRun struct {
 	KeysUsed     int `json:"keys_used"` // number of keys with at least one acknowledged push
 	// growth of Redis's used_memory in bytes, divided by KeysUsed
 	RedisPerKey float64 `json:"redis_bytes_per_key"`
-	RoundTrip   float64 `json:"round_trip_us"` // time of a PING to the idle store, in microseconds
+	RoundTrip   float64 `json:"round_trip_us"` // time of a ping to the idle store, in microseconds
 	Delay       float64 `json:"delay_us"`      // mean delay that the proxy added under load
 	ReplyTime   Latency `json:"answered"`
-	Tally       Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes
+	Tally       Tally   `json:"tally"` // stored messages, compared with acknowledged pushes
+	// Baseline is the same load as plain INSERTs. It is nil unless the store is PostgreSQL.
+	Baseline *KeysRun `json:"baseline,omitempty"`
 }
+
+// ratio returns the rate of the pushes divided by the rate of the baseline.
+func (r KeysRun) ratio() float64 { return r.PushesPerSecond / r.Baseline.PushesPerSecond }
 
 // WriteTable writes the report as a human-readable table.
 func (r *KeysReport) WriteTable(w io.Writer) error {
-	fmt.Fprintf(w, "pushes of %d bytes to %s at random, %d in flight, stored in Redis\n", r.Size, plural(r.Keys, "key"), r.InFlight)
-	columns := []column[KeysRun]{
-		{"pushes/s", "%.0f", func(run KeysRun) float64 { return run.PushesPerSecond }},
-		{"µs CPU/push", "%.1f", func(run KeysRun) float64 { return run.CPUPerPush }},
-		{"of Redis", "%.1f", func(run KeysRun) float64 { return run.RedisCPUPerPush }},
-		{"of the load", "%.1f", func(run KeysRun) float64 { return run.LoadCPUPerPush }},
-		{"allocs/push", "%.0f", func(run KeysRun) float64 { return run.AllocsPerPush }},
-		{"Redis bytes/key", "%.0f", func(run KeysRun) float64 { return run.RedisPerKey }},
-		{"idle PING ms", "%.2f", func(run KeysRun) float64 { return run.RoundTrip / 1000 }},
-		{"delay ms", "%.2f", func(run KeysRun) float64 { return run.Delay / 1000 }},
+	fmt.Fprintf(w, "pushes of %d bytes to %s at random, %d in flight, %d per request, stored in %s\n",
+		r.Size, plural(r.Keys, "key"), r.InFlight, r.Batch, r.Store.label())
+	rows := slices.Clone(r.Runs)
+	for _, run := range r.Runs {
+		if run.Baseline != nil {
+			rows = append(rows, *run.Baseline)
+		}
 	}
-	columns = append(columns, latencyColumns("answer", func(run KeysRun) Latency { return run.ReplyTime })...)
-	if err := writeTable(w, func(run KeysRun) string { return run.Subject }, r.Runs, columns); err != nil {
+	subject := func(run KeysRun) string { return run.Subject }
+	if err := writeTable(w, subject, rows, r.columns()); err != nil {
 		return err
 	}
-	return writeTally(w, "counted in Redis", r.Tally)
+	if r.Store == InPostgres {
+		if err := writeTable(w, subject, r.Runs, []column[KeysRun]{{"ratio to plain INSERTs", "%.2f", KeysRun.ratio}}); err != nil {
+			return err
+		}
+	}
+	return writeTally(w, "counted in "+r.Store.label(), r.Tally)
+}
+
+// columns returns the columns that apply to the store of the report.
+func (r *KeysReport) columns() (all []column[KeysRun]) {
+	add := func(applies bool, name, format string, value func(KeysRun) float64) {
+		if applies {
+			all = append(all, column[KeysRun]{name, format, value})
+		}
+	}
+	redis, shared := r.Store.isRedis(), r.Store.IsShared()
+	add(true, "pushes/s", "%.0f", func(run KeysRun) float64 { return run.PushesPerSecond })
+	add(true, "µs CPU/push", "%.1f", func(run KeysRun) float64 { return run.CPUPerPush })
+	add(redis, "of Redis", "%.1f", func(run KeysRun) float64 { return run.RedisCPUPerPush })
+	add(r.Store == InPostgres, "of PostgreSQL", "%.1f", func(run KeysRun) float64 { return run.PostgresCPUPerPush })
+	add(true, "of the load", "%.1f", func(run KeysRun) float64 { return run.LoadCPUPerPush })
+	add(true, "allocs/push", "%.0f", func(run KeysRun) float64 { return run.AllocsPerPush })
+	add(redis, "Redis bytes/key", "%.0f", func(run KeysRun) float64 { return run.RedisPerKey })
+	add(shared, "idle ping ms", "%.2f", func(run KeysRun) float64 { return run.RoundTrip / 1000 })
+	add(shared, "delay ms", "%.2f", func(run KeysRun) float64 { return run.Delay / 1000 })
+	return append(all, latencyColumns("answer", func(run KeysRun) Latency { return run.ReplyTime })...)
 }

@@ -1,191 +1,152 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"os"
-	"strconv"
-	"sync"
-	"time"
+	"slices"
 )
 
-// Keys measures stored pushes over HTTP to many keys without subscribers, with Redis as the store.
-// Afterwards it counts the messages of each key in Redis. The report is also returned if the error
-// wraps ErrFailed.
+// neverTrimmed is a limit of messages per key that no measurement reaches.
+const neverTrimmed = 1 << 24
+
+// Keys measures stored pushes over HTTP to many keys without subscribers. The default store is
+// Redis. With PostgreSQL, each run also measures the same load as plain INSERTs. Afterwards Keys
+// counts the stored messages of each key. The report is also returned if the error wraps ErrFailed.
 func Keys(ctx context.Context, cfg KeysConfig) (*KeysReport, error) {
-	cfg.Store = InRedis
-	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
+	if cfg.Store == "" || cfg.Store == DefaultStore {
+		cfg.Store = InRedis
+	}
+	cfg.Batch = cmp.Or(cfg.Batch, 1)
+	started := 0
+	runs, err := measureInTurn(ctx, &cfg.Config, func(ctx context.Context, s subject, runName string) (KeysRun, error) {
+		round := started / len(cfg.Subjects)
+		started++
+		cfg.progress(runName)
+		return cfg.run(ctx, s, round)
+	})
 	if err != nil {
 		return nil, err
 	}
-	report := &KeysReport{Keys: cfg.Keys, InFlight: cfg.InFlight, Size: cfg.Size, Runs: runs}
+	report := &KeysReport{Keys: cfg.Keys, InFlight: cfg.InFlight, Batch: cfg.Batch, Store: cfg.Store, Size: cfg.Size, Runs: runs}
 	for _, run := range runs {
 		report.Tally.add(run.Tally)
 	}
 	return report, report.Tally.Err()
 }
 
-func (cfg *KeysConfig) run(ctx context.Context, s subject, runName string) (run KeysRun, err error) {
-	const hour, neverTrimmed = 3600, 1 << 24
+func (cfg *KeysConfig) run(ctx context.Context, s subject, round int) (run KeysRun, err error) {
+	const hour = 3600
 	t, err := cfg.newTrial(ctx, s, layout{expire: hour, maxStored: neverTrimmed})
 	if err != nil {
 		return run, err
 	}
 	defer t.finish(ctx, &err)
-	load := &keysLoad{KeysConfig: cfg}
-	defer load.close()
-	if err := load.connect(t); err != nil {
-		return run, err
-	}
-	empty, err := t.store.usedMemory()
+	empty, err := cfg.redisMemory(t)
 	if err != nil {
 		return run, err
 	}
-	cfg.progress(runName + ": pushing")
-	if _, err := load.push(ctx, cfg.Duration/5); err != nil {
-		return run, fmt.Errorf("warm up: %w", err)
+	acknowledged := make(keyCounts, cfg.Keys)
+	if cfg.Store == InPostgres {
+		run, err = cfg.compareWithInserts(ctx, t, acknowledged, round)
+	} else {
+		run, err = cfg.measure(ctx, t, cfg.pushLoad(t, hour, acknowledged))
 	}
-	if run, err = load.measure(ctx, t); err != nil {
-		return run, err
-	}
-	cfg.progress(runName + ": counting")
-	full, err := t.store.usedMemory()
 	if err != nil {
 		return run, err
 	}
-	streams := load.streams(s.(redisBacked))
-	for _, s := range streams {
-		run.Acknowledged += s.messages
+	full, err := cfg.redisMemory(t)
+	if err != nil {
+		return run, err
 	}
-	run.KeysUsed = len(streams)
+	streams := acknowledged.streams()
+	run.Acknowledged, run.KeysUsed = acknowledged.total(), len(streams)
 	run.RedisPerKey = float64(full-empty) / float64(len(streams))
-	run.Tally, err = t.store.count(streams)
+	run.Tally, err = t.countStored(ctx, cfg.Store, streams)
 	return run, err
 }
 
-// keysLoad holds the publishers of one run of Keys.
-type keysLoad struct {
-	*KeysConfig
-	publishers []*keysPublisher
+// redisMemory returns the bytes that Redis has allocated, or 0 with another store.
+func (cfg *KeysConfig) redisMemory(t *trial) (int64, error) {
+	if !cfg.Store.isRedis() {
+		return 0, nil
+	}
+	return t.store.usedMemory()
 }
 
-// keysPublisher is a connection with one push in flight.
-type keysPublisher struct {
-	*publisher
-	acknowledged []int // for each acknowledged push, the number of its key
+// pushLoad returns the load that pushes messages with a lifetime of expire seconds to the server.
+func (cfg *KeysConfig) pushLoad(t *trial, expire int, acknowledged keyCounts) *keysLoad {
+	return &keysLoad{
+		name: t.subject.name(), connect: t.connectWriter(expire, cfg.Batch), acknowledged: acknowledged,
+		inFlight: cfg.InFlight, batch: cfg.Batch, size: cfg.Size, pause: cfg.Pause,
+	}
 }
 
-func keyName(number int) string { return "user-" + strconv.Itoa(number) }
+// insertLoad returns the baseline for pushLoad. If the pushes are not batched, the INSERTs still
+// are, because a node batches its writes too.
+func (cfg *KeysConfig) insertLoad(t *trial) *keysLoad {
+	const defaultBatch = 64
+	l := &keysLoad{
+		name: "plain INSERTs", connect: t.store.connectInserter, acknowledged: make(keyCounts, cfg.Keys),
+		inFlight: cfg.InFlight, batch: cfg.Batch, size: cfg.Size, pause: cfg.Pause,
+	}
+	if l.batch == 1 {
+		l.batch = defaultBatch
+	}
+	return l
+}
 
-func (l *keysLoad) connect(t *trial) error {
-	at := &t.server.Target
-	for range l.InFlight {
-		backend := t.subject.publisherCodec(at, t.layout.expire)
-		conn, err := newPublisher(at.Admin, backend, 1)
-		if err != nil {
+func (cfg *KeysConfig) measure(ctx context.Context, t *trial, l *keysLoad) (KeysRun, error) {
+	return l.measure(ctx, t, cfg.Duration/5, cfg.Duration)
+}
+
+// compareWithInserts measures pushes and their baseline. The number of the round decides which of
+// the two comes first.
+func (cfg *KeysConfig) compareWithInserts(ctx context.Context, t *trial, acknowledged keyCounts, round int) (KeysRun, error) {
+	var run, baseline KeysRun
+	err := alternate(round,
+		func() (err error) {
+			run, err = cfg.measure(ctx, t, cfg.pushLoad(t, t.layout.expire, acknowledged))
 			return err
-		}
-		l.publishers = append(l.publishers, &keysPublisher{publisher: conn})
-	}
-	return nil
-}
-
-func (l *keysLoad) close() {
-	for _, p := range l.publishers {
-		p.close()
-	}
-}
-
-// push lets all publishers push for d, at least once each, and waits for the last reply. It returns
-// the number of pushes. A push that fails or is not answered is an error.
-func (l *keysLoad) push(ctx context.Context, d time.Duration) (pushes int, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(ctx, l.close)()
-	end := time.Now().Add(d)
-	var pushing sync.WaitGroup
-	for _, p := range l.publishers {
-		pushes -= len(p.acknowledged)
-		pushing.Go(func() {
-			if err := l.pushUntil(p, end); err != nil {
-				cancel(err)
-			}
+		},
+		func() (err error) {
+			baseline, err = cfg.measure(ctx, t, cfg.insertLoad(t))
+			return err
 		})
-	}
-	pushing.Wait()
-	for _, p := range l.publishers {
-		pushes += len(p.acknowledged)
-	}
-	return pushes, context.Cause(ctx)
+	run.Baseline = &baseline
+	return run, err
 }
 
-func (l *keysLoad) pushUntil(p *keysPublisher, end time.Time) error {
-	if err := p.conn.SetDeadline(end.Add(l.Pause + 3*replyTimeout)); err != nil {
-		return err
+// alternate calls the steps in order in even rounds, and in reverse order in odd rounds. It stops
+// at the first error.
+func alternate(round int, steps ...func() error) error {
+	if round%2 == 1 {
+		slices.Reverse(steps)
 	}
-	one := []push{{payload: newPayload(l.Size)}}
-	for more := true; more; more = time.Now().Before(end) {
-		key := rand.IntN(l.Keys)
-		one[0].key = keyName(key)
-		if err := p.push(one); err != nil {
+	for _, step := range steps {
+		if err := step(); err != nil {
 			return err
 		}
-		p.acknowledged = append(p.acknowledged, key)
-		time.Sleep(l.Pause)
 	}
 	return nil
 }
 
-// measure pushes for the configured time and returns what that cost.
-func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err error) {
-	for _, p := range l.publishers {
-		p.replyTimes.Reset()
-	}
-	others, err1 := newMeter(&process{nodes: []Target{t.store.Target, {PID: os.Getpid()}}})
-	server, err2 := newMeter(t.server)
-	if err := errors.Join(err1, err2); err != nil {
-		return run, err
-	}
-	t.store.meanDelay()
-	pushes, err := l.push(ctx, l.Duration)
-	if err != nil {
-		return run, err
-	}
-	cost, err1 := server.read()
-	costs, err2 := others.readEach()
-	if err := errors.Join(err1, err2); err != nil {
-		return run, err
-	}
-	replyTimes := newHistogram()
-	for _, p := range l.publishers {
-		replyTimes.Merge(p.replyTimes)
-	}
-	n := float64(pushes)
-	return KeysRun{
-		Subject:         t.subject.name(),
-		PushesPerSecond: n / cost.Seconds,
-		CPUPerPush:      cost.CPU / n,
-		RedisCPUPerPush: costs[0].CPU / n,
-		LoadCPUPerPush:  costs[1].CPU / n,
-		AllocsPerPush:   cost.Allocs / n,
-		RoundTrip:       float64(t.store.roundTrip.Microseconds()),
-		Delay:           float64(t.store.meanDelay().Microseconds()),
-		ReplyTime:       latencyOf(replyTimes),
-	}, nil
-}
-
-// streams returns the streams that the acknowledged pushes must have left in Redis.
-func (l *keysLoad) streams(s redisBacked) (all []stream) {
-	messages := map[int]int{}
-	for _, p := range l.publishers {
-		for _, key := range p.acknowledged {
-			messages[key]++
+// countStored compares the stored messages of keys with the expected numbers. It reads a shared
+// store directly, and asks the node otherwise. It may change the names in keys.
+func (t *trial) countStored(ctx context.Context, store Store, keys []stream) (tally Tally, err error) {
+	switch {
+	case store == InPostgres:
+		tally, err = t.store.database.countMessages(ctx, keys)
+	case store.isRedis():
+		for i := range keys {
+			keys[i].name = t.subject.(redisBacked).streamOf(keys[i].name)
 		}
+		tally, err = countStreams(t.store.Public, keys)
+	default:
+		tally, err = countStreams(t.server.Admin, keys)
 	}
-	for key, n := range messages {
-		all = append(all, stream{name: s.streamOf(keyName(key)), messages: n})
+	if err != nil {
+		return tally, fmt.Errorf("count the stored messages: %w", err)
 	}
-	return all
+	return tally, nil
 }

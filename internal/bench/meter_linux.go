@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/localpg"
 )
 
 // rss returns the resident memory of the process, in bytes. It reads smaps_rollup in /proc, which
@@ -25,12 +28,47 @@ func (t *Target) rss() (int64, error) {
 // cpu returns the user and system time of the process, including threads that have ended. This is
 // the sum that proc(5) shows in ticks, but with nanosecond resolution.
 func (t *Target) cpu() (time.Duration, error) {
+	if t.forks {
+		return cpuWithChildren(t.PID)
+	}
 	const cpuClockSched = 2 // The clock ID is built as in clock_getcpuclockid(3).
 	var used unix.Timespec
 	if err := unix.ClockGettime(int32(^t.PID<<3|cpuClockSched), &used); err != nil {
 		return 0, fmt.Errorf("CPU of process %d: %w (is it there?)", t.PID, err)
 	}
 	return time.Duration(used.Nano()), nil
+}
+
+// cpuWithChildren returns the CPU time of a process and of its children, including those that have
+// ended.
+func cpuWithChildren(pid int) (time.Duration, error) {
+	for {
+		before, err1 := cpuOfEndedChildren(pid)
+		var sum time.Duration
+		for _, id := range localpg.Processes(pid) {
+			used, _ := (&Target{PID: id}).cpu() // A child may have ended.
+			sum += used
+		}
+		// If a child has ended meanwhile, its time may be missing or counted twice.
+		after, err2 := cpuOfEndedChildren(pid)
+		if err := errors.Join(err1, err2); err != nil || after == before {
+			return sum + after, err
+		}
+	}
+}
+
+// cpuOfEndedChildren returns the sum of the fields cutime and cstime in proc_pid_stat(5).
+func cpuOfEndedChildren(pid int) (time.Duration, error) {
+	const tick = 10 * time.Millisecond
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, fmt.Errorf("measure the server: %w", err)
+	}
+	// The second field is the program's name in parentheses, which may contain spaces.
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	user, err1 := strconv.ParseInt(fields[13], 10, 64)
+	system, err2 := strconv.ParseInt(fields[14], 10, 64)
+	return time.Duration(user+system) * tick, errors.Join(err1, err2)
 }
 
 // switches returns the number of context switches of the current threads of the process.

@@ -28,6 +28,12 @@ func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, er
 // Keys measures stored pushes to many keys. On this system it returns an error.
 func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUnsupportedOS }
 
+// Postgres measures a growing store in PostgreSQL. On this system it returns an error.
+func Postgres(context.Context, PostgresConfig) (*StageReport, error) { return nil, errUnsupportedOS }
+
+// Outbox measures pushes from SQL. On this system it returns an error.
+func Outbox(context.Context, OutboxConfig) (*StageReport, error) { return nil, errUnsupportedOS }
+
 // Failover measures how a cluster recovers from the loss of a node. On this system it returns an
 // error.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }

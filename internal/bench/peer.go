@@ -149,13 +149,13 @@ func freePort() (int, error) {
 
 // waitUntilReady waits until a process is ready.
 func waitUntilReady(exited <-chan struct{}, ready func() bool) error {
-	timeout := time.After(replyTimeout)
+	timeout := time.After(startTimeout)
 	for !ready() {
 		select {
 		case <-exited:
 			return errors.New("it ended")
 		case <-timeout:
-			return fmt.Errorf("it was not ready after %s", replyTimeout)
+			return fmt.Errorf("it was not ready after %s", startTimeout)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

@@ -19,6 +19,9 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 	if opts.store == Disk {
 		return nil, errors.New("it has no store on disk")
 	}
+	if opts.store == InPostgres {
+		return nil, errors.New("it cannot store messages in PostgreSQL")
+	}
 	program, err := findProgram("centrifuge")
 	if err != nil {
 		return nil, err
@@ -28,8 +31,8 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 		// While a room fills, the server is so busy that writes take longer than its default timeout.
 		args = append(args, "-secret", jwtSecret, "-write-timeout", "1m")
 	}
-	if opts.store == InRedis {
-		args = append(args, "-redis", opts.redis)
+	if opts.store.isRedis() {
+		args = append(args, "-redis", opts.address)
 		if opts.maxStored > 0 {
 			args = append(args, "-history", strconv.Itoa(opts.maxStored))
 		}

@@ -7,34 +7,51 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"gopush/internal/localpg"
 )
 
-// sharedStore is a redis-server without persistence in which a subject stores its messages.
+// sharedStore is a Redis or PostgreSQL server in which a subject stores its messages.
 //
-//	subject ──> delayProxy, if there is a delay ──> redis-server <── counts and memory
+//	subject ──> delayProxy, if there is a delay ──> server <── counts and sizes
 type sharedStore struct {
 	*process
-	proxy *delayProxy // nil without a delay
-	// address of the proxy, or of Redis if there is no delay; the subject connects to it
+	database *database   // nil unless the server is PostgreSQL
+	proxy    *delayProxy // nil without a delay
+	// address of Redis or URL of PostgreSQL for the subject; it leads to the proxy if there is one
 	address   string
-	roundTrip time.Duration // time of a PING to address, measured before the subject started
+	roundTrip time.Duration // time of a ping to address, measured before the subject started
 }
 
 // startSharedStore starts a store and adds the given delay to each of its round trips.
-func startSharedStore(ctx context.Context, delay time.Duration) (*sharedStore, error) {
-	p, err := redisStreams().start(ctx, serverOptions{})
+func startSharedStore(ctx context.Context, kind Store, delay time.Duration) (s *sharedStore, err error) {
+	s = &sharedStore{}
+	switch kind {
+	case InPostgres:
+		s.database, s.process, err = startDatabase(ctx)
+	case InRedisOnDisk:
+		s.process, err = redisStreams().start(ctx, serverOptions{store: Disk})
+	default:
+		s.process, err = redisStreams().start(ctx, serverOptions{})
+	}
 	if err != nil {
 		return nil, err
 	}
-	s := &sharedStore{process: p, address: p.Public}
+	s.address = s.Public
 	if delay > 0 {
-		if s.proxy, err = startDelayProxy(p.Public, delay); err != nil {
+		if s.proxy, err = startDelayProxy(s.Public, delay); err != nil {
 			s.close()
 			return nil, err
 		}
 		s.address = s.proxy.listener.Addr().String()
 	}
-	if s.roundTrip, err = pingTime(s.address); err != nil {
+	if s.database != nil {
+		s.address = localpg.URL(s.address)
+		s.roundTrip, err = pingPostgres(ctx, s.address)
+	} else {
+		s.roundTrip, err = pingRedis(s.address)
+	}
+	if err != nil {
 		s.close()
 		return nil, fmt.Errorf("ping the store: %w", err)
 	}
@@ -55,26 +72,33 @@ func (s *sharedStore) pauseDelay(paused bool) {
 	}
 }
 
-// meanDelay returns the delay that the proxy has really added since the previous call.
+// meanDelay returns the delay that the proxy has really added since the previous call. s may be
+// nil.
 func (s *sharedStore) meanDelay() time.Duration {
-	if s.proxy == nil {
+	if s == nil || s.proxy == nil {
 		return 0
 	}
 	return s.proxy.meanDelay()
 }
 
-// pingTime returns the median time of some PINGs to a Redis server.
-func pingTime(address string) (time.Duration, error) {
+// pingRedis returns the median time of some PINGs to a Redis server.
+func pingRedis(address string) (time.Duration, error) {
 	conn, err := newPublisher(address, streamWriter{}, 1)
 	if err != nil {
 		return 0, err
 	}
 	defer conn.close()
+	return medianTime(func() error {
+		return conn.call(appendCommand(nil, 1, "PING"), func(buf []byte) (int, error) { return linesEnd(buf, 1), nil })
+	})
+}
+
+// medianTime returns the median time of some calls of ping.
+func medianTime(ping func() error) (time.Duration, error) {
 	times := make([]float64, 11)
 	for i := range times {
 		start := time.Now()
-		err := conn.call(appendCommand(nil, 1, "PING"), func(buf []byte) (int, error) { return linesEnd(buf, 1), nil })
-		if err != nil {
+		if err := ping(); err != nil {
 			return 0, err
 		}
 		times[i] = float64(time.Since(start))
@@ -103,17 +127,22 @@ func (s *sharedStore) usedMemory() (int64, error) {
 	return strconv.ParseInt(value, 10, 64)
 }
 
-// stream is a stream in Redis and the number of messages that it must have.
+// stream is a key or a Redis stream, and the number of messages that it must have.
 type stream struct {
 	name     string
 	messages int
 }
 
-// count compares the length of each stream with the expected number of messages, and returns the
-// differences as lost or duplicated messages.
-func (s *sharedStore) count(streams []stream) (tally Tally, err error) {
+// compare returns the difference from the number of messages found as lost or duplicated messages.
+func (s stream) compare(found int) Tally {
+	return Tally{Received: found, Lost: max(0, s.messages-found), Duplicated: max(0, found-s.messages)}
+}
+
+// countStreams asks a Redis server or a node for the length of each stream, and compares it with
+// the expected number of messages.
+func countStreams(address string, streams []stream) (tally Tally, err error) {
 	var w streamWriter
-	conn, err := newPublisher(s.Public, w, 1)
+	conn, err := newPublisher(address, w, 1)
 	if err != nil {
 		return tally, err
 	}
@@ -133,7 +162,7 @@ func (s *sharedStore) count(streams []stream) (tally Tally, err error) {
 				return tally, fmt.Errorf("XLEN %s: %w", want.name, err)
 			}
 			requests = nil // The first call has sent the whole batch.
-			tally.add(Tally{Received: got, Lost: max(0, want.messages-got), Duplicated: max(0, got-want.messages)})
+			tally.add(want.compare(got))
 		}
 	}
 	return tally, nil

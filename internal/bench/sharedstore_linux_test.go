@@ -14,7 +14,7 @@ import (
 func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	store, err := startSharedStore(t.Context(), time.Millisecond)
+	store, err := startSharedStore(t.Context(), InRedis, time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 	if err := conn.push(pushes); err != nil {
 		t.Fatal(err)
 	}
-	got, err := store.count(want)
+	got, err := countStreams(store.Public, want)
 	if want := (Tally{Received: 1200, Lost: 1, Duplicated: 1}); got != want || err != nil {
 		t.Errorf("count() = %+v, %v, want %+v", got, err, want)
 	}

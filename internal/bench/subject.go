@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"strconv"
 )
 
 // subject is a server that can be measured. It defines how the server is started and which
@@ -25,8 +26,28 @@ type serverOptions struct {
 	maxStored int   // messages to keep per key; 0 keeps the default
 	store     Store // where messages are stored
 	events    bool  // a single gopush node stores events for the backend
-	// if store is InRedis, the address of the Redis server that the caller has started
-	redis string
+	// if the store is shared, the address of the Redis server that the caller has started, or the
+	// URL of the PostgreSQL server
+	address string
+	flags   []string // further flags for gopush
+}
+
+// nodeFlags returns the flags that make a gopush node use the options.
+func (o serverOptions) nodeFlags() (flags []string) {
+	switch o.store {
+	case Memory:
+		flags = []string{"--store", "memory"}
+	case Disk:
+		flags = []string{"--store", "pebble"}
+	case InRedis, InRedisOnDisk:
+		flags = []string{"--store", "redis", "--redis.address", o.address}
+	case InPostgres:
+		flags = []string{"--store", "postgres", "--postgres.url", o.address}
+	}
+	if o.maxStored > 0 {
+		flags = append(flags, "--max-stored-per-key", strconv.Itoa(o.maxStored))
+	}
+	return append(flags, o.flags...)
 }
 
 // redisBacked is a subject that can store its messages in Redis.

@@ -13,7 +13,7 @@ type trial struct {
 	subject     subject
 	layout      layout
 	server      *process
-	store       *sharedStore // nil unless the store is InRedis
+	store       *sharedStore // nil unless the store is shared or the layout has an outbox
 	coordinator *coordinator
 	clock       clock
 	pushers     []*pusher
@@ -35,6 +35,9 @@ type layout struct {
 	maxStored   int  // maximum number of stored messages per key
 	events      bool // the node stores events for the backend
 	connecting  int  // see plan.Connecting
+	outbox      bool // the node reads an outbox in PostgreSQL
+
+	flags []string // further flags for gopush
 
 	servers []string // addresses to connect to, in turn; nil means all nodes
 	// addresses to reconnect to after losing the server; nil means no reconnect
@@ -55,17 +58,24 @@ func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, err
 	return t, nil
 }
 
-// start starts the server. If the store is InRedis, it starts Redis first.
+// start starts the server. If it needs Redis or PostgreSQL, start starts that first.
 func (t *trial) start(ctx context.Context, c *Config) (err error) {
-	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store, events: t.layout.events}
-	if c.Store == InRedis {
+	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store, events: t.layout.events, flags: t.layout.flags}
+	kind := c.Store
+	if t.layout.outbox {
+		kind = InPostgres
+	}
+	if kind.IsShared() {
 		if _, ok := t.subject.(redisBacked); !ok {
-			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis as their store")
+			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis or PostgreSQL")
 		}
-		if t.store, err = startSharedStore(ctx, c.Delay); err != nil {
+		if t.store, err = startSharedStore(ctx, kind, c.Delay); err != nil {
 			return err
 		}
-		opts.redis = t.store.address
+		opts.address = t.store.address
+	}
+	if t.layout.outbox {
+		opts.flags = append(opts.flags, "--postgres.outbox", "--postgres.url", opts.address)
 	}
 	t.server, err = t.subject.start(ctx, opts)
 	return err
