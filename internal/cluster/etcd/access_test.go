@@ -3,6 +3,7 @@ package etcd_test
 import (
 	"context"
 	"crypto/tls"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -32,15 +33,17 @@ func joinAs(t *testing.T, addr string, access registry.Access, wait time.Duratio
 
 const testTimeout = 30 * time.Second
 
-// The registry logs in to etcd, and logs in again when its token becomes invalid. With a wrong
-// password, etcd counts as unreachable, and Healthy gives the reason.
-func TestUserAndPassword(t *testing.T) {
-	t.Parallel()
+// nodeAccess holds the credentials of the user that startEtcdWithUsers creates for nodes.
+var nodeAccess = registry.Access{Username: "gopush", Password: "its-password"}
+
+// startEtcdWithUsers starts an etcd that requires a login.
+func startEtcdWithUsers(t *testing.T) *server.Server {
+	t.Helper()
 	srv := server.StartEtcd(t)
 	c, ctx := newClient(t, srv.Addr), t.Context()
 	for _, err := range []error{
 		errOf(c.UserAdd(ctx, "root", "root-password")), errOf(c.RoleAdd(ctx, "root")), errOf(c.UserGrantRole(ctx, "root", "root")),
-		errOf(c.UserAdd(ctx, "gopush", "its-password")), errOf(c.RoleAdd(ctx, "nodes")), errOf(c.UserGrantRole(ctx, "gopush", "nodes")),
+		errOf(c.UserAdd(ctx, nodeAccess.Username, nodeAccess.Password)), errOf(c.RoleAdd(ctx, "nodes")), errOf(c.UserGrantRole(ctx, "gopush", "nodes")),
 		errOf(c.RoleGrantPermission(ctx, "nodes", "/gopush/", clientv3.GetPrefixRangeEnd("/gopush/"), clientv3.PermissionType(clientv3.PermReadWrite))),
 		errOf(c.AuthEnable(ctx)),
 	} {
@@ -48,13 +51,21 @@ func TestUserAndPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	return srv
+}
+
+// The registry logs in to etcd, and logs in again when its token becomes invalid. With a wrong
+// password, etcd counts as unreachable, and Healthy gives the reason.
+func TestUserAndPassword(t *testing.T) {
+	t.Parallel()
+	srv := startEtcdWithUsers(t)
 	for _, access := range []registry.Access{{}, {Username: "gopush", Password: "wrong"}} {
 		r, err := joinAs(t, srv.Addr, access, timeout)
 		if err == nil || r.Healthy() == nil || strings.Contains(r.Healthy().Error(), "wrong") {
 			t.Errorf("as %q: joined with %v, healthy %v, want errors without the password", access.Username, err, r.Healthy())
 		}
 	}
-	r, err := joinAs(t, srv.Addr, registry.Access{Username: "gopush", Password: "its-password"}, testTimeout)
+	r, err := joinAs(t, srv.Addr, nodeAccess, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +73,40 @@ func TestUserAndPassword(t *testing.T) {
 	srv.MustRestart()
 	if err := r.Leave(testContext(t)); err != nil {
 		t.Errorf("leaving after etcd was restarted: %v", err)
+	}
+}
+
+// The registry logs in again after etcd was restored from a backup. Such an etcd does not reject
+// the old token, but leaves all calls with that token unanswered.
+func TestLogInAfterRestore(t *testing.T) {
+	t.Parallel()
+	srv, backup := startEtcdWithUsers(t), t.TempDir()
+	srv.Kill()
+	if err := os.CopyFS(backup, os.DirFS(srv.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	srv.MustRestart()
+
+	// Each login adds an entry to etcd's log, so the registry's token is far ahead of the backup.
+	c := newClient(t, srv.Addr)
+	for range 100 {
+		if _, err := c.Authenticate(testContext(t), nodeAccess.Username, nodeAccess.Password); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r, err := joinAs(t, srv.Addr, nodeAccess, testTimeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	srv.Kill()
+	srv.Wipe()
+	if err := os.CopyFS(srv.Dir, os.DirFS(backup)); err != nil {
+		t.Fatal(err)
+	}
+	srv.MustRestart()
+	if err := r.Leave(testContext(t)); err != nil {
+		t.Errorf("leaving after etcd was restored: %v", err)
 	}
 }
 

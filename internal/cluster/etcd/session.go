@@ -93,10 +93,15 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 // describeError adds the servers' addresses to err, and explains a timeout for operators.
 func (s *session) describeError(err error) error {
 	servers := strings.Join(s.r.cfg.Servers, ", ")
-	if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
+	if isTimeout(err) {
 		return fmt.Errorf("etcd at %s does not answer, or has no leader", servers)
 	}
 	return fmt.Errorf("etcd at %s: %w", servers, err)
+}
+
+// isTimeout reports whether err means that etcd did not answer in time.
+func isTimeout(err error) bool {
+	return status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
 }
 
 // registerAndRead writes or removes this process's etcd key as requested by Join or Leave, and then
@@ -187,6 +192,9 @@ func (s *session) startWatch() {
 		return
 	}
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
+	// Watch blocks until etcd confirms the watch, which it may never do. A watch that is cancelled
+	// closes its channel, and is then started again.
+	defer time.AfterFunc(s.requestTimeout(), cancel).Stop()
 	s.watch = s.r.client.Watch(ctx, s.r.root, clientv3.WithPrefix(), clientv3.WithRev(s.revision+1))
 	s.cancelWatch = cancel
 }

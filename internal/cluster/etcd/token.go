@@ -53,9 +53,14 @@ func (s *session) logIn(ctx context.Context) error {
 	return err
 }
 
-// dropRejectedToken discards the token if err means that etcd no longer accepts it.
+// dropRejectedToken discards the token if err may mean that etcd no longer accepts it.
+//
+// That includes a timeout. A token contains a position in etcd's log, and etcd waits until it has
+// reached that position before it checks the token. So an etcd that has lost the end of its log, or
+// was restored from a backup, does not answer calls with an earlier token at all.
 func (s *session) dropRejectedToken(err error) {
-	if status.Code(err) == codes.Unauthenticated || errors.Is(err, rpctypes.ErrInvalidAuthToken) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
+	if isTimeout(err) || status.Code(err) == codes.Unauthenticated ||
+		errors.Is(err, rpctypes.ErrInvalidAuthToken) || errors.Is(err, rpctypes.ErrAuthOldRevision) {
 		s.r.token.set("")
 	}
 }
