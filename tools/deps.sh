@@ -51,6 +51,8 @@ needTestTools() {
 	need "Redis client redis-py" python3-redis /usr/lib/python3/dist-packages/redis/__init__.py
 	need "Redis client redis-rb" ruby-redis /usr/share/rubygems-integration/all/specifications/redis-*.gemspec
 	need "Redis client hiredis" libhiredis-dev /usr/include/hiredis/hiredis.h
+	need "store of a cluster" postgresql /usr/lib/postgresql/*/bin/postgres postgres
+	need "connection pooler for PostgreSQL" pgbouncer pgbouncer
 	need "proxy in front of a node" haproxy haproxy
 	need "registry ZooKeeper" zookeeper /usr/share/java/zookeeper.jar
 	need "registry ZooKeeper" default-jre-headless java
@@ -71,6 +73,24 @@ modules() {
 	fi
 	echo "install  $clients/node_modules ($2)"
 	npm ci --prefix "$clients" --ignore-scripts --no-audit --no-fund --silent
+}
+
+# fromCondaForge WHY PACKAGE PROGRAM installs into bin a program that Debian lacks.
+fromCondaForge() {
+	bin=$(cd "$(dirname "$0")/.." && pwd)/bin
+	if there "$3" || there "$bin/$3"; then
+		echo "found    $3 ($1)"
+		return
+	fi
+	for installer in micromamba mamba conda; do
+		there "$installer" || continue
+		echo "install  $2 ($1)"
+		"$installer" create -y -q -p "$bin/conda/$2" -c conda-forge "$2" >/dev/null
+		ln -sf "conda/$2/bin/$3" "$bin/$3"
+		return
+	done
+	echo "missing  $3 ($1); install it, or install micromamba, mamba or conda" >&2
+	exit 1
 }
 
 install() {
@@ -105,5 +125,7 @@ tests)
 	modules test/clients/centrifuge "centrifuge-js"
 	modules test/clients/cent "cent.js"
 	modules test/clients/axe "axe-core, which checks the console"
+	fromCondaForge "the Helm chart" kubernetes-helm helm
+	fromCondaForge "the Compose file" docker-compose docker-compose
 	;;
 esac

@@ -1,0 +1,22 @@
+{{/* The name of the release's objects. It leaves room for the suffix "-admin". */}}
+{{- define "gopush.name" -}}
+{{- ternary .Release.Name (printf "%s-gopush" .Release.Name) (contains "gopush" .Release.Name) | trunc 57 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "gopush.selector" -}}
+app.kubernetes.io/name: gopush
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "gopush.labels" -}}
+{{ include "gopush.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* A node needs up to delay + timeout + 1.5 × shutdown seconds to stop. */}}
+{{- define "gopush.gracePeriod" -}}
+{{- with .Values.drain -}}
+{{- add .delaySeconds .timeoutSeconds (div (mul .shutdownSeconds 3) 2) 5 -}}
+{{- end -}}
+{{- end }}

@@ -1,0 +1,67 @@
+# docs/deploy.md explains how to install this chart.
+
+replicas: 3
+
+image:
+  # Build the image from packaging/Containerfile, push it to your registry, and name it here.
+  repository: ""
+  # If the tag is empty, the chart's appVersion is used.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The name of an existing Secret. Each of its entries becomes a file in /run/secrets/gopush.
+secretName: gopush
+
+# The configuration file of the nodes; see docs/reference/settings.md. It is stored in a ConfigMap,
+# so refer to secrets only through the settings that end in _file. A change restarts the nodes one
+# at a time. The chart itself sets the listeners, cluster.registry and the times below "drain".
+config: |
+  store = "postgres"
+  auth = "token"
+  api_keys_file = "/run/secrets/gopush/api-keys"
+  log_format = "json"
+
+  [postgres]
+  url_file = "/run/secrets/gopush/postgres-url"
+
+# More environment variables for the nodes, in the form of a container's "env".
+env: []
+
+# How a node stops. The chart derives the pod's grace period from these times.
+drain:
+  # How long the node keeps accepting clients, while Services and load balancers remove it.
+  delaySeconds: 10
+  # The time within which the node then disconnects all clients.
+  timeoutSeconds: 30
+  # How long the node finally waits for open requests.
+  shutdownSeconds: 10
+
+# The Service for clients. The Service for backends is reachable only inside Kubernetes.
+service:
+  type: ClusterIP
+  port: 6969
+  annotations: {}
+
+disruptionBudget:
+  maxUnavailable: 1
+
+# A ServiceMonitor for the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+  # The entry of the Secret that holds the API key for Prometheus, without the "NAME:" before it.
+  apiKeyEntry: metrics-key
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 512Mi
+  limits:
+    memory: 1Gi
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}

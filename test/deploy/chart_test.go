@@ -1,0 +1,66 @@
+package deploy
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// The grace period of a pod is longer than the time that docs/operate.md says a node needs to stop.
+func TestGracePeriodFitsDrain(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{nil, {"--set", "drain.delaySeconds=25,drain.timeoutSeconds=600,drain.shutdownSeconds=45"}} {
+		pod, times := render(t, args...).pod(), map[string]time.Duration{}
+		for _, v := range pod.Containers[0].Env {
+			if d, err := time.ParseDuration(v.Value); err == nil {
+				times[v.Name] = d
+			}
+		}
+		needed := times["GOPUSH_DRAIN_DELAY"] + times["GOPUSH_DRAIN_TIMEOUT"] + times["GOPUSH_SHUTDOWN_TIMEOUT"]*3/2
+		if grace := time.Duration(pod.GracePeriod) * time.Second; len(times) != 3 || grace <= needed {
+			t.Errorf("with %q, the grace period is %v and the node's times are %v", args, grace, times)
+		}
+	}
+}
+
+// The Services and the disruption budget select the pods of the Deployment.
+func TestSelectorsMatchPods(t *testing.T) {
+	t.Parallel()
+	m := render(t)
+	if len(m["Service"]) != 2 || len(m["PodDisruptionBudget"]) != 1 || len(m["ServiceMonitor"]) != 0 {
+		t.Fatalf("the release has %+v, want two Services, a PodDisruptionBudget and no ServiceMonitor", m)
+	}
+	for _, o := range append(m["Service"], m["PodDisruptionBudget"]...) {
+		if !selects(o, m["Deployment"][0].Spec.Template.Metadata) {
+			t.Errorf("%s %s does not select the pods", o.Kind, o.Metadata.Name)
+		}
+	}
+}
+
+// selects reports whether o has a selector, and the selector matches the labels of target.
+func selects(o object, target metadata) bool {
+	selector := o.Spec.Selector
+	if labels, ok := selector["matchLabels"].(map[string]any); ok {
+		selector = labels
+	}
+	for name, value := range selector {
+		if target.Labels[name] != value {
+			return false
+		}
+	}
+	return len(selector) > 0
+}
+
+// A mistake in the values fails the installation, with an error that names the value.
+func TestChartRefusesBadValues(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]string{
+		"image.repository=":       "Set image.repository",
+		"replicaCount=5":          "replicaCount",
+		"drain.timeoutSeconds=2m": "timeoutSeconds",
+	} {
+		if output, err := helm(t, "template", "--set", setting).CombinedOutput(); err == nil || !strings.Contains(string(output), want) {
+			t.Errorf("helm template --set %s: %v\n%s\nwant an error with %q", setting, err, output, want)
+		}
+	}
+}
