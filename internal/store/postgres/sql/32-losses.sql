@@ -31,7 +31,8 @@ BEGIN
     INTO v_lost, v_epoch FROM gopush.meta FOR UPDATE;
     v_lost := (greatest(v_lost, (SELECT max(mid) FROM gopush.limits)) + 3) & ~3::bigint;
 
-    UPDATE gopush.meta SET lost = v_lost, lower_bound = v_lost, lost_epoch = v_epoch, epoch = v_epoch;
+    UPDATE gopush.meta
+    SET lost = v_lost, lower_bound = v_lost, lost_epoch = v_epoch, epoch = v_epoch;
     -- A node that starts begins above all limits.
     INSERT INTO gopush.limits VALUES ('', v_lost) ON CONFLICT (node) DO UPDATE SET mid = v_lost;
     UPDATE gopush.terms SET loss = p_reason WHERE ended IS NULL;

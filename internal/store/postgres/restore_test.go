@@ -1,0 +1,148 @@
+package postgres_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/pg"
+	"gopush/internal/store/postgres"
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// dumpSchema runs pg_dump, and returns a function that restores the dump into a database.
+func dumpSchema(t *testing.T, db *server.Database) (restore func(into *server.Database)) {
+	programs, file := server.NeedPostgres(t), filepath.Join(t.TempDir(), "dump")
+	run := func(program string, args ...string) {
+		if output, err := exec.Command(filepath.Join(programs, program), args...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", program, err, output)
+		}
+	}
+	run("pg_dump", "--format", "custom", "--schema", db.Schema, "--file", file, db.URL())
+	return func(into *server.Database) {
+		run("pg_restore", "--clean", "--if-exists", "--single-transaction", "--dbname", into.URL(), file)
+	}
+}
+
+func TestRestoreFromDumpIsLoss(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t).NewDatabase()
+	s := openWatched(t, db.URL())
+	s.push("k")
+	restore := dumpSchema(t, db)
+	lost := s.push("k")
+	s.Close()
+
+	restore(db)
+	s = openWatched(t, db.URL())
+	s.wantLoss(lost)
+	if length := s.firstInfo("k").Length; length != 1 {
+		t.Errorf("the restored key has %d messages, want 1", length)
+	}
+
+	other := server.StartPostgres(t)
+	restore(other.Database)
+	openWatched(t, other.URL()).wantLoss(lost)
+}
+
+// The tables of the copy have the same OIDs.
+func TestCopyOfDatabaseIsLoss(t *testing.T) {
+	t.Parallel()
+	shared := server.SharedPostgres(t)
+	db, name := shared.NewDatabase(), server.UniqueName()
+	s := openWatched(t, db.URL())
+	e := s.push("k")
+	s.Close()
+	shared.WaitFor("SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE datname = $1)", db.Name)
+	shared.Exec("CREATE DATABASE " + name + " TEMPLATE " + db.Name)
+	openWatched(t, strings.Replace(db.URL(), db.Name, name, 1)).wantLoss(e)
+}
+
+// The recovered server has all commits of the running node, and its data says that commits were
+// synchronous. Commits of other nodes may still be missing.
+func TestPointInTimeRecoveryIsLoss(t *testing.T) {
+	t.Parallel()
+	p := startSyncPair(t)
+	e := p.store.push("k")
+	p.primary.Kill()
+	p.standby.Set("restore_command", "false") // The backup has the WAL that it needs.
+	p.standby.Stop()
+	data := filepath.Join(p.standby.Dir, "data")
+	if err := os.Rename(filepath.Join(data, "standby.signal"), filepath.Join(data, "recovery.signal")); err != nil {
+		t.Fatal(err)
+	}
+	p.standby.MustRestart()
+	p.store.wantLoss(e)
+}
+
+// A snapshot of the files starts like a server after a crash, on the same timeline.
+func TestRunningNodeNoticesSnapshotOfFiles(t *testing.T) {
+	t.Parallel()
+	p := startAsyncPair(t)
+	p.store.push("k")
+	p.cutStandby()
+	lost := p.store.push("k")
+	p.primary.Kill()
+	p.standby.Kill()
+	if err := os.Remove(filepath.Join(p.standby.Dir, "data", "standby.signal")); err != nil {
+		t.Fatal(err)
+	}
+	p.standby.MustRestart()
+	p.store.wantLoss(lost)
+}
+
+func TestOperatorCanDeclareLoss(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	s := openWatchedSchema(t, pg.Config{URL: db.URL(), Schema: pg.Schema(db.Schema)})
+	for range 2 {
+		e := s.push("k")
+		db.Exec("SELECT " + db.Schema + ".declare_loss()")
+		if info := s.firstInfo("k"); info.Last <= e.ID || info.Since != info.Last {
+			t.Errorf("Info = %+v, want Last and Since above %d", info, e.ID)
+		}
+	}
+}
+
+// dropSchema repeats the statement if it is chosen as the victim of a deadlock with a running node.
+func dropSchema(t *testing.T, db *server.Database) {
+	conn := db.Connect()
+	testkit.Eventually(t, "the schema is dropped", func() bool {
+		_, err := conn.Exec(t.Context(), "DROP SCHEMA "+db.Schema+" CASCADE")
+		return err == nil
+	})
+}
+
+func TestDroppedSchemaIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	cfg := pg.Config{URL: db.URL(), Schema: pg.Schema(db.Schema)}
+	a, b := openWatchedSchema(t, cfg), openWatchedSchema(t, cfg)
+	lost, identity := a.push("k"), a.Identity()
+	dropSchema(t, db)
+	a.wantLoss(lost)
+	b.push("k")
+	a.waitForWrites()
+	if a.Identity() == identity || a.Identity() != b.Identity() {
+		t.Errorf("the identities are %s and %s, want one that differs from %s", a.Identity(), b.Identity(), identity)
+	}
+}
+
+func TestDroppedSchemaIsReportedIfRoleCannotCreateIt(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	role := db.NewRole("secret")
+	script := pg.Script{Schema: pg.Schema(db.Schema), Parts: []pg.Part{postgres.Part()}, NodeRoles: []string{role}}
+	db.Exec(script.String())
+	s := openWatchedSchema(t, pg.Config{URL: db.URLFor(role, "secret"), Schema: script.Schema})
+	lost := s.push("k")
+	dropSchema(t, db)
+	if err := s.CheckWrites(t.Context()); err == nil || !strings.Contains(err.Error(), "permission denied") || s.Healthy() == nil {
+		t.Errorf("CheckWrites() = %v and Healthy() = %v, want the reason", err, s.Healthy())
+	}
+	db.Exec(script.String())
+	s.wantLoss(lost)
+}
