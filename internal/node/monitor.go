@@ -102,6 +102,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
+	metrics.AddFailure("gopush_outbox_delayed", m.outbox.Err)
+	integer("gopush_outbox_rejected_rows", m.outbox.RejectedRows)
 
 	s := &m.hub.Stats
 	for outcome, count := range map[string]func() int64{
