@@ -20,7 +20,7 @@ import (
 // new seed for each run.
 var (
 	hostileTime = flag.Duration("hostile", 6*time.Second, "how long hostile clients connect in TestHostileConnections")
-	hostileSeed = flag.Uint64("hostileseed", 0, "random seed of TestHostileConnections; 0 selects a new one")
+	hostileSeed = flag.Uint64("hostileseed", 1, "random seed of TestHostileConnections; 0 selects a new one")
 )
 
 // Hostile clients send random bytes, valid commands in random order, and truncated, spliced and

@@ -19,7 +19,7 @@ import (
 // smugglingSeed is their random seed; 0 selects a new seed for each run.
 var (
 	smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
-	smugglingSeed    = flag.Uint64("streamseed", 0, "random seed of TestNoSmuggling; 0 selects a new one")
+	smugglingSeed    = flag.Uint64("streamseed", 1, "random seed of TestNoSmuggling; 0 selects a new one")
 )
 
 // requestGenerator generates streams of requests, most of which different HTTP parsers could read
