@@ -14,23 +14,24 @@ const clusterSecret = "secret of the nodes of a proof"
 const sessionTimeout = "2s"
 
 // NewCluster returns a topology of three nodes that share a redis-server with an append-only file.
-// The registry must be "static" or "etcd"; for "etcd", the topology includes an etcd server. The
-// flags are passed to all nodes.
+// The registry must be "store", "static" or "etcd"; for "etcd", the topology includes an etcd
+// server. The flags are passed to all nodes.
 func NewCluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 	t := &Topology{Name: "three nodes, Redis, " + registry}
-	var hosts [5]string
-	for i := range hosts {
-		var err error
-		if hosts[i], err = freeHost(); err != nil {
-			return nil, err
-		}
+	hosts, err := freeHosts(5)
+	if err != nil {
+		return nil, err
 	}
 	store := NewRedis("store", hosts[3], dir)
 	t.Store = []*server.Process{store}
-	setting := "etcd://" + hosts[4] + ":2379/proof"
-	if registry == "static" {
+	setting := registry
+	switch registry {
+	case "store":
+		t.Name += " registry"
+	case "static":
 		setting = staticRegistry(hosts[:3])
-	} else {
+	case "etcd":
+		setting = "etcd://" + hosts[4] + ":2379/proof"
 		t.Registry = []*server.Process{NewEtcd("registry", hosts[4], dir)}
 	}
 	for i, host := range hosts[:3] {

@@ -59,6 +59,17 @@ func CheckReady(ctx context.Context, client *http.Client, ops string) error {
 	return err
 }
 
+// freeHosts returns n unused loopback addresses.
+func freeHosts(n int) (hosts []string, err error) {
+	hosts = make([]string, n)
+	for i := range hosts {
+		if hosts[i], err = freeHost(); err != nil {
+			return nil, err
+		}
+	}
+	return hosts, nil
+}
+
 // freeHost returns an unused loopback address. It works only on Linux, which has many of them.
 func freeHost() (string, error) {
 	if runtime.GOOS != "linux" {

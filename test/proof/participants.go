@@ -104,6 +104,10 @@ func (r *run) runPushers(ctx context.Context) {
 			all.Go(func() { p.run(ctx) })
 		}
 	}
+	for i := 0; r.cfg.Topology.OutboxURL != "" && i < r.cfg.Load.Pushers; i++ {
+		p := r.newOutboxPusher(len(pushProtocols())*r.cfg.Load.Pushers + i)
+		all.Go(func() { p.run(ctx) })
+	}
 	for i := 0; r.cfg.WakeUps && i < wakePushers; i++ {
 		all.Go(func() { r.runConversations(ctx, i) })
 	}

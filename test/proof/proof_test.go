@@ -34,6 +34,8 @@ type testCase struct {
 
 	// brief halves the load's duration if neither -proof.hours nor -proof.only is set, as in CI.
 	brief bool
+	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
+	losesMessages bool
 	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
 	scenarioInterval time.Duration
 
@@ -43,7 +45,7 @@ type testCase struct {
 
 // testCases returns all kinds of runs.
 func testCases() []testCase {
-	return append([]testCase{
+	return slices.Concat([]testCase{
 		{name: "one node", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewSingleNode(binary, dir)
 			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}, WakeUps: true}, err
@@ -67,6 +69,12 @@ func testCases() []testCase {
 				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(),
 			}}, err
 		}},
+		{name: "cluster with Redis as registry", long: true, programs: []string{"redis-server"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+			topology, err := proof.NewCluster(binary, dir, "store")
+			return proof.Config{Topology: topology, ConcurrentFaults: 2, WakeUps: true, Faults: []proof.FaultKind{
+				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(),
+			}}, err
+		}},
 		{name: "one node broken from inside", withFaults: true, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewSingleNode(binary, dir)
 			if err == nil {
@@ -80,7 +88,7 @@ func testCases() []testCase {
 				powerLoss, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
 			}}, err
 		}},
-	}, networkCases()...)
+	}, networkCases(), postgresCases())
 }
 
 // TestProof checks that the guarantees in docs/guarantees.md hold while faults are injected. To
@@ -124,6 +132,9 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	t.Log(report)
 	if report.HasViolations() {
 		t.Errorf("guarantees were violated in the run with -proof.seed %d -proof.only %q", seed, tc.name)
+	}
+	if tc.losesMessages && report.Allowed[proof.Lost] == 0 {
+		t.Error("the checker found no lost message, although the faults lose messages")
 	}
 	recordReport(t, report)
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // pusher pushes messages one at a time, and retries pushes that are not acknowledged.
@@ -18,6 +20,7 @@ type pusher struct {
 	rng      *rand.Rand
 	http     *http.Client
 	conns    map[*Node]*clientConn // open connections, for the Redis protocol
+	database *pgx.Conn             // the connection for the outbox, or nil
 	// a sample of the acknowledged pushes that have an idempotency key
 	repeatable []*push
 
@@ -31,6 +34,7 @@ type pushProtocol struct {
 	name         string
 	quoted       bool // the payload is a JSON string
 	unstoredOnly bool // all messages are unstored
+	storedOnly   bool // all messages are stored
 	idempotent   bool // the protocol supports idempotency keys
 	// push makes one attempt and returns the message ID, or 0 if the protocol does not return IDs.
 	// A refusedError or unexpectedError means that nothing was stored. After other errors, the
@@ -111,6 +115,9 @@ func (p *pusher) close() {
 	for _, c := range p.conns {
 		c.Close()
 	}
+	if p.database != nil {
+		p.database.Close(context.Background())
+	}
 }
 
 // pushNext pushes one message until it is acknowledged, or given up.
@@ -156,7 +163,7 @@ func (p *pusher) shouldRetry(m *push) bool {
 // chooseLifetime returns the lifetime of the next message in seconds, or 0 for an unstored message.
 func (p *pusher) chooseLifetime(key *keyLog) int {
 	switch {
-	case p.protocol.unstoredOnly, p.rng.IntN(5) == 0:
+	case p.protocol.unstoredOnly, !p.protocol.storedOnly && p.rng.IntN(5) == 0:
 		return 0
 	case key.removesMessages && p.rng.IntN(2) == 0:
 		return 1 + p.rng.IntN(2)

@@ -53,10 +53,11 @@ func (r restoreFault) runCommand(ctx context.Context, args ...string) error {
 }
 
 // restoredBetween reports whether the time from a backup to the end of its restore overlaps the
-// given period. The caller must wait until all faults are healed.
+// given period. A failover to a lagging standby counts as a restore. The caller must wait until all
+// faults are healed.
 func (l *Ledger) restoredBetween(from, to time.Duration) bool {
 	return slices.ContainsFunc(l.faults, func(f faultRecord) bool {
-		return f.kind == restoreName && f.from <= to && from <= f.to
+		return (f.kind == restoreName || f.kind == lossyFailoverName) && f.from <= to && from <= f.to
 	})
 }
 

@@ -20,6 +20,9 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 		}
 	}
 	r.logf("the load has ended")
+	if err := r.awaitEmptyOutbox(ctx); err != nil {
+		return nil, err
+	}
 	for deadline := r.ledger.now() + r.cfg.SettleTimeout; ; sleep(ctx, 250*time.Millisecond) {
 		if histories, err = r.readHistories(ctx, r.subscribedKeys()); err != nil {
 			return nil, err

@@ -17,13 +17,16 @@ type Topology struct {
 	Name     string // description for reports, such as "one node, embedded store"
 	Nodes    []*Node
 	Store    []*server.Process // servers of the shared store; empty for the embedded store
-	Registry []*server.Process // empty for a static registry or a single node
+	Registry []*server.Process // empty for a single node, and for the registries "static" and "store"
 
 	// Dial connects subscribers and pushers to a node. If it is nil, net.Dialer is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// APIKey is the API key that pushers send, with "Authorization: Bearer" or AUTH. Admin
 	// listeners require one unless they are on loopback. It may be empty.
 	APIKey string
+	// OutboxURL is the URL of a PostgreSQL database whose outbox the nodes read. If it is set, some
+	// pushers use the outbox.
+	OutboxURL string
 	// LossReason is the reason why this topology may lose acknowledged messages. If it is set, losses
 	// are counted but do not fail the run.
 	LossReason string

@@ -23,6 +23,7 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 		c.checkStore()
 		c.checkPrevIDs()
 		c.checkOrder()
+		c.checkOutboxOrder()
 		for _, sub := range r.subscribers {
 			if sub.key == key {
 				c.checkSubscriber(sub)
@@ -124,7 +125,7 @@ func (c *keyChecker) observeDeliveries(sub *subscriber) {
 }
 
 // hasVanished reports whether the message of e was in the store only briefly, until a failover of
-// Redis lost it. It assumes so if all of these hold:
+// the store lost it. It assumes so if all of these hold:
 //
 //   - Only clients that read directly from the store have seen the message.
 //   - An attempt to push the message had an unknown outcome.

@@ -35,7 +35,11 @@ func (c *keyChecker) checkStore() {
 // store at the end of the run.
 func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	c.report.Checks["pushes against the store"]++
+	isLost := p.acked && p.stored && !c.key.removesMessages && (!stored || p.id > 0 && !c.storedIDs[p.id])
 	if c.r.ledger.mayBeRolledBack(p) {
+		if isLost {
+			c.countAllowed(Lost)
+		}
 		return // A restore may have removed the message and its idempotency key.
 	}
 	if len(ids) > p.maxCopies() {
@@ -51,10 +55,7 @@ func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	if p.maxCopies() == 1 && p.id > 0 && len(ids) == 1 && ids[0] != p.id {
 		c.addFinding(Corrupted, "%s has ID %d (%s)", c.describePush(p.number), ids[0], c.observed[ids[0]].observer)
 	}
-	if !p.stored || c.key.removesMessages {
-		return
-	}
-	if !stored || p.id > 0 && !c.storedIDs[p.id] {
+	if isLost {
 		c.addFinding(Lost, "%s is not stored; faults: %q", c.describePush(p.number), c.faultsAround(p.startedAt, p.ackedAt))
 	}
 }
@@ -97,6 +98,11 @@ func (c *keyChecker) checkOrder() {
 			acked = append(acked, p)
 		}
 	}
+	c.checkOrderOf(acked)
+}
+
+// checkOrderOf checks the order among the given acknowledged pushes, whose IDs must be known.
+func (c *keyChecker) checkOrderOf(acked []*push) {
 	byEnd := slices.SortedFunc(slices.Values(acked), func(a, b *push) int { return cmp.Compare(a.ackedAt, b.ackedAt) })
 	slices.SortFunc(acked, func(a, b *push) int { return cmp.Compare(a.startedAt, b.startedAt) })
 	var highest *push // the push with the highest ID among those acknowledged before p began

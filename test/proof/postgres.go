@@ -1,0 +1,128 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+
+	"gopush/internal/localpg"
+	"gopush/internal/testkit/server"
+)
+
+// Replication says whether commits wait for the standby. The values are those of the column
+// sync_state in pg_stat_replication.
+type Replication string
+
+// The kinds of replication.
+const (
+	Synchronous  Replication = "sync"
+	Asynchronous Replication = "async"
+)
+
+// Postgres is a topology of three nodes that use PostgreSQL as their store and their registry. The
+// database has a primary and a standby, which change roles in a failover. The nodes know both.
+type Postgres struct {
+	*Topology
+	replication Replication
+
+	// mu is held from the injection of a database fault until it is healed, so that each such fault
+	// begins with a working primary and standby.
+	mu               sync.Mutex
+	primary, standby *server.PostgresProcess
+}
+
+// NewPostgres starts the database servers, and returns the topology. With synchronous replication,
+// the load includes pushes through the outbox.
+func NewPostgres(ctx context.Context, binary, dir string, replication Replication) (*Postgres, error) {
+	hosts, err := freeHosts(5)
+	if err != nil {
+		return nil, err
+	}
+	p := &Postgres{replication: replication, Topology: &Topology{
+		Name:         "three nodes, PostgreSQL with an asynchronous standby, store registry",
+		VanishReason: "a commit whose wait for the standby was interrupted is visible on the primary",
+	}}
+	p.Close = p.removeServers
+	if err := p.startServers(ctx, dir, hosts[3:]); err != nil {
+		return nil, errors.Join(err, p.removeServers())
+	}
+	url := localpg.URL(p.primary.Addr, p.standby.Addr)
+	flags := []string{
+		"--store", "postgres", "--postgres.url", url,
+		"--cluster.registry", "store", "--cluster.session-timeout", sessionTimeout,
+	}
+	if replication == Synchronous {
+		p.Name = "three nodes, PostgreSQL with a synchronous standby, store registry"
+		p.OutboxURL = url + "&target_session_attrs=read-write"
+		flags = append(flags, "--postgres.outbox")
+	}
+	for i, host := range hosts[:3] {
+		name := nodeName(i)
+		p.Nodes = append(p.Nodes, newNode(binary, name, host, dir, append([]string{"--node", name}, flags...)...))
+	}
+	return p, nil
+}
+
+func (p *Postgres) startServers(ctx context.Context, dir string, hosts []string) (err error) {
+	// The standby copies the settings of the primary. From the moment of its promotion, its commits
+	// therefore wait for the other server.
+	var settings []string
+	if p.replication == Synchronous {
+		settings = []string{"synchronous_standby_names=pg1,pg2"}
+	}
+	if p.primary, err = server.NewPostgres("pg1", hosts[0]+":15432", settings...); err != nil {
+		return err
+	}
+	if p.standby, err = server.NewPostgres("pg2", hosts[1]+":15432"); err != nil {
+		return err
+	}
+	for _, s := range []*server.PostgresProcess{p.primary, p.standby} {
+		s.Log = filepath.Join(dir, s.Name+".log")
+		p.Store = append(p.Store, s.Process)
+	}
+	if err := p.primary.Start(ctx); err != nil {
+		return err
+	}
+	return p.rebuildStandby(ctx)
+}
+
+// rebuildStandby replaces the files of the standby, which must not be running, with a copy of the
+// primary, and starts the standby.
+func (p *Postgres) rebuildStandby(ctx context.Context) error {
+	if err := p.standby.CopyFrom(ctx, p.primary); err != nil {
+		return err
+	}
+	return p.startBoth(ctx)
+}
+
+// startBoth starts the servers that are not running, and waits until the standby streams.
+func (p *Postgres) startBoth(ctx context.Context) error {
+	if err := errors.Join(p.primary.StartWithRetries(ctx), p.standby.StartWithRetries(ctx)); err != nil {
+		return err
+	}
+	return p.primary.WaitForStandby(ctx, p.standby.Name, string(p.replication))
+}
+
+// failOver kills the primary, promotes the standby, and rebuilds the former primary as the new
+// standby.
+func (p *Postgres) failOver(ctx context.Context) error {
+	p.primary.Kill()
+	if err := p.standby.StartWithRetries(ctx); err != nil {
+		return err
+	}
+	if err := p.standby.Promote(ctx); err != nil {
+		return err
+	}
+	p.primary, p.standby = p.standby, p.primary
+	return p.rebuildStandby(ctx)
+}
+
+func (p *Postgres) removeServers() (err error) {
+	for _, s := range []*server.PostgresProcess{p.primary, p.standby} {
+		if s != nil {
+			err = errors.Join(err, s.Remove())
+		}
+	}
+	return err
+}
