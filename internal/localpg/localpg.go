@@ -91,10 +91,11 @@ func (d *Dir) Remove() error {
 // Data returns the path of the server's data directory.
 func (d *Dir) Data() string { return filepath.Join(d.Path, "data") }
 
-// Init creates the data directory with an empty database.
-func (d *Dir) Init(ctx context.Context) error {
-	return d.Run(ctx, "initdb", "--pgdata", d.Data(), "--username", User, "--auth", "trust",
-		"--encoding", "UTF8", "--locale", "C", "--no-sync")
+// Init creates the data directory with an empty database. The arguments are passed to initdb.
+func (d *Dir) Init(ctx context.Context, args ...string) error {
+	return d.Run(ctx, "initdb", append([]string{
+		"--pgdata", d.Data(), "--username", User, "--auth", "trust", "--encoding", "UTF8", "--locale", "C", "--no-sync",
+	}, args...)...)
 }
 
 // CopyData copies the data directory of another server, which must not be running.

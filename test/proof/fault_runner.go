@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -16,12 +17,14 @@ const startTimeout = 60 * time.Second
 const healTimeout = 2 * startTimeout
 
 // injectFaults injects and heals the faults of a run until ctx ends. It runs
-// Config.ConcurrentFaults schedules at once, each with one fault at a time.
+// Config.ConcurrentFaults schedules at once, and one for Config.OverlappingFaults. Each has one
+// fault at a time.
 func (r *run) injectFaults(ctx context.Context) error {
-	errs := make([]error, r.cfg.ConcurrentFaults)
+	kinds := append(slices.Repeat([][]FaultKind{r.cfg.Faults}, r.cfg.ConcurrentFaults), r.cfg.OverlappingFaults)
+	errs := make([]error, len(kinds))
 	var schedules sync.WaitGroup
 	for i := range errs {
-		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, r.cfg.Faults, r.cfg.Duration, r.cfg.FaultInterval)
+		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, kinds[i], r.cfg.Duration, r.cfg.FaultInterval)
 		schedules.Go(func() { errs[i] = r.runSchedule(ctx, steps) })
 	}
 	schedules.Wait()

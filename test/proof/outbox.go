@@ -2,11 +2,13 @@ package proof
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"gopush/internal/testkit/server"
 )
@@ -37,7 +39,10 @@ func pushOutbox(ctx context.Context, p *pusher, _ *Node, key *keyLog, m *push) (
 		return 0, refusedError{err.Error()}
 	}
 	defer tx.Rollback(ctx) // A rollback that fails closes the connection.
-	if _, err := tx.Exec(ctx, "SELECT gopush.push($1::text, $2::text)", key.name, m.payload()); err != nil {
+	_, err = tx.Exec(ctx, "SELECT gopush.push($1::text, $2::text, expire => $3)", key.name, m.payload(), time.Duration(m.expire)*time.Second)
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Severity == "ERROR" {
+		return 0, unexpectedError{err.Error()} // The faults end connections, and fail no statement.
+	} else if err != nil {
 		return 0, refusedError{err.Error()}
 	}
 	switch p.rng.IntN(10) {

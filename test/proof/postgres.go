@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"sync"
 
 	"gopush/internal/localpg"
 	"gopush/internal/testkit/server"
@@ -22,13 +21,10 @@ const (
 
 // Postgres is a topology of three nodes that use PostgreSQL as their store and their registry. The
 // database has a primary and a standby, which change roles in a failover. The nodes know both.
+// The faults of the database must not overlap each other.
 type Postgres struct {
 	*Topology
-	replication Replication
-
-	// mu is held from the injection of a database fault until it is healed, so that each such fault
-	// begins with a working primary and standby.
-	mu               sync.Mutex
+	replication      Replication
 	primary, standby *server.PostgresProcess
 }
 

@@ -1,7 +1,6 @@
 package proof_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -27,10 +26,9 @@ func startSynchronousPostgres(t *testing.T, binary, dir string) (proof.Config, e
 	if *hours == 0 && *only == "" {
 		return cfg, nil // A brief run has time for one or two faults, which must be failovers.
 	}
-	// Two schedules let faults of nodes overlap those of the database. The pauses are long, so that
-	// there is time to push.
-	cfg.ConcurrentFaults, cfg.FaultInterval = 2, 5*time.Second
-	cfg.Faults = slices.Concat(cfg.Faults, p.Outages(), nodeFaults(2))
+	cfg.FaultInterval = 4 * time.Second // Most pushers are blocked during a fault.
+	cfg.Faults = append(cfg.Faults, p.Outages()...)
+	cfg.OverlappingFaults = []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}
 	return cfg, nil
 }
 
@@ -41,13 +39,4 @@ func startAsynchronousPostgres(t *testing.T, binary, dir string) (proof.Config, 
 		return proof.Config{}, err
 	}
 	return proof.Config{Topology: p.Topology, FaultInterval: 4 * time.Second, Faults: p.Failovers()}, nil
-}
-
-// nodeFaults returns the faults of the nodes' processes, each with the given weight.
-func nodeFaults(weight int) []proof.FaultKind {
-	kinds := []proof.FaultKind{proof.KillNode(), proof.PauseNode(), proof.RestartNode()}
-	for i := range kinds {
-		kinds[i].Weight = weight
-	}
-	return kinds
 }

@@ -30,6 +30,8 @@ type Config struct {
 	Duration         time.Duration
 	FaultInterval    time.Duration // mean time between two faults; 0 means 1 s
 	ConcurrentFaults int           // maximum number of simultaneous faults; 0 means 1
+	// OverlappingFaults have one more schedule, so they can overlap Faults, but not each other.
+	OverlappingFaults []FaultKind
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over
 	// Duration, and the load does not end before they are complete.
 	Scenarios []Scenario

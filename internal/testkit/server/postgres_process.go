@@ -54,12 +54,13 @@ var postgresTemplate = sync.OnceValues(func() (*localpg.Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := dir.Init(context.Background()); err != nil {
+	// Small segments of the write-ahead log make copies and base backups cheaper.
+	if err := dir.Init(context.Background(), "--wal-segsize", "1"); err != nil {
 		return nil, err
 	}
 	return dir, dir.Configure("fsync=off", "shared_buffers=16MB", "max_connections=200", "jit=off",
 		"dynamic_shared_memory_type=mmap", "wal_init_zero=off", "wal_keep_size=256MB",
-		"wal_retrieve_retry_interval=100ms")
+		"max_wal_size=1GB", "wal_retrieve_retry_interval=100ms")
 })
 
 // PostgresProcess is a PostgreSQL server with its files. Kill, Pause and Resume apply to all its
