@@ -49,7 +49,16 @@ END $$;
 -- set_limit_v1 raises the ID limit of a node.
 CREATE FUNCTION gopush.set_limit_v1(p_node bytea, p_limit bigint) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+    c_hour CONSTANT bigint := 36000000000; -- in message IDs
 BEGIN
+    -- Containers keep getting new names. Only the highest limit matters, so a new name removes the
+    -- limits that no node has raised for an hour.
+    IF NOT EXISTS (SELECT FROM gopush.limits WHERE node = p_node) THEN
+        DELETE FROM gopush.limits WHERE node IN (
+            SELECT node FROM gopush.limits WHERE mid < p_limit - c_hour FOR UPDATE SKIP LOCKED
+        );
+    END IF;
     INSERT INTO gopush.limits AS l VALUES (p_node, p_limit)
     ON CONFLICT (node) DO UPDATE SET mid = excluded.mid WHERE l.mid < excluded.mid;
 END $$;
