@@ -2,10 +2,8 @@ package pg
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -33,53 +31,6 @@ const (
 	// connection counts as broken. A machine that loses power does not close its connections.
 	deadPeerTimeout = 10 * time.Second
 )
-
-// CheckURL returns an error if url cannot be used. It reads the certificate files that url names.
-// The error does not contain the password.
-func CheckURL(url string) error {
-	_, err := parseURL(url)
-	return err
-}
-
-func parseURL(url string) (*pgxpool.Config, error) {
-	if hasStrayAt(url) {
-		return nil, errors.New("not a valid PostgreSQL URL: percent-encode the characters @ / ? and # in the user, the password and the parameters, as %40 %2F %3F and %23")
-	}
-	c, err := pgxpool.ParseConfig(url)
-	if err != nil {
-		return nil, describeParseError(err)
-	}
-	return c, nil
-}
-
-// hasStrayAt reports whether url has an @ that does not end its user and password. In such a URL, a
-// part of the password could be taken for the host or the database, and errors would show it.
-func hasStrayAt(url string) bool {
-	if !strings.HasPrefix(url, "postgres://") && !strings.HasPrefix(url, "postgresql://") {
-		return false
-	}
-	_, rest, _ := strings.Cut(url, "://")
-	last := strings.LastIndex(rest, "@")
-	return last >= 0 && strings.ContainsAny(rest[:last], "@/?#")
-}
-
-// describeParseError returns the reason of err without the URL. The driver quotes the URL, and
-// cannot always find the password in a malformed one.
-func describeParseError(err error) error {
-	if file, ok := errors.AsType[*os.PathError](err); ok {
-		return fmt.Errorf("cannot read a file that the PostgreSQL URL names: %w", file)
-	}
-	if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
-		bare := *parse
-		bare.ConnString = ""
-		_, reason, _ := strings.Cut(bare.Error(), ": ")
-		if !strings.HasPrefix(reason, "failed to configure TLS") {
-			reason, _, _ = strings.Cut(reason, " (") // the details may quote a part of the URL
-		}
-		return fmt.Errorf("not a valid PostgreSQL URL: %s; the form is postgres://HOST:5432/DATABASE?user=USER", reason)
-	}
-	return errors.New("not a valid PostgreSQL URL")
-}
 
 func (db *DB) poolConfig() (*pgxpool.Config, error) {
 	c, err := parseURL(db.config.URL)

@@ -52,7 +52,7 @@ func pushUntilRefused(n *testkit.Node, key, payload, reason string) (ids []int64
 	return ids
 }
 
-// expectRecovery checks that the node stores messages again, and still has those with the given IDs.
+// expectRecovery checks that the node stores messages again, and still has the acknowledged ones.
 func expectRecovery(n *testkit.Node, key string, acknowledged []int64) {
 	n.T.Helper()
 	awaitStoredPush(n, key)
