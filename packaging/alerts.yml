@@ -184,6 +184,26 @@ groups:
             "gopush top" names the cause. Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.
           manual: docs/events.md#failures
 
+      - alert: GopushOutboxDelayed
+        expr: gopush_outbox_delayed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Messages from the PostgreSQL outbox are delayed at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.
+          manual: docs/outbox.md#failures
+
+      - alert: GopushOutboxRejected
+        expr: gopush_outbox_rejected_rows > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} could not push {{ $value }} of the messages in the PostgreSQL outbox'
+          description: >-
+            Read the reasons in the table outbox_rejected. Correct the settings and push the messages again, or delete the rows.
+          manual: docs/outbox.md#rejected-messages
+
       - alert: GopushWakeOverdue
         expr: gopush_wake_overdue == 1
         for: 5m

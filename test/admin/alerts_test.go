@@ -50,6 +50,8 @@ func alertCases() []alertCase {
 		{"GopushWebpushFails", "15m", "16m", seriesHistory{"gopush_webpush_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},
 		{"GopushWakeOverdue", "15m", "16m", seriesHistory{"gopush_wake_overdue": "0x10 1x10"}},
+		{"GopushOutboxDelayed", "15m", "16m", seriesHistory{"gopush_outbox_delayed": "0x10 1x10"}},
+		{"GopushOutboxRejected", "15m", "16m", seriesHistory{"gopush_outbox_rejected_rows": "0x10 3x10"}},
 		{"GopushEventsDelayed", "15m", "16m", seriesHistory{"gopush_events_delayed": "0x10 1x10"}},
 		{"GopushReloadFailed", "15m", "16m", seriesHistory{"gopush_config_reload_failed": "0x10 1x10"}},
 		{"GopushLinkDown", "20m", "21m", seriesHistory{"gopush_cluster_links_healthy": "1x10 0x20"}},

@@ -88,6 +88,12 @@ func rules() []rule {
 			"wake_overdue", Warning, 0, detectOverdueWakeUps,
 			"Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.",
 		}, {
+			"outbox_delayed", Warning, 0, detectDelayedOutbox,
+			"Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.",
+		}, {
+			"outbox_rejected", Warning, 0, detectRejectedOutboxRows,
+			"Read the reasons in the table outbox_rejected. Correct the settings and push the messages again, or delete the rows.",
+		}, {
 			"reload_failed", Warning, 0, detectFailedReload,
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
@@ -247,6 +253,20 @@ func detectDelayedEvents(m *Metrics) string {
 		return ""
 	}
 	return withCause("Events about users and keys are delayed at {node}", m.reason("gopush_events_delayed"))
+}
+
+func detectDelayedOutbox(m *Metrics) string {
+	if m.Value("gopush_outbox_delayed") != 1 {
+		return ""
+	}
+	return withCause("Messages from the PostgreSQL outbox are delayed at {node}", m.reason("gopush_outbox_delayed"))
+}
+
+func detectRejectedOutboxRows(m *Metrics) string {
+	if rows := m.Value("gopush_outbox_rejected_rows"); rows > 0 {
+		return fmt.Sprintf("{node} could not push %.0f of the messages that were committed to the PostgreSQL outbox.", rows)
+	}
+	return ""
 }
 
 func detectOverdueWakeUps(m *Metrics) string {
