@@ -243,7 +243,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach the registry'
           description: >-
-            The cluster keeps working, but if a node fails now, no other node takes over its keys. Repair ZooKeeper or etcd, and do not restart any node until the registry works again.
+            The cluster keeps working, but if a node fails now, no other node takes over its keys. Repair the store, ZooKeeper or etcd, whichever cluster.registry names, and do not restart any node until the registry works again.
           manual: docs/cluster.md#when-something-fails
 
       - alert: GopushClockWrong

@@ -44,7 +44,7 @@ func rules() []rule {
 			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
 			"registry_unreachable", Critical, 0, detectUnreachableRegistry,
-			"Repair ZooKeeper or etcd, and do not restart any node until the registry works again.",
+			"Repair the store, ZooKeeper or etcd, whichever cluster.registry names, and do not restart any node until the registry works again.",
 		}, {
 			"pushes_fail", Critical, 0, detectFailedPushes,
 			`Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
