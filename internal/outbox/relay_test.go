@@ -236,8 +236,8 @@ func TestNodeWithAnotherStoreWaitsForTheLease(t *testing.T) {
 	first.awaitPass(t)
 	// The lease must last even if the machine is slow.
 	a.exec(`CREATE FUNCTION gopush.extend() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.expires := NEW.expires + ''1 hour''; RETURN NEW; END';
-		CREATE TRIGGER extend BEFORE UPDATE ON gopush.outbox_reader FOR EACH ROW EXECUTE FUNCTION gopush.extend();
-		UPDATE gopush.outbox_reader SET one = true`)
+		CREATE TRIGGER extend BEFORE UPDATE ON gopush.outbox_reader FOR EACH ROW EXECUTE FUNCTION gopush.extend()`)
+	a.exec("UPDATE gopush.outbox_reader SET one = true")
 	second := a.startRelay(func(cfg *outbox.Config) { cfg.Node, cfg.Items = "n2", memory.New(memory.Config{}) })
 	testkit.Eventually(t, "the second node names the first", func() bool {
 		err := second.Err()
