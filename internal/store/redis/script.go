@@ -79,9 +79,9 @@ func newDelivery(files ...string) script { return newScript("", false, files) }
 // limit, a running node writes it again within seconds.
 func newLimitWriter(files ...string) script { return newScript("", false, files) }
 
-// newPresenceScript returns a script with which a node announces itself or leaves. The script runs
-// even if Redis is out of memory. The store does not wait for replicas after it, because each node
-// repeats its announcement every second.
+// newPresenceScript returns a script with which a node announces itself, keeps its lease or leaves.
+// The script runs even if Redis is out of memory. The store does not wait for replicas after it,
+// because each node repeats its announcement and corrects its lease every second.
 func newPresenceScript(files ...string) script { return newScript("allow-oom", false, files) }
 
 func newReader(files ...string) script { return newScript("no-writes", true, files) }

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"crypto/hmac"
 	"slices"
 	"testing"
 	"time"
@@ -82,7 +83,7 @@ func (f leaseFixture) end(ids ...string) {
 func (f leaseFixture) want(secret string, leases ...store.Lease) {
 	f.t.Helper()
 	got, err := f.s.Roster(f.t.Context())
-	if err != nil || got.Secret != secret || !slices.Equal(got.Leases, leases) {
+	if err != nil || !hmac.Equal([]byte(got.Secret), []byte(secret)) || !slices.Equal(got.Leases, leases) {
 		f.t.Fatalf("Roster() = %+v, %v, want the leases %+v and the secret %q", got, err, leases, secret)
 	}
 }

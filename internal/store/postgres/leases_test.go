@@ -1,0 +1,78 @@
+package postgres_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/pg"
+	"gopush/internal/store"
+	"gopush/internal/store/postgres"
+	"gopush/internal/store/storetest"
+	"gopush/internal/testkit/server"
+)
+
+// Leases work while every commit that waits for the standby hangs. A database that has become
+// read-only returns no roster.
+func TestLeasesWithoutStandby(t *testing.T) {
+	t.Parallel()
+	db := server.StartPostgres(t)
+	s := openStore(t, postgres.Config{DB: pg.Config{URL: db.URL()}})
+	db.Set("synchronous_standby_names", "missing")
+	storetest.RunLeases(t, s)
+
+	db.Set("default_transaction_read_only", "on")
+	if roster, err := s.Roster(t.Context()); !errors.Is(err, store.ErrUnavailable) {
+		t.Errorf("Roster() of a read-only database = %+v, %v, want ErrUnavailable", roster, err)
+	}
+}
+
+// Expired leases are removed, and the row versions that an open transaction keeps are not read.
+func TestLeasesDuringLongTransaction(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t).NewDatabase()
+	s := openStore(t, postgres.Config{DB: pg.Config{URL: db.URL()}})
+	if _, err := db.Connect().Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1"); err != nil {
+		t.Fatal(err)
+	}
+	db.Exec("INSERT INTO gopush.leases SELECT now() - n * interval '1 s', 'dead', 1, repeat('x', 200) FROM generate_series(1, 20000) n")
+	if err := s.RenewLease(t.Context(), store.Lease{ID: "live"}, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	var rows int
+	if db.Scan("SELECT count(*) FROM gopush.leases", &rows); rows != 1 {
+		t.Errorf("the table has %d rows, want only the live lease", rows)
+	}
+
+	var fetched int
+	conn := db.Connect()
+	_, err := conn.Exec(t.Context(), "BEGIN; SELECT gopush.renew_lease_v1('live', '', 3600000); SELECT gopush.roster_v1()")
+	if err == nil {
+		err = conn.QueryRow(t.Context(), "SELECT pg_stat_get_xact_blocks_fetched('gopush.leases'::regclass)").Scan(&fetched)
+	}
+	if err != nil || fetched > 20 {
+		t.Errorf("a renewal and a read fetched %d pages, %v, want only a few", fetched, err)
+	}
+}
+
+// Nodes that come and go under new names do not leave their ID limits behind for ever.
+func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	s := openStore(t, postgres.Config{DB: pg.Config{URL: db.URL(), Schema: pg.Schema(db.Schema)}})
+	now := time.Now()
+	for i, age := range []time.Duration{3 * time.Hour, 2 * time.Hour, time.Second, 0, 5 * time.Second} {
+		if err := s.SetIDLimit(t.Context(), fmt.Sprint("node", i), message.IDAt(now.Add(-age))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var rows int
+	if db.Scan("SELECT count(*) FROM "+db.Schema+".limits", &rows); rows != 3 {
+		t.Errorf("the table has %d limits, want the three recent ones", rows)
+	}
+	if limit, err := s.IDLimit(t.Context()); limit != message.IDAt(now) {
+		t.Errorf("IDLimit() = %d, %v, want %d", limit, err, message.IDAt(now))
+	}
+}
