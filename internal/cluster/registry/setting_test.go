@@ -37,9 +37,9 @@ func TestParseSetting(t *testing.T) {
 func TestParseExplainsInvalidSetting(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ setting, want string }{
-		{"", "must begin with static:, zookeeper:// or etcd://"},
-		{"zookeeper:a:2181", "must begin with"},
-		{"consul://a:8500", "must begin with"},
+		{"", "must be store, or begin with static:, zookeeper:// or etcd://"},
+		{"zookeeper:a:2181", "must be store, or begin with"},
+		{"consul://a:8500", "must be store, or begin with"},
 		{"zookeeper://", `server "": must be HOST:PORT`},
 		{"zookeeper://a:2181,", `server "": must be HOST:PORT`},
 		{"zookeeper://a", `server "a": must be HOST:PORT`},
