@@ -4,7 +4,7 @@
 // Each process has one lease, which expires unless the process renews it within the session
 // timeout. If several processes have the same node name, the one whose lease began first serves.
 //
-//	timer, Join, Leave, Refresh ─> read the roster ─> correct the secret ─> correct the lease ─> report
+//	timer, Join, Leave, Refresh ─> read the roster ─> correct the secret and the lease ─> report
 //
 // A store has no watches, so one goroutine reads all leases about once per second. Nodes that join
 // or leave also announce that on their links, and the other nodes then read the leases at once.

@@ -25,8 +25,9 @@ type session struct {
 	r        *Registry
 	reporter registry.Reporter
 
-	renewed   time.Time // when the lease was last renewed; zero if this process has no lease
-	isStandby bool      // at the last read, another process served under this node's name
+	hasStarted bool      // endFormerLeases has done its work
+	renewed    time.Time // when the lease was last renewed; zero if this process has no lease
+	isStandby  bool      // at the last read, another process served under this node's name
 	// yieldUntil is the time until which this process, a standby that has lost its lease, lets the
 	// serving process register first.
 	yieldUntil time.Time
@@ -83,6 +84,12 @@ func (s *session) synchronize(ctx context.Context, record []byte) (store.Roster,
 	if err != nil {
 		return roster, err
 	}
+	if !s.hasStarted {
+		if roster.Leases, err = s.endFormerLeases(ctx, roster.Leases); err != nil {
+			return roster, err
+		}
+		s.hasStarted = true
+	}
 	s.detectLoss(roster)
 	offer := s.r.secrets.offerFor(roster.Secret, time.Now())
 	if offer != "" {
@@ -99,6 +106,22 @@ func (s *session) synchronize(ctx context.Context, record []byte) (store.Roster,
 		}
 	}
 	return roster, s.r.secrets.adopt(roster.Secret, s.r.cfg.Log)
+}
+
+// endFormerLeases ends the leases of processes that had this node's name, machine and addresses, and
+// returns the other leases. Such a process has died, because this process listens at its addresses
+// now. A node that restarts after a crash thus need not wait for its former lease to expire.
+func (s *session) endFormerLeases(ctx context.Context, leases []store.Lease) (others []store.Lease, err error) {
+	cfg := &s.r.cfg
+	for _, l := range leases {
+		p, err := decodeLease(l)
+		if err != nil || p.Name != cfg.Node.Name || p.host != cfg.Host || !slices.Equal(p.Admin, cfg.Node.Admin) {
+			others = append(others, l)
+		} else if err := s.call(ctx, func(ctx context.Context) error { return cfg.Store.EndLease(ctx, l.ID) }); err != nil {
+			return nil, err
+		}
+	}
+	return others, nil
 }
 
 // detectLoss checks whether the store has lost this process's lease or the secret. The other nodes

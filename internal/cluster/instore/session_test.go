@@ -44,3 +44,15 @@ func TestRefreshReadsNodesAtOnce(t *testing.T) {
 		})
 	})
 }
+
+func TestRestartedNodeDoesNotWaitForFormerLease(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		s.join(t, nodeAt("n1", "10.0.0.1:6970")).cutOff(true)
+		n := s.join(t, nodeAt("n1", "10.0.0.1:6970"))
+		n.locked(func() {
+			if len(n.nodes) != 1 || !n.nodes[0].Self {
+				t.Errorf("the restarted node got the report %+v, want only itself", n.nodes)
+			}
+		})
+	})
+}
