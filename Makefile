@@ -65,11 +65,12 @@ GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 
 # The tests of these packages start servers. They run without the race detector, which the tests of
 # the other packages apply to the same code. The packages that take longest come first.
-SERVERS := ./test/cluster ./test/browser ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
+SERVERS := ./test/cluster ./test/browser ./test/postgres ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
 	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps ./test/deploy
 
 # These packages begin first, so that the end of a run does not wait for one of them.
-LONGEST := ./internal/cluster/zookeeper ./internal/store/pebble ./internal/gateway ./internal/cluster/etcd ./internal/store/redis
+LONGEST := ./internal/cluster/instore ./internal/cluster/zookeeper ./internal/store/postgres ./internal/store/pebble \
+	./internal/gateway ./internal/cluster/etcd ./internal/store/redis
 
 # In the quick run, end-to-end tests, which mostly wait, alternate with tests that mostly compute.
 QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./internal/store/redis ./test/clients \
