@@ -63,6 +63,8 @@ func TestClusterMistakesAreReported(t *testing.T) {
 		{"a user without a password", []string{"--cluster.registry-username=a"}, "cluster.registry_password: missing: cluster.registry_username has one"},
 		{"a password without a user", []string{"--cluster.registry-password=hush"}, "cluster.registry_username: missing"},
 		{"a user for a static registry", []string{"--cluster.registry=static:a=h:1", "--node=a", "--cluster.registry-username=a", "--cluster.registry-password=hush"}, "is a list of nodes, which has no server"},
+		{"TLS for the registry in the store", []string{"--cluster.registry=store", "--cluster.registry-tls"}, "uses the login and the TLS settings of the store"},
+		{"short secret for the registry in the store", []string{"--cluster.registry=store", "--cluster.secret=fifteen-bytes.."}, "must be 16 bytes or more"},
 		{"certificates without TLS", []string{"--cluster.registry-tls-ca=ca.pem"}, "cluster.registry_tls: must be true"},
 		{"half of a certificate", []string{"--cluster.registry-tls", "--cluster.registry-tls-cert=a"}, "cluster.registry_tls_key: cluster.registry_tls_cert and cluster.registry_tls_key are given together"},
 		{"no certificate", []string{"--cluster.registry-tls", "--cluster.registry-tls-cert=/no/a", "--cluster.registry-tls-key=/no/b"}, "cluster.registry_tls_cert = \"/no/a\" (--cluster.registry-tls-cert): open /no/a"},
@@ -122,6 +124,7 @@ func TestValidClusterSettingsLoad(t *testing.T) {
 	pair := newCertificateQuery(t)
 	for _, args := range [][]string{
 		nil,
+		{"--cluster.registry=store", "--cluster.secret=", "--admin=:6970", "--api-keys=backend:0123456789abcdef"},
 		{"--cluster.registry=zookeeper://a:2181,b:2181/prefix"},
 		{"--cluster.registry=static:a=10.0.0.1:6970*3,b=[::1]:6970", "--node=a"},
 		{"--admin=:6970", "--api-keys=a:12345678", "--advertise-admin=10.0.0.1:6970", "--legacy-rpc=on", "--trusted-networks=10.0.0.0/8"},
