@@ -28,6 +28,19 @@ func TestAppendDoesNotUpdateTheRowOfItsKey(t *testing.T) {
 	}
 }
 
+func TestKeyIsSweptAtMostOnceAMinute(t *testing.T) {
+	t.Parallel()
+	s := openClocked(t, postgres.Config{})
+	s.mustAppend(s.chain("k", time.Hour))
+	for range 5 {
+		s.mustAppend(s.chain("k", time.Second))
+		s.sweepAfter(10 * time.Second)
+	}
+	s.wantRows("messages", 6)
+	s.sweepAfter(10 * time.Second)
+	s.wantRows("messages", 1)
+}
+
 func TestOverlappingBatchesDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	s, ctx := openClocked(t, postgres.Config{DB: newSchema(t), MaxStoredPerKey: 2}), t.Context()

@@ -120,7 +120,7 @@ func (c *appendCall) addKey(start, end int, now int64) {
 	c.starts = append(c.starts, int32(start+1))
 	c.counts = append(c.counts, int32(c.chainLength(start, end)))
 	c.prevs = append(c.prevs, first.Prev)
-	c.earliest = append(c.earliest, max(earliest, now))
+	c.earliest = append(c.earliest, max(earliest, now+sweepDelay.Milliseconds()))
 	c.owners = append(c.owners, []byte(owner.Name))
 	c.epochs = append(c.epochs, owner.Epoch)
 	c.generations = append(c.generations, owner.Generation)

@@ -36,4 +36,10 @@
 // The messages of a key usually expire oldest first, so a sweep reads only what it removes. A
 // message that expires before an older one is marked as early, and a partial index finds it. An
 // idle store costs a few index lookups per sweep, whatever its size.
+//
+// # Other files
+//
+// Consumer groups, tokens, items and the leases of the cluster registry have their own tables and
+// files. Every transaction first checks that the server has not been replaced by a failover or a
+// restore; guard.go describes how the store then finds out whether data was lost.
 package postgres

@@ -1,9 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,10 +16,19 @@ import (
 const (
 	defaultSweepInterval = 5 * time.Second
 
+	// sweepDelay is the least time from an append to the sweep that it asks for, so that one sweep
+	// removes many short-lived messages of a key. sweep_time_v1 keeps the same time between sweeps.
+	sweepDelay = time.Minute
+
 	// These numbers limit one transaction of a sweep, because appends to its keys wait for it.
-	sweepKeys           = 250
+	sweepKeys           = 100
 	sweepMessagesPerKey = 100
 	sweepNames          = 2000
+
+	// A node appends on several connections, so one connection cannot always keep up with it. A
+	// sweep that needs more than sweepCallsAlone transactions goes on with a quarter of the pool.
+	sweepCallsAlone     = 50
+	maxSweepConnections = 4
 
 	// While an old transaction is open, the indexes keep the entries of all that was swept. So a
 	// sweep looks only at what has become due since sweepOverlap before the previous sweep. Once in
@@ -78,12 +90,26 @@ func (s *Store) sweep(ctx context.Context, from int64) error {
 }
 
 // sweepAll repeats a statement until it returns 0, and returns the sum of its results.
-func (s *Store) sweepAll(ctx context.Context, sql string, args ...any) (total int64, err error) {
-	for {
-		var n int64
-		if err := s.db.WriteVolatile(ctx, pg.Into(&n), sql, args...); err != nil || n == 0 {
-			return total, err
+func (s *Store) sweepAll(ctx context.Context, sql string, args ...any) (int64, error) {
+	var total atomic.Int64
+	repeat := func(times int) (isDone bool, err error) {
+		for range times {
+			var n int64
+			if err := s.db.WriteVolatile(ctx, pg.Into(&n), sql, args...); err != nil || n == 0 {
+				return true, err
+			}
+			total.Add(n)
 		}
-		total += n
+		return false, nil
 	}
+	if isDone, err := repeat(sweepCallsAlone); isDone {
+		return total.Load(), err
+	}
+	errs := make([]error, min(max(s.db.Stats().Max/4, 1), maxSweepConnections))
+	var workers sync.WaitGroup
+	for i := range errs {
+		workers.Go(func() { _, errs[i] = repeat(math.MaxInt) })
+	}
+	workers.Wait()
+	return total.Load(), cmp.Or(errs...)
 }

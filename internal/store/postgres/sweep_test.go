@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -86,6 +87,20 @@ func TestSweepEmptiesLongKeysInSteps(t *testing.T) {
 	}
 }
 
+func TestSweepRemovesLargeBacklog(t *testing.T) {
+	t.Parallel()
+	db := newSchema(t)
+	db.MaxConnections = 12
+	s := openClocked(t, postgres.Config{DB: db})
+	var entries []store.Entry
+	for i := range 7000 {
+		entries = append(entries, s.chain(fmt.Sprint("k", i), time.Second)...)
+	}
+	s.mustAppend(entries)
+	s.sweepAfter(time.Minute)
+	s.wantRows("messages", 0)
+}
+
 func TestSweepDropsAllThatIsNoLongerNeeded(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
@@ -129,7 +144,7 @@ func TestBackgroundSweepSkipsLockedKeys(t *testing.T) {
 	conn := db.Connect()
 	_, err := conn.Exec(t.Context(), "BEGIN; SELECT FROM gopush.keys WHERE key = 'locked' FOR UPDATE")
 	s.check(err)
-	s.passed.Add(int64(2 * time.Second))
+	s.passed.Add(int64(time.Minute))
 	db.WaitFor("SELECT count(*) = 1 FROM gopush.messages")
 	_, err = conn.Exec(t.Context(), "COMMIT")
 	s.check(err)

@@ -9,7 +9,7 @@ CREATE FUNCTION gopush.append_v1(
     p_starts integer[],     -- the index of the key's first entry
     p_counts integer[],     -- how many of the key's entries form a valid chain
     p_prevs bigint[],       -- the Prev of the first entry; -1 is store.AnyPrev
-    p_earliest bigint[],    -- when the first of the entries expires
+    p_earliest bigint[],    -- when to sweep the key because of these entries
     p_owners bytea[],
     p_epochs bigint[],      -- 0 if the entries have no owner
     p_generations bigint[],
