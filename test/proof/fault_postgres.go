@@ -16,38 +16,39 @@ const lossyFailoverName = "failover to a lagging PostgreSQL standby"
 // acknowledged messages.
 func (p *Postgres) Failovers() []FaultKind {
 	if p.replication == Asynchronous {
-		return []FaultKind{newPostgresKind(lossyFailoverName, 2, p.stopReplication, p.failOver)}
+		return []FaultKind{p.newKind(lossyFailoverName, 2, p.stopReplication, p.failOver)}
 	}
 	return []FaultKind{
-		newPostgresKind("failover after kill -9 of the PostgreSQL primary", 2, p.killPrimary, p.failOver),
-		newPostgresKind("failover after SIGSTOP of the PostgreSQL primary", 1, p.pausePrimary, p.failOver),
+		p.newKind("failover after kill -9 of the PostgreSQL primary", 2, p.killPrimary, p.failOver),
+		p.newKind("failover after SIGSTOP of the PostgreSQL primary", 1, p.pausePrimary, p.failOver),
 		// The primary then has commits that wait for the standby, and that the failover loses.
-		newPostgresKind("failover after kill -9 of the PostgreSQL standby", 1, p.killStandby, p.failOver),
+		p.newKind("failover after kill -9 of the PostgreSQL standby", 1, p.killStandby, p.failOver),
 		// The restart makes those commits visible before they are lost.
-		newPostgresKind("failover after a restart of the PostgreSQL primary without its standby", 1, p.restartAlone, p.failOver),
+		p.newKind("failover after a restart of the PostgreSQL primary without its standby", 1, p.restartAlone, p.failOver),
 	}
 }
 
 // Outages returns the faults of the database after which the servers keep their roles.
 func (p *Postgres) Outages() []FaultKind {
 	return []FaultKind{
-		newPostgresKind("kill -9 of the PostgreSQL primary", 1, p.killPrimary, p.startBoth),
-		newPostgresKind("shutdown of the PostgreSQL primary", 1, p.stopPrimary, p.startBoth),
-		newPostgresKind("SIGSTOP of the PostgreSQL primary", 1, p.pausePrimary, p.resumeBoth),
-		newPostgresKind("kill -9 of the PostgreSQL standby", 1, p.killStandby, p.startBoth),
-		newPostgresKind("SIGSTOP of the PostgreSQL standby", 1, p.pauseStandby, p.resumeBoth),
+		p.newKind("kill -9 of the PostgreSQL primary", 1, p.killPrimary, p.startBoth),
+		p.newKind("shutdown of the PostgreSQL primary", 1, p.stopPrimary, p.startBoth),
+		p.newKind("SIGSTOP of the PostgreSQL primary", 1, p.pausePrimary, p.resumeBoth),
+		p.newKind("kill -9 of the PostgreSQL standby", 1, p.killStandby, p.startBoth),
+		p.newKind("SIGSTOP of the PostgreSQL standby", 1, p.pauseStandby, p.resumeBoth),
 	}
 }
 
-func newPostgresKind(name string, weight int, inject, heal func(context.Context) error) FaultKind {
+func (p *Postgres) newKind(name string, weight int, inject, heal func(context.Context) error) FaultKind {
 	return FaultKind{
 		Name: name, Weight: weight, MinDuration: 300 * time.Millisecond, MaxDuration: 4 * time.Second,
-		New: func(*Topology, *rand.Rand) Fault { return &postgresFault{name, inject, heal} },
+		New: func(*Topology, *rand.Rand) Fault { return &postgresFault{p, name, inject, heal} },
 	}
 }
 
 // postgresFault is a fault of the database. It begins and ends with a working primary and standby.
 type postgresFault struct {
+	p            *Postgres
 	name         string
 	inject, heal func(context.Context) error
 }
@@ -56,7 +57,12 @@ func (f *postgresFault) Name() string { return f.name }
 
 func (f *postgresFault) Inject(ctx context.Context) error { return f.inject(ctx) }
 
-func (f *postgresFault) Heal(ctx context.Context) error { return f.heal(ctx) }
+func (f *postgresFault) Heal(ctx context.Context) error {
+	if err := f.heal(ctx); err != nil {
+		return err
+	}
+	return f.p.awaitCommits(ctx)
+}
 
 func (p *Postgres) killPrimary(context.Context) error {
 	p.primary.Kill()

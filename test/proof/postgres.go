@@ -3,7 +3,11 @@ package proof
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"gopush/internal/localpg"
 	"gopush/internal/testkit/server"
@@ -112,6 +116,31 @@ func (p *Postgres) failOver(ctx context.Context) error {
 	}
 	p.primary, p.standby = p.standby, p.primary
 	return p.rebuildStandby(ctx)
+}
+
+// awaitCommits waits until two nodes have committed on the present primary. A fault may end one of
+// them, and the other can still confirm that the next failover has lost nothing. Without such a
+// node, clients would rightly get gap notices. See docs/postgres-failover.md.
+func (p *Postgres) awaitCommits(ctx context.Context) error {
+	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	committed := map[*Node]bool{}
+	for i := 0; len(committed) < 2; i++ {
+		// Unlike a push, a new token is written by the node that gets the request.
+		n := p.Nodes[i%len(p.Nodes)]
+		resp, err := client.Post("http://"+n.Admin+"/v1/keys/commits/tokens", "application/json", strings.NewReader(`{"user":"commits"}`))
+		if err == nil {
+			resp.Body.Close()
+			if resp.StatusCode == http.StatusOK {
+				committed[n] = true
+				continue
+			}
+			err = errors.New(resp.Status)
+		}
+		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
+			return fmt.Errorf("fewer than two nodes can write to PostgreSQL; %s: %w", n.Name, err)
+		}
+	}
+	return nil
 }
 
 func (p *Postgres) removeServers() (err error) {

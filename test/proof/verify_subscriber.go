@@ -68,9 +68,9 @@ func (c *keyChecker) checkComplete(sub *subscriber) {
 }
 
 // checkConsumerGroup checks that a consumer group did not redeliver an acknowledged message, and
-// did not deliver a message twice on one connection.
+// did not deliver a message twice on one connection. A restore may undo both records.
 func (c *keyChecker) checkConsumerGroup(sub *subscriber) {
-	done, onConn := map[int64]event{}, map[int64]bool{}
+	done, onConn := map[int64]event{}, map[int64]event{}
 	for _, e := range sub.events {
 		switch e.kind {
 		case eventOpened:
@@ -82,10 +82,10 @@ func (c *keyChecker) checkConsumerGroup(sub *subscriber) {
 			if a, ok := done[e.id]; ok && !c.r.ledger.restoredBetween(a.at, e.at) {
 				c.addFinding(Redelivered, "%v: ID %d arrived on connection %d after it was acknowledged on connection %d: %s; %s", sub, e.id, e.connNumber, a.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
 			}
-			if onConn[e.id] {
+			if first, ok := onConn[e.id]; ok && !c.r.ledger.restoredBetween(first.at, e.at) {
 				c.addFinding(Duplicated, "%v: ID %d arrived twice on connection %d: %s; %s", sub, e.id, e.connNumber, c.describePush(int(e.number)), c.describeContext(sub, e))
 			}
-			onConn[e.id] = true
+			onConn[e.id] = e
 		}
 	}
 }
@@ -192,10 +192,12 @@ func (c *keyChecker) checkGapNotices(sub *subscriber) {
 // checkNoticeJustified checks that the gap notice e is plausible. The gap must end above the ID of
 // the subscriber's last message, and messages of the key must have been removed or rolled back.
 func (c *keyChecker) checkNoticeJustified(sub *subscriber, e event, last int64) {
-	if e.id > 0 && e.id <= last {
+	// After a restore, a notice can be a precaution, which names the last ID of the key.
+	wasRestored := c.restoredSince(last, e.at)
+	if e.id > 0 && e.id <= last && !wasRestored {
 		c.addFinding(Corrupted, "%v: got a notice on connection %d at %.3f s of a gap up to %d, but has already received %d", sub, e.connNumber, e.at.Seconds(), e.id, last)
 	}
-	if !c.key.removesMessages && !c.restoredSince(last, e.at) {
+	if !c.key.removesMessages && !wasRestored {
 		c.addFinding(FalseGap, "%v: got a notice on connection %d at %.3f s of a gap up to %d, but nothing was removed; %s", sub, e.connNumber, e.at.Seconds(), e.id, c.describeContext(sub, e))
 	}
 }
