@@ -128,14 +128,15 @@ func (c *keyChecker) observeDeliveries(sub *subscriber) {
 // the store lost it. It assumes so if all of these hold:
 //
 //   - Only clients that read directly from the store have seen the message.
-//   - An attempt to push the message had an unknown outcome.
+//   - An attempt to push the message had an unknown outcome. The attempts for a message from the
+//     outbox are made by a node, so their outcomes are not recorded.
 //   - The push was not acknowledged with this message ID.
 func (c *keyChecker) hasVanished(e event) bool {
 	if c.r.cfg.Topology.VanishReason == "" || c.observed[e.id] != nil || e.number < 0 {
 		return false
 	}
 	p := c.key.pushes[e.number]
-	return p.unknownOutcomes > 0 && p.id != e.id
+	return (p.unknownOutcomes > 0 || p.protocol.name == outboxName) && p.id != e.id
 }
 
 // observe records an observation of the message with the given ID, and checks that it agrees with
