@@ -134,10 +134,10 @@ func (r *postgresRun) measureExpiry(ctx context.Context) error {
 			append(run.figures(), figure{"backlog", "rows not removed yet", "%.0f", added[part] - removed[part]})...)
 	}
 	const from = parts * 2 / 3
-	r.report.addResult(figure{
-		"expiry_ratio", "rows removed ÷ messages pushed, in the last third", "%.2f",
-		(removed[parts] - removed[from]) / (added[parts] - added[from]),
-	})
+	lastThird := added[parts] - added[from]
+	r.report.addResult(
+		figure{"expiry_per_second", "pushes per second in the last third of the expiring messages", "%.0f", lastThird / (r.Expiry / 3).Seconds()},
+		figure{"expiry_ratio", "rows removed ÷ messages pushed in that time", "%.2f", (removed[parts] - removed[from]) / lastThird})
 	return r.awaitRemoval(ctx)
 }
 
