@@ -19,7 +19,8 @@ CREATE TABLE gopush.items (
     vacuum_truncate = false
 );
 CREATE INDEX items_expires ON gopush.items (expires) WHERE expires < 253402300799999;
-CREATE INDEX items_creator ON gopush.items (set_name, creator);
+-- The condition is always true. It keeps the planner from using this index to look for a name.
+CREATE INDEX items_creator ON gopush.items (set_name, creator) WHERE length(set_name) > 0;
 
 -- The next three functions return the parts of a name. The planner inlines them.
 CREATE FUNCTION gopush.name_head_v1(p_name bytea) RETURNS bytea

@@ -51,8 +51,8 @@ CREATE FUNCTION gopush.find_front_v1(
     p_set bytea, p_front bytea, p_snapshot pg_snapshot, p_server text,
     OUT front bytea, OUT snapshot pg_snapshot, OUT server text
 )
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     snapshot := pg_current_snapshot();
     server := extract(epoch FROM pg_postmaster_start_time()) || ' '
@@ -64,19 +64,20 @@ BEGIN
     SELECT head INTO front FROM gopush.items WHERE set_name = p_set AND head >= p_front
     ORDER BY head LIMIT 1;
     IF p_snapshot IS NOT NULL THEN
-        -- The inner ORDER BY clauses make the planner use the index items_creator.
+        -- The ranges and the inner ORDER BY make the planner use the index items_creator.
         front := least(front, (
-            SELECT head FROM (
-                (SELECT head FROM gopush.items
-                 WHERE set_name = p_set AND creator >= pg_snapshot_xmax(p_snapshot)
-                     AND creator < pg_snapshot_xmax(snapshot)
-                 ORDER BY creator)
+            SELECT i.head
+            FROM (
+                SELECT pg_snapshot_xmax(p_snapshot), pg_snapshot_xmax(snapshot)
                 UNION ALL
-                (SELECT head FROM gopush.items
-                 WHERE set_name = p_set AND creator = ANY (ARRAY(SELECT pg_snapshot_xip(p_snapshot)))
-                 ORDER BY creator)
-            ) created
-            ORDER BY head LIMIT 1
+                SELECT running, running FROM pg_snapshot_xip(p_snapshot) running
+            ) unseen (low, high), LATERAL (
+                SELECT head FROM gopush.items
+                WHERE set_name = p_set AND length(set_name) > 0
+                    AND creator BETWEEN unseen.low AND unseen.high
+                ORDER BY creator OFFSET 0
+            ) i
+            ORDER BY i.head LIMIT 1
         ));
     END IF;
 END $$;
