@@ -55,16 +55,10 @@ func (l *keyList) rows() (all []string) {
 // once, for any page size.
 func TestKeysByName(t *testing.T) {
 	t.Parallel()
-	for name, flags := range map[string]func(*testing.T) []string{
-		"embedded": func(*testing.T) []string { return nil },
-		"memory":   func(*testing.T) []string { return []string{"--store", "memory"} },
-		"redis": func(t *testing.T) []string {
-			return []string{"--store", "redis", "--redis.address", testkit.StartStore(t).Addr}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, store := range []string{"pebble", "memory", "redis", "postgres"} {
+		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			n := testkit.StartNode(t, flags(t)...)
+			n := testkit.StartNode(t, testkit.StoreFlags(t, store)...)
 			var want []string
 			for i := range 25 {
 				key := fmt.Sprintf("user-%02d", i)

@@ -105,8 +105,12 @@ func TestDeviceAcknowledgesLongBacklogAndSurvivesKilledNode(t *testing.T) {
 }
 
 func TestDevicesMoveBetweenNodes(t *testing.T) {
-	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: deviceFlags()})
+	testkit.ForEachSharedStore(t, testDevicesMoveBetweenNodes)
+}
+
+func testDevicesMoveBetweenNodes(t *testing.T, cfg testkit.ClusterConfig) {
+	cfg.Flags = deviceFlags()
+	c := testkit.NewCluster(t, cfg)
 	a, b, doomed := c.Members[0].Node, c.Members[1].Node, c.Members[2].Node
 	js, golang := sdkTransport{testkit.CentrifugeSDKNamed("js-protobuf"), "websocket"}, sdkTransport{testkit.CentrifugeSDKNamed("go-json"), "websocket"}
 	key := ""

@@ -190,16 +190,20 @@ func expectSigned(t *testing.T, secret string, want bool, requests ...webhookReq
 }
 
 // startEventsCluster returns the member that owns the key of the events, and the two others.
-func startEventsCluster(t *testing.T, r *webhookReceiver) (leader *testkit.Member, others []*testkit.Member) {
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: r.flags("3s")})
+func startEventsCluster(t *testing.T, r *webhookReceiver, cfg testkit.ClusterConfig) (leader *testkit.Member, others []*testkit.Member) {
+	cfg.Flags = r.flags("3s")
+	c := testkit.NewCluster(t, cfg)
 	i := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Name == testkit.RingOf(c.Members).Owner(eventsKey) })
 	return c.Members[i], slices.Delete(slices.Clone(c.Members), i, i+1)
 }
 
 func TestEventsSurviveDeathOfTheSender(t *testing.T) {
-	t.Parallel()
+	testkit.ForEachSharedStore(t, testEventsSurviveDeathOfTheSender)
+}
+
+func testEventsSurviveDeathOfTheSender(t *testing.T, cfg testkit.ClusterConfig) {
 	r := startWebhookReceiver(t)
-	leader, others := startEventsCluster(t, r)
+	leader, others := startEventsCluster(t, r, cfg)
 	if got := testkit.DoHTTP(t, "POST", others[0].AdminURL("/v1/push/"+eventsKey), "{}"); !strings.Contains(got.Body, "only nodes") {
 		t.Errorf("a forwarded push: %d %s, want a refusal", got.Status, got.Body)
 	}
@@ -226,7 +230,7 @@ func TestEventsSurviveDeathOfTheSender(t *testing.T) {
 func TestEventsSurviveStoreOutageAndDrain(t *testing.T) {
 	t.Parallel()
 	r := startWebhookReceiver(t)
-	leader, others := startEventsCluster(t, r)
+	leader, others := startEventsCluster(t, r, testkit.ClusterConfig{})
 	leave := connectForEvents(t, others[0].Node, "leaves")
 	connectForEvents(t, leader.Node, "returns")
 	connectForEvents(t, leader.Node, "drained")

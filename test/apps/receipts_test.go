@@ -169,8 +169,12 @@ func xackForReceipts(n *testkit.Node, key, token, group string, ids ...string) {
 }
 
 func TestReceiptsAcrossThreeNodes(t *testing.T) {
-	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: receiptFlags()})
+	testkit.ForEachSharedStore(t, testReceiptsAcrossThreeNodes)
+}
+
+func testReceiptsAcrossThreeNodes(t *testing.T, cfg testkit.ClusterConfig) {
+	cfg.Flags = receiptFlags()
+	c := testkit.NewCluster(t, cfg)
 	a, b, last := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeysOf(a, 1, c.Members...)[0]
 	token, ids := a.RegisterToken(key, `{"user":"ann"}`), pushForReceipts(a.Node, key, 3)

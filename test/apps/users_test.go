@@ -175,8 +175,12 @@ func TestUserCommandAndBadRequests(t *testing.T) {
 }
 
 func TestUsersOfClusterWithKilledNode(t *testing.T) {
-	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: userNodeFlags()})
+	testkit.ForEachSharedStore(t, testUsersOfClusterWithKilledNode)
+}
+
+func testUsersOfClusterWithKilledNode(t *testing.T, cfg testkit.ClusterConfig) {
+	cfg.Flags = userNodeFlags()
+	c := testkit.NewCluster(t, cfg)
 	asked, killed := c.Members[0], c.Members[2]
 	users := make([]string, 10_000)
 	for i := range users {

@@ -71,9 +71,12 @@ func acknowledgeForWake(n *testkit.Node, key, user, device, id string) {
 }
 
 func TestWakeAfterOnEveryWayToPush(t *testing.T) {
-	t.Parallel()
+	testkit.ForEachStore(t, []string{"pebble", "postgres"}, testWakeAfterOnEveryWayToPush)
+}
+
+func testWakeAfterOnEveryWayToPush(t *testing.T, store []string) {
 	r := startWebhookReceiver(t)
-	n := testkit.StartNode(t, append(r.flags("5s"), "--namespace", wakeNamespace)...)
+	n := testkit.StartNode(t, slices.Concat(r.flags("5s"), store, []string{"--namespace", wakeNamespace})...)
 	n.Push("chat:off", "1", "?wake_after=0")
 	n.Push("chat:unstored", "1", "?expire=0")
 	n.Push("plain", "1", "")
@@ -146,7 +149,7 @@ func TestWakeSurvivesKillAndBackendOutage(t *testing.T) {
 func TestWakeSurvivesDeathOfTheLeaderAndStoreOutage(t *testing.T) {
 	t.Parallel()
 	r := startWebhookReceiver(t)
-	leader, others := startEventsCluster(t, r)
+	leader, others := startEventsCluster(t, r, testkit.ClusterConfig{})
 	keys := leader.Cluster.KeysOfAll(leader.Cluster.Members...)
 	want := map[string]string{}
 	for _, key := range keys {

@@ -208,10 +208,14 @@ func TestWebPushIsPartOfBackupAndChecksServicesAgain(t *testing.T) {
 }
 
 func TestWebPushOfClusterWithKilledSender(t *testing.T) {
-	t.Parallel()
+	testkit.ForEachSharedStore(t, testWebPushOfClusterWithKilledSender)
+}
+
+func testWebPushOfClusterWithKilledSender(t *testing.T, cfg testkit.ClusterConfig) {
 	s := testkit.StartPushService(t, nil)
 	s.RespondWith(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: webPushFlags(s)})
+	cfg.Flags = webPushFlags(s)
+	c := testkit.NewCluster(t, cfg)
 	at := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Name == testkit.RingOf(c.Members).Owner(eventsKey) })
 	sender, others := c.Members[at], slices.Delete(slices.Clone(c.Members), at, at+1)
 	key := getWebPushKey(sender.Node)

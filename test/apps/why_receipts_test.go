@@ -29,9 +29,13 @@ func whyExplanation(n *testkit.Node, key, id string) admin.Explanation {
 
 // Any node follows a message from sent to acknowledged and read.
 func TestWhyTellsSentFromAcknowledgedAndRead(t *testing.T) {
-	t.Parallel()
+	testkit.ForEachSharedStore(t, testWhyTellsSentFromAcknowledgedAndRead)
+}
+
+func testWhyTellsSentFromAcknowledgedAndRead(t *testing.T, cfg testkit.ClusterConfig) {
 	const key = "chat:inbox"
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: whyFlags()})
+	cfg.Flags = whyFlags()
+	c := testkit.NewCluster(t, cfg)
 	n1, n2, n3 := c.Members[0].Node, c.Members[1].Node, c.Members[2].Node
 	first := n1.PushID(key, "1", "")
 	whyAcknowledge(n1, key, first, "bob", "laptop")

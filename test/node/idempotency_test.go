@@ -255,8 +255,11 @@ func TestRetriedPushesAreStoredOnceAcrossKills(t *testing.T) {
 // The owner of a key is killed, and pushers that got no response retry on other nodes. Each message
 // must be stored once.
 func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
-	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{})
+	testkit.ForEachSharedStore(t, testRetriedPushesAreStoredOnceAcrossOwnerFailure)
+}
+
+func testRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T, cfg testkit.ClusterConfig) {
+	c := testkit.NewCluster(t, cfg)
 	owner, one, other := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeyOf(owner)
 	r := startRetryingPushers(t, key, owner.Addrs[1], one.Addrs[1], other.Addrs[1])

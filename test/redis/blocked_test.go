@@ -65,15 +65,12 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 // number of streams, even if the node has never seen them.
 func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
-	for _, store := range []string{"pebble", "redis"} {
+	for _, store := range []string{"pebble", "redis", "postgres"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
 			// A busy machine may need a long time for 3,000 streams.
 			flags := []string{"--max-arguments", "16384", "--store-timeout", testkit.WaitTimeout.String()}
-			if store == "redis" {
-				flags = append(flags, "--store", "redis", "--redis.address", testkit.StartStore(t).Addr)
-			}
-			n := testkit.StartNode(t, flags...)
+			n := testkit.StartNode(t, append(flags, testkit.StoreFlags(t, store)...)...)
 			reader, pusher := testkit.NewBlockingClient(t, n), testkit.NewBlockingClient(t, n)
 			for round := range 5 {
 				for _, count := range []int{3, 3000} {

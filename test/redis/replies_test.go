@@ -14,15 +14,15 @@ import (
 // that redistest lists. Use -rapid.checks N to run more sequences.
 func TestRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
-	for _, store := range []string{"memory", "pebble", "redis"} {
+	for _, store := range []string{"memory", "pebble", "redis", "postgres"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
-			flags := []string{"--store", store}
-			if store == "redis" {
-				flags = append(flags, "--redis.address", testkit.StartStore(t).Addr)
-			}
+			flags := testkit.StoreFlags(t, store)
 			redis, tested, runs := redistest.Start(t), testkit.StartNode(t, flags...).Admin[0], 0
 			for _, part := range redistest.Parts {
+				if store == "postgres" && part.Name != "groups" {
+					continue // The other parts are slow there, and storetest covers their calls.
+				}
 				t.Run(part.Name, func(t *testing.T) {
 					scripts := redistest.Draw(part.Commands)
 					rapid.Check(t, func(t *rapid.T) {

@@ -25,12 +25,27 @@ func StoreFlags(t *testing.T, kind string) []string {
 	return []string{"--store", kind}
 }
 
-// ForEachStore runs test in parallel for each of the given kinds of store.
-func ForEachStore(t *testing.T, kinds []string, test func(t *testing.T, kind string)) {
+// ForEachSharedStore runs test once for each store that a cluster can use. The test starts its
+// cluster with the given configuration, to which it may add.
+func ForEachSharedStore(t *testing.T, test func(t *testing.T, cfg ClusterConfig)) {
+	t.Parallel()
+	t.Run("redis", func(t *testing.T) {
+		t.Parallel()
+		test(t, ClusterConfig{})
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		test(t, ClusterConfig{Postgres: server.SharedPostgres(t)})
+	})
+}
+
+// ForEachStore runs test once for each of the given kinds of store, with the result of StoreFlags.
+func ForEachStore(t *testing.T, kinds []string, test func(t *testing.T, store []string)) {
+	t.Parallel()
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			test(t, kind)
+			test(t, StoreFlags(t, kind))
 		})
 	}
 }
