@@ -9,7 +9,7 @@ services:
       context: ../..
       dockerfile: packaging/Containerfile
     deploy:
-      replicas: 3
+      replicas: 3 # up to 10; see haproxy.cfg
     environment:
       GOPUSH_STORE: postgres
       GOPUSH_POSTGRES_URL: postgres://gopush@postgres:5432/gopush
@@ -36,7 +36,7 @@ services:
   proxy:
     image: docker.io/library/haproxy:3.2
     volumes:
-      - ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
+      - ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro,z
     # The ports accept connections from this machine only. Add TLS before you open port 6969 to
     # the internet. Never open port 6970 to it.
     ports:

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,13 +52,27 @@ func selects(o object, target metadata) bool {
 	return len(selector) > 0
 }
 
+// The values below "tls" add a certificate to the listener for clients.
+func TestChartSetsUpTLS(t *testing.T) {
+	t.Parallel()
+	const want = ":6969?tls_cert=/run/secrets/gopush/cert.pem&tls_key=/run/secrets/gopush/key.pem"
+	env := render(t, "--set", "tls.certEntry=cert.pem,tls.keyEntry=key.pem").pod().Containers[0].Env
+	if !slices.Contains(env, variable{"GOPUSH_PUBLIC", want}) {
+		t.Errorf("the environment is %v, want GOPUSH_PUBLIC=%s", env, want)
+	}
+}
+
 // A mistake in the values fails the installation, with an error that names the value.
 func TestChartRefusesBadValues(t *testing.T) {
 	t.Parallel()
 	for setting, want := range map[string]string{
-		"image.repository=":       "Set image.repository",
-		"replicaCount=5":          "replicaCount",
-		"drain.timeoutSeconds=2m": "timeoutSeconds",
+		"image.repository=":                            "Set image.repository",
+		"replicaCount=5":                               "replicaCount",
+		"drain.timeoutSeconds=2m":                      "timeoutSeconds",
+		"tls.certEntry=cert.pem":                       "Set tls.keyEntry",
+		`config=public = [":443"]`:                     "Remove public from config",
+		`config=cluster.registry = "etcd://etcd:2379"`: "Remove cluster.registry from config",
+		"config=store: postgres":                       "not valid TOML",
 	} {
 		if output, err := helm(t, "template", "--set", setting).CombinedOutput(); err == nil || !strings.Contains(string(output), want) {
 			t.Errorf("helm template --set %s: %v\n%s\nwant an error with %q", setting, err, output, want)

@@ -57,7 +57,7 @@ type podSpec struct {
 }
 
 type podContainer struct {
-	Env   []struct{ Name, Value string }
+	Env   []variable
 	Ports []struct {
 		Name   string
 		Number int `yaml:"containerPort"`
@@ -69,6 +69,8 @@ type podContainer struct {
 	Liveness  probe `yaml:"livenessProbe"`
 	Readiness probe `yaml:"readinessProbe"`
 }
+
+type variable struct{ Name, Value string }
 
 type probe struct {
 	Get struct{ Path, Port string } `yaml:"httpGet"`

@@ -15,7 +15,8 @@ secretName: gopush
 
 # The configuration file of the nodes; see docs/reference/settings.md. It is stored in a ConfigMap,
 # so refer to secrets only through the settings that end in _file. A change restarts the nodes one
-# at a time. The chart itself sets the listeners, cluster.registry and the times below "drain".
+# at a time. Do not set the listeners, cluster.registry or the times of the drain here: the chart
+# sets them, and refuses a file that has them.
 config: |
   store = "postgres"
   auth = "token"
@@ -24,6 +25,12 @@ config: |
 
   [postgres]
   url_file = "/run/secrets/gopush/postgres-url"
+
+# For TLS on the listener for clients, name the entries of the Secret that hold the certificate and
+# its private key. Without them, terminate TLS in an Ingress or a Gateway.
+tls:
+  certEntry: ""
+  keyEntry: ""
 
 # More environment variables for the nodes, in the form of a container's "env".
 env: []

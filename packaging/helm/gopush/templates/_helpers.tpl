@@ -20,3 +20,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- add .delaySeconds .timeoutSeconds (div (mul .shutdownSeconds 3) 2) 5 -}}
 {{- end -}}
 {{- end }}
+
+{{/* The address of the listener for clients. */}}
+{{- define "gopush.public" -}}
+:6969
+{{- with .Values.tls -}}
+{{- if or .certEntry .keyEntry -}}
+?tls_cert=/run/secrets/gopush/{{ required "Set tls.certEntry, too." .certEntry -}}
+&tls_key=/run/secrets/gopush/{{ required "Set tls.keyEntry, too." .keyEntry -}}
+{{- end -}}
+{{- end -}}
+{{- end }}

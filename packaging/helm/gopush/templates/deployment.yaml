@@ -41,7 +41,7 @@ spec:
           env:
             - {name: GOPUSH_CONFIG, value: /etc/gopush/gopush.toml}
             - {name: GOPUSH_CLUSTER_REGISTRY, value: store}
-            - {name: GOPUSH_PUBLIC, value: ":6969"}
+            - {name: GOPUSH_PUBLIC, value: {{ include "gopush.public" . | quote }}}
             - {name: GOPUSH_ADMIN, value: ":6970"}
             - {name: GOPUSH_OPS, value: ":6971"}
             # The proxy of a service mesh connects from a loopback address.
