@@ -32,11 +32,7 @@ func TestLeasesWithoutStandby(t *testing.T) {
 // Expired leases are removed, and the row versions that an open transaction keeps are not read.
 func TestLeasesDuringLongTransaction(t *testing.T) {
 	t.Parallel()
-	db := server.SharedPostgres(t).NewDatabase()
-	s := openStore(t, postgres.Config{DB: pg.Config{URL: db.URL()}})
-	if _, err := db.Connect().Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1"); err != nil {
-		t.Fatal(err)
-	}
+	s, db := openDuringLongTransaction(t)
 	db.Exec("INSERT INTO gopush.leases SELECT now() - n * interval '1 s', 'dead', 1, repeat('x', 200) FROM generate_series(1, 20000) n")
 	if err := s.RenewLease(t.Context(), store.Lease{ID: "live"}, time.Hour); err != nil {
 		t.Fatal(err)
@@ -46,14 +42,9 @@ func TestLeasesDuringLongTransaction(t *testing.T) {
 		t.Errorf("the table has %d rows, want only the live lease", rows)
 	}
 
-	var fetched int
-	conn := db.Connect()
-	_, err := conn.Exec(t.Context(), "BEGIN; SELECT gopush.renew_lease_v1('live', '', 3600000); SELECT gopush.roster_v1()")
-	if err == nil {
-		err = conn.QueryRow(t.Context(), "SELECT pg_stat_get_xact_blocks_fetched('gopush.leases'::regclass)").Scan(&fetched)
-	}
-	if err != nil || fetched > 20 {
-		t.Errorf("a renewal and a read fetched %d pages, %v, want only a few", fetched, err)
+	const renewAndRead = "SELECT gopush.renew_lease_v1('live', '', 3600000); SELECT gopush.roster_v1()"
+	if pages := pagesFetched(t, db, "gopush.leases", renewAndRead); pages > 20 {
+		t.Errorf("a renewal and a read fetched %d pages, want only a few", pages)
 	}
 }
 

@@ -6,7 +6,7 @@ CREATE TABLE gopush.meta (
     one         boolean PRIMARY KEY DEFAULT true CHECK (one),
     identity    uuid   NOT NULL DEFAULT gen_random_uuid(),
     created     bigint NOT NULL DEFAULT 0, -- when the first node opened the store, as a message ID
-    dropped     bigint NOT NULL DEFAULT 0, -- the highest last ID of all dropped records
+    dropped     bigint NOT NULL DEFAULT 0, -- no dropped record had a higher last ID
     lost        bigint NOT NULL DEFAULT 0, -- any key may have lost messages up to this ID
     lost_epoch  bigint NOT NULL DEFAULT 0, -- owners of earlier epochs may have lost their claims
     epoch       bigint NOT NULL DEFAULT 0, -- the number of the current epoch

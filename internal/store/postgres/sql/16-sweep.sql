@@ -26,7 +26,9 @@ BEGIN
     )
     SELECT max(last) INTO v_last FROM dropped;
     IF v_last > 0 THEN
-        UPDATE gopush.meta SET dropped = v_last WHERE one AND dropped < v_last;
+        -- Every call reads all versions of this row that an open transaction keeps. So the ID is
+        -- raised by an hour more than necessary, which is still older than any promised record.
+        UPDATE gopush.meta SET dropped = v_last + 36000000000 WHERE one AND dropped < v_last;
     END IF;
     RETURN cardinality(v_keys);
 END $$;
