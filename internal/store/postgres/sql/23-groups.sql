@@ -27,9 +27,10 @@ CREATE TABLE gopush.consumers (
     PRIMARY KEY (group_id, name_hash)
 ) WITH (fillfactor = 70, vacuum_truncate = false);
 
--- The table pending has the messages that were delivered but not acknowledged.
+-- The table pending has the messages that were delivered but not acknowledged. A trigger takes the
+-- place of a foreign key, whose check would read all versions of the group's row for each entry.
 CREATE TABLE gopush.pending (
-    group_id    bigint NOT NULL REFERENCES gopush.groups ON DELETE CASCADE,
+    group_id    bigint NOT NULL,
     mid         bigint NOT NULL,
     consumer_id bigint NOT NULL,
     delivered   bigint NOT NULL, -- the time of the last delivery
@@ -40,6 +41,15 @@ CREATE TABLE gopush.pending (
     autovacuum_vacuum_cost_limit = 1000,
     vacuum_truncate = false
 );
+
+CREATE FUNCTION gopush.drop_pending_v1() RETURNS trigger
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    DELETE FROM gopush.pending WHERE group_id = OLD.id;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER drop_pending AFTER DELETE ON gopush.groups
+FOR EACH ROW EXECUTE FUNCTION gopush.drop_pending_v1();
 
 -- missing_group_v1 returns the outcome of a request for a group that does not exist.
 CREATE FUNCTION gopush.missing_group_v1(p_key bytea) RETURNS text
