@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"gopush/internal/sleep"
 	"gopush/internal/wire/resp"
 )
 
@@ -201,10 +202,8 @@ func (g *growRun) cpuPercent(ctx context.Context, during time.Duration) (percent
 		return 0, err
 	}
 	start := time.Now()
-	select {
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
-	case <-time.After(during):
+	if err := sleep.For(ctx, during); err != nil {
+		return 0, err
 	}
 	after, err := g.node.cpu()
 	return 100 * float64(after-before) / float64(time.Since(start)), err
@@ -320,10 +319,8 @@ func (g *growRun) measureExpiry(ctx context.Context, step *GrowStep) error {
 			return err
 		}
 	}
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(3 * time.Second):
+	if err := sleep.For(ctx, 3*time.Second); err != nil {
+		return err
 	}
 	p, err := g.connect(ctx, streamWriter{})
 	if err != nil {

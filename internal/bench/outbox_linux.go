@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/sleep"
 )
 
 // The statements that Outbox compares.
@@ -86,7 +88,7 @@ func (r *outboxRun) measureLatency(ctx context.Context) error {
 	defer w.close()
 	one := []push{{t.coordinator.plan.keyOf(0), newPayload(r.Size)}}
 	for sent := 1; sent <= r.Messages; sent++ {
-		if err := sleep(ctx, r.Pause/2+rand.N(r.Pause)); err != nil {
+		if err := sleep.For(ctx, r.Pause/2+rand.N(r.Pause)); err != nil {
 			return err
 		}
 		t.sent[0]++

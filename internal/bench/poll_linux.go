@@ -3,17 +3,9 @@ package bench
 import (
 	"context"
 	"time"
-)
 
-// sleep returns after d, or with an error when ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
+	"gopush/internal/sleep"
+)
 
 // sampleDuring calls sample at the given interval until work has returned.
 func sampleDuring(interval time.Duration, sample, work func() error) error {
@@ -47,7 +39,7 @@ func awaitZero(ctx context.Context, interval, patience time.Duration, count func
 		if err != nil || left <= 0 || time.Since(fell) > patience {
 			return left, err
 		}
-		if err := sleep(ctx, interval); err != nil {
+		if err := sleep.For(ctx, interval); err != nil {
 			return left, err
 		}
 	}

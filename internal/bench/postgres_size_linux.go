@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // sizeCost holds the costs that should not depend on the size of the store.
@@ -25,7 +27,7 @@ func (r *postgresRun) measureSize(ctx context.Context, name string, keys int) (c
 	if err != nil {
 		return cost, err
 	}
-	idle, err := r.trial.measureUsage(func() error { return sleep(ctx, r.Idle) })
+	idle, err := r.trial.measureUsage(func() error { return sleep.For(ctx, r.Idle) })
 	if err != nil {
 		return cost, err
 	}
@@ -156,7 +158,7 @@ func (r *postgresRun) awaitRemoval(ctx context.Context) error {
 				figure{"expired_left", "expired rows left after that time", "%.0f", float64(max(0, rows-lasting))})
 			return nil
 		}
-		if err := sleep(ctx, r.ExpiryWait/30); err != nil {
+		if err := sleep.For(ctx, r.ExpiryWait/30); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // retryingPublisher is a publisher that retries each push until it is acknowledged. It pushes to
@@ -71,10 +73,7 @@ func (p *retryingPublisher) pushWithRetries(ctx context.Context, k *pushedKey) e
 			p.lastAckedAt.Store(start.UnixNano())
 			return nil
 		}
-		select {
-		case <-time.After(failoverPollInterval):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, failoverPollInterval)
 	}
 }
 

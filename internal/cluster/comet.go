@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/sleep"
 )
 
 // A comet process is the server of gopush-cluster that holds client connections, and a web process
@@ -70,7 +71,7 @@ func (c *Cluster) evictCometSubscribers(ctx context.Context) {
 			}
 			if closed += n; closed-before >= evictBatchSize {
 				before = closed
-				sleep(ctx, evictPause)
+				sleep.For(ctx, evictPause)
 			}
 		}
 		if closed > 0 {
@@ -88,14 +89,4 @@ func (g Gateway) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *c
 		g.cometKeysChanged.wake()
 	}
 	return ch, ref, startID, err
-}
-
-// sleep returns after d, or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

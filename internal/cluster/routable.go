@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // A node is registered shortly before it owns keys, so that gopush nodes that started at the same
@@ -22,7 +24,7 @@ func (c *Cluster) awaitRoutable(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.StoreTimeout)
 	defer cancel()
 	for ctx.Err() == nil && !c.canRoute() {
-		sleep(ctx, routablePollInterval)
+		sleep.For(ctx, routablePollInterval)
 	}
 }
 

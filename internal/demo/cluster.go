@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // clusterNodes is how many nodes RunCluster starts.
@@ -93,7 +95,7 @@ func (c *clusterRun) execute(ctx context.Context) (ClusterReport, error) {
 		return ClusterReport{}, err
 	}
 	took := time.Since(start)
-	if err := sleep(ctx, duplicateWait); err != nil {
+	if err := sleep.For(ctx, duplicateWait); err != nil {
 		return ClusterReport{}, err
 	}
 	c.clients.stop()

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // minStoreAge is how long the store must have been running before the first client connects. A new
@@ -51,7 +53,7 @@ func startCluster(ctx context.Context, cfg ClusterConfig, dir string) (*clusterP
 	if err := p.startNodes(ctx); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
-	if err := sleep(ctx, minStoreAge); err != nil {
+	if err := sleep.For(ctx, minStoreAge); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	return p, nil

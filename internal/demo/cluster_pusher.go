@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/sleep"
 )
 
 // retryPause is how long a pusher waits after a refusal.
@@ -147,7 +148,7 @@ func (p *clusterPusher) pushWithRetry(ctx context.Context, r *roomPusher, line i
 			return
 		}
 		p.refused.Add(1)
-		if sleep(ctx, retryPause) != nil {
+		if sleep.For(ctx, retryPause) != nil {
 			return
 		}
 	}

@@ -20,6 +20,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -112,7 +114,7 @@ func (r *singleNodeRun) execute(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	took := time.Since(start)
-	if err := sleep(ctx, duplicateWait); err != nil {
+	if err := sleep.For(ctx, duplicateWait); err != nil {
 		return Report{}, err
 	}
 	r.clients.stop()
@@ -199,17 +201,5 @@ func (r *singleNodeRun) report(took time.Duration) Report {
 		Counts: r.clients.counts(), Gaps: int(r.clients.gaps.Load()), Reconnects: int(r.clients.reconnects.Load()),
 		Live: r.clients.live.summary(), CaughtUp: r.clients.caughtUp.summary(),
 		Down: r.node.downtime, Took: took,
-	}
-}
-
-// sleep waits for d. If ctx ends first, it returns the cause.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -152,7 +154,7 @@ func (n *node) restart(ctx context.Context) (err error) {
 			return err
 		}
 		n.kill()
-		if err := sleep(ctx, restartPause); err != nil {
+		if err := sleep.For(ctx, restartPause); err != nil {
 			return err
 		}
 	}

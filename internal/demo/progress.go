@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // How often the status is shown.
@@ -47,7 +49,7 @@ func (p *progress) watch(ctx context.Context, status func() string) *sync.WaitGr
 	}
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for sleep(ctx, period) == nil {
+		for sleep.For(ctx, period) == nil {
 			p.show(status())
 		}
 		p.mu.Lock()

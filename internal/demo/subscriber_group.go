@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // waitForDelivery checks the deliveries every deliveryPollInterval. If none has occurred for
@@ -132,7 +134,7 @@ func (g *subscriberGroup) waitForDelivery(ctx context.Context) error {
 	all := int64(len(g.subscribers) * g.lines)
 	last, since := g.delivered.Load(), time.Now()
 	for last < all && time.Since(since) < g.currentIdleTimeout() {
-		if err := sleep(ctx, deliveryPollInterval); err != nil {
+		if err := sleep.For(ctx, deliveryPollInterval); err != nil {
 			return err
 		}
 		if now := g.delivered.Load(); now != last {

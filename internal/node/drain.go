@@ -13,6 +13,7 @@ import (
 	"gopush/internal/admin"
 	"gopush/internal/cluster"
 	"gopush/internal/gateway"
+	"gopush/internal/sleep"
 )
 
 // A drain disconnects all subscribers of a node, before a shutdown or at an operator's request. It
@@ -184,7 +185,7 @@ func (d *drain) setPhase(p drainPhase) {
 func (d *drain) run(ctx context.Context) {
 	cfg := d.settings.config()
 	d.log.Info("draining", "connections", d.gateway.Connections(), "rate", cfg.DrainRate, "delay", cfg.DrainDelay, "timeout", cfg.DrainTimeout)
-	if sleep(ctx, time.Duration(cfg.DrainDelay)) != nil {
+	if sleep.For(ctx, time.Duration(cfg.DrainDelay)) != nil {
 		return
 	}
 	d.setPhase(phaseLeaving)
@@ -252,17 +253,6 @@ func (d *drain) disconnectAll(ctx context.Context, plan gateway.DrainPlan) {
 		}
 	}
 	d.gateway.Drain(ctx, plan)
-}
-
-// sleep waits until d has passed or ctx ends, and returns ctx's error.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 // Status returns the phase and progress of the drain, for GET /v1/drain.

@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/config"
+	"gopush/internal/sleep"
 	"gopush/internal/store"
 )
 
@@ -61,7 +62,7 @@ func (o *storeOpener) run(ctx context.Context) error {
 			return nil
 		case o.driver.server != nil && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
 			o.recordFailure(o.driver.server.addHint(ctx, err))
-			if sleep(ctx, wait) == nil {
+			if sleep.For(ctx, wait) == nil {
 				continue
 			}
 		}

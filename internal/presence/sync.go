@@ -7,6 +7,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 )
 
 // A node reads the joins and leaves of another node by long polling, with one request at a time. A
@@ -103,7 +104,7 @@ func (p *Presence) follow(ctx context.Context, node string) {
 		switch {
 		case errors.Is(err, errInterrupted):
 		case err != nil:
-			sleep(ctx, syncRetryDelay)
+			sleep.For(ctx, syncRetryDelay)
 		default:
 			if u.missed && at != (position{}) {
 				p.stats.resyncs.Add(1)
@@ -113,7 +114,7 @@ func (p *Presence) follow(ctx context.Context, node string) {
 			p.notify(p.mirrors.apply(m, u))
 		}
 		if len(u.snapshots) < maxSnapshots {
-			sleep(ctx, syncInterval-time.Since(started))
+			sleep.For(ctx, syncInterval-time.Since(started))
 		}
 	}
 }
@@ -158,18 +159,5 @@ func decodeUpdate(keys [][]byte, header syncHeader, texts []string) (u update, e
 func (p *Presence) notify(notices noticesByKey) {
 	for key, list := range notices {
 		p.rooms.Notify(key, list)
-	}
-}
-
-// sleep waits until d has passed or ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
 	}
 }

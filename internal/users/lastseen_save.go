@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 // saveLastSeen regularly saves when users were last seen, until ctx ends, and then once more.
 func (s *Service) saveLastSeen(ctx context.Context) {
 	heartbeat, renewed := time.Time{}, time.Now()
-	for sleep(ctx, saveInterval) {
+	for sleep.For(ctx, saveInterval) == nil {
 		offline, _ := s.lastSeen.save(ctx) // The error has been logged and counted.
 		s.announceLeft(ctx, offline)
 		keep := s.cfg.LastSeenKeep()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 	"gopush/internal/store"
 )
 
@@ -149,7 +150,7 @@ func (rs *revocations) load(ctx context.Context) error {
 		if rs.failures.report(ctx, err); err == nil {
 			return nil
 		}
-		if !sleep(ctx, syncInterval) {
+		if sleep.For(ctx, syncInterval) != nil {
 			return ctx.Err()
 		}
 	}

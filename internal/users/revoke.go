@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/sleep"
 )
 
 // A revocation reaches a node in three ways. The node that has stored it notifies all nodes that it
@@ -52,7 +53,7 @@ func (s *Service) Revoke(ctx context.Context, user string) (Closed, error) {
 	for _, f := range s.onRevoke {
 		err = errors.Join(err, f(ctx, user))
 	}
-	if err == nil && !sleep(ctx, min(done.Sub(s.cfg.Now()), time.Second)) {
+	if err == nil && sleep.For(ctx, min(done.Sub(s.cfg.Now()), time.Second)) != nil {
 		err = ctx.Err()
 	}
 	return newClosed(counts, missing), err
@@ -82,7 +83,7 @@ func (s *Service) followRevocations(ctx context.Context) {
 	// It should be the one to close them, because Revoke returns the number of connections that it
 	// closed.
 	var found []revocation
-	for sleep(ctx, interval) {
+	for sleep.For(ctx, interval) == nil {
 		for _, r := range found {
 			// The only possible error is the end of ctx.
 			_, _ = s.closeLocal(ctx, r.User, gateway.CloseCode{}, func(c gateway.Session) bool {

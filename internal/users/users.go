@@ -119,13 +119,3 @@ func (s *Service) checkRequest(user string) error {
 	}
 	return s.cfg.Cluster.RequireNewNodes()
 }
-
-// sleep waits for the duration d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

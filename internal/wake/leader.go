@@ -11,6 +11,7 @@ import (
 	"gopush/internal/events"
 	"gopush/internal/message"
 	"gopush/internal/parallel"
+	"gopush/internal/sleep"
 	"gopush/internal/store"
 )
 
@@ -39,21 +40,21 @@ func (s *Service) watchDeadlines(ctx context.Context) {
 		if !s.cfg.IsLeader() {
 			s.Stats.noteIdle()
 			s.scanner.start = ""
-			sleep(ctx, pollInterval)
+			sleep.For(ctx, pollInterval)
 			continue
 		}
 		pause, err := s.handleDue(ctx)
 		if err == nil || ctx.Err() != nil {
 			failures = 0
 			s.Stats.failure.Store(nil)
-			sleep(ctx, pause)
+			sleep.For(ctx, pause)
 			continue
 		}
 		s.Stats.noteFailure(err)
 		if failures++; failures&(failures-1) == 0 {
 			s.cfg.Log.Warn("wake-ups are delayed", "err", err, "failures", failures)
 		}
-		sleep(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 }
 

@@ -65,11 +65,3 @@ func (q *scanner) scan(ctx context.Context, now time.Time, limit int) (due []sto
 	due, err = q.items.ListItems(ctx, deadlineSet, first[0].Name, timePrefix(now.Add(time.Millisecond)), limit)
 	return due, minPause, err
 }
-
-// sleep returns after the given time, or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/sleep"
 	"gopush/internal/store"
 )
 
@@ -57,7 +58,11 @@ func (s *Service) runQueue(ctx context.Context, q *queue) {
 	for from := ""; ctx.Err() == nil; {
 		if from = s.startJobs(ctx, q, from); from == "" {
 			q.oldestDue.Store(0)
-			sleep(ctx, pollInterval, q.added)
+			select {
+			case <-time.After(pollInterval):
+			case <-q.added:
+			case <-ctx.Done():
+			}
 		}
 	}
 	for range q.active {
@@ -98,7 +103,7 @@ func (s *Service) startJobs(ctx context.Context, q *queue, from string) (next st
 		}
 		q.active[it.Name] = true
 		go func() {
-			sleep(ctx, s.work(ctx, q, it), nil)
+			sleep.For(ctx, s.work(ctx, q, it))
 			q.ended <- it.Name
 		}()
 	}

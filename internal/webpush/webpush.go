@@ -21,6 +21,7 @@ import (
 
 	"gopush/internal/guard"
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 	"gopush/internal/store"
 	"gopush/internal/wake"
 )
@@ -123,7 +124,7 @@ func (s *Service) Run(ctx context.Context) {
 			s.cfg.Log.Warn("the VAPID key cannot be read from the store", "err", err)
 		}
 		cancel()
-		sleep(ctx, keySyncInterval, nil)
+		sleep.For(ctx, keySyncInterval)
 	}
 	queues.Wait()
 }
@@ -164,13 +165,4 @@ func (s *Service) RemoveFromKey(ctx context.Context, key, user string) (int, err
 // withStoreTimeout returns a context for a few calls of the store.
 func (s *Service) withStoreTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, 4*s.cfg.StoreTimeout)
-}
-
-// sleep returns after the given time, when ctx ends, or when the signal arrives.
-func sleep(ctx context.Context, d time.Duration, signal <-chan struct{}) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	case <-signal:
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registry"
+	"gopush/internal/sleep"
 )
 
 const (
@@ -148,7 +149,7 @@ func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
 			s.invalidateCaches()
 			all.Reset(s.r.nextReread())
 		case <-s.r.wake:
-			sleep(ctx, debounceDelay)
+			sleep.For(ctx, debounceDelay)
 		case <-again.C:
 		}
 		if wait := s.reconcile(reporter); wait > 0 {
@@ -242,14 +243,4 @@ func (s *session) applyEvents() {
 		d.watched = d.watched && !s.expired
 	}
 	s.reconnected, s.expired = false, false
-}
-
-// sleep waits for the duration d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

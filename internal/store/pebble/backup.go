@@ -11,6 +11,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 )
 
 const (
@@ -187,7 +188,7 @@ func (snap *storeSnapshot) copyTo(ctx context.Context, out *entryWriter, isLow f
 		if err := out.flush(); err != nil {
 			return err
 		}
-		if err := errors.Join(sleep(ctx, pause), isLow()); err != nil {
+		if err := errors.Join(sleep.For(ctx, pause), isLow()); err != nil {
 			return err
 		}
 	}
@@ -229,16 +230,4 @@ func (snap *storeSnapshot) percentBefore(name []byte) byte {
 		return 0
 	}
 	return byte(min(100*before/snap.size, 99))
-}
-
-// sleep sleeps for the given time, or until ctx ends.
-func sleep(ctx context.Context, pause time.Duration) error {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
-	}
 }
