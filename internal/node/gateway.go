@@ -12,7 +12,7 @@ import (
 
 func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	gc := gateway.Config{
-		Keys: n.clientKeys(), Limits: newGatewayLimits(cfg), Loops: cfg.Loops, Engine: parseEngine(cfg.Engine),
+		Keys: n.clientKeys(), Limits: newGatewayLimits(cfg, n.settings.namespaces()), Loops: cfg.Loops, Engine: parseEngine(cfg.Engine),
 		Origins: n.settings.allowsOrigin, StoreTimeout: time.Duration(cfg.StoreTimeout), ReadTimeout: httpReadTimeout, IdleTimeout: httpIdleTimeout,
 		Records: n.records, Positions: n.receipts, Log: partLogger(n.log, "comet"),
 	}
@@ -58,7 +58,7 @@ const commandOverhead = 64 << 10
 const publishOverhead = 1 << 20
 
 // newGatewayLimits returns the gateway's limits for connections, as cfg sets them.
-func newGatewayLimits(cfg *config.Config) gateway.Limits {
+func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.Limits {
 	l := gateway.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxHeadBytes: int(cfg.MaxHeadBytes),
 		MaxPendingBytes: int(cfg.MaxPendingBytes), MaxPendingMessages: cfg.MaxPendingMessages,
@@ -66,7 +66,7 @@ func newGatewayLimits(cfg *config.Config) gateway.Limits {
 		MaxJoining: cfg.MaxJoining, JoiningWait: time.Duration(cfg.JoiningWait),
 		MaxConnections: cfg.MaxConnections, MaxMemory: maxMemory(cfg),
 		MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
-		Namespaces:     cfg.NamespaceTable(eventNamespaces(cfg)...),
+		Namespaces:     namespaces,
 		TrustedProxies: cfg.TrustedProxies, RequireProxyHeader: cfg.ProxyProtocol == "required",
 		FirstPacketTimeout: time.Duration(cfg.FirstPacketTimeout), MinHeartbeat: time.Duration(cfg.MinHeartbeat),
 	}
@@ -82,10 +82,16 @@ func newGatewayLimits(cfg *config.Config) gateway.Limits {
 			l.MaxPublishFrame = l.MaxMessageBytes + publishOverhead
 		}
 	}
-	if limit := descriptorLimit(); l.MaxConnections == 0 {
-		l.MaxConnections = max(limit-reservedDescriptors, limit/2)
+	if l.MaxConnections == 0 {
+		l.MaxConnections = possibleConnections()
 	}
 	return l
+}
+
+// possibleConnections returns the number of connections that the file descriptor limit allows.
+func possibleConnections() int {
+	limit := descriptorLimit()
+	return max(limit-reservedDescriptors, limit/2)
 }
 
 // reservedDescriptors is the number of file descriptors that are kept for the store, the listeners

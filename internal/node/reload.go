@@ -24,14 +24,15 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	}
 	n.http.useCertificates(read)
 	n.level.Set(cfg.LogLevel)
-	n.gateway.SetLimits(newGatewayLimits(&cfg))
+	namespaces := newNamespaces(&cfg)
+	n.gateway.SetLimits(newGatewayLimits(&cfg, namespaces))
 	n.storage.setLimits(&cfg)
 	n.hub.SetLimits(int(cfg.MaxKeyBytes), int(cfg.MaxMessageBytes), cfg.MaxSubscribersPerKey)
 	if n.member != nil {
 		n.member.setSecrets(&cfg)
 	}
 	n.access.reload(&cfg)
-	n.settings.use(&cfg)
+	n.settings.useWithNamespaces(&cfg, namespaces)
 	n.events.reloaded()
 	n.requestRecheck()
 	n.settings.reloadErr.Store(nil)

@@ -37,16 +37,24 @@ type settings struct {
 func (s *settings) config() *config.Config { return s.cfg.Load() }
 
 // use makes cfg the configuration for all future requests.
-func (s *settings) use(cfg *config.Config) {
+func (s *settings) use(cfg *config.Config) { s.useWithNamespaces(cfg, newNamespaces(cfg)) }
+
+// useWithNamespaces is like use, for a caller that already has the result of newNamespaces.
+func (s *settings) useWithNamespaces(cfg *config.Config, namespaces *namespace.Table) {
 	next := newWebSettings(cfg)
 	if before := s.web.Load(); before != nil {
 		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
 	}
 	s.trust.RequireKeyOnLoopback(cfg.APIKeysOnLoopback)
-	next.Namespaces = cfg.NamespaceTable(eventNamespaces(cfg)...)
+	next.Namespaces = namespaces
 	next.Access = newAccess(cfg, next.Namespaces)
 	s.web.Store(next)
 	s.cfg.Store(cfg)
+}
+
+// newNamespaces returns the policies of all keys, as cfg sets them.
+func newNamespaces(cfg *config.Config) *namespace.Table {
+	return cfg.NamespaceTable(eventNamespaces(cfg)...)
 }
 
 // namespaces returns the current policies of all keys.
@@ -128,10 +136,7 @@ func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
 // maxConnections returns the effective connection limit: max_connections, or less if the file
 // descriptor limit is too low.
 func (s *settings) maxConnections() int {
-	cfg := *s.config()
-	wanted := cfg.MaxConnections
-	cfg.MaxConnections = 0 // makes newGatewayLimits derive the limit from the file descriptors
-	possible := newGatewayLimits(&cfg).MaxConnections
+	wanted, possible := s.config().MaxConnections, possibleConnections()
 	if wanted == 0 {
 		return possible
 	}
