@@ -91,7 +91,7 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 	}
 	// If a device in the body were overlooked, the request would mark the messages as read.
 	if hasBody(r) {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path takes no body; send the ID and the device as ?id=ID&device=NAME"}
+		return nil, web.BadBody("this path takes no body; send the ID and the device as ?id=ID&device=NAME")
 	}
 	a := Ack{Key: r.PathValue("key")}
 	if a.ID, err = message.ParseWholeID(params.Get("id")); err != nil {

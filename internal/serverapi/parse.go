@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 	"unicode/utf8"
 
@@ -39,18 +38,14 @@ func (m *methodName) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*string)(m))
 }
 
-func badBody(format string, args ...any) error {
-	return &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: fmt.Sprintf(format, args...)}
-}
-
 // checkBody returns body without a byte order mark, or an error if body cannot be JSON.
 func checkBody(body []byte) ([]byte, error) {
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	switch {
 	case len(body) == 0:
-		return nil, badBody("the body is empty; send a JSON object, at least {}")
+		return nil, web.BadBody("the body is empty; send a JSON object, at least {}")
 	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
-		return nil, badBody("the body is not UTF-8; send JSON in UTF-8, and binary data as b64data")
+		return nil, web.BadBody("the body is not UTF-8; send JSON in UTF-8, and binary data as b64data")
 	}
 	return body, nil
 }
@@ -65,9 +60,9 @@ func parseLines(body []byte) (commands []command, err error) {
 		case err == io.EOF:
 			return commands, nil
 		case err != nil:
-			return nil, badBody("command %d: %s", len(commands)+1, describeJSONError(err))
+			return nil, web.BadBody("command %d: %s", len(commands)+1, describeJSONError(err))
 		case !isKnown(c.Method):
-			return nil, badBody("command %d: unknown method %.40q", len(commands)+1, c.Method)
+			return nil, web.BadBody("command %d: unknown method %.40q", len(commands)+1, c.Method)
 		case len(commands) == maxCommands:
 			return nil, errTooManyCommands
 		}
@@ -78,14 +73,14 @@ func parseLines(body []byte) (commands []command, err error) {
 // maxCommands limits the commands of one request, and the channels of a broadcast.
 const maxCommands = 100_000
 
-var errTooManyCommands = badBody("a request may have at most %d commands", maxCommands)
+var errTooManyCommands = web.BadBody("a request may have at most %d commands", maxCommands)
 
 // parseBatch parses the body of POST /api/batch. A command that names no known method gets an empty
 // Method. It fails when it is run, without affecting the other commands.
 func parseBatch(body []byte) ([]command, error) {
 	var batch struct{ Commands []json.RawMessage }
 	if err := json.Unmarshal(body, &batch); err != nil {
-		return nil, badBody("%s", describeJSONError(err))
+		return nil, web.BadBody("%s", describeJSONError(err))
 	}
 	if len(batch.Commands) > maxCommands {
 		return nil, errTooManyCommands
@@ -94,13 +89,13 @@ func parseBatch(body []byte) ([]command, error) {
 	for i, text := range batch.Commands {
 		var members map[methodName]json.RawMessage
 		if err := json.Unmarshal(text, &members); err != nil {
-			return nil, badBody("command %d: %s", i+1, describeJSONError(err))
+			return nil, web.BadBody("command %d: %s", i+1, describeJSONError(err))
 		}
 		for name, params := range members {
 			switch {
 			case !isKnown(name) || string(params) == "null":
 			case commands[i].Method != "":
-				return nil, badBody("command %d names several methods; make each a command of its own", i+1)
+				return nil, web.BadBody("command %d names several methods; make each a command of its own", i+1)
 			default:
 				commands[i] = command{Method: name, Params: params}
 			}

@@ -165,10 +165,10 @@ func (a *API) newPush(p publication) (message.Push, error) {
 		push.Meta = &message.Meta{Tags: p.params.Tags}
 	}
 	if !p.params.SkipHistory {
-		push.Expire = a.cfg.Namespaces().For(p.key).Expire
-	}
-	if push.Expire > 0 && p.params.IdempotencyKey != "" {
-		push.IdemKey = []byte(p.params.IdempotencyKey)
+		if p.params.IdempotencyKey != "" {
+			push.IdemKey = []byte(p.params.IdempotencyKey)
+		}
+		a.cfg.Namespaces().For(p.key).SetExpire(&push)
 	}
 	return push, push.Meta.Check()
 }

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/web"
 )
 
 // repeatFilter drops the publications that the store cannot recognize as repeats by itself: those
@@ -69,7 +70,7 @@ func (f *repeatFilter) publishOnce(ctx context.Context, keys Keys, p *publishPar
 		return 0, receipt.Err
 	}
 	if p.Version > 0 {
-		item.Value = encodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(receipt)})
+		item.Value = web.EncodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(receipt)})
 	}
 	// The message has been published, so reporting a failure here would only make the caller send it
 	// again.

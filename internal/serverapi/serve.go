@@ -2,8 +2,6 @@ package serverapi
 
 import (
 	"bufio"
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -39,7 +37,7 @@ func (a *API) serveMethod(w http.ResponseWriter, r *http.Request) error {
 		return a.serveBatch(w, r, body)
 	}
 	if err := parseParams(body, &struct{}{}); err != nil {
-		return badBody("%v", err)
+		return web.BadBody("%v", err)
 	}
 	// The caller gets an HTTP status for a missing right, as on all other routes.
 	if err := web.CallerOf(r).CheckRight(methods[name].right); err != nil {
@@ -52,7 +50,7 @@ func (a *API) serveMethod(w http.ResponseWriter, r *http.Request) error {
 			w.WriteHeader(errorCodes[result.Error.Code].status)
 			response = result.Error
 		}
-		_, _ = w.Write(encodeJSON(response)) // An error means that the caller has disconnected.
+		_, _ = w.Write(web.EncodeJSON(response)) // An error means that the caller has disconnected.
 	})
 	return nil
 }
@@ -79,9 +77,9 @@ func (a *API) serveBatch(w http.ResponseWriter, r *http.Request, body []byte) er
 			out.WriteByte(',')
 		}
 		if result.Error != nil {
-			out.Write(encodeJSON(result))
+			out.Write(web.EncodeJSON(result))
 		} else {
-			out.Write(encodeJSON(map[methodName]any{commands[i].Method: result.Result}))
+			out.Write(web.EncodeJSON(map[methodName]any{commands[i].Method: result.Result}))
 		}
 	})
 	out.WriteString("]}")
@@ -107,7 +105,7 @@ func (a *API) serveLines(w http.ResponseWriter, r *http.Request) error {
 			out.WriteByte('\n')
 		}
 		result.ID = commands[i].ID
-		out.Write(encodeJSON(result))
+		out.Write(web.EncodeJSON(result))
 	})
 	return nil
 }
@@ -121,15 +119,4 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		return nil, err
 	}
 	return checkBody(body)
-}
-
-// encodeJSON returns v as one line of JSON, without a line break and without needless escapes.
-func encodeJSON(v any) []byte {
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		panic(err) // All results can be encoded, so this is a bug.
-	}
-	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }

@@ -91,7 +91,7 @@ func (h handlers) serveOnline(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch count := len(request.Users); {
 	case request.Users == nil:
-		return &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: `the body must list the users, as in {"users":["42","43"]}`}
+		return web.BadBody(`the body must list the users, as in {"users":["42","43"]}`)
 	case count > maxUsersPerRequest:
 		return &web.Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body lists %d users, and the limit is %d", count, maxUsersPerRequest)}
 	}
@@ -166,7 +166,7 @@ func (h handlers) serveRevoke(r *http.Request, user string) (any, error) {
 	// The corresponding route for keys revokes only the token in its body. A caller that sends a
 	// body here probably expects the same, so refuse instead of revoking all tokens.
 	if r.ContentLength != 0 {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path revokes all tokens of the user, and takes no body"}
+		return nil, web.BadBody("this path revokes all tokens of the user, and takes no body")
 	}
 	return h.service.Revoke(r.Context(), user)
 }

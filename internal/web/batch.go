@@ -92,7 +92,7 @@ func parseBatchItems(body []byte) (b batch, err error) {
 		Messages []json.RawMessage `json:"messages"`
 	}
 	if err := parseJSON(body, &raw); err != nil {
-		return b, badBody(`%v; a batch is {"messages":[{"key":"a","payload":1}]}`, err)
+		return b, BadBody(`%v; a batch is {"messages":[{"key":"a","payload":1}]}`, err)
 	}
 	b.Messages = make([]batchItem, len(raw.Messages))
 	for i := range raw.Messages {
@@ -121,16 +121,16 @@ func (l *listener) appendResult(dst []byte, route, key string, r *message.Receip
 		dst = appendReceipt(dst, r)
 	} else {
 		dst = append(dst, `"error":`...)
-		dst = append(dst, encodeJSON(l.reportError(route, r.Err), "")...)
+		dst = append(dst, EncodeJSON(l.reportError(route, r.Err))...)
 	}
 	return append(dst, '}')
 }
 
-// appendJSONString appends s as a JSON string, as encodeJSON does.
+// appendJSONString appends s as a JSON string, as EncodeJSON does.
 func appendJSONString(dst []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			return append(dst, encodeJSON(s, "")...)
+			return append(dst, EncodeJSON(s)...)
 		}
 	}
 	dst = append(dst, '"')
@@ -144,7 +144,7 @@ func (b *batch) toPushes(namespaces *namespace.Table, idempotencyKey []byte) (pu
 		item := &b.Messages[i]
 		p, keys, itemErr := item.toPush(idempotencyKey, i)
 		if len(pushes)+len(keys) > MaxBatchItems {
-			return nil, nil, badBody("more than %d messages times keys; send several calls", MaxBatchItems)
+			return nil, nil, BadBody("more than %d messages times keys; send several calls", MaxBatchItems)
 		}
 		for _, key := range keys {
 			p.Key = key
@@ -162,7 +162,7 @@ func (b *batch) toPushes(namespaces *namespace.Table, idempotencyKey []byte) (pu
 	}
 	switch {
 	case pushes == nil:
-		return nil, nil, badBody("messages is empty or missing")
+		return nil, nil, BadBody("messages is empty or missing")
 	case len(bad) == len(pushes):
 		return nil, nil, bad[0]
 	}
@@ -217,11 +217,11 @@ func (m *batchItem) decodePayload() ([]byte, error) {
 	case m.Text != nil && m.Payload == nil && m.Base64 == nil:
 		return []byte(*m.Text), nil
 	case m.Base64 == nil || m.Payload != nil || m.Text != nil:
-		return nil, badBody("give exactly one of payload, text and base64")
+		return nil, BadBody("give exactly one of payload, text and base64")
 	}
 	payload, err := base64.StdEncoding.Strict().DecodeString(*m.Base64)
 	if err != nil {
-		return nil, badBody("base64 is not standard base64 with padding")
+		return nil, BadBody("base64 is not standard base64 with padding")
 	}
 	return payload, nil
 }
@@ -237,7 +237,7 @@ func (m *batchItem) targetKeys() ([]string, error) {
 	case len(m.Keys) == 0 && m.Key != nil:
 		return []string{key}, nil
 	case len(m.Keys) == 0, key != "":
-		return []string{key}, badBody("give exactly one of key and keys")
+		return []string{key}, BadBody("give exactly one of key and keys")
 	}
 	return m.Keys, nil
 }

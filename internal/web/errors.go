@@ -51,7 +51,8 @@ func BadParameter(format string, args ...any) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "bad_parameter", Message: fmt.Sprintf(format, args...)}
 }
 
-func badBody(format string, args ...any) *Error {
+// BadBody returns the error for an invalid request body, with the status 400.
+func BadBody(format string, args ...any) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "bad_body", Message: fmt.Sprintf(format, args...)}
 }
 
@@ -137,7 +138,7 @@ func (l *listener) sendError(w http.ResponseWriter, r *http.Request, err error) 
 // headers.
 func (l *listener) appendError(dst []byte, route string, err error) ([]byte, responseHeader) {
 	p := l.reportError(route, err)
-	body := encodeJSON(map[string]*Error{"error": p}, "")
+	body := EncodeJSON(map[string]*Error{"error": p})
 	return append(dst, body...), responseHeader{status: p.Status, contentType: v1ContentType, extra: p.Header}
 }
 
@@ -159,11 +160,15 @@ const v1ContentType = "application/json"
 
 // sendJSON sends v as a JSON response of the v1 API.
 func sendJSON(w http.ResponseWriter, status int, v any) {
-	send(w, status, v1ContentType, encodeJSON(v, ""))
+	send(w, status, v1ContentType, EncodeJSON(v))
 }
 
-// encodeJSON returns v as JSON without a final newline and without needless escapes.
-func encodeJSON(v any, indent string) []byte {
+// EncodeJSON returns v as one line of JSON, without a final newline and without needless escapes.
+// It panics if v cannot be encoded.
+func EncodeJSON(v any) []byte { return encodeIndentedJSON(v, "") }
+
+// encodeIndentedJSON is like EncodeJSON, but indents nested values unless indent is empty.
+func encodeIndentedJSON(v any, indent string) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

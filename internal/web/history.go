@@ -132,7 +132,7 @@ func (h *history) encode(messages []message.Message, first bool) []byte {
 			b = append(b, ',')
 		}
 		if h.oldFormat {
-			b = append(b, encodeJSON(string(messages[i].AppendJSON(nil, true, false)), "")...)
+			b = append(b, EncodeJSON(string(messages[i].AppendJSON(nil, true, false)))...)
 		} else {
 			b = messages[i].AppendJSON(b, false, false)
 		}

@@ -28,16 +28,16 @@ func parseJSON(body []byte, v any) error {
 		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
 			hint = "; write a whole number of seconds, without quotation marks"
 		}
-		return badBody("%s cannot be %s%s", cmp.Or(typeErr.Field, "the body"), typeErr.Value, hint)
+		return BadBody("%s cannot be %s%s", cmp.Or(typeErr.Field, "the body"), typeErr.Value, hint)
 	}
 	if err == io.EOF {
 		return errNoText
 	}
 	if err != nil {
-		return badBody("the body is not the JSON of this path: %s", cmp.Or(describeSyntaxError(body), strings.TrimPrefix(err.Error(), "json: ")))
+		return BadBody("the body is not the JSON of this path: %s", cmp.Or(describeSyntaxError(body), strings.TrimPrefix(err.Error(), "json: ")))
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return badBody("the body has more than one JSON value; send one")
+		return BadBody("the body has more than one JSON value; send one")
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.
 		return nil, nil, err
 	}
 	if !json.Valid(body) {
-		return nil, nil, badBody("the body is not exactly one JSON value")
+		return nil, nil, BadBody("the body is not exactly one JSON value")
 	}
 	pushes[0].Payload = body
 	return pushes, nil, nil
@@ -164,7 +164,7 @@ func encodeFailedKeys(failed []string) legacyData {
 	if failed == nil {
 		return nil
 	}
-	return literalData(encodeJSON(map[string][]string{"fk": failed}, ""))
+	return literalData(EncodeJSON(map[string][]string{"fk": failed}))
 }
 
 // copyPushForKeys returns a copy of p for each key.
@@ -182,10 +182,10 @@ func copyPushForKeys(keys []string, p message.Push) []message.Push {
 func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys []string, err error) {
 	var members map[string]string
 	if json.Unmarshal(body, &members) != nil {
-		return nil, nil, badBody("the body is not an object of strings")
+		return nil, nil, BadBody("the body is not an object of strings")
 	}
 	if payload = []byte(members["m"]); !json.Valid(payload) {
-		return nil, nil, badBody("m is not exactly one JSON value, as text")
+		return nil, nil, BadBody("m is not exactly one JSON value, as text")
 	}
 	seen := make(map[string]bool)
 	for key := range strings.SplitSeq(members["k"], ",") {
@@ -195,7 +195,7 @@ func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys []string, err e
 		}
 	}
 	if keys == nil {
-		return nil, nil, badBody("k names no key")
+		return nil, nil, BadBody("k names no key")
 	}
 	if maxBytes := l.cfg.Settings().MaxMessageBytes; len(payload) > maxBytes {
 		return nil, nil, fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(payload), maxBytes)
@@ -211,7 +211,7 @@ func (l *legacyAPI) deleteMessages(w http.ResponseWriter, r *http.Request) (lega
 	}
 	form, err := url.ParseQuery(strings.TrimRight(string(body), "\r\n"))
 	if err != nil {
-		return nil, badBody("the body is not a form")
+		return nil, BadBody("the body is not a form")
 	}
 	key, err := l.checkKey(form.Get(l.keyParam))
 	if err != nil {

@@ -54,7 +54,7 @@ func (l *listener) serveSetLogLevel(w http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	if l.cfg.Level.UnmarshalText(bytes.TrimSpace(body)) != nil {
-		return nil, badBody("the body is a level as text: debug, info, warn or error")
+		return nil, BadBody("the body is a level as text: debug, info, warn or error")
 	}
 	l.cfg.Log.Info("log level set", "level", l.cfg.Level.Level())
 	return l.serveLogLevel(w, r)

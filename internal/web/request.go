@@ -29,7 +29,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 		return nil, bodyTooLarge(limit, max)
 	}
 	if err != nil {
-		return nil, badBody("the body ended early: %v", err)
+		return nil, BadBody("the body ended early: %v", err)
 	}
 	return b, nil
 }

@@ -33,7 +33,7 @@ func (l *listener) serveStat(w http.ResponseWriter, r *http.Request) {
 		l.sendError(w, r, err)
 		return
 	}
-	send(w, http.StatusOK, legacyContentType, encodeJSON(found, "    "))
+	send(w, http.StatusOK, legacyContentType, encodeIndentedJSON(found, "    "))
 }
 
 func (l *listener) collectStat(r *http.Request) (any, error) {

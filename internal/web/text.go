@@ -49,7 +49,7 @@ func classifyContentType(contentType string) (kind bodyKind, charsetName string)
 var errUntypedBinary = errors.New("the body is not UTF-8 and has no Content-Type, so it was pushed as bytes: JSON and WebSocket clients get U+FFFD in it; " +
 	"send text as UTF-8 or name its charset (text/plain; charset=windows-1252), and bytes as application/octet-stream")
 
-var errFormBody = badBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
+var errFormBody = BadBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
 
 // decodePayload converts a request body to a payload. The error errUntypedBinary is only a warning,
 // and comes with a valid payload.
@@ -126,7 +126,7 @@ func decodeText(body []byte, charsetName string) (text []byte, err error) {
 	case errors.Is(err, charset.ErrUnknown):
 		return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: "charset", Message: err.Error() + " in Content-Type; send the text as UTF-8"}
 	case err != nil:
-		return nil, badBody("the body cannot be read as text: %v, or name its charset in Content-Type", err)
+		return nil, BadBody("the body cannot be read as text: %v, or name its charset in Content-Type", err)
 	}
 	return text, nil
 }
@@ -149,7 +149,7 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 	}
 	kind, charsetName := classifyContentType(r.Header.Get("Content-Type"))
 	if kind == formBody {
-		return nil, badBody("the body is a form (multipart/form-data), which has boundaries, too; send what is in it alone, as curl --data-binary @FILE does")
+		return nil, BadBody("the body is a form (multipart/form-data), which has boundaries, too; send what is in it alone, as curl --data-binary @FILE does")
 	}
 	text, err := decodeText(body, charsetName)
 	switch {
@@ -165,7 +165,7 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 	return text, nil
 }
 
-var errNoText = badBody("the body has no text")
+var errNoText = BadBody("the body has no text")
 
 var errKeyWithBOM = fmt.Errorf("%w: it begins with a byte-order mark (U+FEFF), as the first line of a file may; leave that out", message.ErrKey)
 

@@ -43,7 +43,7 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 		return nil, errTokensOff
 	}
 	if request.User != nil && request.Token != "" {
-		return nil, badBody("a token with a user contains the user's ID, so the node chooses its text: leave token out")
+		return nil, BadBody("a token with a user contains the user's ID, so the node chooses its text: leave token out")
 	}
 	if err := charset.CheckSecret(request.Token); err != nil {
 		return nil, fmt.Errorf("%w: the token differs unseen from what a person types: %w", auth.ErrRegister, err)
@@ -51,7 +51,7 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 	var lifetime time.Duration
 	if request.Lifetime != nil {
 		if lifetime = time.Duration(*request.Lifetime) * time.Second; lifetime == 0 {
-			return nil, badBody("lifetime 0: give 1 second or more, or leave it out")
+			return nil, BadBody("lifetime 0: give 1 second or more, or leave it out")
 		}
 	}
 	register, text := l.cfg.Tokens.Register, request.Token
@@ -87,7 +87,7 @@ func (l *listener) serveRevokeTokens(w http.ResponseWriter, r *http.Request) (an
 	var tokens []string
 	if hasBody {
 		if tokens = []string{request.Token}; request.Token == "" {
-			return nil, badBody("give the token to revoke, or no body at all to revoke all tokens of the key")
+			return nil, BadBody("give the token to revoke, or no body at all to revoke all tokens of the key")
 		}
 	}
 	key := r.PathValue("key")

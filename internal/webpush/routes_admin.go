@@ -76,7 +76,7 @@ func (s *Service) serveRemove(r *http.Request) (any, error) {
 	// The public DELETE route removes only the subscription in its body. A caller that sends a body
 	// here probably expects the same, so refuse instead of removing all subscriptions.
 	if r.ContentLength != 0 {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: "this path takes no body; select subscriptions with ?id= or ?user="}
+		return nil, web.BadBody("this path takes no body; select subscriptions with ?id= or ?user=")
 	}
 	prefix, err := selectedPrefix(q)
 	if err != nil {

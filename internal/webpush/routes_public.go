@@ -81,13 +81,9 @@ func readPushSubscription(r *http.Request) (p pushSubscription, err error) {
 		p, err = parsePushSubscription(body)
 	}
 	if err != nil {
-		return p, badBody(err)
+		return p, web.BadBody("%v", err)
 	}
 	return p, nil
-}
-
-func badBody(err error) error {
-	return &web.Error{Status: http.StatusBadRequest, Code: "bad_body", Message: err.Error()}
 }
 
 // registered is the response to POST /v1/webpush/{key}.
@@ -101,7 +97,7 @@ func (s *Service) serveRegister(r *http.Request, sub *subscription, body *pushSu
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_endpoint", Message: err.Error()}
 	}
 	if sub.Keys, err = body.browserKeys(); err != nil {
-		return nil, badBody(err)
+		return nil, web.BadBody("%v", err)
 	}
 	if err := s.cfg.AdmitWrite(); err != nil {
 		return nil, &web.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), Header: map[string]string{"Retry-After": "60"}}
