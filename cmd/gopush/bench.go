@@ -175,6 +175,17 @@ func (f *benchFlags) redisSubjects() (names []string) {
 // benchReport is the result of a measurement.
 type benchReport interface{ WriteTable(io.Writer) error }
 
+// printReport performs a measurement and prints its report.
+func (f *benchFlags) printReport(app *kong.Kong, measure func(bench.Config) (benchReport, error)) error {
+	cfg, done, err := f.config(app)
+	if err != nil {
+		return err
+	}
+	report, err := measure(cfg)
+	done()
+	return f.print(app.Stdout, report, err)
+}
+
 // print writes the report if the measurement ran to its end, even if its checks failed. It returns
 // err together with any write error.
 func (f *benchFlags) print(w io.Writer, r benchReport, err error) error {

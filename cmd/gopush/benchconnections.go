@@ -36,13 +36,9 @@ func (b *benchIdleCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchIdleCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Idle(ctx, bench.IdleConfig{Config: cfg, Steps: b.Steps})
-	done()
-	return b.print(app.Stdout, report, err)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Idle(ctx, bench.IdleConfig{Config: cfg, Steps: b.Steps})
+	})
 }
 
 type benchConnectCmd struct {
@@ -70,13 +66,9 @@ func (b *benchConnectCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchConnectCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Connect(ctx, bench.ConnectConfig{Config: cfg, Connections: b.Connections, Rate: b.Rate})
-	done()
-	return b.print(app.Stdout, report, err)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Connect(ctx, bench.ConnectConfig{Config: cfg, Connections: b.Connections, Rate: b.Rate})
+	})
 }
 
 type benchResumeCmd struct {
@@ -103,15 +95,11 @@ func (b *benchResumeCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchResumeCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Resume(ctx, bench.ResumeConfig{
-		Config: cfg, Connections: b.Connections, Backlog: b.Backlog, Size: b.Size,
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Resume(ctx, bench.ResumeConfig{
+			Config: cfg, Connections: b.Connections, Backlog: b.Backlog, Size: b.Size,
+		})
 	})
-	done()
-	return b.print(app.Stdout, report, err)
 }
 
 type benchWorkerCmd struct{}

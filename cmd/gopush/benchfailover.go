@@ -49,14 +49,10 @@ func (b *benchFailoverCmd) Validate() error {
 // Run performs the measurement and prints the report.
 func (b *benchFailoverCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := benchFlags{Runs: b.Runs, Nodes: b.Nodes, JSON: b.JSON}
-	cfg, done, err := flags.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Failover(ctx, bench.FailoverConfig{
-		Config: cfg, Registries: b.Registry, StopMethods: b.End, Session: time.Duration(b.SessionTimeout),
-		Connections: b.Connections, Publishers: b.Publishers, Size: b.Size,
+	return flags.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Failover(ctx, bench.FailoverConfig{
+			Config: cfg, Registries: b.Registry, StopMethods: b.End, Session: time.Duration(b.SessionTimeout),
+			Connections: b.Connections, Publishers: b.Publishers, Size: b.Size,
+		})
 	})
-	done()
-	return flags.print(app.Stdout, report, err)
 }

@@ -43,11 +43,7 @@ func (b *benchGrowCmd) Validate() error {
 // Run performs the measurement and prints the report.
 func (b *benchGrowCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := benchFlags{Runs: 1, JSON: b.JSON}
-	cfg, done, err := flags.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Grow(ctx, bench.GrowConfig{Config: cfg, Keys: b.Keys, PerKey: b.PerKey, Size: b.Size, During: b.During})
-	done()
-	return flags.print(app.Stdout, report, err)
+	return flags.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Grow(ctx, bench.GrowConfig{Config: cfg, Keys: b.Keys, PerKey: b.PerKey, Size: b.Size, During: b.During})
+	})
 }

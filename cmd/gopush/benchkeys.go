@@ -48,13 +48,9 @@ func (b *benchKeysCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchKeysCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := bench.Keys(ctx, bench.KeysConfig{
-		Config: cfg, Keys: b.Keys, InFlight: b.InFlight, Batch: b.Batch, Size: b.Size, Duration: b.Duration, Pause: b.Pause,
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		return bench.Keys(ctx, bench.KeysConfig{
+			Config: cfg, Keys: b.Keys, InFlight: b.InFlight, Batch: b.Batch, Size: b.Size, Duration: b.Duration, Pause: b.Pause,
+		})
 	})
-	done()
-	return b.print(app.Stdout, report, err)
 }

@@ -32,13 +32,6 @@ func (l *benchLoadFlags) applyTo(c *bench.LoadConfig, messages int) {
 	}
 }
 
-// measure runs the load c and prints the report.
-func (f *benchFlags) measure(ctx context.Context, app *kong.Kong, done func(), c bench.LoadConfig) error {
-	report, err := bench.Load(ctx, c)
-	done()
-	return f.print(app.Stdout, report, err)
-}
-
 type benchBroadcastCmd struct {
 	benchFlags
 	benchLoadFlags
@@ -74,20 +67,18 @@ func (b *benchBroadcastCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchBroadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	c := bench.LoadConfig{
-		Config: cfg, Shared: true, Connections: b.Connections, Publishers: 1, Pipelined: b.Pipelined, Window: b.Window, Rate: b.Rate, Stalled: b.Stalled,
-		Expire: b.Expire,
-	}
-	const deliveries = 500_000
-	b.applyTo(&c, max(20, deliveries/b.Connections)*b.Batch)
-	if c.Rate > 0 {
-		c.Window = 0
-	}
-	return b.measure(ctx, app, done, c)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		c := bench.LoadConfig{
+			Config: cfg, Shared: true, Connections: b.Connections, Publishers: 1, Pipelined: b.Pipelined, Window: b.Window, Rate: b.Rate, Stalled: b.Stalled,
+			Expire: b.Expire,
+		}
+		const deliveries = 500_000
+		b.applyTo(&c, max(20, deliveries/b.Connections)*b.Batch)
+		if c.Rate > 0 {
+			c.Window = 0
+		}
+		return bench.Load(ctx, c)
+	})
 }
 
 // checkRate validates --rate, for which 0 means unset. what names the unit in the error.
@@ -143,20 +134,18 @@ func (b *benchUnicastCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchUnicastCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	c := bench.LoadConfig{
-		Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Pipelined: b.Pipelined,
-		Random: b.Random, Expire: b.Expire, Window: b.Window, Rate: b.Rate,
-	}
-	const messages = 60_000
-	b.applyTo(&c, messages)
-	if c.Rate > 0 {
-		c.Window = 0
-	}
-	return b.measure(ctx, app, done, c)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		c := bench.LoadConfig{
+			Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Pipelined: b.Pipelined,
+			Random: b.Random, Expire: b.Expire, Window: b.Window, Rate: b.Rate,
+		}
+		const messages = 60_000
+		b.applyTo(&c, messages)
+		if c.Rate > 0 {
+			c.Window = 0
+		}
+		return bench.Load(ctx, c)
+	})
 }
 
 type benchMixedCmd struct {
@@ -193,15 +182,13 @@ func (b *benchMixedCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchMixedCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	c := bench.LoadConfig{
-		Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Expire: b.Expire,
-		Rate: b.Rate, Churn: b.Churn, OfflineTime: b.Away,
-	}
-	const seconds = 10
-	b.applyTo(&c, int(seconds*b.Rate))
-	return b.measure(ctx, app, done, c)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		c := bench.LoadConfig{
+			Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Expire: b.Expire,
+			Rate: b.Rate, Churn: b.Churn, OfflineTime: b.Away,
+		}
+		const seconds = 10
+		b.applyTo(&c, int(seconds*b.Rate))
+		return bench.Load(ctx, c)
+	})
 }

@@ -36,17 +36,13 @@ func (b *benchStoreCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
-	cfg, done, err := b.config(app)
-	if err != nil {
-		return err
-	}
-	c := bench.StoreConfig{
-		Config: cfg, Keys: b.Keys, Publishers: b.Publishers, Batch: b.Batch, Messages: b.Messages, Size: b.Size,
-	}
-	if c.Messages == 0 {
-		c.Messages = 50_000
-	}
-	report, err := bench.Stored(ctx, c)
-	done()
-	return b.print(app.Stdout, report, err)
+	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+		c := bench.StoreConfig{
+			Config: cfg, Keys: b.Keys, Publishers: b.Publishers, Batch: b.Batch, Messages: b.Messages, Size: b.Size,
+		}
+		if c.Messages == 0 {
+			c.Messages = 50_000
+		}
+		return bench.Stored(ctx, c)
+	})
 }

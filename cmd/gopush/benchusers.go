@@ -20,17 +20,6 @@ func (f *benchFlags) checkWith(p bench.Protocol) error {
 	return f.check()
 }
 
-// printFigures performs a measurement and prints its report.
-func (f *benchFlags) printFigures(app *kong.Kong, measure func(bench.Config) (*bench.FigureReport, error)) error {
-	cfg, done, err := f.config(app)
-	if err != nil {
-		return err
-	}
-	report, err := measure(cfg)
-	done()
-	return f.print(app.Stdout, report, err)
-}
-
 type benchJoinsCmd struct {
 	benchFlags
 	Members int `short:"n" default:"2000" help:"Number of members who are in the room and receive the joins."`
@@ -53,7 +42,7 @@ func (b *benchJoinsCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchJoinsCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printFigures(app, func(c bench.Config) (*bench.FigureReport, error) {
+	return b.printReport(app, func(c bench.Config) (benchReport, error) {
 		return bench.MeasureJoins(ctx, bench.JoinsConfig{Config: c, Members: b.Members, Joins: b.Joins, Window: b.Window})
 	})
 }
@@ -78,7 +67,7 @@ func (b *benchRejoinCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchRejoinCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printFigures(app, func(c bench.Config) (*bench.FigureReport, error) {
+	return b.printReport(app, func(c bench.Config) (benchReport, error) {
 		return bench.Rejoin(ctx, bench.RejoinConfig{Config: c, Members: b.Members})
 	})
 }
@@ -104,7 +93,7 @@ func (b *benchOnlineCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchOnlineCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printFigures(app, func(c bench.Config) (*bench.FigureReport, error) {
+	return b.printReport(app, func(c bench.Config) (benchReport, error) {
 		return bench.Online(ctx, bench.OnlineConfig{Config: c, Users: b.Users, Queries: b.Queries})
 	})
 }
@@ -134,7 +123,7 @@ func (b *benchPositionsCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchPositionsCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printFigures(app, func(c bench.Config) (*bench.FigureReport, error) {
+	return b.printReport(app, func(c bench.Config) (benchReport, error) {
 		return bench.Positions(ctx, bench.PositionsConfig{Config: c, Users: b.Users, Devices: b.Devices, StableFor: b.StableFor})
 	})
 }
@@ -163,7 +152,7 @@ func (b *benchDeadlinesCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *benchDeadlinesCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printFigures(app, func(c bench.Config) (*bench.FigureReport, error) {
+	return b.printReport(app, func(c bench.Config) (benchReport, error) {
 		return bench.Deadlines(ctx, bench.DeadlinesConfig{Config: c, Keys: b.Keys, Lead: b.Lead})
 	})
 }
