@@ -21,7 +21,7 @@ type acceptedConn struct {
 	sink         *sink
 	peer         Hello     // the peer's last Hello; written by the reader with links.mu held
 	peerMaxBytes int       // max_message_bytes of the peer
-	acceptsMeta  bool      // the peer supports featureUsers; set before the link is added to the sink
+	knowsUsers   bool      // the peer supports featureUsers; set before the link is added to the sink
 	upSince      time.Time // when the link came up; set before the link is added to Links.accepted
 
 	in        input          // Only the reading goroutine uses this group of fields.
@@ -76,7 +76,7 @@ func (ls *Links) serveAccepted(ctx context.Context, h pendingConn) {
 	if peer.Probe || ls.isSelf(peer.Hello) {
 		return
 	}
-	a.acceptsMeta = peer.supports(featureUsers)
+	a.knowsUsers = peer.supports(featureUsers)
 	a.setPeer(peer)
 	ls.secrets.remember(peer.Name, a.in.auth.currentSecret())
 	ls.addAccepted(a)

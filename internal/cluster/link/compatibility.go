@@ -19,7 +19,7 @@ const (
 	featureFeed   = "feed"
 	featureInform = "inform" // the node answers operators' queries from other nodes
 	// featureUsers means that the node knows about users: it accepts the sender and the tags of a
-	// message, and answers queries about users and presence.
+	// message and the WakeAfter of a push, and answers queries about users and presence.
 	featureUsers = "users"
 )
 

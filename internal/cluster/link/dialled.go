@@ -21,7 +21,7 @@ type dialledConn struct {
 	addr         string
 	conn         net.Conn
 	peerMaxBytes atomic.Int64 // max_message_bytes of the peer
-	acceptsMeta  atomic.Bool  // the peer supports featureUsers
+	knowsUsers   atomic.Bool  // the peer supports featureUsers
 
 	in               input // Only the reading goroutine uses this group of fields.
 	posted           bool  // messages or receipts were delivered since the last Handler.Flush
@@ -79,7 +79,7 @@ func newDialledConn(l *Link, conn net.Conn, addr string) *dialledConn {
 // setPeer records the peer's Hello.
 func (d *dialledConn) setPeer(h wireHello) {
 	d.peerMaxBytes.Store(int64(h.MaxMessageBytes))
-	d.acceptsMeta.Store(h.supports(featureUsers))
+	d.knowsUsers.Store(h.supports(featureUsers))
 	d.link.setHello(h.Hello)
 	d.in.limits = frameLimits(d.maxPayload())
 }

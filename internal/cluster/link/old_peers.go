@@ -8,7 +8,7 @@ func (ls *Links) OldPeers() (names []string) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for a := range ls.accepted {
-		if !a.acceptsMeta {
+		if !a.knowsUsers {
 			names = append(names, a.peer.Name)
 		}
 	}
