@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gopush/internal/cluster/registry"
+	"gopush/internal/sleep"
 )
 
 const (
@@ -51,9 +52,9 @@ func (s *session) run(ctx context.Context) {
 		case event, ok := <-s.watch:
 			if !ok || event.Err() != nil {
 				s.stopWatch()
-				sleep(ctx, retryDelay)
+				sleep.For(ctx, retryDelay)
 			}
-			sleep(ctx, debounceDelay)
+			sleep.For(ctx, debounceDelay)
 		}
 		next.Reset(s.reconcile(ctx))
 	}
@@ -210,14 +211,4 @@ func (s *session) stopWatch() {
 func (s *session) close() {
 	s.stopWatch()
 	s.revokeLease()
-}
-
-// sleep waits for the duration d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
