@@ -4,10 +4,21 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// After an empty value, as in "user= password=secret", or after a wrong separator, the password
+// becomes a part of another value.
+var (
+	passwordKeyword      = regexp.MustCompile(`(?i)password\s*=`)
+	errMisplacedPassword = errors.New("not a valid PostgreSQL URL: the password has become a part of the value before it; " +
+		"leave out empty values, and separate parameters with & after the ? of a URL, or with spaces in a keyword string")
 )
 
 // CheckURL returns an error if url cannot be used. It reads the certificate files that url names.
@@ -28,9 +39,27 @@ func parseURL(url string) (*pgxpool.Config, error) {
 	}
 	c, err := pgxpool.ParseConfig(url)
 	if err != nil {
-		return nil, describeParseError(err)
+		if err = describeParseError(err); passwordKeyword.MatchString(err.Error()) {
+			return nil, errMisplacedPassword
+		}
+		return nil, err
+	}
+	if slices.ContainsFunc(publicValues(c.ConnConfig), passwordKeyword.MatchString) {
+		return nil, errMisplacedPassword
 	}
 	return c, nil
+}
+
+// publicValues returns the parts of c that errors, logs or the server's log may show.
+func publicValues(c *pgx.ConnConfig) []string {
+	values := []string{c.Host, c.User, c.Database}
+	for _, f := range c.Fallbacks {
+		values = append(values, f.Host)
+	}
+	for name, value := range c.RuntimeParams {
+		values = append(values, name, value)
+	}
+	return values
 }
 
 func hasScheme(url string) bool {
