@@ -16,8 +16,8 @@ func TestCostDoesNotGrowWithTheTable(t *testing.T) {
 		return int(plans[0].Plan["Shared Hit Blocks"].(float64) + plans[0].Plan["Shared Read Blocks"].(float64))
 	}
 	queries := []string{
-		"SELECT gopush.outbox_begin_v1(pg_current_snapshot(), pg_postmaster_start_time())",
-		"SELECT gopush.outbox_read_v1(pg_current_snapshot(), pg_postmaster_start_time(), 5001, 10000, '{}', 10, 1000000)",
+		"SELECT gopush.outbox_begin_v1(pg_current_snapshot(), gopush.outbox_server_v1())",
+		"SELECT gopush.outbox_read_v1(pg_current_snapshot(), gopush.outbox_server_v1(), 5001, 10000, '{}', 10, 1000000)",
 		"SELECT gopush.outbox_remove_v1('{6000}', ARRAY[gen_random_uuid()], '{}', '{}')",
 	}
 	for _, query := range queries {

@@ -1,8 +1,10 @@
 package outbox_test
 
 import (
+	"os"
 	"testing"
 
+	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
 
@@ -25,4 +27,34 @@ func TestRowThatFailoverUndoesIsNotPushed(t *testing.T) {
 	standby.Promote()
 	standby.Exec(a.sql("SELECT gopush.push('k', 'after')"))
 	a.expect("k", "before", "after")
+}
+
+// If one process of the server crashes, the server recovers without a new start time, and uses the
+// transaction IDs again that had not reached its disk. A pooler can hide the crash from the relay.
+func TestPassAfterCrashRecoveryLooksAtAllRows(t *testing.T) {
+	t.Parallel()
+	p := server.StartPostgres(t, "restart_after_crash=on")
+	a := newAppOn(t, p.Database)
+	var seen, started string
+	p.Scan(a.sql("SELECT snapshot::text, server::text FROM gopush.outbox_begin_v1(NULL, NULL)"), &seen, &started)
+	var checkpointer int
+	const findCheckpointer = " FROM pg_stat_activity WHERE backend_type = 'checkpointer'"
+	p.Scan("SELECT pid"+findCheckpointer, &checkpointer)
+
+	process, err := os.FindProcess(int(a.conn.PgConn().PID()))
+	if err == nil {
+		err = process.Kill()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the server has recovered", func() bool {
+		return server.WaitForQuery(t.Context(), p.URL(), "SELECT count(*) > 0"+findCheckpointer+" AND pid <> $1", checkpointer) == nil
+	})
+	p.Exec(a.sql("INSERT INTO gopush.outbox (xid, key, payload) VALUES ('3', 'k', 'with a used transaction ID')"))
+	var last int
+	p.Scan(a.sql("SELECT last_id FROM gopush.outbox_begin_v1('"+seen+"', '"+started+"')"), &last)
+	if last == 0 {
+		t.Error("the first pass after the recovery has missed a row")
+	}
 }

@@ -26,7 +26,7 @@ type table struct{ db *pg.DB }
 // snapshot says which transactions had ended at some moment. In the zero value, none had.
 type snapshot struct {
 	text   *string    // a pg_snapshot
-	server *time.Time // when the server was started; another server may use the same transaction IDs
+	server *time.Time // when the server started or recovered; another server may use the same transaction IDs
 }
 
 // span selects the rows that are visible in a snapshot, and have an ID from first to last.

@@ -1,6 +1,11 @@
 -- Nodes call the functions in this file. The outbox is usually empty when a plan is made, and may
 -- be huge when the plan is used, so the functions allow only index scans.
 
+-- outbox_server_v1 returns a time that changes whenever transaction IDs may be used again. If one
+-- of its processes crashes, a server recovers without a new start time, but resets its statistics.
+CREATE FUNCTION gopush.outbox_server_v1() RETURNS timestamptz LANGUAGE sql STABLE
+RETURN greatest(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time());
+
 -- outbox_begin_v1 begins a pass. It returns the current snapshot, and the lowest and highest ID of
 -- the rows that were committed since the snapshot "seen". The IDs are 0 if there are no such rows.
 -- All rows count if "seen" is NULL or may come from another history of the database.
@@ -12,7 +17,7 @@ SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     snapshot := pg_current_snapshot();
-    server := pg_postmaster_start_time();
+    server := gopush.outbox_server_v1();
     IF seen_server = server AND pg_snapshot_xmax(seen) <= pg_snapshot_xmax(snapshot) THEN
         -- This skips the deleted rows that an old snapshot keeps in the table, and the rows of a
         -- long transaction until it has ended.
@@ -53,7 +58,7 @@ DECLARE
     -- A visible row with this or a higher transaction ID was copied from another server.
     future xid8 := pg_snapshot_xmax(pg_current_snapshot());
 BEGIN
-    IF server <> pg_postmaster_start_time() THEN
+    IF server <> gopush.outbox_server_v1() THEN
         RAISE 'the database has restarted or failed over';
     END IF;
     RETURN QUERY
