@@ -22,6 +22,7 @@ const (
 type connState struct {
 	released      time.Time // zero for a new connection
 	waitCancelled bool      // the last commit stopped waiting for a synchronous standby
+	serverPID     uint32    // the server process that ran the first statement; 0 until it is known
 }
 
 func stateOf(c *pgconn.PgConn) *connState {
@@ -66,8 +67,9 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 // release returns conn to the pool. The error is that of the connection's last statement.
 func (db *DB) release(conn *pgxpool.Conn, err error) {
 	c := conn.Conn().PgConn()
-	if Code(err) == CodeReadOnly {
-		// A former primary keeps its connections. New connections find the current primary.
+	if Code(err) == CodeReadOnly || isStaleStatement(err) {
+		// A former primary keeps its connections. New connections find the current primary, and
+		// prepare their statements anew.
 		db.Reset()
 	}
 	if !c.IsClosed() && !c.IsBusy() && c.TxStatus() != 'I' {

@@ -44,8 +44,8 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 	c.AfterConnect = db.afterConnect
 
 	conn := c.ConnConfig
-	if !strings.Contains(db.config.URL, "default_query_exec_mode") {
-		// Named prepared statements belong to a session, which a pooler does not keep.
+	if !db.config.hasExecMode() {
+		// This mode works behind a pooler. For direct connections, see prepare.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	}
 	if conn.ValidateConnect == nil {
@@ -70,6 +70,9 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 	}
 	return c, nil
 }
+
+// hasExecMode reports whether the URL tells the driver how to send statements.
+func (c *Config) hasExecMode() bool { return strings.Contains(c.URL, "default_query_exec_mode") }
 
 // beforeConnect completes c, which is a copy for one new connection.
 func (db *DB) beforeConnect(_ context.Context, c *pgx.ConnConfig) error {

@@ -1,8 +1,8 @@
 // Package pg connects to PostgreSQL for the store and the outbox. It has the connection pool,
 // decides whether a failed write may have been applied, and migrates the schema.
 //
-// The package keeps no state in a session, so it works behind PgBouncer in transaction mode. A read
-// or a write takes one round trip.
+// Behind a pooler, the package keeps no state in a session, so it works with PgBouncer in
+// transaction mode. A read or a write takes one round trip, once the connection knows its statement.
 //
 // All SQL is written with the prefix "gopush." before the names of tables and functions. The
 // package replaces the prefix with the configured schema.

@@ -31,12 +31,18 @@ func (m Mode) commitSetting() string {
 	case Volatile:
 		return "SET LOCAL synchronous_commit = off"
 	}
-	// Only remote_apply is stronger than on, and it is kept.
-	return "SELECT set_config('synchronous_commit', 'on', true) " +
-		"WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
+	// Only remote_apply is stronger than on, and it is kept. The server must send warnings, or
+	// noteCancelledWait would learn nothing.
+	return "SELECT CASE WHEN current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') " +
+		"THEN set_config('synchronous_commit', 'on', true) END, " +
+		"CASE WHEN current_setting('client_min_messages') = 'error' " +
+		"THEN set_config('client_min_messages', 'warning', true) END"
 }
 
 // Statement is one SQL statement with its parameters.
+//
+// A connection may keep the statement and its plan, so SQL must be one of a fixed set of texts. A
+// statement that reads a table which can grow belongs in a function that forbids sequential scans.
 type Statement struct {
 	SQL  string
 	Args []any
@@ -61,7 +67,12 @@ func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error
 	if err != nil {
 		return unavailable(err)
 	}
-	err = conn.SendBatch(ctx, db.newBatch(mode, statements)).Close()
+	batch := db.newBatch(mode, statements)
+	if err := db.prepare(ctx, conn.Conn(), batch); err != nil {
+		db.release(conn, err)
+		return unavailable(err)
+	}
+	err = conn.SendBatch(ctx, batch).Close()
 	outcome := unavailable(err)
 	if mode != ReadOnly {
 		outcome = commitOutcome(conn.Conn().PgConn(), err)
