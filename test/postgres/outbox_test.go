@@ -139,8 +139,19 @@ const outboxPushed = `gopush_outbox_messages_total{outcome="pushed"}`
 // The reader dies after it has pushed to the keys of all nodes, and before it has deleted the rows.
 func TestOutboxSurvivesChangeOfLeader(t *testing.T) {
 	t.Parallel()
-	db := server.SharedPostgres(t)
-	c := startCluster(t, db, 3, "--postgres.outbox")
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		db := server.SharedPostgres(t)
+		killOutboxReader(t, db, startCluster(t, db, 3, "--postgres.outbox"))
+	})
+	t.Run("redis", func(t *testing.T) {
+		t.Parallel()
+		db := server.SharedPostgres(t)
+		killOutboxReader(t, db, startCluster(t, nil, 3, "--postgres.outbox", "--postgres.url", db.URL(), "--postgres.schema", db.Schema))
+	})
+}
+
+func killOutboxReader(t *testing.T, db *server.Database, c *testkit.Cluster) {
 	keys := c.KeysOfAll(c.Members...)
 	push := func(first, last int) {
 		db.Exec(inSchema(db, "SELECT gopush.push(key, n::text) FROM generate_series($1::int, $2) n, unnest($3::text[]) key ORDER BY n"), first, last, keys)
