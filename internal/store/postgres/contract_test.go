@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"flag"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,11 +26,11 @@ func openIn(t *testing.T, db pg.Config, cfg storetest.Config) *postgres.Store {
 func openEmptied(t *testing.T) storetest.Open {
 	db := newSchema(t)
 	var s *postgres.Store
-	var current storetest.Config
+	var current atomic.Pointer[storetest.Config] // The store's monitor reads the clock, too.
 	return func(t *testing.T, cfg storetest.Config) storetest.Store {
-		current = cfg
+		current.Store(&cfg)
 		if s == nil {
-			s = openIn(t, db, storetest.Config{Now: func() time.Time { return current.Now() }})
+			s = openIn(t, db, storetest.Config{Now: func() time.Time { return current.Load().Now() }})
 		}
 		s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 		if err := s.DB().Write(t.Context(), nil, "WITH m AS (DELETE FROM gopush.messages) DELETE FROM gopush.keys"); err != nil {
