@@ -55,8 +55,11 @@ LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET
 SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     snapshot := pg_current_snapshot();
-    server := extract(epoch FROM pg_postmaster_start_time()) || ' '
-        || pg_relation_filenode('gopush.items');
+    -- Transaction IDs may be used again after a crash. If only one of its processes crashes, a
+    -- server recovers without a new start time, but resets its statistics.
+    server := concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()),
+        extract(epoch FROM pg_stat_get_bgwriter_stat_reset_time()),
+        pg_relation_filenode('gopush.items'));
     IF p_server IS DISTINCT FROM server THEN
         p_front := '';
         p_snapshot := NULL;
