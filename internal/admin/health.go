@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -102,11 +103,17 @@ func (c *healthService) check(o *reporter, now time.Time) {
 // localReport returns the report of this node.
 func (c *healthService) localReport(context.Context, struct{}) ([]nodeReport, error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lastReport.Node.Name == "" {
+	own := c.lastReport
+	c.mu.Unlock()
+	if own.Node.Name == "" {
 		return nil, nil // the node has just started and has no report yet
 	}
-	own := c.lastReport
+	// Other nodes ask a new node as soon as it has joined, when its last report is still from the
+	// time before.
+	isNotReady := func(p health.Problem) bool { return p.Code == "not_ready" }
+	if slices.ContainsFunc(own.Problems, isNotReady) && c.cfg.Monitor.Status().State == "serving" {
+		own.Problems = slices.DeleteFunc(slices.Clone(own.Problems), isNotReady)
+	}
 	own.Clock = c.cfg.Now()
 	return []nodeReport{own}, nil
 }

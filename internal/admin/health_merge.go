@@ -60,8 +60,8 @@ func collectProblems(a clusterReports) []Problem {
 		r := &a.reports[i]
 		for _, p := range r.Problems {
 			// Omit a node's problem "link_down" if every node that it cannot reach is already
-			// reported as down.
-			if p.Code != "link_down" || !isNonEmptySubset(r.Unreachable, down) {
+			// reported as down. That includes a node that is only opening its link to a new node.
+			if p.Code != "link_down" || !isSubset(r.Unreachable, down) {
 				found = append(found, nodeProblem{p, r.Node.Name})
 			}
 		}
@@ -133,15 +133,14 @@ func isUnreachable(name string, reports []nodeReport) bool {
 	})
 }
 
-// isNonEmptySubset reports whether the first map is not empty and each of its node names is also in
-// the second map.
-func isNonEmptySubset(part, all map[string]time.Time) bool {
+// isSubset reports whether each node name in the first map is also in the second map.
+func isSubset(part, all map[string]time.Time) bool {
 	for name := range part {
 		if _, has := all[name]; !has {
 			return false
 		}
 	}
-	return len(part) > 0
+	return true
 }
 
 // mergeDependencies returns one entry per dependency. A dependency counts as failing if it fails

@@ -39,6 +39,7 @@ func TestMergedProblems(t *testing.T) {
 		want    string
 	}{
 		{"no problems", []nodeReport{newReport("n1", ""), newReport("n2", "")}, nil, "working"},
+		{"the link to a new node is being opened", []nodeReport{newReport("n1", "", "link_down"), newReport("n2", ""), newReport("n3", "")}, nil, "working"},
 		{"a node is down", []nodeReport{newReport("n1", "n3", "link_down"), newReport("n2", "n3", "link_down")}, []string{"n3"}, "failing: down n3"},
 		{
 			"a node is down, and the others have taken over its keys",

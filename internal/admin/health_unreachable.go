@@ -27,8 +27,7 @@ func (a *unreachableNodes) update(now time.Time, links []*link.Link, self string
 		switch {
 		case l.Name() == self || l.Up():
 			delete(a.since, l.Name())
-		// a link that is down without an error has not tried to connect yet
-		case !known && l.Err() != nil:
+		case !known && l.HasFailed():
 			a.since[l.Name()] = now.UTC().Truncate(time.Second)
 		}
 	}

@@ -1,6 +1,9 @@
 package link
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // CheckPeers returns an error if any peer is unreachable. The error names the first unreachable
 // peer and the reason. A missing link matters because messages that are not stored can reach this
@@ -18,4 +21,11 @@ func (ls *Links) CheckPeers() error {
 		return fmt.Errorf("%w; and none to %d more", first, count-1)
 	}
 	return first
+}
+
+// HasFailed reports whether the link has broken or could not be established. It is false during the
+// first attempt to reach a new peer, which the timeouts for dialling and for the handshake limit.
+func (l *Link) HasFailed() bool {
+	err := l.Err()
+	return err != nil && !errors.Is(err, errNotLinkedYet)
 }

@@ -1,6 +1,8 @@
 package link_test
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -46,4 +48,23 @@ func TestMissingLinksAreReported(t *testing.T) {
 		err := n.links.CheckPeers()
 		return err != nil && strings.Contains(err.Error(), "no link to node n2: ")
 	})
+}
+
+// The link to a new peer has failed only when the first attempt to reach the peer has failed.
+func TestNewLinkHasNotFailed(t *testing.T) {
+	t.Parallel()
+	dialling, fail := context.WithCancel(t.Context())
+	defer fail()
+	n := start(t, "n1", func(cfg *link.Config) {
+		cfg.Dial = func(context.Context, string) (net.Conn, error) {
+			<-dialling.Done()
+			return nil, errors.New("no route")
+		}
+	})
+	n.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{testenv.FreeAddress(t)}}})
+	if n.links.To("n2").HasFailed() {
+		t.Error("the link has failed during the first attempt")
+	}
+	fail()
+	waitFor(t, "the link has failed", n.links.To("n2").HasFailed)
 }
