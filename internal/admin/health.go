@@ -94,6 +94,9 @@ func (c *healthService) check(o *reporter, now time.Time) {
 	if c.cfg.Cluster != nil {
 		c.unreachable.update(now, c.cfg.Links.All(), c.cfg.Name)
 		found.Refused = linkRefusals(c.cfg.Links.All())
+		if c.cfg.Cluster.Joined() {
+			found.KeptOut = c.cfg.Links.KeptOut()
+		}
 		found.List = c.staticList.update(now, c.cfg)
 	}
 	found.Unreachable = c.unreachable.snapshot()

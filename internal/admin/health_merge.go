@@ -47,7 +47,7 @@ type nodeProblem struct {
 // collectProblems returns the problems of all nodes, the most important first.
 func collectProblems(a clusterReports) []Problem {
 	found, down := clockProblems(a.wrongClocks), downNodes(a.reports)
-	found = append(found, listProblems(a)...)
+	found = slices.Concat(found, listProblems(a), keptOutProblems(a.reports))
 	for name, since := range down {
 		found = append(found, nodeProblem{downProblem(name, since, a.reports), name})
 	}

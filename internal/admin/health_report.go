@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/health"
+	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
 )
 
@@ -36,8 +37,11 @@ type nodeReport struct {
 	// Refused covers the nodes in Unreachable that are running but cannot form a cluster with this
 	// node. It maps each node's name to the reason.
 	Refused map[string]string `json:"refused"`
-	Clock   time.Time         `json:"clock"` // the node's clock when it answered
-	List    listReport        `json:"list,omitzero"`
+	// KeptOut holds the nodes whose links this node refuses, by name. It is empty unless this node
+	// owns keys.
+	KeptOut map[string]link.KeptOutNode `json:"kept_out,omitempty"`
+	Clock   time.Time                   `json:"clock"` // the node's clock when it answered
+	List    listReport                  `json:"list,omitzero"`
 }
 
 // reporter creates the reports of a node. It is not safe for concurrent use.

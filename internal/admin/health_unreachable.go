@@ -64,10 +64,38 @@ func downProblem(name string, since time.Time, reports []nodeReport) health.Prob
 	}
 	for i := range reports {
 		if reason, refused := reports[i].Refused[name]; refused {
-			problem.Text = "{node} runs, but cannot be in one cluster with the nodes that answer: " + reason + "."
-			problem.Do = "Correct the setting that differs. The nodes then connect to each other by themselves."
-			return problem
+			return refusedProblem(health.Critical, since, reason)
 		}
 	}
 	return problem
+}
+
+// refusedProblem returns the problem for a running node that cannot join the reporting nodes.
+func refusedProblem(level string, since time.Time, reason string) health.Problem {
+	return health.Problem{
+		Code: "down", Level: level, Since: since,
+		Text: "{node} runs, but cannot be in one cluster with the nodes that answer: " + reason + ".",
+		Do:   "Correct the setting that differs. The nodes then connect to each other by themselves.",
+	}
+}
+
+// keptOutProblems returns one warning for each node that the reporting nodes keep out of the
+// cluster. It omits the nodes that they try to reach, for which there is another problem already.
+func keptOutProblems(reports []nodeReport) (all []nodeProblem) {
+	first := map[string]link.KeptOutNode{}
+	for i := range reports {
+		for name, n := range reports[i].KeptOut {
+			if other, known := first[name]; !known || n.Since.Before(other.Since) {
+				first[name] = n
+			}
+		}
+	}
+	for name, n := range first {
+		if !isUnreachable(name, reports) {
+			problem := refusedProblem(health.Warning, n.Since, n.Reason)
+			problem.Text += " The node connects from " + n.Host + "."
+			all = append(all, nodeProblem{problem, name})
+		}
+	}
+	return all
 }

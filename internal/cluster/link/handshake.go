@@ -166,6 +166,7 @@ func (ls *Links) acceptHandshake(ctx context.Context, in *input) (wireHello, err
 	}
 	secret := ls.findSecret(args[1], peer, local, args[2])
 	if secret == nil {
+		ls.recordKeptOut(peer.name, in.conn.RemoteAddr(), errSecret.Error()+": "+secretHint)
 		return wireHello{}, ls.refusalWithStatus(errSecret, "SECRET", "node %s does not accept the cluster secret of %s: %s", local.name, peer.name, secretHint).withPeer(peer.name)
 	}
 	in.auth.dialler, in.auth.acceptor, in.auth.secret = peer, local, secret
@@ -174,8 +175,10 @@ func (ls *Links) acceptHandshake(ctx context.Context, in *input) (wireHello, err
 		return wireHello{}, err
 	}
 	if err := CompareSettings(ls.cfg.Self(), h.Hello); err != nil {
+		ls.recordKeptOut(peer.name, in.conn.RemoteAddr(), err.Error())
 		return wireHello{}, ls.refusalWithStatus(ErrDiffers, "DIFFERS", "%s", err)
 	}
+	ls.keptOut.forget(peer.name)
 	if err := ls.checkListed(h.Hello); err != nil {
 		return wireHello{}, err
 	}

@@ -131,6 +131,7 @@ type Links struct {
 	changed         chan struct{} // wakes Run to serve new peers and connections; capacity 1
 	refusals        refusalLog
 	unlisted        unlistedNodes
+	keptOut         keptOutNodes
 	secrets         secrets
 
 	mu    sync.Mutex
@@ -159,6 +160,7 @@ func New(cfg Config) *Links {
 	ls.secrets.set(cfg.Secret, cfg.OldSecret)
 	ls.refusals.logged = map[refusedPeer]time.Time{}
 	ls.unlisted.nodes = map[string]unlistedNode{}
+	ls.keptOut.nodes = map[string]KeptOutNode{}
 	ls.sink = newSink(ls)
 	ls.sink.id = cfg.Keys.Attach(ls.sink)
 	return ls
