@@ -274,7 +274,7 @@ groups:
         annotations:
           summary: 'Nodes outside the cluster of {{ $labels.instance }} use the same PostgreSQL schema'
           description: >-
-            Clients of those nodes miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.
+            If those nodes serve clients, the clients miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.
           manual: docs/postgres.md#errors
 
       - alert: GopushRedisShared
@@ -284,5 +284,5 @@ groups:
         annotations:
           summary: 'Nodes outside the cluster of {{ $labels.instance }} use the same Redis'
           description: >-
-            Clients of those nodes miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.
+            If those nodes serve clients, the clients miss unstored messages. Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.
           manual: docs/cluster.md#set-it-up

@@ -81,7 +81,10 @@ func collectProblems(a clusterReports) []Problem {
 // shared by all nodes (Redis or the registry). If all nodes have such a problem, the entry's value
 // replaces the placeholder {node} in the problem's text.
 func sharedProblemSubjects() map[string]string {
-	return map[string]string{"store_unhealthy": "any node", "registry_unreachable": "any node", "redis_evicts": "all nodes", "redis_shared": "all nodes", "postgres_shared": "all nodes"}
+	return map[string]string{
+		"store_unhealthy": "any node", "registry_unreachable": "any node", "redis_evicts": "all nodes",
+		"redis_shared": "the nodes inside it", "postgres_shared": "the nodes inside it",
+	}
 }
 
 // mergeShared looks for problems with a shared service, such as Redis, that every node reports. It

@@ -103,6 +103,7 @@ func TestSharedProblemText(t *testing.T) {
 	t.Parallel()
 	for code, tt := range map[string]struct{ text, want string }{
 		"store_unhealthy": {"Messages cannot be stored at {node}.", "Messages cannot be stored at any node."},
+		"redis_shared":    {"Nodes outside the cluster use the same Redis as {node}.", "Nodes outside the cluster use the same Redis as the nodes inside it."},
 		"redis_evicts":    {"The Redis of {node} deletes messages.", "The Redis of all nodes deletes messages."},
 	} {
 		var reports []nodeReport

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"strconv"
 
 	"gopush/internal/cluster/instore"
 	"gopush/internal/cluster/registry"
@@ -28,11 +30,35 @@ func advertisedAddresses(cfg *config.Config, admin []net.Addr, s store.Backend) 
 	for _, addr := range admin {
 		bound = append(bound, addr.(*net.TCPAddr).AddrPort())
 	}
-	addrs, err := instore.Machine{StoreIP: leases.LocalIP(), IPs: interfaceIPs()}.Advertise(bound)
+	addrs, err := machineOf(leases).Advertise(bound)
 	if err != nil {
 		return nil, fmt.Errorf("cluster.registry = store: %w", err)
 	}
 	return addrs, nil
+}
+
+// replaceWildcard returns addr in a form that tells an operator where this node is. It replaces a
+// wildcard, as in [::]:6970, by the address that the node would advertise with the registry in the
+// store s, or else by the machine's host name.
+func replaceWildcard(addr string, s store.Backend) string {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil || !at.Addr().IsUnspecified() {
+		return addr
+	}
+	if leases, err := leasesOf(s); err == nil {
+		if addrs, err := machineOf(leases).Advertise([]netip.AddrPort{at}); err == nil {
+			return addrs[0]
+		}
+	}
+	if host, err := os.Hostname(); err == nil {
+		return net.JoinHostPort(host, strconv.Itoa(int(at.Port())))
+	}
+	return addr
+}
+
+// machineOf returns the addresses of this machine, which is connected to the given store.
+func machineOf(leases store.Leases) instore.Machine {
+	return instore.Machine{StoreIP: leases.LocalIP(), IPs: interfaceIPs()}
 }
 
 // interfaceIPs returns the addresses of the network interfaces that are in operation. It returns

@@ -85,6 +85,7 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}
+		o.process.Address = replaceWildcard(o.process.Address, o.store)
 		if err := s.Enter(ctx, o.process); err != nil {
 			return err
 		}

@@ -30,6 +30,10 @@ func TestDocsClusterCommand(t *testing.T) {
 	m.startMachines(strings.ReplaceAll(command, "SECRET", secret))
 	m.expectThreeNodes(secret)
 
+	// A node without the registry waits, and names the advertised address of a node of the cluster.
+	alone := testkit.StartProcess(t, m.command("sh", "-c", "exec gopush serve --data alone --public :7969 --admin :7970 --ops :7971 --auth token --api-keys backend:"+secret+" "+redisFlags+" 2>&1"))
+	alone.Await("node machine1 at 10.0.0.1:6970")
+
 	// With the default listeners, other machines could not reach the node.
 	if printed := m.run("gopush serve --cluster.registry store " + redisFlags + " 2>&1 || true"); !strings.Contains(printed, "set admin = :6970 and api_keys") {
 		t.Errorf("a node that listens only on loopback printed\n%s", printed)

@@ -223,7 +223,7 @@ func detectForeignNodes(metric, store string) func(*Metrics) string {
 		if !(m.Value(metric) > 0) {
 			return ""
 		}
-		return withCause("Nodes outside the cluster of {node} use the same "+store+", and their clients miss unstored messages", m.reason(metric))
+		return withCause("Nodes outside the cluster use the same "+store+" as {node}. If they serve clients, those clients miss unstored messages", m.reason(metric))
 	}
 }
 
