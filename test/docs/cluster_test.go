@@ -30,6 +30,11 @@ func TestDocsClusterCommand(t *testing.T) {
 	m.startMachines(strings.ReplaceAll(command, "SECRET", secret))
 	m.expectThreeNodes(secret)
 
+	top := strings.ReplaceAll(strings.TrimSpace(testkit.DocsBlock(t, clusterPage, "sh top")), "SECRET", secret)
+	if printed := m.run(top + " --once --addr 10.0.0.1:6970"); !strings.Contains(printed, "machine1") {
+		t.Errorf("gopush top printed\n%s", printed)
+	}
+
 	// A node without the registry waits, and names the advertised address of a node of the cluster.
 	alone := testkit.StartProcess(t, m.command("sh", "-c", "exec gopush serve --data alone --public :7969 --admin :7970 --ops :7971 --auth token --api-keys backend:"+secret+" "+redisFlags+" 2>&1"))
 	alone.Await("node machine1 at 10.0.0.1:6970")
