@@ -61,7 +61,7 @@ func (w *Watch) Check(now time.Time) (all []Problem) {
 			w.occurrences[r.code] = seen
 		}
 		if seen.last = now; now.Sub(seen.first) >= r.minDuration {
-			all = append(all, Problem{r.code, r.level, seen.first, text, r.advice})
+			all = append(all, soften(Problem{r.code, r.level, seen.first, text, r.advice}, w.metrics))
 		}
 	}
 	return all

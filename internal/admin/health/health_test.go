@@ -8,7 +8,7 @@ import (
 )
 
 // After pushes stop failing, the problem is shown for only one more minute, although the failure
-// rate is measured over five minutes.
+// rate is measured over five minutes. It is only a warning once pushes succeed again.
 func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	t.Parallel()
 	accepted, failed, m := 0.0, 0.0, new(health.Metrics)
@@ -26,8 +26,17 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	if found := problems(60, &accepted); len(found) > 0 {
 		t.Errorf("while pushes are accepted there are %+v", found)
 	}
-	if found := problems(60, &failed); len(found) != 1 || found[0].Code != "pushes_fail" {
+	if found := problems(60, &failed); len(found) != 1 || found[0].Code != "pushes_fail" || found[0].Level != health.Critical {
 		t.Errorf("while pushes fail there are %+v, want pushes_fail", found)
+	}
+	if found := problems(20, new(float64)); len(found) != 1 || found[0].Level != health.Critical {
+		t.Errorf("before any push has succeeded again there are %+v, want a critical problem", found)
+	}
+	if found := problems(1, &accepted); len(found) != 1 || found[0].Level != health.Warning {
+		t.Errorf("when pushes succeed again there are %+v, want a warning", found)
+	}
+	if found := problems(1, &failed); len(found) != 1 || found[0].Level != health.Critical {
+		t.Errorf("after another failure there are %+v, want a critical problem", found)
 	}
 	if found := problems(80, &accepted); len(found) > 0 {
 		t.Errorf("80 s after the last failure there are %+v", found)

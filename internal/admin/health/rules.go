@@ -140,9 +140,24 @@ func detectUnreachableRegistry(m *Metrics) string {
 		m.reason("gopush_cluster_registry_healthy"))
 }
 
+// failedPushMetrics returns the names of the counters of pushes that did not succeed.
+func failedPushMetrics() []string {
+	return []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
+}
+
+// soften turns the problem pushes_fail into a warning if all recent pushes have succeeded, because
+// backends are then no longer affected. It returns other problems unchanged.
+func soften(p Problem, m *Metrics) Problem {
+	const recent = 15 * time.Second // The counters are sampled every 10 s, so this covers at least 5 s.
+	if p.Code == "pushes_fail" && m.rate(recent, failedPushMetrics()...) == 0 && m.rate(recent, `gopush_pushes_total{outcome="accepted"}`) > 0 {
+		p.Level, p.Text = Warning, p.Text+" The most recent pushes have succeeded."
+	}
+	return p
+}
+
 func detectFailedPushes(m *Metrics) string {
 	const window = 5 * time.Minute
-	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
+	failures := failedPushMetrics()
 	failed := m.rate(window, failures...)
 	// Report no problem if nothing has failed for a minute. The Prometheus alert uses a longer
 	// window, so it may still be firing.
