@@ -36,8 +36,14 @@ func TestDocsClusterCommand(t *testing.T) {
 	}
 
 	// A node without the registry waits, and names the advertised address of a node of the cluster.
-	alone := testkit.StartProcess(t, m.command("sh", "-c", "exec gopush serve --data alone --public :7969 --admin :7970 --ops :7971 --auth token --api-keys backend:"+secret+" "+redisFlags+" 2>&1"))
-	alone.Await("node machine1 at 10.0.0.1:6970")
+	testkit.StartProcess(t, m.command("sh", "-c", "exec gopush serve --data alone --public :7969 --admin :7970 --ops :7971 --auth token --api-keys backend:"+secret+" "+redisFlags))
+	var reason string
+	if !testkit.Poll(func() bool {
+		reason = m.run("curl -s -H 'X-API-Key: " + secret + "' http://127.0.0.1:7971/readyz || true")
+		return strings.Contains(reason, "node machine1 at 10.0.0.1:6970")
+	}) {
+		t.Errorf("/readyz of a node without the registry says %q, want the address of the first node", reason)
+	}
 
 	// With the default listeners, other machines could not reach the node.
 	if printed := m.run("gopush serve --cluster.registry store " + redisFlags + " 2>&1 || true"); !strings.Contains(printed, "set admin = :6970 and api_keys") {
