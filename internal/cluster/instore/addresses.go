@@ -50,9 +50,10 @@ func (m Machine) Advertise(admin []netip.AddrPort) ([]string, error) {
 	return local, nil
 }
 
-// ownIP returns the address that stands for a wildcard. If the store or a proxy for it runs on this
-// machine, the connection to the store says nothing about the network. The machine must then have
-// only one suitable address, with IPv4 preferred.
+// ownIP returns the address to advertise for a listener on a wildcard address such as 0.0.0.0. That
+// is normally the address from which the node reaches the store. If the store or a proxy for it
+// runs on this machine, that address is of no use to other machines. The machine must then have at
+// most one suitable address, with IPv4 preferred. If it has none, ownIP returns 127.0.0.1.
 func (m Machine) ownIP() (netip.Addr, error) {
 	if m.StoreIP.IsGlobalUnicast() {
 		return m.StoreIP.Unmap(), nil
@@ -73,8 +74,8 @@ func (m Machine) ownIP() (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("%s: set advertise_admin = HOST:PORT, with one of the addresses %v", problem, ips)
 }
 
-// checkAddresses returns an error if self and a node that registered before it cannot reach each
-// other, as their addresses show.
+// checkAddresses returns an error if the advertised addresses show that self and a node that
+// registered before it cannot reach each other.
 func checkAddresses(self process, serving []process) error {
 	for _, other := range serving {
 		switch {
@@ -91,7 +92,7 @@ func checkAddresses(self process, serving []process) error {
 	return nil
 }
 
-// isLoopback reports whether there are addresses, and only this machine can reach them.
+// isLoopback reports whether addrs is not empty and contains only loopback addresses.
 func isLoopback(addrs []string) bool {
 	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(addr string) bool {
 		at, err := netip.ParseAddrPort(addr)

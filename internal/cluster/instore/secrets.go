@@ -17,8 +17,9 @@ const minSecret = 16
 
 var errShortSecret = errors.New("the cluster's secret in the store is too short: delete it, or set cluster.secret")
 
-// secrets decides which secrets the links of this node accept. The package comment has the rules.
-// Secrets are compared only with what the store returns, so the time of a comparison reveals nothing.
+// secrets decides which secrets this node accepts on its links to other nodes. The package comment
+// has the rules. The comparisons need not take constant time, because secrets are compared only
+// with values from the store, never with input from a peer.
 type secrets struct {
 	onChange func(secret, old []byte) // called with mu held, so that the calls stay in order
 

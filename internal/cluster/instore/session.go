@@ -28,8 +28,9 @@ type session struct {
 	hasStarted bool      // endFormerLeases has done its work
 	renewed    time.Time // when the lease was last renewed; zero if this process has no lease
 	isStandby  bool      // at the last read, another process served under this node's name
-	// yieldUntil is the time until which this process, a standby that has lost its lease, lets the
-	// serving process register first.
+	// yieldUntil is set when this process is a standby and has lost its lease. Until that time, it
+	// begins no new lease unless the serving process has registered again, so that the two
+	// processes do not swap roles.
 	yieldUntil time.Time
 }
 
@@ -48,8 +49,8 @@ func (s *session) run(ctx context.Context) {
 	}
 }
 
-// reconcile corrects the secret and this process's lease, and reports the nodes. It returns the
-// maximum delay until it must be called again.
+// reconcile brings the secret and this process's lease in the store up to date, and reports the
+// nodes. It returns the maximum delay until it must be called again.
 func (s *session) reconcile(ctx context.Context) time.Duration {
 	started, interval := time.Now(), min(maxReadInterval, s.r.cfg.Timeout/6)
 	record, done := s.r.registration.Pending()
@@ -73,7 +74,8 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 		s.r.registration.MarkApplied(done)
 	}
 	s.reporter.Update(time.Now(), nodesOf(serving))
-	// The report may have waited for links to new nodes, which must not delay the next renewal.
+	// reporter.Update may have blocked while connecting to new nodes. That time is subtracted, so
+	// that it does not delay the next renewal.
 	return max(interval-time.Since(started), interval/10)
 }
 

@@ -4,7 +4,7 @@
 // The nodes of a cluster forward pushes to each other. A standalone node (one without
 // cluster.registry) does not, so subscribers on other nodes would get its messages late or never.
 // The same holds for two clusters with different kinds of registry. To detect such a mix, each node
-// announces itself in the store every second, and says of which [Kind] it is:
+// writes an announcement with its [Kind] to the store every second:
 //
 //	start ─> Enter: is a node of another kind serving? ─ no ─> serve, check every second
 //	           ^                                     └─ yes ─> wait ─┐
@@ -52,15 +52,17 @@ type Node struct {
 	IsWaiting     bool // the node does not serve clients, because Enter has refused it so far
 }
 
-// Board is the place in a store where the announcements are. Each method is one atomic step.
+// Board is the part of a store that holds the announcements. Each method is atomic.
 type Board interface {
-	// Announce drops the announcements that were not repeated for 10 s, or for 3 s if they have the
-	// name of a, and stores a.
+	// Announce stores the announcement a. It first removes the announcements that have not been
+	// repeated for 10 s, or for 3 s if they have the same node name as a.
 	//
-	// If a is not serving yet, Announce returns the serving nodes of other kinds, and stores a as
-	// waiting if there are any. Otherwise it returns the nodes of other kinds, or all other nodes
-	// if a is standalone or has a static list. It then leaves out the nodes that were last seen
-	// before a was first announced, because they may be dead.
+	// If a.IsServing is false, Announce returns the serving nodes of other kinds. If there are any,
+	// it stores a as waiting, and otherwise as serving.
+	//
+	// If a.IsServing is true, Announce returns the nodes of other kinds, or all other nodes if the
+	// announcing node is standalone or has a static list of nodes. It omits the nodes that were
+	// last seen before a was first announced, because they may be dead.
 	Announce(ctx context.Context, a Announcement) ([]Node, error)
 
 	// Withdraw removes a, unless nodes of another kind are waiting: the process may only be

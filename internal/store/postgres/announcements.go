@@ -35,7 +35,8 @@ func (b board) Announce(ctx context.Context, a announce.Announcement) (found []a
 	return found, err
 }
 
-// Withdraw bypasses the guard, so that a node that is stopping does not create a dropped schema.
+// Withdraw implements announce.Board. It bypasses the guard, which would create the schema again if
+// an operator has dropped it. A node that is stopping must not do that.
 func (b board) Withdraw(ctx context.Context, a announce.Announcement) {
 	_ = b.guard.side.WriteVolatile(ctx, nil, withdrawSQL, a.ID, string(announce.KindOf(a.Process)))
 }

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-// The last column of these statements has no meaning.
+// These statements call append_v1. The last column exists only so that appendWithItemsSQL can call
+// write_items_v1 if any entry was stored. Its value is ignored.
 const (
 	fromAppend = ` FROM gopush.append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14,
 		$15, $16, $17, $18, $19, $20, $21, $22)`
@@ -29,8 +30,8 @@ func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, item
 	return s.append(ctx, entries, appendWithItemsSQL, itemArgs(items)...)
 }
 
-// append runs one of the statements above. The values of the parameters after those of append_v1
-// are in extra.
+// append runs sql, which is appendSQL or appendWithItemsSQL, and returns one error for each entry.
+// extra holds the values of the parameters that follow those of append_v1.
 func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, extra ...any) []error {
 	if len(entries) == 0 {
 		return nil
@@ -50,7 +51,7 @@ func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, e
 	return results
 }
 
-// appendReply is the result of append_v1, which describes its fields.
+// appendReply holds the OUT parameters of append_v1. They are documented in sql/13-append.sql.
 type appendReply struct {
 	stored                        []int32
 	prevs, lockedOutBy, originals []int64

@@ -15,9 +15,12 @@ import (
 // noLimit stands for a missing limit on messages or bytes. Sums with it do not overflow.
 const noLimit = math.MaxInt64 / 2
 
-// appendCall contains the arguments of append_v1, which describes the arrays. The node works out
-// everything that does not depend on stored data, because the server's time is the scarcer
-// resource. Indexes in the arrays for the server count from 1.
+// appendCall holds the arguments of append_v1, which are documented in sql/13-append.sql. The node
+// computes everything that does not depend on stored data, because the server's CPU time is the
+// scarcer resource. Indexes that are sent to the server start at 1.
+//
+// The entries are sorted by key, and the "place" of an entry is its index in that order. The "name"
+// of an entry is a hash of its key and its idempotency key.
 type appendCall struct {
 	entries []store.Entry
 	order   []int            // the indexes of the entries, sorted by key
@@ -94,8 +97,9 @@ func (c *appendCall) firstUse(i int) (place int, isEarlier bool) {
 	return place, place < i
 }
 
-// chainLength returns how many of a key's entries are stored if the first one follows the key's
-// last message, and if none has an idempotency key that is already stored.
+// chainLength returns how many of the entries from place start to place end, which belong to one
+// key, form a valid chain: each entry has an ID above its Prev, follows the entry before it, and
+// repeats no idempotency key of this call. The server stores at most that many entries of the key.
 func (c *appendCall) chainLength(start, end int) int {
 	for i := start; i < end; i++ {
 		e := c.entry(i)
@@ -126,8 +130,9 @@ func (c *appendCall) addKey(start, end int, now int64) {
 	c.generations = append(c.generations, owner.Generation)
 }
 
-// addEntries adds the entries of the key that was added last. It combines the limits and trims of
-// each entry with those before it, so that the server trims the key only once.
+// addEntries adds the entries of the key that addKey has just added. It combines the length limit
+// and the trim options of each entry with those of the earlier entries, so that the server trims
+// the key only once.
 func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
 	keep, minID, latest := int64(noLimit), int64(0), int64(0)
 	for i := start; i < end; i++ {

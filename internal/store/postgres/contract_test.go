@@ -21,8 +21,9 @@ func openIn(t *testing.T, db pg.Config, cfg storetest.Config) *postgres.Store {
 	return openStore(t, postgres.Config{DB: db, MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now})
 }
 
-// openEmptied returns a function that empties one store again and again. The random tests need
-// hundreds of stores, and creating tables and plans for each would take most of their time.
+// openEmptied returns a function that reuses one store, and empties it at each call. The random
+// tests need hundreds of stores, and creating tables and query plans for each would take most of
+// their time.
 func openEmptied(t *testing.T) storetest.Open {
 	db := newSchema(t)
 	var s *postgres.Store

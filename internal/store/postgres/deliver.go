@@ -15,8 +15,9 @@ import (
 const (
 	// maxDeliveryKeys limits the groups that one transaction locks.
 	maxDeliveryKeys = 512
-	// inlineBytes limits the messages that a delivery returns while it holds its locks. That much fits
-	// into the buffers of a connection, even if the node has stopped reading.
+	// inlineBytes limits the total size of the messages that deliver_v1 returns while it holds its
+	// locks. A result of this size fits into the connection's buffers, so the server can commit
+	// even if the node has stopped reading.
 	inlineBytes = 32 << 10
 )
 
@@ -35,10 +36,11 @@ func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) [
 	return results
 }
 
-// deliver serves the reads in one transaction. If whole is true, each delivery is all or nothing.
+// deliver performs the consumer group reads in one transaction. If whole is true, a read whose
+// messages exceed its byte limit delivers nothing, instead of delivering fewer messages.
 //
-// It does not wait for the disk, because a delivery may be lost. The commit of a later
-// acknowledgement makes it durable.
+// The commit does not wait for the disk, because messages whose delivery is lost in a crash are
+// simply delivered again. The commit of a later acknowledgement makes the delivery durable.
 func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bool) []message.GroupResult {
 	const sql = `SELECT n, outcome, extent, coalesce((message).mid, 0), coalesce((message).prev, 0),
 			coalesce((message).expires, 0), coalesce((message).gid, 0), coalesce((message).form, 0),
@@ -68,7 +70,8 @@ type deliveries struct {
 	reads   []message.GroupRead
 	results []message.GroupResult
 
-	// The delivered messages that were not part of the result, and the index of each range's read.
+	// ranges describes the messages that were delivered but exceeded inlineBytes, and so must be
+	// read separately. indexes[i] is the index in reads of the read that ranges[i] belongs to.
 	ranges  []message.RangeQuery
 	indexes []int
 }
@@ -98,8 +101,8 @@ func (d *deliveries) scan(row pgx.Rows) error {
 	return nil
 }
 
-// addRanges takes the result of reading d.ranges. If the read has failed, the messages stay pending,
-// as they do when the reply to a consumer is lost.
+// addRanges adds the messages that were read for d.ranges to the results. If reading them failed,
+// the messages stay pending, as they do when the reply to a consumer is lost.
 func (d *deliveries) addRanges(excerpts []message.Excerpt, err error) {
 	for i, index := range d.indexes {
 		if err != nil {

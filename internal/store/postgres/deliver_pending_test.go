@@ -9,8 +9,8 @@ import (
 	"gopush/internal/store/postgres"
 )
 
-// Each delivery leaves a version of the group's row. A delivery must not read them all for each of
-// its messages.
+// Each delivery leaves an old version of the group's row, which a long transaction keeps alive. A
+// delivery must not read all those versions once for each of its messages.
 func TestLargeDeliveryDuringLongTransaction(t *testing.T) {
 	t.Parallel()
 	s, db := openDuringLongTransaction(t)

@@ -4,17 +4,24 @@
 //
 // # Calls
 //
-// The logic is in the PL/pgSQL functions in the directory sql, and a method is one call of such a
-// function. So a method takes one round trip, a node that freezes holds no locks, and the server
-// keeps its plans even behind a connection pooler. The functions take arrays, and handle all keys
-// of a batch in a few statements. Their names end in a version, so that old and new nodes can run
-// side by side during an upgrade. All times come from the node's clock.
+// The logic is in the PL/pgSQL functions in the directory sql, and most methods make one call to
+// such a function. As a result, a method takes one round trip, a node that freezes holds no locks,
+// and the server keeps its query plans even behind a connection pooler. The functions take arrays,
+// and handle all keys of a batch in a few statements. Their names end in a version, so that old and
+// new nodes can run side by side during an upgrade. Times come from the node's clock, except those
+// of leases, announcements and terms, which come from the server's clock.
 //
 // # Keys and messages
 //
-// The table keys has a row for each key. Whoever changes a key's messages or its owner first locks
-// that row, and reads the key's state in a later statement. Keys are locked in byte order, so
-// batches cannot deadlock. Reads take no locks.
+// A key is the name that clients subscribe to, like a channel or topic elsewhere. The record of a
+// key is its summary ([store.Info]), such as its last message ID and its number of messages. In a
+// cluster, the owner of a key is the process that orders its messages. A process claims a key to
+// register as its owner for an epoch, a period in which each key has at most one owner; see
+// [store.Epochs].
+//
+// The table keys has a row for each key. A transaction that changes a key's messages or its owner
+// first locks that row, and reads the key's state in a later statement. Keys are locked in byte
+// order, so batches cannot deadlock. Reads take no locks.
 //
 // An append locks the row, but does not update it. While any old transaction is open, as during
 // pg_dump, PostgreSQL keeps all versions of an updated row, and each append to a busy key would
@@ -23,15 +30,17 @@
 //	keys       last=20 length=2
 //	messages   mid=10   mid=20   mid=30 length=3   mid=40 length=4   <- the current record
 //
-// The newest message has the current record if its ID is above the last ID in the row. Otherwise
-// the row has it. Deletes, trims and sweeps copy the record into the row, because they may remove
-// the newest message. The view records hides all this.
+// The newest message holds the current record if its ID is above the last ID in the key's row.
+// Otherwise the key's row holds it. Deletes, Trim and sweeps copy the record into the key's row,
+// because they may remove the newest message. The view records returns the current record from
+// whichever place holds it.
 //
 // # Expiry
 //
-// The row of a key says when the key has to be swept next. Every node regularly takes the keys that
-// are due, skips those that are locked, and removes their expired messages. A key without messages
-// is due when its record and its claim are no longer needed, and the sweep then drops the row.
+// To sweep a key is to remove its expired messages. The row of a key says when its next sweep is
+// due. Every node regularly selects the keys that are due, skips those that are locked, and sweeps
+// the others. A key without messages is due when its record and its owner's claim are no longer
+// needed, and the sweep then deletes the key's row.
 //
 // The messages of a key usually expire oldest first, so a sweep reads only what it removes. A
 // message that expires before an older one is marked as early, and a partial index finds it. An
@@ -39,7 +48,9 @@
 //
 // # Other files
 //
-// Consumer groups, tokens, items and the leases of the cluster registry have their own tables and
-// files. Every transaction first checks that the server has not been replaced by a failover or a
-// restore; guard.go describes how the store then finds out whether data was lost.
+// Consumer groups, subscriber tokens, items (small named values that other features store; see
+// [store.Items]) and the leases of the cluster registry have their own tables and files. The
+// store's transactions, except those for leases, first check that the server has not been replaced
+// by a failover or a restore. The file guard.go describes how the store then finds out whether data
+// was lost.
 package postgres

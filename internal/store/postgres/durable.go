@@ -9,9 +9,10 @@ import (
 )
 
 // PostgreSQL normally hides a commit until the synchronous standby has it. But if the wait is
-// canceled or the server restarts, the commit becomes visible without the standby, and a failover
-// can still undo it. The standby receives commits in order, so a reader makes sure of what it has
-// read by committing an empty write afterwards.
+// canceled or the server restarts, the commit becomes visible before the standby has it, and a
+// failover can still undo it. A reader therefore commits an empty write after its read. The standby
+// receives commits in order, so once it confirms that write, it also has all the data that was
+// read.
 
 // readDurably calls read, which reports whether its result must survive a failover. If so,
 // readDurably waits for the standby. It calls read again if the server has changed in between.

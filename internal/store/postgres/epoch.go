@@ -18,8 +18,9 @@ func (s *Store) IDLimit(ctx context.Context) (limit int64, err error) {
 	return limit, nil
 }
 
-// SetIDLimit implements store.IDLimits. It does not wait for a standby, because unstored messages
-// need IDs while the standby is missing.
+// SetIDLimit implements store.IDLimits. An ID limit is the highest message ID that a node may
+// assign. The write does not wait for a standby, because the node must still assign IDs to unstored
+// messages while the standby is unavailable.
 func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
 	s.guard.noteIDLimit(limit)
 	if err := s.db.WriteLocal(ctx, nil, "SELECT gopush.set_limit_v1($1, $2)", []byte(node), limit); err != nil {
@@ -36,9 +37,10 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (e store.Epoch, err
 	return e, nil
 }
 
-// SetLimitIn implements store.Epochs. It waits for the standby only if it returns a later epoch. A
-// failover could otherwise bring back the previous epoch, in which other nodes could raise their
-// limits above the IDs that this node already assigns.
+// SetLimitIn implements store.Epochs. It waits for the synchronous standby only if it returns a
+// later epoch than the one that the caller passed. Without that wait, a failover could bring back
+// the previous epoch. Other nodes could then raise their ID limits in that epoch above the IDs that
+// this node is already assigning in the new one.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (e store.Epoch, err error) {
 	s.guard.noteIDLimit(limit)
 	err = s.readDurably(ctx, func() (bool, error) {
@@ -57,8 +59,8 @@ func (s *Store) ClaimKey(ctx context.Context, key string, owner store.Owner) (st
 	return result.Value, result.Err
 }
 
-// ClaimKeyBatch implements store.RecordBatcher. The claims share one commit, except that a further
-// commit begins at each claim whose key is already in the current one.
+// ClaimKeyBatch implements store.RecordBatcher. The claims share one transaction. If a key occurs
+// again in the batch, a new transaction begins at that claim.
 func (s *Store) ClaimKeyBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
 	results := make([]store.Result[store.Info], 0, len(claims))
 	for len(claims) > 0 {

@@ -110,7 +110,8 @@ func TestFailoverIsNoticedBehindPgBouncer(t *testing.T) {
 	s.wantLoss(lost)
 }
 
-// The standby's copy still says that commits are synchronous.
+// The primary stopped replicating synchronously, but the standby's copy of the table terms still
+// says that commits are synchronous.
 func TestFailoverAfterSynchronousReplicationEndedIsLoss(t *testing.T) {
 	t.Parallel()
 	p := startSyncPair(t)

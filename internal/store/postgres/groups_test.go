@@ -71,7 +71,8 @@ func (n *twoNodes) wantIDs(label string, got []message.Message, err error, want 
 	}
 }
 
-// The entries and messages need several pages, and the deliveries are too large for their results.
+// The pending entries and the messages fill several pages, and the deliveries are too large for
+// deliver_v1 to return their messages inline.
 func TestGroupWithManyPendingEntries(t *testing.T) {
 	t.Parallel()
 	n, ctx := openTwoNodes(t, postgres.Config{}), t.Context()
@@ -121,7 +122,8 @@ func TestNamesOfGroupsMayExceedAnIndexEntry(t *testing.T) {
 	}
 }
 
-// Each claim counts, and none brings back an entry that was acknowledged meanwhile.
+// Every claim increments the delivery count, and no claim restores a pending entry that was
+// acknowledged in the meantime.
 func TestClaimsOnTwoNodesAreAtomic(t *testing.T) {
 	t.Parallel()
 	const workers, rounds = 4, 20

@@ -18,22 +18,23 @@ import (
 
 // groupTx implements groups.Tx for the operations other than ReadGroup, Ack and SetGroup.
 //
-// It is no database transaction, so a node that freezes holds neither locks nor a connection of a
-// pooler. It reads ahead in pages and collects its writes. Commit sends them in one statement,
-// which refuses them with groups.ErrConflict if another transaction has changed the same pending
-// entries or consumer. A transaction that changes nothing usually takes one round trip.
+// A groupTx is not a database transaction, so a node that freezes holds neither locks nor a
+// connection of a pooler. It reads ahead in pages and buffers its writes. Commit sends the writes
+// in one statement, which fails with groups.ErrConflict if another transaction has changed the same
+// consumer or the same pending entries (messages that were delivered but not acknowledged). A
+// transaction that changes nothing usually takes one round trip.
 type groupTx struct {
 	ctx       context.Context
 	s         *Store
 	key, name string
 	id        int64
 	group     groups.Group
-	last      int64     // the group's position at the beginning
+	last      int64     // the last delivered message ID when the transaction began
 	keyUsed   time.Time // the last use of the key that the database has recorded
 
 	consumers     map[string]time.Time
-	consumerNames map[int64]string // the consumers at the beginning, by ID
-	changed       *string          // the consumer that was put or dropped; no rule changes two
+	consumerNames map[int64]string // the consumers that existed at the start, by ID
+	changed       *string          // the only consumer that was put or dropped, or nil
 
 	pending  pendingCache
 	messages messagePage
@@ -102,8 +103,9 @@ func (tx *groupTx) noteChange(consumer string) error {
 	return nil
 }
 
-// Commit saves the position only if it has moved forward, as it does in a claim. Deliveries may
-// have moved it further in the meantime.
+// Commit implements groups.Tx. It saves the group's position (its last delivered message ID) only
+// if the transaction has moved it forward, as Rules.Claim can. Concurrent deliveries may have moved
+// the position further in the meantime, and Commit does not move it back.
 func (tx *groupTx) Commit() error {
 	g := &tx.group
 	var last *int64

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/store/groups"
 )
 
-// These constants limit how far a groupTx reads ahead. Pages grow while they are used.
+// These constants limit how far a groupTx reads ahead. The first page is small, and later pages are
+// larger if the transaction keeps reading in sequence.
 const (
 	firstPendingPage = 128
 	maxPendingPage   = 8192
@@ -28,7 +29,8 @@ type pendingCache struct {
 	page     []message.Pending
 	from, to int64
 
-	// revisions has the first revision that the transaction has read of each entry, on any page.
+	// revisions maps the ID of each entry that the transaction has read, on any page, to the
+	// revision (the row's xmin) at the first read. Commit uses it to detect conflicts.
 	revisions map[int64]int64
 	writes    map[int64]*message.Pending // nil for an entry that was dropped
 }
@@ -91,8 +93,8 @@ func (tx *groupTx) Pending(id int64) (p message.Pending, found bool, err error) 
 	return p, found, nil
 }
 
-// ScanPending does not see the writes of the transaction. Only Rules.ReadGroup scans after a write,
-// and the store does not use it.
+// ScanPending implements groups.Tx, but does not see the transaction's own writes. That is safe
+// because only Rules.ReadGroup scans after a write, and this store has its own ReadGroup.
 func (tx *groupTx) ScanPending(from int64) iter.Seq2[message.Pending, error] {
 	return func(yield func(message.Pending, error) bool) {
 		for c := &tx.pending; ; from = c.to + 1 {

@@ -22,18 +22,20 @@ import (
 //	      ^     └─ the server has changed ─> enter_term_v1: was anything lost? ─┐
 //	      └─────────────────────────────────────────────────────────────────────┘
 //
-// sql/31-terms.sql defines terms, and has the rules for losses. The data alone cannot show that a
-// promoted standby is complete, so each node remembers its latest acknowledged commit, and the new
-// server must have that commit.
+// A term is a period in which the same server process holds the data with the same replication
+// mode. The file sql/31-terms.sql defines terms, and has the rules that decide whether data was
+// lost. The data alone cannot show that a promoted standby is complete. So each node remembers its
+// latest acknowledged commit, and the new server must have that commit.
 
 const (
 	checkTermSQL = "SELECT gopush.check_term_v1($1)"
 	enterTermSQL = "SELECT coalesce(o_term::text, ''), coalesce(o_synchronous, false), coalesce(o_loss, '') " +
 		"FROM gopush.enter_term_v1($1, nullif($2, '')::uuid, $3, $4)"
 
-	// awaitStandbySQL makes the commit wait for the synchronous standby even if the transaction has
-	// changed nothing. A duplicate or an unchanged claim reports what an earlier commit wrote, and
-	// that commit may have stopped waiting.
+	// awaitStandbySQL returns the current WAL position, and makes the commit wait for the
+	// synchronous standby even if the transaction has changed nothing. This matters for a duplicate
+	// append or a repeated claim of a key. Their results depend on an earlier commit, whose own
+	// wait for the standby may have been canceled.
 	awaitStandbySQL = "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint FROM setval('gopush.barrier', 1)"
 
 	// maxAttempts limits how often a transaction is sent while the server keeps changing.
@@ -53,7 +55,7 @@ type term struct {
 type commit struct {
 	term     string // empty if there is no such write
 	position int64  // a WAL position just before the commit
-	time     int64  // as a message ID
+	time     int64  // the time of the commit, converted to a message ID
 }
 
 // A guard keeps transactions away from a server whose data has not been checked for losses.
@@ -71,7 +73,8 @@ type guard struct {
 	idLimit int64 // the highest ID limit that this node has written
 }
 
-// run is db.Run with the check of the term. db is g.main or g.side.
+// run is like db.Run, but first checks that the server is still in the term that this node knows.
+// If it is not, run enters the new term and tries again. db is g.main or g.side.
 func (g *guard) run(ctx context.Context, db *pg.DB, mode pg.Mode, statements ...pg.Statement) error {
 	for attempt := 1; ; attempt++ {
 		t := g.term.Load()
@@ -85,7 +88,8 @@ func (g *guard) run(ctx context.Context, db *pg.DB, mode pg.Mode, statements ...
 	}
 }
 
-// runIn runs the statements if the term t still lasts, and reports whether it did last.
+// runIn runs the statements if t is still the server's current term, and reports whether that check
+// passed.
 func (g *guard) runIn(ctx context.Context, db *pg.DB, t *term, mode pg.Mode, statements []pg.Statement) (isChecked bool, err error) {
 	var position int64
 	all := make([]pg.Statement, 0, len(statements)+2)
@@ -127,8 +131,9 @@ func (g *guard) noteIDLimit(limit int64) {
 	g.idLimit = max(g.idLimit, limit)
 }
 
-// enter replaces the term "over" with the server's current term, unless another goroutine has done
-// so. It creates the schema if that is missing. The error wraps store.ErrUnavailable.
+// enter replaces over, the term that has ended, with the server's current term, unless another
+// goroutine has already done so. It creates the schema if the schema is missing. The error wraps
+// store.ErrUnavailable.
 func (g *guard) enter(ctx context.Context, over *term) error {
 	select {
 	case g.entering <- struct{}{}:

@@ -18,8 +18,8 @@ const (
 	retryInterval = 250 * time.Millisecond // replaces probeInterval while the store is unhealthy
 	probeTimeout  = 3 * time.Second        // for each of the two transactions of a probe
 
-	// fullDiskPeriod is how long the store counts as unhealthy after a write has found the disk full.
-	// A probe cannot tell, because it needs no new space.
+	// fullDiskPeriod is how long the store counts as unhealthy after a write has found the disk
+	// full. A probe cannot detect a full disk, because its write needs no new space.
 	fullDiskPeriod = 5 * time.Second
 
 	// Every role can see the rows of pg_stat_replication, although not their details.

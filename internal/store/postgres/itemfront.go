@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// maxFronts limits the sets whose front a store remembers. A further set replaces a random one.
+	// maxFronts limits the number of sets whose front is cached. When the cache is full, a new set
+	// evicts a random one.
 	maxFronts = 256
-	// frontLifetime is how often a listing begins at the very start of its set. That finds rows that
-	// an operator has copied into the table.
+	// frontLifetime is how long a cached front is used. After that time, a listing scans its set
+	// from the very start, and so finds rows that an operator has copied into the table.
 	frontLifetime = time.Minute
 )
 
-// A front is a result of find_front_v1: where a set began in some snapshot. The zero value means
-// that nothing is known.
+// A front records where the first item of a set was in some snapshot, so that a later listing can
+// start there. It is a result of find_front_v1. The zero value means that nothing is known.
 type front struct {
 	head             []byte
 	snapshot, server *string
@@ -55,9 +56,12 @@ func (c *frontCache) put(set string, f front) {
 	c.bySet[set] = f
 }
 
-// listFromFront lists the first items of a set. It skips the deleted rows that an earlier call has
-// passed, so polling a queue stays cheap while a long transaction, such as a backup, keeps those
-// rows from being removed. It calls scan at least once, with the destinations of the last columns.
+// listFromFront lists the first items of a set. It starts at the set's cached front, and so skips
+// the dead rows that an earlier call has already scanned. This keeps polling a queue cheap while a
+// long transaction, such as a backup, prevents VACUUM from removing those rows.
+//
+// listFromFront calls scan for each row, and passes the destinations for the extra columns that
+// describe the new front. If there are no items, the result has one row with a null name.
 func (s *itemStore) listFromFront(ctx context.Context, set, to string, limit int, scan func(pgx.Rows, ...any) error) error {
 	const sql = `SELECT i.name, coalesce(i.version, 0), i.value, coalesce(i.expires, 0),
 			f.front, f.snapshot::text, f.server

@@ -30,7 +30,7 @@ func (s *itemStore) GetItems(ctx context.Context, set string, names []string) ([
 
 // ListItems implements store.Items.
 func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
-	// A row without a name has no item.
+	// A row with a null name contains no item. listFromFront returns one for an empty result.
 	scan := func(row pgx.Rows, more ...any) error {
 		var name []byte
 		it, err := scanItem(row, &name, more...)

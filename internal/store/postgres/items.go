@@ -116,7 +116,7 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (stored store
 	return stored, created, nil
 }
 
-// sweepItems removes the items that have expired from the given time until now.
+// sweepItems removes the items whose expiry is between from and now, in Unix milliseconds.
 func (s *itemStore) sweepItems(ctx context.Context, from int64) error {
 	_, err := s.owner.sweepAll(ctx, `SELECT gopush.sweep_items_v1($1, $2, $3)`, from, s.owner.now(), sweepNames)
 	return err

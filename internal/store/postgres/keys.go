@@ -14,7 +14,8 @@ import (
 // maxKeyBytes is the length of the longest key.
 const maxKeyBytes = 255
 
-// scanInfo reads a row that has the given columns before those of info_v1.
+// scanInfo scans a row that ends with the columns of info_v1. The arguments in before are the
+// destinations for any columns that precede them.
 func scanInfo(rows pgx.Rows, before ...any) (info store.Info, err error) {
 	err = rows.Scan(append(before, &info.First, &info.Last, &info.Length, &info.Added, &info.Since, &info.Exists)...)
 	return info, err

@@ -11,10 +11,11 @@ import (
 	"gopush/internal/store"
 )
 
-// leases implements store.Leases. It has a connection of its own, so that a busy pool cannot let a
-// lease expire. For the same reason, its writes wait neither for the disk nor for standbys.
+// leases implements store.Leases. It has a connection of its own, so that a renewal never waits for
+// a busy pool until the lease expires. For the same reason, its writes wait neither for the disk
+// nor for standbys.
 type leases struct {
-	own  *pg.DB // connects at its first use, so it costs nothing with other registries
+	own  *pg.DB // connects on first use, so it costs nothing if leases are not used
 	main *pg.DB // the pool of the store
 }
 

@@ -2,7 +2,8 @@ package postgres
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// RegisterMetrics registers the metrics of expiry. The pool has its own; see [Store.DB].
+// RegisterMetrics registers the metrics about the removal of expired data. The connection pool has
+// its own metrics; see [Store.DB].
 func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewCounterFunc(prometheus.CounterOpts{

@@ -52,7 +52,8 @@ func TestCallsReadOnlyTheRowsThatTheyNeed(t *testing.T) {
 	}
 }
 
-// fill adds n keys, and gives the key "k" n messages in the order of expiry and n early ones.
+// fill adds n keys. It also gives the key "k" n messages that expire in the order of their IDs, and
+// n messages that expire before older ones.
 func (s *clockedStore) fill(n int) {
 	const long = 1000 * time.Hour
 	entries := s.chain("k", slices.Repeat([]time.Duration{2 * long, long}, n)...)

@@ -19,7 +19,7 @@ type messageRow struct {
 	payload, meta          []byte
 }
 
-// columns returns the destinations for a row that has the given columns before those of a message.
+// columns returns the scan destinations for a row: first those in before, then the fields of r.
 func (r *messageRow) columns(before ...any) []any {
 	return append(before, &r.id, &r.prev, &r.expires, &r.gid, &r.form, &r.payload, &r.meta)
 }
@@ -148,7 +148,8 @@ func (s *Store) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) 
 	return results
 }
 
-// RangeDurable implements store.DurableReader. If it finds no message, it needs no standby.
+// RangeDurable implements store.DurableReader. It waits for the synchronous standby only if it has
+// found a message.
 func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) (found []message.Message, err error) {
 	err = s.readDurably(ctx, func() (bool, error) {
 		found, err = s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)

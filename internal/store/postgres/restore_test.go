@@ -78,7 +78,8 @@ func TestPointInTimeRecoveryIsLoss(t *testing.T) {
 	p.store.wantLoss(e)
 }
 
-// A snapshot of the files starts like a server after a crash, on the same timeline.
+// A server that is restored from a file system snapshot starts as it would after a crash, on the
+// same timeline.
 func TestRunningNodeNoticesSnapshotOfFiles(t *testing.T) {
 	t.Parallel()
 	p := startAsyncPair(t)

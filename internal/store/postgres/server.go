@@ -78,7 +78,8 @@ func (w *serverWatch) Healthy() error {
 // Identity implements store.Server. It changes if the schema is dropped and created again.
 func (w *serverWatch) Identity() string { return w.monitor.facts.Load().identity }
 
-// Created implements store.Dated. A loss of any data counts as a loss of all data.
+// Created implements store.Dated. After any loss of data, even a partial one, it returns the time
+// of the loss, as if the store had been created then.
 func (w *serverWatch) Created() int64 { return w.monitor.facts.Load().created }
 
 // Enter implements store.Server.

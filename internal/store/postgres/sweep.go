@@ -16,23 +16,27 @@ import (
 const (
 	defaultSweepInterval = 5 * time.Second
 
-	// sweepDelay is the least time from an append to the sweep that it asks for, so that one sweep
-	// removes many short-lived messages of a key. sweep_time_v1 keeps the same time between sweeps.
+	// sweepDelay is the minimum time between an append and the sweep that the append schedules, so
+	// that one sweep removes many short-lived messages of a key. The SQL function sweep_time_v1
+	// uses the same delay between two sweeps of a key.
 	sweepDelay = time.Minute
 
-	// These numbers limit one transaction of a sweep, because appends to its keys wait for it.
+	// These constants limit the work in one transaction of a sweep, because appends to the swept
+	// keys wait for that transaction. sweepNames applies to idempotency keys, items and tokens.
 	sweepKeys           = 100
 	sweepMessagesPerKey = 100
 	sweepNames          = 2000
 
-	// A node appends on several connections, so one connection cannot always keep up with it. A
-	// sweep that needs more than sweepCallsAlone transactions goes on with a quarter of the pool.
+	// A node appends on several connections, so a sweep on one connection cannot always keep up. A
+	// sweep that needs more than sweepCallsAlone transactions continues in parallel on a quarter of
+	// the pool's connections, but on at most maxSweepConnections.
 	sweepCallsAlone     = 50
 	maxSweepConnections = 4
 
-	// While an old transaction is open, the indexes keep the entries of all that was swept. So a
-	// sweep looks only at what has become due since sweepOverlap before the previous sweep. Once in
-	// each fullSweepInterval, it looks at all, and finds what a node with a slow clock wrote.
+	// While an old transaction is open, the indexes keep their entries for all deleted rows. To
+	// avoid scanning those entries again, a sweep normally starts at the time of the previous sweep
+	// minus sweepOverlap. Once per fullSweepInterval, a sweep has no such lower bound, and so finds
+	// the rows that a node with a slow clock has written.
 	sweepOverlap      = 15 * time.Second
 	fullSweepInterval = 10 * time.Minute
 )
@@ -41,7 +45,8 @@ const (
 type sweeperState struct {
 	keys     atomic.Int64 // keys that this node has swept
 	failures atomic.Int64
-	// finished is the start of the last sweep that succeeded, or of the store, in Unix milliseconds.
+	// finished is the time at which the last successful sweep began, in Unix milliseconds. Before
+	// the first sweep, it is the time at which the store was opened.
 	finished atomic.Int64
 }
 
@@ -75,8 +80,8 @@ func (s *Store) sweepRegularly(ctx context.Context) {
 	}
 }
 
-// sweep removes the data that has expired from the given time until now. A crash of the server may
-// undo a sweep, which does no harm.
+// sweep removes the data that expired between from and now, in Unix milliseconds. A crash of the
+// server may undo a sweep, which does no harm.
 func (s *Store) sweep(ctx context.Context, from int64) error {
 	now := s.now()
 	keys, keysErr := s.sweepAll(ctx, "SELECT gopush.sweep_keys_v1($1, $2, $3, $4)", from, now, sweepKeys, sweepMessagesPerKey)

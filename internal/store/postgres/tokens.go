@@ -66,7 +66,8 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 	return removed, nil
 }
 
-// sweepTokens removes the tokens whose time for a renewal has ended from the given time until now.
+// sweepTokens removes the tokens that can no longer be renewed. It considers only those whose
+// expiredTokenRetention ended between from and now, in Unix milliseconds.
 func (s *Store) sweepTokens(ctx context.Context, from int64) error {
 	kept := expiredTokenRetention.Milliseconds()
 	_, err := s.sweepAll(ctx, `SELECT gopush.sweep_tokens_v1($1, $2, $3)`, from-kept, s.now()-kept, sweepNames)

@@ -126,7 +126,7 @@ func startSyncPair(t *testing.T) serverPair { return startPair(t, (*server.Postg
 
 func startAsyncPair(t *testing.T) serverPair { return startPair(t, (*server.Postgres).StartStandby) }
 
-// cutStandby lets the standby have all commits so far, and none after.
+// cutStandby stops replication, so that the standby has all earlier commits and no later ones.
 func (p serverPair) cutStandby() {
 	p.standby.CatchUp(p.primary)
 	p.standby.Detach()

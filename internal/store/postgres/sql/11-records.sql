@@ -1,11 +1,12 @@
--- A function keeps its plans for the life of a connection, and may make them while the tables are
--- empty. So the functions that nodes call turn off the kinds of plans that suit only small tables.
--- For the same reason, they join through LATERAL subqueries with OFFSET 0, which the planner cannot
--- reorder, and they change rows by their ctid.
+-- A function caches its query plans for the life of a connection, and may create them while the
+-- tables are empty. So the functions that nodes call disable the plan types that suit only small
+-- tables. For the same reason, they join through LATERAL subqueries with OFFSET 0, which the
+-- planner cannot reorder, and they change rows by their ctid.
 
--- The view records has the current record of each key that has a row. Always select from it by key.
--- To read a record under a lock, lock the row of the key in one statement and read the view in the
--- next. A single statement would miss the append that it has waited for.
+-- The view records has the current record of each key in the table keys. Always select from it by
+-- key. To read a record under a lock, lock the key's row in one statement and read the view in the
+-- next. A single statement takes its snapshot before it waits for the lock, so it would not see the
+-- append that held the lock.
 CREATE VIEW gopush.records AS
 SELECT k.key, k.id, k.ctid AS key_row, k.since, k.sweep_at,
        k.owner, k.epoch, k.generation, k.claimed,
@@ -26,8 +27,8 @@ LEFT JOIN LATERAL (
     ORDER BY m.mid DESC LIMIT 1
 ) m ON true;
 
--- unknown_since_v1 returns Info.Since for a key without a record. The third value is the time 30
--- days ago as a message ID, like message.IDAt.
+-- unknown_since_v1 returns Info.Since for a key without a record. The last argument of greatest is
+-- the time 30 days ago, converted to a message ID as by message.IDAt.
 CREATE FUNCTION gopush.unknown_since_v1(created bigint, dropped bigint, now bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE
 RETURN greatest(created, dropped, (now - 30 * 86400000::bigint) * 10000);
@@ -68,12 +69,13 @@ BEGIN
 END $$;
 
 -- lock_keys_v1 locks the rows of the given keys, which must be distinct, until the transaction
--- ends. It creates the missing rows. A new row alone does not make its key exist. The sweeper first
--- looks at a new row at the key's time in p_sweep_at, and after a week at the latest.
+-- ends. It creates the missing rows, but a new row does not make its key exist: the column
+-- "present" stays false. The first sweep of a new row is due at the key's element of p_sweep_at, or
+-- in a week if that is earlier or the element is null.
 --
--- All functions that wait for the locks of several keys take them here, in the order of the keys,
--- so they cannot deadlock. The caller must be at the level READ COMMITTED. Otherwise its later
--- statements would not see what the previous holder of a lock wrote.
+-- Functions that wait for the locks of several keys take them in the order of the keys, here or in
+-- use_groups_v1, so they cannot deadlock. The caller must use the isolation level READ COMMITTED.
+-- Otherwise its later statements would not see what the previous holder of a lock wrote.
 CREATE FUNCTION gopush.lock_keys_v1(p_keys bytea[], p_now bigint, p_sweep_at bigint[] DEFAULT NULL)
 RETURNS void
 LANGUAGE plpgsql AS $$

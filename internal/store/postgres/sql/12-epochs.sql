@@ -1,5 +1,6 @@
--- locked_out_by_v1 returns the epoch for a store.OwnedError if the registered owner of a key locks
--- out the given owner, and otherwise 0. The registered owner is null if there is none.
+-- locked_out_by_v1 checks whether the given owner may claim a key or append to it, and returns 0 if
+-- so. Otherwise it returns the epoch to report in a store.OwnedError. The first three parameters
+-- describe the key's registered owner, and are null if there is none.
 CREATE FUNCTION gopush.locked_out_by_v1(
     registered bytea, registered_epoch bigint, registered_generation bigint,
     owner bytea, epoch bigint, generation bigint, lost_epoch bigint
@@ -52,8 +53,8 @@ LANGUAGE plpgsql AS $$
 DECLARE
     c_hour CONSTANT bigint := 36000000000; -- in message IDs
 BEGIN
-    -- Containers keep getting new names. Only the highest limit matters, so a new name removes the
-    -- limits that no node has raised for an hour.
+    -- Nodes in containers often restart under new names. Only the highest limit matters, so the
+    -- first call under a new name removes the limits that no node has raised for an hour.
     IF NOT EXISTS (SELECT FROM gopush.limits WHERE node = p_node) THEN
         DELETE FROM gopush.limits WHERE node IN (
             SELECT node FROM gopush.limits WHERE mid < p_limit - c_hour FOR UPDATE SKIP LOCKED
@@ -67,7 +68,8 @@ END $$;
 CREATE FUNCTION gopush.begin_epoch_v1(p_known bigint, OUT number bigint, OUT bound bigint)
 LANGUAGE plpgsql AS $$
 BEGIN
-    -- The lock waits for the limits that are being set. Only the next statement can see them.
+    -- Taking the lock waits for concurrent calls of set_limit_in_v1. Their limits become visible
+    -- only to the next statement.
     PERFORM FROM gopush.meta FOR UPDATE;
     UPDATE gopush.meta
     SET epoch = greatest(epoch, p_known) + 1,
@@ -80,7 +82,8 @@ CREATE FUNCTION gopush.set_limit_in_v1(
     p_epoch bigint, p_node bytea, p_limit bigint, OUT number bigint, OUT bound bigint
 ) LANGUAGE plpgsql AS $$
 BEGIN
-    -- A shared lock would deadlock if two nodes found that the store has lost its epoch.
+    -- The lock is exclusive because begin_epoch_v1 below may update the row. With a shared lock,
+    -- two nodes that both find the stored epoch older than their own would deadlock.
     SELECT epoch, lower_bound INTO STRICT number, bound FROM gopush.meta FOR UPDATE;
     IF number <= p_epoch THEN
         PERFORM gopush.set_limit_v1(p_node, p_limit);

@@ -1,5 +1,6 @@
--- append_v1 implements store.Store.Append. The entries are grouped by key. Of each key, the
--- function stores a prefix of the entries, and returns its length.
+-- append_v1 implements store.Store.Append. The entries are grouped by key. For each key, the
+-- function stores the entries up to the first one that it must refuse, and returns how many it has
+-- stored.
 CREATE FUNCTION gopush.append_v1(
     p_now bigint,
     p_idempotency_expires bigint,
@@ -73,7 +74,8 @@ BEGIN
                r.sweep_at > k.earliest + 60000 AS sweeps_late,
                CASE
                    WHEN r.locked_out_by > 0 OR p_mids[k.start] <= r.last THEN 0
-                   -- The writer may remember a record that the store has dropped.
+                   -- Prev must be the key's last ID, unless the store has dropped the key's record
+                   -- and the writer still remembers an ID from that record.
                    WHEN k.prev <> -1 AND k.prev <> r.last
                        AND (r.last > 0 OR r.present OR k.prev > v_meta.dropped) THEN 0
                    WHEN originals IS NULL THEN k.count

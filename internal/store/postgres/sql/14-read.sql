@@ -1,7 +1,7 @@
--- range_v1 reads ranges of unexpired messages, with the number of the query in each row. Each
--- message counts p_overhead bytes more than its size. If p_strict is false, the first message of a
--- query is returned even if it exceeds the byte limit. If a limit cuts a range short, a row with
--- the mid 0 follows.
+-- range_v1 reads ranges of unexpired messages. Each row has the number of its query, from 1. A
+-- message counts towards the byte limit with its size plus p_overhead. If p_strict is false, the
+-- first message of a query is returned even if it exceeds the byte limit. If a limit cuts a range
+-- short, a row with the mid 0 follows.
 CREATE FUNCTION gopush.range_v1(
     p_keys bytea[], p_from bigint[], p_to bigint[], p_reverse boolean[], p_limits bigint[],
     p_max_bytes bigint[], p_overhead integer, p_strict boolean, p_now bigint

@@ -1,11 +1,12 @@
--- cut_v1 removes messages from keys that the caller has locked, and updates their records. It
--- removes the expired messages, and then the oldest ones until a key has at most its number in
--- p_keeps and none below its ID in p_min_ids. A null means no such limit. The result is the number
--- of unexpired messages that were removed.
+-- cut_v1 removes messages from keys that the caller has locked, and updates their records. It first
+-- removes the expired messages. It then removes the oldest messages until key number i has at most
+-- p_keeps[i] messages, and none with an ID below p_min_ids[i]. A null means no such limit. The
+-- result is the number of unexpired messages that were removed.
 --
--- A key's expired messages are those at its start, and those that the index messages_early finds.
--- So the cost depends only on the number of messages removed. p_batch limits that number to about
--- twice its value for each key, and is for calls that remove only expired messages.
+-- An expired message is either among the oldest messages of its key, or is an early message, which
+-- the index messages_early finds. So the cost depends only on the number of messages removed. If
+-- p_batch is not null, about 2 * p_batch messages are removed from each key at most. Use p_batch
+-- only in calls that remove nothing but expired messages.
 CREATE FUNCTION gopush.cut_v1(
     p_keys bytea[], p_keeps bigint[], p_min_ids bigint[], p_now bigint,
     p_batch bigint DEFAULT NULL, p_after_append boolean DEFAULT false
@@ -39,7 +40,7 @@ BEGIN
         CROSS JOIN LATERAL (
             SELECT greatest(r.length - cardinality(early.rows) - k.keep, 0) AS count
         ) skip
-        -- The survivor is the oldest of the other messages that stays.
+        -- The survivor is the oldest message that is kept. It becomes the key's first message.
         LEFT JOIN LATERAL (
             SELECT * FROM (
                 SELECT m.*, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place FROM (
@@ -91,8 +92,8 @@ CREATE FUNCTION gopush.sweep_time_v1(expires bigint, now bigint) RETURNS bigint
 LANGUAGE sql IMMUTABLE
 RETURN CASE WHEN expires <= now THEN now ELSE greatest(expires, now + 60000) END;
 
--- drop_time_v1 returns when the row of a key without messages may be dropped. A claim is kept for a
--- week. A record is kept for 31 days, a day more than the contract requires.
+-- drop_time_v1 returns when the row of a key without messages may be dropped. An owner's claim is
+-- kept for a week. A record is kept for 31 days, a day more than store.Info promises.
 CREATE FUNCTION gopush.drop_time_v1(last bigint, used bigint, claimed bigint, now bigint)
 RETURNS bigint
 LANGUAGE sql IMMUTABLE
@@ -145,7 +146,8 @@ BEGIN
     SELECT count(*), count(*) FILTER (WHERE expires > p_now) INTO v_removed, v_unexpired FROM removed;
 
     IF v_removed > 0 THEN
-        -- The message that carried the record may be gone. The cut corrects the column first.
+        -- The message that held the record may have been deleted, so the record is copied into the
+        -- key's row. The call of cut_v1 below then corrects the column "first".
         UPDATE gopush.keys
         SET last = v_record.last, added = v_record.added, first = v_record.first,
             length = v_record.length - v_removed, used = v_record.used, latest = v_record.latest,

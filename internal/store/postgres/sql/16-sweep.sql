@@ -26,8 +26,10 @@ BEGIN
     )
     SELECT max(last) INTO v_last FROM dropped;
     IF v_last > 0 THEN
-        -- Every call reads all versions of this row that an open transaction keeps. So the ID is
-        -- raised by an hour more than necessary, which is still older than any promised record.
+        -- Most calls read the row in meta, and must scan all versions of it that an open
+        -- transaction keeps alive. To update the row rarely, "dropped" is set an hour higher than
+        -- necessary. Records are kept for a day longer than promised, so the value is still more
+        -- than 30 days old.
         UPDATE gopush.meta SET dropped = v_last + 36000000000 WHERE one AND dropped < v_last;
     END IF;
     RETURN cardinality(v_keys);

@@ -1,6 +1,7 @@
--- The table items has the small records of features. A name may be too long for an index, so it is
--- split: head has its first 1024 bytes, and tail has the rest. Ordering by head and tail is the
--- same as ordering by name. In the primary key, a hash stands for the tail.
+-- The table items has the small named values that other features store (store.Items). Each item
+-- belongs to a named set. An item's name may be too long for an index, so it is split: head has its
+-- first 1024 bytes, and tail has the rest. Ordering by head and tail is the same as ordering by
+-- name. The primary key contains a hash of the tail instead of the tail.
 CREATE TABLE gopush.items (
     version   bigint NOT NULL,
     expires   bigint NOT NULL, -- 253402300799999 means never
@@ -73,7 +74,8 @@ CREATE FUNCTION gopush.create_item_v1(
 )
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-    -- The statement locks a row that it conflicts with, so the row is still there for the next one.
+    -- The INSERT locks a conflicting row even if it does not update it, so the row still exists for
+    -- the SELECT below.
     INSERT INTO gopush.items AS i (set_name, head, tail_hash, tail, version, value, expires)
     VALUES (p_set, gopush.name_head_v1(p_name), gopush.name_tail_hash_v1(p_name),
             gopush.name_tail_v1(p_name), p_version, p_value, p_expires)

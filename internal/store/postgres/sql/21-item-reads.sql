@@ -41,12 +41,14 @@ BEGIN
     RETURN (SELECT count(*) FROM gopush.items WHERE set_name = p_set AND expires > p_now);
 END $$;
 
--- find_front_v1 returns the head of the first name in a set, or null if the set has no rows. It also
--- returns the snapshot of the statement, and an ID of the running server and the table.
+-- find_front_v1 returns the front of a set: the column "head" of its first row in name order, or
+-- null if the set has no rows. It also returns the snapshot of the statement, and a text that
+-- identifies the running server and the table.
 --
--- The parameters are an earlier result, or null. That result lets the function skip the deleted
--- rows at the front of a queue, which stay in the index until no transaction can see them. Only a
--- row that was created after the earlier snapshot can precede the earlier front.
+-- p_front, p_snapshot and p_server are the result of an earlier call, or null. That result lets the
+-- function skip the dead rows at the start of a queue, which stay in the index until no transaction
+-- can see them. Only a row that was created after the earlier snapshot can precede the earlier
+-- front.
 CREATE FUNCTION gopush.find_front_v1(
     p_set bytea, p_front bytea, p_snapshot pg_snapshot, p_server text,
     OUT front bytea, OUT snapshot pg_snapshot, OUT server text

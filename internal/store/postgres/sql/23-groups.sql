@@ -1,10 +1,11 @@
--- Functions lock keys first, then groups, then pending entries, and each kind in ascending order.
--- They return the outcome of a request as text: ok, no key, no group, exists, too many, too large
--- or conflict.
+-- To avoid deadlocks, the functions for consumer groups lock keys first, then groups, then pending
+-- entries, and each kind in ascending order. They return the outcome of a request as text: 'ok',
+-- 'no key', 'no group', 'exists', 'too many', 'too large' or 'conflict'.
 
--- The table groups has the consumer groups. Their names and those of consumers may be too long for
--- an index, so the indexes have hashes. Whoever changes a group or its consumers, or adds pending
--- entries, locks the group's row.
+-- The table groups has the consumer groups, which work like those of Redis streams. The names of
+-- groups and consumers may be too long for an index, so the indexes contain hashes of the names. A
+-- transaction that changes a group or its consumers, or adds pending entries, locks the group's
+-- row.
 CREATE TABLE gopush.groups (
     id          bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     last        bigint NOT NULL,            -- the ID of the last delivered message
@@ -59,8 +60,9 @@ BEGIN
     RETURN CASE WHEN FOUND THEN 'no group' ELSE 'no key' END;
 END $$;
 
--- use_groups_v1 records that the given groups are in use, which keeps the records of their keys.
--- It locks and updates a key only once an hour. Records are kept for a day longer than promised.
+-- use_groups_v1 records that the given groups are in use, so that the records of their keys are not
+-- dropped. It locks and updates a key at most once an hour. That is often enough, because records
+-- are kept for a day longer than store.Info promises.
 CREATE FUNCTION gopush.use_groups_v1(p_keys bytea[], p_names bytea[], p_now bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -162,7 +164,8 @@ BEGIN
     ORDER BY g.name;
 END $$;
 
--- has_room_v1 reports whether a group has the consumer, or may get another one.
+-- has_room_v1 reports whether the consumer already belongs to the group, or can be added without
+-- exceeding p_max_consumers.
 CREATE FUNCTION gopush.has_room_v1(p_group bigint, p_consumer bytea, p_max_consumers bigint)
 RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$

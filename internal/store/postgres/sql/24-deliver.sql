@@ -22,8 +22,9 @@ BEGIN
     RETURN v_count - v_dropped;
 END $$;
 
--- record_delivery_v1 moves a group past the messages p_mids, and makes them pending for the
--- consumer unless p_no_ack is set. The caller has locked the group.
+-- record_delivery_v1 advances the last delivered ID of the group g to the last ID in p_mids. Unless
+-- p_no_ack is set, it also records those messages as pending (delivered but not acknowledged) for
+-- the consumer. r is the record of the group's key. The caller has locked the group.
 CREATE FUNCTION gopush.record_delivery_v1(
     g gopush.groups, r gopush.records, p_consumer bytea, p_mids bigint[], p_no_ack boolean,
     p_max_stored bigint, p_now bigint
@@ -54,14 +55,18 @@ BEGIN
     WHERE id = g.id;
 END $$;
 
--- deliver_v1 delivers the new messages of each read to its consumer. The reads name different keys,
--- and n is the position of a read, from 1. A limit of 0 means no limit. With p_whole, a read
--- delivers nothing if its messages exceed its byte limit, where each counts p_overhead more bytes.
+-- deliver_v1 performs a batch of consumer group reads. Each read delivers a group's new messages to
+-- one consumer. The reads must name different keys, and n is the position of a read, from 1. A
+-- limit of 0 means no limit. If p_whole is true, a read delivers nothing if its messages exceed its
+-- byte limit, which then applies even if it is 0. Each message then counts with its size plus
+-- p_overhead.
 --
 -- The result has a row with the outcome for each read that fails, and a row for each delivered
--- message. But the locks are held until the result is sent, and a frozen node would not take a
--- large result. So beyond p_inline_bytes, a read has just one row with the outcome ok, the range of
--- the delivered messages, their number and their size. The node then reads them itself.
+-- message. However, the locks are held until the result is sent, and sending a large result to a
+-- frozen node would block. So a read whose messages would take the result beyond p_inline_bytes
+-- gets a single row with the outcome 'ok'. Its column "extent" has the first ID, the last ID, the
+-- number and the total size of the delivered messages. The node then reads those messages
+-- separately.
 CREATE FUNCTION gopush.deliver_v1(
     p_keys bytea[], p_names bytea[], p_consumers bytea[], p_counts bigint[], p_max_bytes bigint[],
     p_no_acks boolean[], p_whole boolean, p_overhead bigint, p_inline_bytes bigint,

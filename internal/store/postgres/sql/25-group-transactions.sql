@@ -1,6 +1,7 @@
--- These functions serve the transactions of package groups. A transaction holds no locks while it
--- reads. Its commit checks that the rows that it changes are still as it has read them. The revision
--- of a pending entry is the ID of the database transaction that wrote it.
+-- These functions implement the optimistic transactions of the Go type groupTx. Such a transaction
+-- holds no locks while it reads. Its commit checks that the rows that it changes have not changed
+-- since it read them. For that check, the revision of a pending entry is its xmin, the ID of the
+-- database transaction that wrote it.
 
 -- read_pending_v1 returns at most p_limit pending entries from the message ID p_from on. Each entry
 -- is five numbers: message ID, consumer ID, time of delivery, number of deliveries, and revision.
@@ -41,11 +42,12 @@ END $$;
 
 -- commit_group_v1 applies the changes of a transaction, or none of them if the outcome is conflict.
 --
--- It raises the group's position to p_last, unless that is null. If p_consumer is not null, it sets
--- that consumer's time to p_seen, or removes the consumer if p_seen is null. p_consumer_id is the
--- ID that the consumer had, or 0. The arrays describe the changed pending entries: the revision that
--- an entry had, or 0, and its new state. An entry with -1 deliveries is removed, and the others go
--- to p_consumer.
+-- It raises the group's last delivered ID to p_last, unless p_last is null. If p_consumer is not
+-- null, it sets that consumer's time of last activity to p_seen, or removes the consumer if p_seen
+-- is null. p_consumer_id is the consumer's ID when the transaction began, or 0 if the consumer did
+-- not exist. The arrays describe the changed pending entries: the revision that the transaction has
+-- read (0 for a new entry), and the new state. An entry with -1 deliveries is removed, and the
+-- other entries are assigned to p_consumer.
 CREATE FUNCTION gopush.commit_group_v1(
     p_key bytea, p_name bytea, p_group bigint, p_used boolean, p_last bigint,
     p_consumer bytea, p_consumer_id bigint, p_seen bigint, p_max_consumers bigint,

@@ -35,7 +35,8 @@ BEGIN
     )
     SELECT min(began) INTO v_began FROM own;
     IF v_began IS NULL THEN
-        -- Running nodes remove a row while it is recent, so only a new node looks for older ones.
+        -- Running nodes delete an expired row while it is still recent (see below), so only a node
+        -- that has just started needs to look for older rows.
         DELETE FROM gopush.announcements WHERE seen <= v_recent;
         v_began := v_now;
     END IF;

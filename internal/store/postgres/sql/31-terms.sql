@@ -1,7 +1,7 @@
--- A term is a period in which one server process has the data, and either does or does not
--- replicate commits synchronously. Every transaction of a node first checks that the term which the
--- node knows still lasts. So a node notices a restart, a failover or a restore before the new
--- server has answered anything. It then calls enter_term_v1, which decides whether data was lost.
+-- A term is a period in which the same server process holds the data, and synchronous replication
+-- stays either on or off. Every transaction of a node first checks that the term which the node
+-- knows is still current. So a node notices a restart, a failover or a restore before it uses any
+-- answer from the new server. It then calls enter_term_v1, which decides whether data was lost.
 --
 -- A WAL position is a pg_lsn as a number. The table keeps the last 100 terms.
 CREATE TABLE gopush.terms (
@@ -18,21 +18,22 @@ CREATE TABLE gopush.terms (
     loss        text                  -- why a loss was declared in this term
 );
 
--- The view this_server has the facts that a new term changes. A restore from a dump or a copy of
--- the database changes one of the OIDs.
+-- The view this_server has the properties of the server that define a term. If any of them changes,
+-- a new term must begin. A restore from a dump or a copy of the database changes one of the OIDs.
 CREATE VIEW gopush.this_server AS
 SELECT ARRAY[oid, 'gopush.terms'::regclass::oid] AS oids,
        pg_postmaster_start_time() AS started,
        current_setting('synchronous_standby_names') <> '' AS synchronous
 FROM pg_database WHERE datname = current_database();
 
--- The view current_term is empty if no node has seen the server in its present state.
+-- The view current_term has the term that matches the running server. It is empty after the server
+-- has changed, until a node calls enter_term_v1 and begins a new term.
 CREATE VIEW gopush.current_term AS
 SELECT t.* FROM gopush.terms t JOIN gopush.this_server USING (oids, started, synchronous)
 WHERE t.ended IS NULL;
 
--- A transaction that has written nothing does not wait for standbys. Setting this sequence is a
--- write that holds no lock until the commit, and leaves no dead row.
+-- A transaction that has written nothing does not wait for standbys. To make it wait, the node sets
+-- this sequence. Unlike an UPDATE, that write takes no row lock and leaves no dead row.
 CREATE SEQUENCE gopush.barrier;
 
 -- check_term_v1 fails unless the given term still lasts.
@@ -114,8 +115,10 @@ BEGIN
         v_loss := 'a standby was promoted, and no node can confirm that it has all commits';
     END IF;
 
-    -- A process that has kept running has lost nothing, and transactions of the old term may still
-    -- commit in it. After a clean shutdown there was no recovery, and the replay position is null.
+    -- Record up to which WAL position the commits of the old term have survived. If the server
+    -- process has kept running, it has lost nothing, and transactions of the old term may still
+    -- commit, so the position is the largest bigint. Otherwise it is the end of the replayed WAL.
+    -- After a clean shutdown nothing was replayed, so the current position is used.
     UPDATE gopush.terms SET ended = CASE
         WHEN started = v_server.started THEN 9223372036854775807
         ELSE coalesce(pg_last_wal_replay_lsn(), pg_current_wal_insert_lsn()) - '0/0'

@@ -24,8 +24,9 @@ DECLARE
     v_lost  bigint;
     v_epoch bigint;
 BEGIN
-    -- The numbers of lost epochs are not known. Nodes begin far fewer than one epoch in a
-    -- millisecond, so the time in milliseconds is above them all.
+    -- The new epoch must be above all epochs that were lost, but their numbers are unknown. Nodes
+    -- begin far fewer than one epoch per millisecond, so the Unix time in milliseconds is high
+    -- enough.
     SELECT greatest(p_now + 10000 * c_millisecond, p_highest, lost + 1, lower_bound),
            greatest(p_now / c_millisecond, epoch + 1)
     INTO v_lost, v_epoch FROM gopush.meta FOR UPDATE;
@@ -33,7 +34,7 @@ BEGIN
 
     UPDATE gopush.meta
     SET lost = v_lost, lower_bound = v_lost, lost_epoch = v_epoch, epoch = v_epoch;
-    -- A node that starts begins above all limits.
+    -- A starting node assigns IDs above all stored limits, so this row keeps its IDs above v_lost.
     INSERT INTO gopush.limits VALUES ('', v_lost) ON CONFLICT (node) DO UPDATE SET mid = v_lost;
     UPDATE gopush.terms SET loss = p_reason WHERE ended IS NULL;
 END $$;
