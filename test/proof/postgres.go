@@ -111,6 +111,11 @@ func (p *Postgres) failOver(ctx context.Context) error {
 	if err := p.standby.StartWithRetries(ctx); err != nil {
 		return err
 	}
+	// Until a restarted standby has tried to stream, the nodes cannot tell it from a backup that is
+	// being recovered. Its promotion would cause gap notices as a precaution.
+	if err := p.standby.WaitFor(ctx, "SELECT pg_last_wal_receive_lsn() IS NOT NULL"); err != nil {
+		return err
+	}
 	if err := p.standby.Promote(ctx); err != nil {
 		return err
 	}
