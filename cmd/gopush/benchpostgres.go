@@ -11,7 +11,8 @@ import (
 	"gopush/internal/bench"
 )
 
-// benchStageFlags are the flags of the measurements that print their stages as they go.
+// benchStageFlags holds the flags of the benchmarks that consist of several stages, and print the
+// results of each stage as soon as it ends.
 type benchStageFlags struct {
 	Size     int           `default:"128" help:"Size of a payload in bytes."`
 	Runs     int           `default:"3" help:"Number of rounds in which a load and its baseline are measured. Their order alternates."`

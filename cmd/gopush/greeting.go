@@ -66,8 +66,9 @@ func consoleURL(c config.Config, addrs node.Addrs) string {
 	return "http://" + admin.hostPort + "/"
 }
 
-// clusterNote returns the part of the greeting that says whether the node is in a cluster. It
-// points out a node that has a shared store but no cluster, which is a mistake if there are others.
+// clusterNote returns the part of the startup message that says whether the node is in a cluster.
+// It points out a node that has a shared store but is in no cluster, which is a mistake if other
+// nodes use the same store.
 func clusterNote(c config.Config) string {
 	switch {
 	case c.ClusterRegistry != "":

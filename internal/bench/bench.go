@@ -120,7 +120,8 @@ const (
 	InPostgres    Store = "postgres" // committed in a new PostgreSQL server with fsync on
 )
 
-// IsShared reports whether the store is a server of its own, which the measurement starts.
+// IsShared reports whether the store is a separate server (Redis or PostgreSQL), which the
+// measurement has to start.
 func (s Store) IsShared() bool { return s.isRedis() || s == InPostgres }
 
 func (s Store) isRedis() bool { return s == InRedis || s == InRedisOnDisk }

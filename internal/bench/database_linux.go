@@ -13,12 +13,14 @@ import (
 	"gopush/internal/localpg"
 )
 
-// database is a PostgreSQL server that a measurement has started. Its queries bypass the delay.
+// database is a PostgreSQL server that a measurement has started. Its methods connect directly, not
+// through the proxy that simulates network delay.
 type database struct{ url string }
 
-// baselineTables are tables such as an app would use instead of gopush. The primary key of
-// app_messages lets the app read the messages of a key in order. The table app_events has only the
-// index of its serial number, which makes it the cheapest durable outbox.
+// baselineTables creates the tables that an application would use instead of gopush. Inserts into
+// them are the baseline with which pushes are compared. The primary key of app_messages lets the
+// application read the messages of a key in order. The only index of app_events is on its serial
+// number, which makes that table the cheapest durable outbox.
 const baselineTables = `
 	CREATE TABLE app_messages (
 		key text, id bigint GENERATED ALWAYS AS IDENTITY, created timestamptz NOT NULL DEFAULT now(),
@@ -120,8 +122,8 @@ func (d *database) settle(ctx context.Context) error {
 	return d.exec(ctx, "CHECKPOINT")
 }
 
-// countMessages compares the rows that the store has for each key with the expected number. It
-// ignores messages that expire within a minute, which only the measurement of expiry pushes.
+// countMessages compares the number of stored messages of each key with the expected number. It
+// ignores messages that expire within a minute, because only measureExpiry pushes such messages.
 func (d *database) countMessages(ctx context.Context, keys []stream) (tally Tally, err error) {
 	const query = `
 		SELECT k.key, m.n FROM gopush.keys k
@@ -154,8 +156,8 @@ func pingPostgres(ctx context.Context, url string) (time.Duration, error) {
 	return medianTime(func() error { return conn.Ping(ctx) })
 }
 
-// sqlWriter stores each batch with one prepared statement, which is also its transaction. That
-// takes one round trip.
+// sqlWriter stores each batch with one prepared statement in an implicit transaction, which takes
+// one round trip.
 type sqlWriter struct {
 	conn *pgx.Conn
 	sql  string
@@ -169,7 +171,8 @@ func (w *sqlWriter) store(ctx context.Context, batch []push) error {
 
 func (w *sqlWriter) close() { w.conn.Close(context.Background()) }
 
-// connectInserter connects a writer that inserts batches into app_messages, through the delay.
+// connectInserter returns a writer that inserts batches into app_messages. The writer connects
+// through the delay proxy, if there is one.
 func (s *sharedStore) connectInserter(ctx context.Context) (writer, error) {
 	const insert = "INSERT INTO app_messages (key, payload) SELECT * FROM unnest($1::text[], $2::bytea[])"
 	conn, err := pgx.Connect(ctx, s.address)
@@ -184,8 +187,8 @@ func (s *sharedStore) connectInserter(ctx context.Context) (writer, error) {
 	}}, err
 }
 
-// connectCaller returns a function that connects a writer for single messages, through the delay.
-// The parameters of the statement are the key and the payload.
+// connectCaller returns a function that connects a writer through the delay proxy, if there is one.
+// The writer runs sql once for each message, with the key and the payload as parameters.
 func (s *sharedStore) connectCaller(sql string) func(context.Context) (writer, error) {
 	return func(ctx context.Context) (writer, error) {
 		conn, err := pgx.Connect(ctx, s.address)

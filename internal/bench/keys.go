@@ -51,7 +51,8 @@ type KeysRun struct {
 	Delay       float64 `json:"delay_us"`      // mean delay that the proxy added under load
 	ReplyTime   Latency `json:"answered"`
 	Tally       Tally   `json:"tally"` // stored messages, compared with acknowledged pushes
-	// Baseline is the same load as plain INSERTs. It is nil unless the store is PostgreSQL.
+	// Baseline is the result of writing the same load with plain INSERTs instead of pushes. It is
+	// nil unless the store is PostgreSQL.
 	Baseline *KeysRun `json:"baseline,omitempty"`
 }
 

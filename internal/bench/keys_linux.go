@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// neverTrimmed is a limit of messages per key that no measurement reaches.
+// neverTrimmed is a limit on the stored messages per key that is so high that no measurement
+// reaches it. The store therefore never trims old messages.
 const neverTrimmed = 1 << 24
 
 // Keys measures stored pushes over HTTP to many keys without subscribers. The default store is
@@ -82,8 +83,8 @@ func (cfg *KeysConfig) pushLoad(t *trial, expire int, acknowledged keyCounts) *k
 	}
 }
 
-// insertLoad returns the baseline for pushLoad. If the pushes are not batched, the INSERTs still
-// are, because a node batches its writes too.
+// insertLoad returns the load of plain INSERTs with which pushLoad is compared. The INSERTs are
+// batched even if the pushes are not, because a node also batches its writes to the store.
 func (cfg *KeysConfig) insertLoad(t *trial) *keysLoad {
 	const defaultBatch = 64
 	l := &keysLoad{

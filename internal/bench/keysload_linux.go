@@ -16,7 +16,7 @@ import (
 
 func keyName(number int) string { return "user-" + strconv.Itoa(number) }
 
-// keyCounts holds a number of messages for each key number.
+// keyCounts counts messages per key. The keys are numbered, and element i belongs to keyName(i).
 type keyCounts []atomic.Int32
 
 func (c keyCounts) total() (sum int) {
@@ -193,7 +193,8 @@ func (l *keysLoad) fill(ctx context.Context, perKey int) error {
 	})
 }
 
-// measure writes for the time warmUp and then for d, and returns what the second part cost.
+// measure writes for the duration warmUp without measuring, and then for the duration d. It returns
+// the throughput and the resource use during d.
 func (l *keysLoad) measure(ctx context.Context, t *trial, warmUp, d time.Duration) (run KeysRun, err error) {
 	all, err := l.open(ctx)
 	if err != nil {
@@ -230,7 +231,7 @@ func (l *keysLoad) measure(ctx context.Context, t *trial, warmUp, d time.Duratio
 	return run, nil
 }
 
-// usage is what the processes of a trial have used. CPU times are in microseconds.
+// usage holds the resources that the processes of a trial have used. CPU times are in microseconds.
 type usage struct {
 	server          Cost
 	redis, postgres float64

@@ -49,7 +49,8 @@ func cpuWithChildren(pid int) (time.Duration, error) {
 			used, _ := (&Target{PID: id}).cpu() // A child may have ended.
 			sum += used
 		}
-		// If a child has ended meanwhile, its time may be missing or counted twice.
+		// If a child has ended during the loop above, its time may be missing or counted twice. In
+		// that case, measure again.
 		after, err2 := cpuOfEndedChildren(pid)
 		if err := errors.Join(err1, err2); err != nil || after == before {
 			return sum + after, err

@@ -38,7 +38,7 @@ func Outbox(ctx context.Context, cfg OutboxConfig) (report *StageReport, err err
 	return r.report, r.report.Tally.Err()
 }
 
-// outboxRun is a node that reads an outbox.
+// outboxRun holds the state of the Outbox measurement, in which one node reads an outbox.
 type outboxRun struct {
 	OutboxConfig
 	trial     *trial
@@ -47,7 +47,8 @@ type outboxRun struct {
 	report    *StageReport
 }
 
-// outboxRound is one measurement of commits that push, and of their baseline.
+// outboxRound holds the results of one round, which measures transactions that call gopush.push
+// and, as the baseline, transactions with a plain INSERT.
 type outboxRound struct {
 	KeysRun
 	backlog int           // highest number of rows that was seen in the outbox
@@ -74,8 +75,9 @@ func (r *outboxRun) run(ctx context.Context) error {
 	return err
 }
 
-// measureLatency commits one message at a time for a subscriber. The pauses are random, so that the
-// commits do not fall into step with the node's polls.
+// measureLatency measures the time from a commit until a subscriber receives the message, for one
+// message at a time. The pauses between the messages are random, so that the commits do not
+// synchronize with the node's polling of the outbox.
 func (r *outboxRun) measureLatency(ctx context.Context) error {
 	t := r.trial
 	if err := t.coordinator.grow(ctx, 1, 0); err != nil {
@@ -112,7 +114,8 @@ func (r *outboxRun) measureLatency(ctx context.Context) error {
 	return err
 }
 
-// measureCommits measures commits that push and commits that insert, in alternating order.
+// measureCommits compares transactions that call gopush.push with transactions that run a plain
+// INSERT. The order of the two alternates from round to round.
 func (r *outboxRun) measureCommits(ctx context.Context) error {
 	rounds := make([]outboxRound, max(1, r.Runs))
 	var backlog, drain float64
@@ -151,8 +154,8 @@ func (r *outboxRun) commit(ctx context.Context, sql string, committed keyCounts)
 	return load.measure(ctx, r.trial, r.Duration/5, r.Duration)
 }
 
-// measurePushes measures commits that push while it watches the outbox, and then waits until the
-// outbox is empty.
+// measurePushes measures transactions that call gopush.push, and samples the number of rows in the
+// outbox meanwhile. It then waits until the outbox is empty.
 func (r *outboxRun) measurePushes(ctx context.Context, round *outboxRound) error {
 	count := func() (rows int, err error) {
 		err = r.conn.QueryRow(ctx, "SELECT count(*) FROM gopush.outbox").Scan(&rows)

@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Postgres fills a store in PostgreSQL through a node, and measures on the way:
+// Postgres measures how a store in PostgreSQL performs as it grows. It fills the store through a
+// node, and measures these stages:
 //
-//  1. a resume and the idle cost, with a tenth of the keys;
-//  2. pushes to all keys and plain INSERTs, before, while and after a transaction is open;
-//  3. a resume and the idle cost again, at the full size;
-//  4. whether expiry keeps up with pushes.
+//  1. With a tenth of the keys: the CPU use while idle, and the time of a resume, in which a
+//     client subscribes and reads the stored messages of a key.
+//  2. The rate of pushes and of plain INSERTs before, during and after a long transaction.
+//  3. With all keys: the CPU use while idle and the time of a resume again.
+//  4. Whether the store removes expired messages as fast as new messages are pushed.
 //
 // At the end, it counts the messages of every key. The report is also returned if the error wraps
 // ErrFailed.
@@ -39,7 +41,7 @@ func Postgres(ctx context.Context, cfg PostgresConfig) (report *StageReport, err
 	return r.report, r.report.Tally.Err()
 }
 
-// postgresRun is a node whose store in PostgreSQL grows.
+// postgresRun holds the state of the Postgres measurement.
 type postgresRun struct {
 	PostgresConfig
 	trial  *trial
@@ -53,7 +55,7 @@ func (r *postgresRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The pushes during the transaction supply about the other half of the messages.
+	// Fill the keys only halfway. The pushes of measureOpenTransaction add about the other half.
 	if err := r.fill(ctx, r.Keys, (r.PerKey+1)/2); err != nil {
 		return err
 	}
@@ -96,8 +98,9 @@ func (r *postgresRun) fill(ctx context.Context, keys, perKey int) error {
 	return nil
 }
 
-// measureOpenTransaction compares the pushes during a long transaction with those before and after
-// it. The store grows meanwhile, so neither of the two would be a fair baseline alone.
+// measureOpenTransaction compares the pushes during a long transaction with the pushes before and
+// after it. The store grows meanwhile, so neither the earlier nor the later pushes alone would be a
+// fair baseline.
 func (r *postgresRun) measureOpenTransaction(ctx context.Context) error {
 	if err := r.fillBaseline(ctx); err != nil {
 		return err
@@ -118,7 +121,8 @@ func (r *postgresRun) measureOpenTransaction(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The rows that the transaction has kept alive must not slow down the pushes after it.
+	// Remove the dead rows that the open transaction has retained, so that they do not slow down
+	// the following pushes.
 	if err := r.db.exec(ctx, "VACUUM (ANALYZE)"); err != nil {
 		return err
 	}
@@ -135,7 +139,8 @@ func (r *postgresRun) measureOpenTransaction(ctx context.Context) error {
 	return r.db.exec(ctx, "TRUNCATE app_messages")
 }
 
-// fillBaseline gives the table of the baseline as many rows as the store has messages.
+// fillBaseline inserts as many rows into app_messages as the store has messages, so that pushes and
+// plain INSERTs write to tables of the same size.
 func (r *postgresRun) fillBaseline(ctx context.Context) error {
 	const insert = `
 		INSERT INTO app_messages (key, payload)
@@ -160,7 +165,8 @@ func (r *postgresRun) measureRounds(ctx context.Context, when string) (all []Key
 	return all, nil
 }
 
-// pushDuringTransaction pushes at full speed for the configured time, and reports each fifth of it.
+// pushDuringTransaction pushes at full speed for the duration r.Transaction. It divides that time
+// into five intervals, and reports each interval as a stage.
 func (r *postgresRun) pushDuringTransaction(ctx context.Context) error {
 	const parts = 5
 	load := r.pushLoad(r.trial, r.trial.layout.expire, r.stored)

@@ -42,8 +42,9 @@ func (r *postgresRun) measureSize(ctx context.Context, name string, keys int) (c
 	return cost, err
 }
 
-// measureResumes lets clients resume one after the other, and returns the median time in
-// milliseconds. The delay is off, because it would hide a difference between two sizes.
+// measureResumes lets one client after another read the stored messages of a key (a resume), and
+// returns the median time in milliseconds. It turns off the simulated network delay, which would
+// hide a difference between a small and a large store.
 func (r *postgresRun) measureResumes(ctx context.Context, name string, keys int) (float64, error) {
 	r.trial.store.pauseDelay(true)
 	defer r.trial.store.pauseDelay(false)
@@ -74,8 +75,8 @@ func (r *postgresRun) measureResumes(ctx context.Context, name string, keys int)
 	return latency.P50 / 1000, nil
 }
 
-// shortKey returns a random key that has few more messages than PerKey, or none more. Resumes thus
-// read about the same number of messages at each size.
+// shortKey samples random keys, and returns the one with the fewest messages. That key has PerKey
+// messages or slightly more, so resumes read about the same number of messages at each store size.
 func (r *postgresRun) shortKey(keys int) int {
 	best := rand.IntN(keys)
 	for range 100 {
@@ -114,8 +115,9 @@ func (r *postgresRun) measureExpiry(ctx context.Context) error {
 	const lifetime, parts = 2, 6 // The lifetime is in seconds.
 	pushed := make(keyCounts, r.Keys)
 	load := r.pushLoad(r.trial, lifetime, pushed)
-	// Counting the rows would interrupt the pushes for seconds, and let the sweeper catch up. The
-	// statistics take no time to read, but may be a few seconds behind.
+	// Counting the rows would interrupt the pushes for seconds, and let the store's background
+	// deletion of expired messages catch up. PostgreSQL's statistics are fast to read, but may be a
+	// few seconds behind.
 	const deletedRows = "SELECT n_tup_del FROM pg_stat_user_tables WHERE relid = 'gopush.messages'::regclass"
 	base, err := r.db.queryInt(ctx, deletedRows)
 	if err != nil {
@@ -143,11 +145,13 @@ func (r *postgresRun) measureExpiry(ctx context.Context) error {
 	return r.awaitRemoval(ctx)
 }
 
-// awaitRemoval waits until the store has removed the messages with a short lifetime.
+// awaitRemoval waits until the store has removed the messages with a short lifetime, for at most
+// r.ExpiryWait. It reports the time that it waited, and the number of expired rows that are left.
 func (r *postgresRun) awaitRemoval(ctx context.Context) error {
 	start, lasting := time.Now(), r.stored.total()
 	for {
-		// The count reads the whole table, so the pause leaves most of the time to the sweeper.
+		// Counting reads the whole table. The loop pauses between counts, so that it does not slow
+		// down the deletion of expired messages much.
 		rows, err := r.db.queryInt(ctx, "SELECT count(*) FROM gopush.messages")
 		if err != nil {
 			return err

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/localpg"
 )
 
-// sharedStore is a Redis or PostgreSQL server in which a subject stores its messages.
+// sharedStore is a Redis or PostgreSQL server in which the subject (the server that is being
+// measured) stores its messages.
 //
 //	subject ──> delayProxy, if there is a delay ──> server <── counts and sizes
 type sharedStore struct {
@@ -133,7 +134,8 @@ type stream struct {
 	messages int
 }
 
-// compare returns the difference from the number of messages found as lost or duplicated messages.
+// compare compares found with the expected number of messages. It counts missing messages as lost,
+// and extra messages as duplicated.
 func (s stream) compare(found int) Tally {
 	return Tally{Received: found, Lost: max(0, s.messages-found), Duplicated: max(0, found-s.messages)}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// PostgresConfig configures Postgres. Its KeysConfig describes the full size of the store and the
-// pushes that are measured.
+// PostgresConfig configures the measurement [Postgres]. The embedded KeysConfig sets the number of
+// keys in the full store, and describes the pushes that are measured.
 type PostgresConfig struct {
 	KeysConfig
 	PerKey      int           // least number of messages per key

@@ -109,7 +109,9 @@ func (s *lagStats) record(name string, id int64, now time.Time) {
 		if s.worst == nil {
 			s.worst = map[string]worstLag{}
 		}
-		if w.when.IsZero() { // Nodes with new names must not make the map grow.
+		// Before adding a node, delete the outdated entries. Otherwise the map would keep growing
+		// as nodes are replaced by nodes with new names.
+		if w.when.IsZero() {
 			maps.DeleteFunc(s.worst, func(_ string, old worstLag) bool { return now.Sub(old.when) > lagWindow })
 		}
 		s.worst[name] = worstLag{lag, now}

@@ -40,14 +40,17 @@ type Registry interface {
 	Healthy() error
 }
 
-// StoreRegistry is implemented by the registry in the shared store. That registry has no watches,
-// and its nodes may have chosen their addresses by themselves.
+// StoreRegistry is a Registry that keeps the list of nodes in the shared store (Redis or
+// PostgreSQL). It differs from other registries in two ways. It polls the list, because the store
+// does not notify it of changes. And nodes may have detected their own addresses instead of taking
+// them from the configuration, so the addresses need to be checked.
 type StoreRegistry interface {
 	Registry
 	// Refresh makes the registry read the nodes soon. It does not block.
 	Refresh()
-	// CheckAddresses returns an error that wraps ErrNotReached if the registered addresses show that
-	// this node and an earlier one cannot reach each other. This node must not join meanwhile.
+	// CheckAddresses returns an error that wraps ErrNotReached if the registered addresses show
+	// that this node and a node that registered earlier cannot reach each other. This node must not
+	// join the cluster while the error lasts.
 	CheckAddresses() error
 }
 
@@ -58,8 +61,9 @@ func (c *Cluster) refreshRegistry() {
 	}
 }
 
-// ForgetsDeadNodes reports whether nodes are expected to come and go under new names, so that a
-// dead node is no problem once the registry has removed it.
+// ForgetsDeadNodes reports whether a dead node should no longer be reported as a problem once the
+// registry has removed it. That is the case with a StoreRegistry, where nodes are expected to be
+// replaced by nodes with new names.
 func (c *Cluster) ForgetsDeadNodes() bool {
 	_, ok := c.cfg.Registry.(StoreRegistry)
 	return ok

@@ -46,8 +46,9 @@ type Dir struct {
 	lifeline io.Closer // the watchdog's standard input
 }
 
-// watchdogScript waits for the end of its input. It then stops the server, which may be suspended,
-// and removes the directory $1. After SIGQUIT, the server ends its child processes and releases its
+// watchdogScript waits until its standard input is closed, which happens when Remove is called or
+// this process exits. It then stops the server, which may be suspended, and removes the directory
+// $1. The script uses SIGQUIT, because the server then ends its child processes and releases its
 // shared memory, which it cannot do after SIGKILL.
 const watchdogScript = `
 read -r _

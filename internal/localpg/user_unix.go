@@ -18,7 +18,7 @@ func dropRoot(cmd *exec.Cmd) {
 	}
 }
 
-// chown gives a file to the user that dropRoot selects.
+// chown makes the user nobody the owner of a file if this process is root.
 func chown(path string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -26,5 +26,6 @@ func chown(path string) error {
 	return os.Chown(path, nobody, nobody)
 }
 
-// detach keeps signals for this process group, such as that of Ctrl-C, away from cmd.
+// detach makes cmd run in a new session, so that it does not receive the signals that are sent to
+// this process group, such as the SIGINT of Ctrl-C.
 func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }

@@ -28,7 +28,7 @@ type membership struct {
 	registry registry.Kind
 	log      *slog.Logger
 
-	// storeRegistry is the registry if it is in the store, and otherwise nil.
+	// storeRegistry is the cluster's registry if cluster.registry is "store", and otherwise nil.
 	storeRegistry *instore.Registry
 	// messageRegistry lets processes of gopush-cluster find this node. It is nil unless the
 	// registry is ZooKeeper.

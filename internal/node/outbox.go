@@ -9,9 +9,12 @@ import (
 	"gopush/internal/pg"
 )
 
-// openOutbox adds the task that pushes the messages of gopush.push, if postgres.outbox is on. A
-// database that is down is no error, because the node can serve without it. Call openOutbox last:
-// only the task closes the connection.
+// openOutbox registers the metrics of the outbox. If postgres.outbox is on, it also adds the
+// background task that pushes the messages which apps have queued with the SQL function
+// gopush.push. An unreachable database is not an error, because the node can serve without it.
+//
+// openOutbox must be the last setup step that can fail. Only the task closes the connection pool,
+// so the pool would leak if the task never ran.
 func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 	stats := new(outbox.Stats)
 	stats.Register(n.metrics)

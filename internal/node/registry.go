@@ -58,7 +58,8 @@ func (m *membership) openRegistry(cfg *config.Config, s store.Backend) (cluster.
 	return nil, fmt.Errorf("no registry %q is known", setting.Kind)
 }
 
-// leasesOf returns the leases of a store, through which nodes can find each other.
+// leasesOf returns s as a store.Leases, the interface through which nodes register in the store and
+// find each other. It returns an error if the store does not implement that interface.
 func leasesOf(s store.Backend) (store.Leases, error) {
 	leases, ok := s.(store.Leases)
 	if !ok {

@@ -52,7 +52,8 @@ func (s *settings) useWithNamespaces(cfg *config.Config, namespaces *namespace.T
 	s.cfg.Store(cfg)
 }
 
-// newNamespaces returns the policies of all keys, as cfg sets them.
+// newNamespaces builds the table of namespaces from cfg. The table determines which policy applies
+// to each key.
 func newNamespaces(cfg *config.Config) *namespace.Table {
 	return cfg.NamespaceTable(eventNamespaces(cfg)...)
 }

@@ -2,7 +2,8 @@ package outbox_test
 
 import "testing"
 
-// Each function makes its plans while the outbox is empty. The test counts pages, not time.
+// The SQL functions must stay cheap on a large table, although their queries were planned while the
+// table was empty. The test measures the cost in buffer pages, not in time.
 func TestCostDoesNotGrowWithTheTable(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)

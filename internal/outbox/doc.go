@@ -1,4 +1,8 @@
-// Package outbox pushes the messages that apps have queued with the SQL function gopush.push.
+// Package outbox implements a transactional outbox. An application (app) calls the SQL function
+// gopush.push in its own transaction, and the function inserts a row into the outbox table. A
+// [Relay], which runs in a gopush server (a node), reads the committed rows and pushes each row as
+// a message to the row's key. A key is what clients subscribe to, like a topic elsewhere. The node
+// keeps the messages in its store, which need not be PostgreSQL.
 //
 //	app's transaction ─> gopush.push ─> table outbox ─> Relay ─> Publish ─> any store
 //	                                         ^            │
@@ -6,24 +10,32 @@
 //
 // # Exactly once
 //
-// The relay deletes a row only after its push was acknowledged. Each row has a random idempotency
-// key, so the store ignores a push that is repeated after a crash, or by a second relay.
+// The relay deletes a row only after the node has acknowledged its push. Each row has a random
+// idempotency key, so the store ignores a push that is repeated after a crash or by a second relay.
+// This does not hold for an unstored message, which has an expiry of 0 and goes only to the current
+// subscribers. Such a message may be delivered more than once.
 //
 // # Order
 //
-// Rows become visible in the order of their commits, which is not the order of their IDs. So the
-// relay works in passes. A pass takes a snapshot, waits until the commits in it are durable, and
-// pushes the rows that are visible in it, in the order of their IDs. A row that commits in the
-// meantime belongs to the next pass, even if its ID is lower. A pass looks only at the transactions
-// that have ended since the previous snapshot. Its cost therefore does not depend on the deleted
-// rows that PostgreSQL keeps while an old transaction is open.
+// Rows become visible in the order of their commits, which is not the order of their IDs. The relay
+// therefore cannot just remember the last ID, and works in passes instead. In each pass, it takes a
+// snapshot, waits until the commits in the snapshot are durable, and pushes the rows that are
+// visible in the snapshot, in the order of their IDs. A row that is committed in the meantime
+// belongs to the next pass, even if its ID is lower.
 //
-// If a push fails, its key is blocked: the passes leave out all rows of that key. After a pause,
-// the relay goes back to the last snapshot that left no row behind, and tries these keys again.
+// A pass normally looks only at the rows of transactions that have ended since the previous
+// snapshot. Its cost therefore does not depend on the dead rows that PostgreSQL keeps while an old
+// transaction is open. Once a minute, and after a database error, a pass looks at the whole table.
+//
+// If a push fails with a temporary error, the relay blocks its key: it skips all rows of that key,
+// so that no later message overtakes the failed one. After a pause, the relay goes back to the last
+// snapshot in which it skipped no row, and tries the blocked keys again. If a push fails with a
+// permanent error, its row is rejected: it moves to the table outbox_rejected.
 //
 // # One reader
 //
-// Only the leader of a cluster reads the outbox. It also holds a lease in the database, in the name
-// of its store. The lease keeps out nodes with another store, which would take a part of the rows.
-// Nodes with the same store do not wait for each other's lease.
+// Only the leader of a cluster reads the outbox. The leader also holds a lease in the database,
+// which records the identity of the leader's store. The lease excludes nodes that use a different
+// store, because the messages would otherwise be split between two stores. A node that uses the
+// same store as the holder can take over the lease at once.
 package outbox

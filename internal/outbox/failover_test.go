@@ -29,8 +29,9 @@ func TestRowThatFailoverUndoesIsNotPushed(t *testing.T) {
 	a.expect("k", "before", "after")
 }
 
-// If one process of the server crashes, the server recovers without a new start time, and uses the
-// transaction IDs again that had not reached its disk. A pooler can hide the crash from the relay.
+// If one process of the server crashes, the server recovers but keeps its start time. It then
+// reuses the transaction IDs that had not reached its disk. Behind a connection pooler, the relay
+// may not see an error, and must still notice the crash.
 func TestPassAfterCrashRecoveryLooksAtAllRows(t *testing.T) {
 	t.Parallel()
 	p := server.StartPostgres(t, "restart_after_crash=on")

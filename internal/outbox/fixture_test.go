@@ -23,6 +23,7 @@ import (
 )
 
 // app is a database with an outbox, together with the store and the hub that its relays push to.
+// The hub is the part of a node that orders, stores and delivers messages.
 type app struct {
 	t     *testing.T
 	db    *server.Database

@@ -144,7 +144,8 @@ func TestDatabaseWithAnotherEncoding(t *testing.T) {
 	a.expect("€", "é")
 }
 
-// Overlapping callers neither wait for each other nor conflict with each other or the relay.
+// Concurrent transactions that call gopush.push do not block each other. They also cause no
+// serialization failures, neither among themselves nor with the relay.
 func TestEveryIsolationLevel(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)

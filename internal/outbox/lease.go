@@ -16,20 +16,21 @@ const (
 	// keepRejected is how long a row stays in the table outbox_rejected.
 	keepRejected = 7 * 24 * time.Hour
 
-	// identitySet has one item, whose random value identifies the store.
+	// identitySet names a set of items (small records) in the node's store. The set has one item,
+	// whose random value identifies the store.
 	identitySet = "outbox:identity"
 )
 
 // lease is this node's right to read the outbox.
 type lease struct {
 	store   string    // the identity of this node's store; empty until it has been read
-	isHeld  bool      // the database may still have the lease
+	isHeld  bool      // the database may still list this node as the holder
 	renewed time.Time // zero if the lease must be renewed before the next read
-	limits  Limits    // the limits that the last renewal has saved
+	limits  Limits    // the limits that the last renewal wrote to the database
 }
 
-// renewLease returns nil if this node may read the outbox. If the lease is due or the limits have
-// changed, it renews the lease and saves the limits.
+// renewLease returns nil if this node may read the outbox. If renewInterval has passed or the
+// limits have changed, it first takes or renews the lease, and writes the limits to the database.
 func (r *Relay) renewLease(ctx context.Context) error {
 	l, limits := &r.lease, r.cfg.Limits()
 	if time.Since(l.renewed) < renewInterval && limits == l.limits {
@@ -65,7 +66,8 @@ func (r *Relay) identifyStore(ctx context.Context) error {
 	return nil
 }
 
-// releaseLease lets a node with another store take over at once.
+// releaseLease gives up the lease, so that a node with a different store can take over without
+// waiting for the lease to expire.
 func (r *Relay) releaseLease(ctx context.Context) {
 	if r.lease.isHeld {
 		_ = r.table.release(ctx, r.lease.store, r.cfg.Node) // If this fails, the lease expires.

@@ -15,7 +15,7 @@ import (
 //go:embed sql
 var sqlFiles embed.FS
 
-// Part returns the tables and functions of the outbox.
+// Part returns the migration that creates the tables and functions of the outbox.
 func Part() pg.Part {
 	part := pg.Part{Name: "outbox", Format: 1, SQL: pg.JoinSQL(sqlFiles)}
 	for _, payload := range []string{"text", "json", "jsonb", "bytea"} {
@@ -26,15 +26,16 @@ func Part() pg.Part {
 
 const (
 	pollInterval = 25 * time.Millisecond
-	// retryDelay is the pause before the relay tries a blocked key or a failed database again.
+	// retryDelay is the pause before the relay retries after a failed push or a database error.
 	retryDelay = 500 * time.Millisecond
-	// queryTimeout limits each call of the database.
+	// queryTimeout limits the duration of each database call.
 	queryTimeout = 15 * time.Second
-	// briefTimeout limits the calls that delay the start or the stop of a node.
+	// briefTimeout limits the database calls for which a node waits when it starts or stops.
 	briefTimeout = 3 * time.Second
 )
 
-// Limits has the settings of a node that gopush.push checks in the caller's transaction.
+// Limits holds the node's settings that the SQL function gopush.push enforces. The relay copies
+// them to the database, so that an invalid push fails in the app's transaction.
 type Limits struct {
 	MaxKeyBytes, MaxMessageBytes int
 	ReservedKey                  string // the key to which only nodes may push, or ""
@@ -45,9 +46,9 @@ type Config struct {
 	DB   *pg.DB // the app's database; the relay uses one connection at a time
 	Node string // the name of this node
 
-	// Publish returns a receipt for each push, like channel.Hub.Publish.
+	// Publish pushes messages and returns one result for each, in order, like channel.Hub.Publish.
 	Publish    func(ctx context.Context, pushes []message.Push) []message.Receipt
-	Items      store.Items // the store in which the messages end up
+	Items      store.Items // the node's store; the relay keeps the store's identity in it
 	IsLeader   func() bool
 	Limits     func() Limits
 	Namespaces func() *namespace.Table
@@ -62,7 +63,7 @@ type Relay struct {
 	table      table
 	lease      lease
 	position   position
-	finished   []finishedRow // rows that the relay is done with, but has not removed yet
+	finished   []finishedRow // pushed or rejected rows that are still in the table
 	isMigrated bool
 }
 
@@ -71,8 +72,9 @@ func New(cfg Config) *Relay {
 	return &Relay{cfg: cfg, table: table{cfg.DB}}
 }
 
-// Prepare creates gopush.push if the database answers soon, so that apps can call the function as
-// soon as the node is ready. Otherwise it reports the failure in Stats, and Run tries again.
+// Prepare creates the tables and functions of the outbox, so that apps can call gopush.push as soon
+// as the node is ready. If that fails or takes longer than briefTimeout, Prepare records the error
+// in Stats, and Run tries again.
 func (r *Relay) Prepare(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
 	defer cancel()
@@ -91,7 +93,8 @@ func (r *Relay) Run(ctx context.Context) {
 		}
 		next := ticker.C
 		if err != nil {
-			// The database may have failed over, or may have been restored or created anew.
+			// The database may have failed over, or may have been restored or recreated. So check
+			// the schema, renew the lease and read the whole table again.
 			r.position, r.isMigrated = position{}, false
 			r.lease.renewed = time.Time{}
 			r.report(err)
@@ -105,12 +108,14 @@ func (r *Relay) Run(ctx context.Context) {
 	}
 }
 
-// poll makes one pass if this node is the leader.
+// poll pushes the newly committed rows if this node is the leader, and otherwise gives up the
+// lease.
 func (r *Relay) poll(ctx context.Context) error {
 	if err := r.migrate(ctx); err != nil {
 		return err
 	}
-	// Unstored messages would be repeated if their rows were read again.
+	// First delete the rows that an earlier poll has pushed but could not delete. If they were read
+	// again, their unstored messages would be delivered twice.
 	if err := r.removeFinished(ctx); err != nil {
 		return err
 	}
@@ -131,7 +136,8 @@ func (r *Relay) migrate(ctx context.Context) error {
 	return describe(err)
 }
 
-// resign leaves the outbox to another node.
+// resign makes this node stop being the reader of the outbox. It resets the read position and the
+// gauges, and releases the lease.
 func (r *Relay) resign(ctx context.Context) {
 	r.position = position{}
 	r.cfg.Stats.setOldest(time.Time{})
@@ -139,7 +145,8 @@ func (r *Relay) resign(ctx context.Context) {
 	r.releaseLease(ctx)
 }
 
-// stop removes the finished rows, so that the next reader repeats no message.
+// stop deletes the rows that were already pushed or rejected, so that the next reader does not
+// repeat their messages. It then releases the lease.
 func (r *Relay) stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefTimeout)
 	defer cancel()
@@ -149,8 +156,8 @@ func (r *Relay) stop(ctx context.Context) {
 	r.resign(ctx)
 }
 
-// report records why messages are delayed, or nil if none is. It logs the start and the end of a
-// failure.
+// report records err in Stats as the reason why messages are delayed. A nil error clears the
+// reason. report logs only the start and the end of a failure.
 func (r *Relay) report(err error) {
 	switch before := r.cfg.Stats.swapFailure(err); {
 	case err != nil && before == nil:

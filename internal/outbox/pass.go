@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxBlockedKeys bounds the blocked keys. With more, the store itself is probably down, and the
-	// relay starts again from the oldest row.
+	// maxBlockedKeys limits the number of blocked keys. If pushes to more keys fail, the whole
+	// store is probably down, so the relay abandons the pass and starts again from the oldest row.
 	maxBlockedKeys = 10_000
 
 	// rescanInterval is how often a pass looks at the whole table. That finds the rows that
@@ -16,20 +16,22 @@ const (
 	rescanInterval = time.Minute
 )
 
-// position says which rows the relay has dealt with. The zero value means none.
+// position records how far the relay has processed the outbox. The zero value means that no row has
+// been processed, so the next pass looks at the whole table.
 type position struct {
-	seen  snapshot // each row that is visible in it was removed, or has a blocked key
-	clean snapshot // each row that is visible in it was removed
+	seen  snapshot // every row visible in this snapshot was deleted, or has a blocked key
+	clean snapshot // every row visible in this snapshot was deleted
 
-	blocked       map[string]bool // keys with a row whose push has failed
-	cause         error           // why the first of them is blocked
-	oldestBlocked time.Time       // when the oldest of these rows was created
-	retryAt       time.Time       // when to try the blocked keys again; zero until their pass has ended
+	blocked       map[string]bool // keys whose rows are skipped because a push has failed
+	cause         error           // the error that blocked the first key
+	oldestBlocked time.Time       // when the oldest row with a failed push was created
+	retryAt       time.Time       // when to retry the blocked keys; zero until the pass has ended
 
 	rescanAt time.Time
 }
 
-// rewindIfDue goes back to earlier rows if it is time for a retry or a rescan.
+// rewindIfDue moves the position back if it is time to retry the blocked keys or to rescan the
+// whole table. In both cases, it unblocks all keys.
 func (p *position) rewindIfDue(now time.Time) {
 	switch {
 	case now.After(p.rescanAt):
@@ -39,7 +41,8 @@ func (p *position) rewindIfDue(now time.Time) {
 	}
 }
 
-// block leaves out the key of the failed row until the next retry.
+// block records that the push of a row has failed with err. The relay then skips all rows with the
+// same key until the next retry, which keeps the messages of that key in order.
 func (p *position) block(failed *row, err error) {
 	if len(p.blocked) == 0 {
 		p.blocked, p.oldestBlocked = map[string]bool{}, failed.created
@@ -86,7 +89,8 @@ func (r *Relay) pass(ctx context.Context) error {
 	return nil
 }
 
-// relayPage reads the next page of rest, pushes it, and removes the finished rows.
+// relayPage reads the next page (batch of rows) from rest, which is the unread part of the pass. It
+// pushes the rows, and deletes those that were pushed or rejected.
 func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 	if err := r.renewLease(ctx); err != nil {
 		return err

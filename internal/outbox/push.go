@@ -9,15 +9,16 @@ import (
 	"gopush/internal/message"
 )
 
-// pushRows pushes a page in as few calls as the order allows. Afterwards, each row is in
-// r.finished or has a blocked key, unless ctx has ended.
+// pushRows pushes rows with as few calls of Publish as possible, while keeping the order within
+// each key. Afterwards, each row is in r.finished or has a blocked key, unless ctx has ended.
 func (r *Relay) pushRows(ctx context.Context, rows []*row) {
 	for len(rows) > 0 && ctx.Err() == nil {
 		rows = r.pushRound(ctx, rows)
 	}
 }
 
-// pushRound makes one call of Publish, and returns the rows that need another call, in order.
+// pushRound passes a batch of the rows to Publish. It returns the rows that were left out of the
+// batch or that Publish skipped, in order. These rows need another round.
 func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 	batch, pushes := r.selectBatch(rows)
 	receipts := r.cfg.Publish(ctx, pushes)
@@ -37,8 +38,8 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 			waiting[row.key] = true
 			rest = append(rest, row)
 		case isPermanent(err) && len(batch) > 1:
-			// The link to another node refuses a whole call because of one push, so the error
-			// counts only if the row gets it alone.
+			// When pushes are forwarded to another node, one invalid push makes all pushes of the
+			// call fail. So push this row alone, to find out whether it caused the error.
 			r.finish(row, r.cfg.Publish(ctx, []message.Push{r.newPush(row)})[0].Err)
 		default:
 			r.finish(row, err)
@@ -47,9 +48,11 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 	return rest
 }
 
-// selectBatch returns the rows that can share a call of Publish, and their pushes. Publish skips the
-// pushes that follow a failed push to the same key, but it may still emit an unstored message. So an
-// unstored message that follows a stored one waits for the next call.
+// selectBatch returns the rows that can be passed to one call of Publish, and their pushes.
+//
+// After a push fails, Publish skips the later pushes to the same key, but it may still deliver an
+// unstored message. That message would overtake the failed one. So if an unstored message follows a
+// stored message of the same key, it and all later rows of the key are left for the next call.
 func (r *Relay) selectBatch(rows []*row) (batch []*row, pushes []message.Push) {
 	hasStored, isCut := map[string]bool{}, map[string]bool{}
 	for _, row := range rows {
@@ -64,7 +67,8 @@ func (r *Relay) selectBatch(rows []*row) (batch []*row, pushes []message.Push) {
 	return batch, pushes
 }
 
-// finish acts on the final result of a row's push.
+// finish handles the result of a row's push. It queues the row for deletion if the push succeeded
+// or failed permanently, and otherwise blocks the row's key.
 func (r *Relay) finish(row *row, err error) {
 	switch {
 	case err == nil:

@@ -99,8 +99,9 @@ func TestLateCommitIsNotMissed(t *testing.T) {
 	}
 }
 
-// The transaction has a row before the first page of a pass and a row in its second page, and
-// commits between the two pages.
+// A transaction inserts two rows. By their IDs, one row comes before the first page that a pass
+// reads, and the other falls into the second page. The transaction commits between the two reads,
+// and its messages must still arrive in order.
 func TestCommitDuringPassKeepsItsOrder(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)
@@ -166,7 +167,8 @@ func TestUnstoredMessageWaitsForFailedPush(t *testing.T) {
 	}
 }
 
-// A link to another node refuses all pushes of a call if one of them is too large.
+// When pushes are forwarded to another node, all pushes of a call fail if one of them is too large.
+// The relay must reject only the row of that push.
 func TestOnlyTheRefusedRowIsMovedAside(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)

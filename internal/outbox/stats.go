@@ -8,10 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// maxLag is the age of the oldest row from which the outbox counts as delayed, even if nothing fails.
+// maxLag is how long a row may wait before Err reports a delay, even if nothing has failed.
 const maxLag = time.Minute
 
-// Stats tells operators what the Relay of this node has done. It is safe for concurrent use.
+// Stats holds the counters and the state of a Relay, for metrics and health checks. It is safe for
+// concurrent use.
 type Stats struct {
 	// Pushed and Rejected count rows. Failed counts the pushes that will be tried again.
 	Pushed, Rejected, Failed atomic.Int64

@@ -14,7 +14,8 @@ import (
 	"gopush/internal/store"
 )
 
-// A page ends at either limit, so the relay holds at most pageBytes and one more message in memory.
+// The relay reads rows in pages. A page ends when it reaches either limit, so the relay holds at
+// most pageBytes plus one message in memory.
 const (
 	pageRows  = 1000
 	pageBytes = 4 << 20
@@ -23,10 +24,13 @@ const (
 // table calls the SQL functions in sql/30-relay.sql, which describes them.
 type table struct{ db *pg.DB }
 
-// snapshot says which transactions had ended at some moment. In the zero value, none had.
+// snapshot is a PostgreSQL snapshot: it records which transactions had ended at some moment. In the
+// zero value, no transaction had ended.
 type snapshot struct {
-	text   *string    // a pg_snapshot
-	server *time.Time // when the server started or recovered; another server may use the same transaction IDs
+	text *string // a pg_snapshot
+	// server is the time at which the server last started or recovered from a crash. Snapshots with
+	// different times are not comparable, because transaction IDs may have been reused.
+	server *time.Time
 }
 
 // span selects the rows that are visible in a snapshot, and have an ID from first to last.
@@ -48,30 +52,32 @@ type row struct {
 	tags              map[string]string
 }
 
-// finishedRow is a row that must leave the outbox.
+// finishedRow identifies a row that was pushed or rejected, and must be deleted from the outbox.
 type finishedRow struct {
 	id     int64
 	idem   [16]byte
 	reason string // why the row was rejected; empty if it was pushed
 }
 
-// begin returns a span with all rows that were committed since the given snapshot. No crash of the
-// database and no failover to a synchronous standby can undo these rows.
+// begin starts a pass. It returns a span with all rows that were committed since the snapshot seen.
+// These rows are durable: they survive a crash of the database, and a failover to a synchronous
+// standby.
 func (t table) begin(ctx context.Context, seen snapshot) (s span, err error) {
 	err = t.write(ctx, pg.Into(&s.text, &s.server, &s.first, &s.last),
 		"SELECT snapshot::text, server, first_id, last_id FROM gopush.outbox_begin_v1($1::text::pg_snapshot, $2)", seen.text, seen.server)
 	return s, err
 }
 
-// read returns the first page of s without the rows of the blocked keys, and removes the page
-// from s.
+// read returns the first page of rows in s, skipping the rows of the blocked keys. It advances s
+// past that page.
 func (t table) read(ctx context.Context, s *span, blocked map[string]bool) (page []*row, err error) {
 	skipped := make([][]byte, 0, len(blocked))
 	for key := range blocked {
 		skipped = append(skipped, []byte(key))
 	}
-	// This is a write because a plain read would use the database's default isolation level. At
-	// SERIALIZABLE, reading the outbox could make the app's transactions fail.
+	// The query changes nothing, but it goes through write, which sets READ COMMITTED. A plain read
+	// would use the database's default isolation level. At SERIALIZABLE, reading the outbox could
+	// cause serialization failures in the app's transactions.
 	err = t.write(ctx, func(rows pgx.Rows) error {
 		r, err := scanRow(rows)
 		page = append(page, r)
@@ -117,7 +123,8 @@ func (t table) remove(ctx context.Context, rows []finishedRow) error {
 	return t.write(ctx, nil, "SELECT gopush.outbox_remove_v1($1, $2, $3, $4)", ids, idems, rejected, reasons)
 }
 
-// claim takes or renews the lease. If a node with another store has it, claim returns its name.
+// claim takes or renews the lease. If a node with a different store holds the lease, claim returns
+// that node's name as rival. Otherwise it returns the number of rows in outbox_rejected.
 func (t table) claim(ctx context.Context, identity, node string, l Limits) (rival *string, rejectedRows int64, err error) {
 	err = t.write(ctx, pg.Into(&rival, &rejectedRows), "SELECT * FROM gopush.outbox_claim_v1($1, $2, $3, $4, $5, $6, $7)",
 		identity, node, leaseDuration, keepRejected, l.MaxKeyBytes, l.MaxMessageBytes, l.ReservedKey)
@@ -134,8 +141,9 @@ func (t table) write(ctx context.Context, scan func(pgx.Rows) error, sql string,
 	return describe(t.db.Write(ctx, scan, sql, args...))
 }
 
-// describe returns an error of the database with advice for the operator. It removes the words that
-// blame the store, which may be another one.
+// describe adds advice for the operator to a database error. It also removes the text of
+// store.ErrUnavailable, which package pg adds. That text would be misleading here, because the
+// node's store may not be in this database.
 func describe(err error) error {
 	if err == nil {
 		return nil

@@ -14,13 +14,16 @@ const (
 	pingAfter   = time.Second
 	pingTimeout = 3 * time.Second
 
-	// If the caller gives up after slowPing, the server is to blame and not the caller's haste.
+	// If the caller's context ends during a ping that has already taken slowPing, the server counts
+	// as unresponsive, and the pool is reset. After a shorter ping, the caller's deadline may just
+	// have been too short.
 	slowPing = time.Second
 )
 
-// connState belongs to the goroutine that has acquired the connection.
+// connState is the state that this package keeps for each connection. Only the goroutine that has
+// acquired the connection may access it.
 type connState struct {
-	released      time.Time // zero for a new connection
+	released      time.Time // when it was last returned to the pool; zero for a new connection
 	waitCancelled bool      // the last commit stopped waiting for a synchronous standby
 	serverPID     uint32    // the server process that ran the first statement; 0 until it is known
 }
@@ -64,12 +67,13 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	}
 }
 
-// release returns conn to the pool. The error is that of the connection's last statement.
+// release returns conn to the pool. The argument err is the result of the last statement on conn.
 func (db *DB) release(conn *pgxpool.Conn, err error) {
 	c := conn.Conn().PgConn()
 	if Code(err) == CodeReadOnly || isStaleStatement(err) {
-		// A former primary keeps its connections. New connections find the current primary, and
-		// prepare their statements anew.
+		// A primary that has become read-only may keep its connections open, and a stale prepared
+		// statement stays in its session. So replace all connections. The new ones find the current
+		// primary, and prepare their statements again.
 		db.Reset()
 	}
 	if !c.IsClosed() && !c.IsBusy() && c.TxStatus() != 'I' {
@@ -80,7 +84,8 @@ func (db *DB) release(conn *pgxpool.Conn, err error) {
 	}
 	if c.IsClosed() {
 		// The driver tries for 15 seconds to cancel the statement of a broken connection. If the
-		// server has vanished, the connection must not keep its place in the pool for that long.
+		// server is unreachable, the connection would occupy a slot in the pool for that long.
+		// Hijack frees the slot at once.
 		conn.Hijack()
 		return
 	}

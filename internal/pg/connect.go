@@ -23,8 +23,8 @@ const (
 	// connectTimeout is the default of connect_timeout, which applies to each host of the URL.
 	connectTimeout = 3 * time.Second
 
-	// cancelGrace is how long a statement may go on after its context has ended. Interrupting a
-	// statement costs its connection, and most statements end within this time.
+	// cancelGrace is how long a statement may keep running after its context has ended.
+	// Interrupting a statement closes its connection, and most statements finish within this time.
 	cancelGrace = 100 * time.Millisecond
 
 	// deadPeerTimeout is how long the server's machine may leave packets unacknowledged before the
@@ -45,7 +45,8 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 
 	conn := c.ConnConfig
 	if !db.config.hasExecMode() {
-		// This mode works behind a pooler. For direct connections, see prepare.
+		// This mode uses no named prepared statements, so it works behind a connection pooler. On
+		// direct connections, DB.prepare creates named statements anyway.
 		conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	}
 	if conn.ValidateConnect == nil {
@@ -74,7 +75,8 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 // hasExecMode reports whether the URL tells the driver how to send statements.
 func (c *Config) hasExecMode() bool { return strings.Contains(c.URL, "default_query_exec_mode") }
 
-// beforeConnect completes c, which is a copy for one new connection.
+// beforeConnect sets the current password and the order of the hosts in c. The pool passes a
+// separate copy of the configuration for each new connection.
 func (db *DB) beforeConnect(_ context.Context, c *pgx.ConnConfig) error {
 	if db.config.Password != nil {
 		if password := db.config.Password(); password != "" {
@@ -93,7 +95,8 @@ func (db *DB) afterConnect(_ context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// checkVersion takes a version such as "15.4 (Debian 15.4-1)" or "18beta1".
+// checkVersion returns an error if the server is older than oldestVersion. The argument is the
+// value of server_version, such as "15.4 (Debian 15.4-1)" or "18beta1".
 func checkVersion(version string) error {
 	digits := strings.TrimSuffix(version, strings.TrimLeft(version, "0123456789"))
 	if major, err := strconv.Atoi(digits); err == nil && major < oldestVersion {

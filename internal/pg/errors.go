@@ -12,7 +12,8 @@ import (
 	"gopush/internal/store"
 )
 
-// SQLSTATE codes on which callers decide. See "PostgreSQL Error Codes" in PostgreSQL's manual.
+// These are the SQLSTATE codes that callers check for. See "PostgreSQL Error Codes" in PostgreSQL's
+// manual.
 const (
 	CodeReadOnly = "25006"
 	CodeDiskFull = "53100"
@@ -29,7 +30,8 @@ func Code(err error) string {
 	return ""
 }
 
-// unavailable marks err as an error after which nothing has changed. It returns nil for nil.
+// unavailable wraps err in store.ErrUnavailable, which tells the caller that the database was not
+// changed. It returns nil if err is nil.
 func unavailable(err error) error {
 	if err == nil {
 		return nil
@@ -47,7 +49,9 @@ func (e oneLine) Error() string {
 	return strings.Replace(strings.Join(lines, "; "), ":; ", ": ", 1)
 }
 
-// commitOutcome classifies the result of statements that end with COMMIT.
+// commitOutcome converts the result of a batch that ends with COMMIT into the error for the caller.
+// It returns nil if the commit succeeded. The error wraps store.ErrUnavailable if the transaction
+// certainly did not commit, and store.ErrUnknown if it may have committed.
 func commitOutcome(c *pgconn.PgConn, err error) error {
 	if stateOf(c).waitCancelled {
 		err = errWaitCancelled
@@ -67,13 +71,16 @@ func changedNothing(err error) bool {
 	if !ok {
 		return false
 	}
-	// A fatal error can come after the commit. With class 08, a pooler reports that it has lost the
-	// server.
+	// Only the severity ERROR proves a rollback, because a FATAL error can arrive after the commit.
+	// Class 08 (connection exception) proves nothing either: a connection pooler uses it to report
+	// that it has lost its connection to the server.
 	return reported.SeverityUnlocalized == "ERROR" && !strings.HasPrefix(reported.Code, "08")
 }
 
-// noteCancelledWait records the warning that is the only sign of a commit that succeeded without
-// its synchronous standby. The warning has no code of its own, and its text may be translated.
+// noteCancelledWait handles the server's notices. If a commit's wait for the synchronous standby is
+// cancelled, PostgreSQL reports success and only sends a warning. The function records that warning
+// for commitOutcome. It recognizes the warning by the routine that raised it, because the warning
+// has no SQLSTATE of its own, and its text may be translated.
 func noteCancelledWait(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" && n.SeverityUnlocalized == "WARNING" {
 		stateOf(c).waitCancelled = true

@@ -9,7 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// AddHint adds advice for the operator to an error of a [DB], if there is any for its cause.
+// AddHint appends advice for the operator to an error that a [DB] has returned. If there is no
+// advice for the cause of err, it returns err unchanged.
 func AddHint(err error) error {
 	if hint := hintFor(err); hint != "" {
 		return fmt.Errorf("%w; %s", err, hint)

@@ -42,7 +42,8 @@ func (db *DB) LocalAddr() net.Addr {
 // maxNames bounds hosts.names, which is emptied when it is full.
 const maxNames = 256
 
-// preferLast moves the last good host to the front of c's hosts.
+// preferLast reorders the hosts in c, so that the host that accepted the last connection is tried
+// first. It also records the DNS lookups of c, so that remember can map an IP address to its host.
 func (h *hosts) preferLast(c *pgconn.Config) {
 	lookup := c.LookupFunc
 	c.LookupFunc = func(ctx context.Context, name string) ([]string, error) {
@@ -77,7 +78,7 @@ func (h *hosts) noteAddresses(name string, addresses []string) {
 	}
 }
 
-// remember records that conn leads to a primary.
+// remember records the host of conn as the one to try first, and saves conn's local address.
 func (h *hosts) remember(conn net.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -9,14 +9,16 @@ import (
 	"gopush/internal/store"
 )
 
-// Part is a set of tables and functions that is created and migrated as a whole.
+// Part is a set of tables and functions that is created and migrated as a whole, such as those of
+// the store or of the outbox. The table "formats" records the installed version of each part.
 type Part struct {
 	Name   string // lowercase letters, such as "store"
-	Format int    // starts at 1
+	Format int    // the version of the part's tables and functions, starting at 1
 
-	// SQL brings the part to Format. It runs only if the database has an earlier format or none, so
-	// for format 1 it need not be repeatable. It must not create the schema, or contain BEGIN or
-	// COMMIT statements. New functions are revoked from PUBLIC afterwards.
+	// SQL is the script that creates the part, or upgrades it to the version Format. It runs only
+	// if the database has an earlier version or none, so the script for version 1 need not be
+	// idempotent. It must not create the schema, or contain BEGIN or COMMIT statements. Afterwards,
+	// the migration revokes the privileges of PUBLIC on all new functions.
 	SQL string
 
 	// AppFunctions lists the functions that apps may call, such as "gopush.push(text, text)".
@@ -66,7 +68,8 @@ func (db *DB) Migrate(ctx context.Context, parts ...Part) error {
 
 // format returns the format that part has in the database, or 0 if the part does not exist.
 func (db *DB) format(ctx context.Context, part Part) (format int, err error) {
-	// Asking first keeps an error about a missing table out of the server's log.
+	// Check first that the table exists. Querying a missing table would write an error to the
+	// server's log.
 	var exists bool
 	err = db.Read(ctx, Into(&exists), "SELECT to_regclass('gopush.formats') IS NOT NULL")
 	if err == nil && exists {
@@ -75,8 +78,8 @@ func (db *DB) format(ctx context.Context, part Part) (format int, err error) {
 	return format, err
 }
 
-// migration returns one statement that brings part to its format, unless the database has that
-// format or a newer one.
+// migration returns a single SQL statement that creates or upgrades part. The statement does
+// nothing if the database already has part.Format or a newer version.
 func (s Schema) migration(part Part) string {
 	return strings.NewReplacer(
 		"{schema}", string(s),

@@ -1,8 +1,10 @@
-// Package pg connects to PostgreSQL for the store and the outbox. It has the connection pool,
-// decides whether a failed write may have been applied, and migrates the schema.
+// Package pg connects to PostgreSQL for the message store and the transactional outbox. It manages
+// the connection pool, determines whether a failed write may have been applied, and migrates the
+// schema.
 //
-// Behind a pooler, the package keeps no state in a session, so it works with PgBouncer in
-// transaction mode. A read or a write takes one round trip, once the connection knows its statement.
+// Behind a connection pooler, the package keeps no session state, so it works with PgBouncer in
+// transaction mode. A read or a write normally takes one round trip. It takes more if the
+// connection has not run the statement before, or has been idle and is pinged first.
 //
 // All SQL is written with the prefix "gopush." before the names of tables and functions. The
 // package replaces the prefix with the configured schema.

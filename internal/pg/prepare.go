@@ -6,9 +6,10 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// prepare makes named prepared statements for the queries of batch, if conn leads directly to the
-// server. They save the server the work of parsing and planning, but they belong to a session,
-// which a pooler does not keep. A connection keeps its statements until it is closed.
+// prepare creates named prepared statements for the queries of batch, if conn is a direct
+// connection to the server. Prepared statements save the server the work of parsing and planning.
+// But they belong to a session, and a connection pooler may run each transaction in a different
+// session. A connection keeps its statements until it is closed.
 func (db *DB) prepare(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 	if db.config.hasExecMode() {
 		return nil
@@ -20,7 +21,8 @@ func (db *DB) prepare(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) err
 			return err
 		}
 	}
-	// A pooler invents the process ID that it announces to a client.
+	// A pooler announces a made-up process ID when a client connects. So if the announced ID
+	// differs from that of the real server process, the connection goes through a pooler.
 	if state.serverPID != conn.PgConn().PID() {
 		return nil
 	}

@@ -11,7 +11,8 @@ import (
 // Schema is the name of the PostgreSQL schema that holds gopush's tables and functions.
 type Schema string
 
-// DefaultSchema is also the name with which all SQL is written.
+// DefaultSchema is the schema that is used if none is configured. All SQL in the source code uses
+// this name, and [Schema.Expand] replaces it with the configured name.
 const DefaultSchema Schema = "gopush"
 
 var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)

@@ -4,6 +4,6 @@ package pg
 
 import "syscall"
 
-// limitRetransmission does nothing on this system. The deadlines of the calls end a wait for a
-// server that has vanished.
+// limitRetransmission does nothing on this system. If the server becomes unreachable, a call waits
+// until the deadline of its context.
 func limitRetransmission(_, _ string, _ syscall.RawConn) error { return nil }

@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Mode says what a transaction may do, and what its commit waits for.
+// Mode specifies whether a transaction writes, and how durable its commit is.
 type Mode int
 
 // All modes but ReadOnly use the level READ COMMITTED, whatever the server's default is.
@@ -31,8 +31,8 @@ func (m Mode) commitSetting() string {
 	case Volatile:
 		return "SET LOCAL synchronous_commit = off"
 	}
-	// Only remote_apply is stronger than on, and it is kept. The server must send warnings, or
-	// noteCancelledWait would learn nothing.
+	// Raise synchronous_commit to "on", unless it is "remote_apply", the only stronger value. Also
+	// make sure that the server sends warnings, because noteCancelledWait depends on them.
 	return "SELECT CASE WHEN current_setting('synchronous_commit') NOT IN ('on', 'remote_apply') " +
 		"THEN set_config('synchronous_commit', 'on', true) END, " +
 		"CASE WHEN current_setting('client_min_messages') = 'error' " +
@@ -41,22 +41,26 @@ func (m Mode) commitSetting() string {
 
 // Statement is one SQL statement with its parameters.
 //
-// A connection may keep the statement and its plan, so SQL must be one of a fixed set of texts. A
-// statement that reads a table which can grow belongs in a function that forbids sequential scans.
+// A connection may cache the statement and its plan, so SQL must be one of a fixed set of texts. A
+// plan that was made for a small table may use a sequential scan. If a statement reads a table that
+// can grow, put it in a SQL function that sets enable_seqscan = off.
 type Statement struct {
 	SQL  string
 	Args []any
 
-	// Scan is called once for each row, so it must not call Next. It may be nil. The rows count only
-	// if the whole transaction succeeds. An error from Scan does not prevent the commit.
+	// Scan is called once for each row, so it must not call Next. It may be nil. The caller must
+	// discard the scanned rows if Run returns an error. An error from Scan does not prevent the
+	// commit.
 	Scan func(pgx.Rows) error
 }
 
-// Run runs the statements as one transaction. It sends them at once together with the commit, so a
-// node that freezes holds no locks. If ctx ends, Run asks the server to cancel the transaction.
+// Run runs the statements as one transaction. It sends them in one batch together with the COMMIT,
+// so the server never holds locks while it waits for this process, even if this process hangs. If
+// ctx ends, Run asks the server to cancel the transaction.
 //
-// The error wraps store.ErrUnavailable if nothing was changed, and otherwise store.ErrUnknown. If
-// the server has reported the error, [Code] returns its SQLSTATE.
+// The error wraps store.ErrUnavailable if the transaction certainly changed nothing, and
+// store.ErrUnknown if it may have committed. If the server has reported the error, [Code] returns
+// its SQLSTATE.
 func (db *DB) Run(ctx context.Context, mode Mode, statements ...Statement) error {
 	ctx, cancel := db.limit(ctx)
 	defer cancel()

@@ -13,8 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// After an empty value, as in "user= password=secret", or after a wrong separator, the password
-// becomes a part of another value.
+// These variables detect and report a password that was parsed as a part of another parameter's
+// value, where errors and logs could reveal it. That happens after an empty value, as in "user=
+// password=secret", or after a wrong separator.
 var (
 	passwordKeyword      = regexp.MustCompile(`(?i)password\s*=`)
 	errMisplacedPassword = errors.New("not a valid PostgreSQL URL: the password has become a part of the value before it; " +
@@ -29,8 +30,9 @@ func CheckURL(url string) error {
 }
 
 func parseURL(url string) (*pgxpool.Config, error) {
-	// The driver would take a URL with another scheme for a keyword string, and the text before its
-	// first = for the name of a parameter. The server's error would then repeat the password.
+	// The driver would parse a URL with another scheme as a keyword/value string, and treat the
+	// text before the first = as a parameter name. The server's error about that parameter would
+	// then reveal the password.
 	if keyword, _, _ := strings.Cut(url, "="); !hasScheme(url) && strings.ContainsAny(keyword, ":@/") {
 		return nil, errors.New("not a valid PostgreSQL URL: its scheme must be postgres or postgresql")
 	}
@@ -74,8 +76,9 @@ func hasStrayAt(url string) bool {
 	return hasScheme(url) && last >= 0 && strings.ContainsAny(rest[:last], "@/?#")
 }
 
-// describeParseError returns the reason of err without the URL. The driver quotes the URL, and
-// cannot always find the password in a malformed one.
+// describeParseError returns an error that gives the reason for err but does not contain the URL.
+// The driver's error quotes the URL, and the driver cannot always redact the password in a
+// malformed URL.
 func describeParseError(err error) error {
 	if file, ok := errors.AsType[*os.PathError](err); ok {
 		return fmt.Errorf("cannot read a file that the PostgreSQL URL names: %w", file)

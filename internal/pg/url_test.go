@@ -7,7 +7,8 @@ import (
 	"gopush/internal/pg"
 )
 
-// Errors and the status show the host, the user, the database and the names of files.
+// Errors and the node's status show the host, the user, the database and file names. A URL must
+// therefore be refused if its password would be parsed as a part of one of these values.
 func TestPasswordThatBecomesAnotherValueIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{

@@ -34,8 +34,8 @@ func splitByFirstNode(m *testkit.Member, all []*testClient) (here, other []*test
 	return here, other
 }
 
-// registries returns a function for each kind of registry that released versions have, too. The
-// function sets up the registry and returns the value for cluster.registry.
+// registries returns a function for each kind of registry that released versions of gopush also
+// support. The function sets up the registry and returns the value for cluster.registry.
 func registries() map[string]func(*testkit.Cluster) string {
 	return map[string]func(*testkit.Cluster) string{
 		"static":    (*testkit.Cluster).StaticRegistry,

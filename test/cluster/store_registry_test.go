@@ -79,8 +79,8 @@ func startOnPostgres(t *testing.T, cfg testkit.ClusterConfig) *storeCluster {
 	}
 }
 
-// expectOnlyServing waits until each member reports exactly these members as serving, and no
-// problem.
+// expectOnlyServing waits until each member reports that exactly these members are serving, and
+// reports no problem.
 func expectOnlyServing(members ...*testkit.Member) {
 	want := "working"
 	for _, m := range members {
@@ -92,8 +92,9 @@ func expectOnlyServing(members ...*testkit.Member) {
 	}
 }
 
-// The cluster grows from three to five nodes, and then shrinks to two of which one is new. No push
-// fails and no message is lost. A further node that is killed leaves no problem behind either.
+// The cluster grows from three to five nodes, and then shrinks to two nodes, one of which is new.
+// No push fails and no message is lost. When a further node is killed, the remaining nodes report
+// no lasting problem either.
 func TestStoreRegistryGrowsAndShrinks(t *testing.T) {
 	forEachSharedStore(t, 3, func(t *testing.T, c *storeCluster) {
 		a, first := newPushLog(), c.Members[0]
@@ -163,7 +164,8 @@ func TestStoreRegistrySurvivesStoreOutage(t *testing.T) {
 		testkit.WaitOut(t, leaseTimeout)
 		c.server.MustRestart()
 		c.ExpectReady("")
-		testkit.WaitOut(t, leaseTimeout+time.Second) // Until then, the nodes would keep a missing node.
+		// During this time, the nodes would not drop a node even if its lease were missing.
+		testkit.WaitOut(t, leaseTimeout+time.Second)
 		push()
 		if after := ringChanges(); after != before {
 			t.Errorf("the rings changed %v times because of the outage", after-before)
@@ -222,8 +224,8 @@ func expectHidden(t *testing.T, m *testkit.Member, secrets ...string) {
 	}
 }
 
-// A node with the new registry waits while nodes with the old one serve, and begins by itself when
-// they have stopped. The stored messages stay.
+// A node with cluster.registry = store waits while nodes with the previous registry are serving. It
+// starts serving automatically when they have stopped. The stored messages are preserved.
 func TestSwitchToStoreRegistry(t *testing.T) {
 	t.Parallel()
 	cfg := testkit.FaultFreeConfig()

@@ -52,7 +52,7 @@ func selects(o object, target metadata) bool {
 	return len(selector) > 0
 }
 
-// The values below "tls" add a certificate to the listener for clients.
+// The Helm values under "tls" configure a certificate for the listener that clients connect to.
 func TestChartSetsUpTLS(t *testing.T) {
 	t.Parallel()
 	const want = ":6969?tls_cert=/run/secrets/gopush/cert.pem&tls_key=/run/secrets/gopush/key.pem"

@@ -31,10 +31,10 @@ func readAPIKey(t *testing.T, dir string) string {
 	return strings.TrimSpace(secret)
 }
 
-// backend uses a cluster as an app's backend does.
+// backend calls the admin API of a cluster, as an application's backend would.
 type backend struct {
 	*network
-	url    string // of an admin listener
+	url    string // the URL of an admin listener
 	secret string
 }
 

@@ -49,8 +49,8 @@ func loadCompose(t *testing.T) (p composeProject) {
 	return p
 }
 
-// nodeSpec returns the container of a node. The test's network has other addresses than that of
-// Compose, so the address of the proxy is replaced.
+// nodeSpec returns the container specification of a gopush node. The test's network uses different
+// IP addresses than the Compose file, so nodeSpec replaces the proxy's address in the environment.
 func (p composeProject) nodeSpec(t *testing.T, proxy *lab.Host) containerSpec {
 	t.Helper()
 	node, proxyIP := p.Services["node"], p.Services["proxy"].Networks["default"].Address

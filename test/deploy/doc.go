@@ -1,4 +1,5 @@
-// Package deploy tests the Compose file and the Helm chart. The real tools render them, and real
-// nodes run with the result. The tests need no container engine: they give each container its own
-// network and read-only root directory by themselves.
+// Package deploy tests the Compose file and the Helm chart. The tests render them with the real
+// Compose and Helm programs, and run real gopush nodes with the resulting configuration. They need
+// no container engine, because they simulate each container with Linux namespaces and a read-only
+// root directory.
 package deploy

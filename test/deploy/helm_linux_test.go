@@ -13,8 +13,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// nodeSpec returns the container of a pod. The directory secrets has the entries of the Secret that
-// the manual creates.
+// nodeSpec returns the container specification of a pod. The argument secrets names a directory
+// with one file for each entry of the Kubernetes Secret that the manual tells users to create.
 func (m manifest) nodeSpec(t *testing.T, secrets string) containerSpec {
 	t.Helper()
 	pod := m.pod()

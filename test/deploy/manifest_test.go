@@ -89,7 +89,7 @@ func (c podContainer) port(name string) int {
 // manifest holds the objects of a release by kind.
 type manifest map[string][]object
 
-// pod returns the pods of the release's Deployment.
+// pod returns the pod specification of the release's Deployment.
 func (m manifest) pod() podSpec { return m["Deployment"][0].Spec.Template.Spec }
 
 // helm returns a command that runs helm with the chart, and with the image that it requires.

@@ -94,7 +94,8 @@ func TestTLSWithRenewedPasswordAndCertificate(t *testing.T) {
 	p.WaitFor("SELECT count(*) > 0 FROM pg_stat_ssl WHERE client_dn = '/CN=renewed'")
 }
 
-// The node explains each mistake in turn, and starts when the last one is corrected.
+// The database is set up with several mistakes. The node reports them one after another, and starts
+// when the last mistake is corrected.
 func TestNodeWaitsAndExplains(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t)

@@ -129,7 +129,8 @@ func TestTokenIsRevokedOnEveryNode(t *testing.T) {
 	byKept.ExpectOpen(t, "1")
 }
 
-// A delivery does not wait for the disk, but its acknowledgement makes it durable.
+// XREADGROUP records a delivery without waiting for the disk. A later XACK does wait, which makes
+// both the acknowledgement and the earlier deliveries durable.
 func TestAcknowledgementSurvivesCrashOfDatabase(t *testing.T) {
 	t.Parallel()
 	p := server.StartPostgres(t, "wal_writer_delay=10s")

@@ -67,7 +67,8 @@ func expectRecovery(n *testkit.Node, key string, acknowledged []int64) {
 	})
 }
 
-// With these settings, the crash would lose the last commits if the node did not override them.
+// The server is configured for asynchronous commits. The crash would lose the last commits if the
+// node did not override synchronous_commit in its transactions.
 func TestCrashOfDatabaseLosesNothing(t *testing.T) {
 	t.Parallel()
 	p := server.StartPostgres(t, "synchronous_commit=off", "wal_writer_delay=10s", "default_transaction_isolation=serializable")

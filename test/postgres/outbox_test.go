@@ -33,7 +33,8 @@ func waitForEmptyOutbox(db *server.Database) {
 	db.WaitFor(inSchema(db, "SELECT count(*) = 0 FROM gopush.outbox"))
 }
 
-// keepOutboxRows stops a node between a push and the deletion of its row, until release is called.
+// keepOutboxRows makes every DELETE on the outbox fail until release is called. A node can then
+// push a message, but cannot delete its row.
 func keepOutboxRows(db *server.Database) (release func()) {
 	db.Exec(inSchema(db, `CREATE FUNCTION gopush.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no deletes''; END';
 		CREATE TRIGGER refuse BEFORE DELETE ON gopush.outbox EXECUTE FUNCTION gopush.refuse()`))
@@ -69,7 +70,8 @@ func TestOutboxManual(t *testing.T) {
 	db.Exec(block("trigger"))
 	expect(`{"id":1,"user_id":17,"status":"paid"}`)
 
-	// Nothing receives wake-ups on this node, so it rejects the first message.
+	// The first message asks for a wake-up notification (wake_after). This node has no receiver for
+	// wake-ups configured, so it rejects that message.
 	db.Exec(`SELECT gopush.push('user-17', '{"n":1}', wake_after => '1 minute'), gopush.push('user-17', '{"n":2}')`)
 	expect(`{"n":2}`)
 	n.ExpectProblems("outbox_rejected")
@@ -136,7 +138,8 @@ func TestOutboxSurvivesKillBetweenPushAndDelete(t *testing.T) {
 
 const outboxPushed = `gopush_outbox_messages_total{outcome="pushed"}`
 
-// The reader dies after it has pushed to the keys of all nodes, and before it has deleted the rows.
+// The leader, which reads the outbox, dies after it has pushed messages to keys on all nodes, but
+// before it has deleted their rows.
 func TestOutboxSurvivesChangeOfLeader(t *testing.T) {
 	t.Parallel()
 	t.Run("postgres", func(t *testing.T) {

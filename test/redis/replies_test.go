@@ -21,7 +21,9 @@ func TestRepliesMatchRedis(t *testing.T) {
 			redis, tested, runs := redistest.Start(t), testkit.StartNode(t, flags...).Admin[0], 0
 			for _, part := range redistest.Parts {
 				if store == "postgres" && part.Name != "groups" {
-					continue // The other parts are slow there, and storetest covers their calls.
+					// The other parts are slow on PostgreSQL, and package storetest covers the
+					// store methods that they call.
+					continue
 				}
 				t.Run(part.Name, func(t *testing.T) {
 					scripts := redistest.Draw(part.Commands)

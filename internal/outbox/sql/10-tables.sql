@@ -1,10 +1,12 @@
--- The messages that wait for a node. The function push inserts them, and the node deletes them.
+-- This table holds the messages that have not been pushed yet. The function push inserts them, and
+-- a node (a gopush server) deletes them after it has pushed them.
 CREATE TABLE gopush.outbox (
     -- With a larger cache, a later call of push in another session could get a lower ID.
     id         bigint GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY,
-    -- The top-level transaction that inserted the row, even after a savepoint.
+    -- The ID of the top-level transaction that inserted the row, even inside a savepoint.
     xid        xid8 NOT NULL DEFAULT pg_catalog.pg_current_xact_id(),
-    -- The idempotency key. It is random, because a restored database uses an ID again.
+    -- The idempotency key, with which the node detects a repeated push. It is random instead of
+    -- being the row's ID, because a database that is restored from a backup reuses IDs.
     idem       uuid NOT NULL DEFAULT pg_catalog.gen_random_uuid(),
     created    timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
     key        text NOT NULL,
@@ -21,7 +23,8 @@ CREATE TABLE gopush.outbox (
 
 CREATE INDEX outbox_xid ON gopush.outbox (xid);
 
--- The messages that a node has refused for good. The node deletes them after some days.
+-- This table holds the messages that a node has rejected permanently. The node deletes them after
+-- seven days.
 CREATE TABLE gopush.outbox_rejected (
     id         bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     rejected   timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
@@ -36,8 +39,8 @@ CREATE TABLE gopush.outbox_rejected (
 
 CREATE INDEX outbox_rejected_time ON gopush.outbox_rejected (rejected);
 
--- The settings of the node that reads the outbox, which the function push checks. The table has one
--- row. It starts with the defaults of a node.
+-- This table holds the limits that the function push enforces. It has one row, which starts with
+-- the default settings. The node that reads the outbox overwrites them with its own settings.
 CREATE TABLE gopush.outbox_limits (
     one               boolean PRIMARY KEY DEFAULT true CHECK (one),
     max_key_bytes     integer NOT NULL DEFAULT 255,
@@ -47,8 +50,9 @@ CREATE TABLE gopush.outbox_limits (
 
 INSERT INTO gopush.outbox_limits DEFAULT VALUES;
 
--- The lease of the node that reads the outbox. The table has one row. It is not a part of
--- outbox_limits, because every call of push would have to skip the old versions of this row.
+-- This table holds the lease of the node that reads the outbox, in one row. It is separate from
+-- outbox_limits because each renewal leaves a dead row version, which every call of push would
+-- otherwise have to skip.
 CREATE TABLE gopush.outbox_reader (
     one     boolean PRIMARY KEY DEFAULT true CHECK (one),
     store   text NOT NULL DEFAULT '', -- identifies the node's store; equal within a cluster

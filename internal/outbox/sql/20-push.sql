@@ -1,6 +1,6 @@
--- push pushes a message if the calling transaction commits. It takes no lock for which another
--- caller could wait. Its checks repeat those of the node, so that a mistake fails in the caller's
--- transaction.
+-- push queues a message, which a node pushes if the calling transaction commits. Concurrent callers
+-- never wait for each other. The function makes the same checks as the node, so that an invalid
+-- message causes an error in the caller's transaction.
 CREATE FUNCTION gopush.push(
     key text, payload bytea,
     expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL
@@ -35,8 +35,8 @@ BEGIN
         END IF;
     END IF;
 
-    -- The usual call has a key of printable ASCII. One statement checks and inserts it, because
-    -- PL/pgSQL prepares each expression anew in every transaction.
+    -- This is the fast path for keys of printable ASCII. A single statement checks and inserts the
+    -- message, because PL/pgSQL prepares each separate expression again in every transaction.
     INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
     SELECT key, payload, expire, wake_after, tags FROM gopush.outbox_limits l
     WHERE key COLLATE "C" ~ '^[ -~]+$' AND octet_length(key) <= l.max_key_bytes
@@ -77,9 +77,9 @@ BEGIN
 END
 $$;
 
--- The other forms of push convert the payload to UTF-8. PostgreSQL chooses the form for text if the
--- payload has no type. It resolves the names in these bodies now, so the caller's search_path has
--- no effect on them.
+-- The other overloads of push convert the payload to UTF-8. PostgreSQL chooses the overload for
+-- text if the payload is an untyped literal. It resolves the names in these function bodies when
+-- the functions are created, so the caller's search_path has no effect on them.
 CREATE FUNCTION gopush.push(
     key text, payload text,
     expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL

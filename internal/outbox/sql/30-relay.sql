@@ -1,14 +1,19 @@
--- Nodes call the functions in this file. The outbox is usually empty when a plan is made, and may
--- be huge when the plan is used, so the functions allow only index scans.
+-- Nodes call the functions in this file to read the outbox in passes. A pass takes a snapshot, and
+-- pushes the rows that have become visible since the snapshot of the previous pass.
+--
+-- The outbox is usually empty when a query is planned, but may be huge when the cached plan is
+-- used. The functions that access the outbox table therefore disable sequential scans.
 
--- outbox_server_v1 returns a time that changes whenever transaction IDs may be used again. If one
--- of its processes crashes, a server recovers without a new start time, but resets its statistics.
+-- outbox_server_v1 returns a timestamp that changes whenever transaction IDs may have been reused:
+-- after a restart, a failover or crash recovery. The server's start time is not enough. If a single
+-- server process crashes, the server recovers and keeps its start time, but resets its statistics.
 CREATE FUNCTION gopush.outbox_server_v1() RETURNS timestamptz LANGUAGE sql STABLE
 RETURN greatest(pg_postmaster_start_time(), pg_stat_get_bgwriter_stat_reset_time());
 
 -- outbox_begin_v1 begins a pass. It returns the current snapshot, and the lowest and highest ID of
 -- the rows that were committed since the snapshot "seen". The IDs are 0 if there are no such rows.
--- All rows count if "seen" is NULL or may come from another history of the database.
+-- The function considers all rows if "seen" is NULL, or if the server may have restarted, recovered
+-- or failed over since "seen" was taken.
 CREATE FUNCTION gopush.outbox_begin_v1(
     seen pg_snapshot, seen_server timestamptz,
     OUT snapshot pg_snapshot, OUT server timestamptz, OUT first_id bigint, OUT last_id bigint
@@ -19,8 +24,9 @@ BEGIN
     snapshot := pg_current_snapshot();
     server := gopush.outbox_server_v1();
     IF seen_server = server AND pg_snapshot_xmax(seen) <= pg_snapshot_xmax(snapshot) THEN
-        -- This skips the deleted rows that an old snapshot keeps in the table, and the rows of a
-        -- long transaction until it has ended.
+        -- Find the rows by the IDs of the transactions that have ended since "seen". The scan thus
+        -- avoids the dead rows that an old snapshot keeps in the table, and the rows of
+        -- transactions that are still in progress.
         WITH committed AS MATERIALIZED (
             SELECT id FROM gopush.outbox
             WHERE xid >= pg_snapshot_xmax(seen) AND xid < pg_snapshot_xmax(snapshot)
@@ -34,17 +40,19 @@ BEGIN
         SELECT coalesce(min(id), 0), coalesce(max(id), 0) INTO first_id, last_id FROM gopush.outbox;
     END IF;
 
-    -- A commit can be visible before it is on the disk and on the synchronous standby: the app may
-    -- have turned off synchronous_commit, or cancelled its wait. A row lock writes to the WAL, so
-    -- the commit of this call waits for all earlier commits. Unlike an update, it leaves no dead row.
+    -- A commit can be visible before it is on disk and on the synchronous standby: the app may have
+    -- turned off synchronous_commit, or cancelled its wait for the standby. Locking a row writes to
+    -- the WAL, so the commit of this call waits until all earlier commits are durable. Unlike an
+    -- update, the lock leaves no dead row.
     IF last_id > 0 THEN
         PERFORM FROM gopush.outbox_limits FOR KEY SHARE;
     END IF;
 END
 $$;
 
--- outbox_read_v1 returns the next rows of a pass, by ID, except those of the skipped keys. It stops
--- after max_rows rows, or after the row that reaches max_bytes. Durations are in milliseconds.
+-- outbox_read_v1 returns the next rows of a pass in the order of their IDs, except the rows whose
+-- key is in "skipped". It stops after max_rows rows, or after the row with which the total size
+-- reaches max_bytes. Durations are in milliseconds.
 CREATE FUNCTION gopush.outbox_read_v1(
     snapshot pg_snapshot, server timestamptz, first_id bigint, last_id bigint, skipped bytea[],
     max_rows integer, max_bytes integer
@@ -98,9 +106,10 @@ BEGIN
 END
 $$;
 
--- outbox_claim_v1 takes or renews the reader's lease. If a node with another store has the lease,
--- the function only returns that node's name as "rival". Otherwise it also saves the limits, deletes
--- old rejected rows, and counts the remaining ones up to 10,000.
+-- outbox_claim_v1 takes or renews the lease for reading the outbox. If a node with a different
+-- store holds the lease, the function changes nothing and returns that node's name as "rival".
+-- Otherwise it also saves the limits, deletes old rows from outbox_rejected, and counts the
+-- remaining rows of that table, up to 10,000.
 CREATE FUNCTION gopush.outbox_claim_v1(
     my_store text, my_node text, lease interval, keep_rejected interval,
     key_bytes integer, message_bytes integer, reserved text,
