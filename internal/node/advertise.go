@@ -62,7 +62,7 @@ func machineOf(leases store.Leases) instore.Machine {
 }
 
 // interfaceIPs returns the addresses of the network interfaces that are in operation. It returns
-// nil if the system does not let this process read them, as the packaged systemd unit does not.
+// nil if this process may not read them, which is the case under the packaged systemd unit.
 func interfaceIPs() (ips []netip.Addr) {
 	interfaces, _ := net.Interfaces()
 	for _, i := range interfaces {

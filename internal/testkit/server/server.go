@@ -1,5 +1,5 @@
 // Package server builds the gopush binaries for tests, and runs them and the servers that they
-// need. It imports no package of the product, so every test can use it.
+// need. It imports no package that a node uses, so every test can use it.
 //
 //   - Binary, FaultBinary, Released and FirstRelease return the paths of gopush binaries.
 //   - Launch runs any command until the test ends, and returns its Process.
