@@ -32,6 +32,7 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 	}
 	policy, maxStored := e.cfg.Settings().policyOf(key)
 	f.Policy, f.Last, f.Full = policy, info.Last, info.Stored >= maxStored
+	f.CompleteAfter = info.Since
 	found, missing, err := e.records.find(ctx, recordQuery{Key: key, Limit: maxRecords, Reads: true})
 	if err != nil {
 		return nil, err

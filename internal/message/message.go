@@ -97,6 +97,7 @@ type KeyInfo struct {
 	Stored      int   // number of stored messages that can still be read
 	First       int64 // ID of the oldest stored message, or 0; that message may have just expired
 	Added       int64 // number of messages that were ever stored for the key
+	Since       int64 // the store may have lost messages up to this ID without a trace
 	// Exists means that a message was stored or a consumer group was created since the key was last
 	// deleted.
 	Exists bool

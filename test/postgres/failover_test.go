@@ -111,6 +111,11 @@ func TestAsynchronousFailoverCausesGapNotices(t *testing.T) {
 			t.Errorf("a client that has a message of %q from after the failover gets %d gap notices", key, gaps)
 		}
 	}
+	for _, key := range []string{unwatched, unknown} {
+		if a := other.Why(key, message.FormatID(lost[key])); !strings.Contains(a.Text, "The store may have lost it") {
+			t.Errorf("why for the lost message of %q says %q, want it to mention the loss", key, a.Text)
+		}
+	}
 }
 
 func TestMissingStandbyIsReportedAndUnstoredMessagesFlow(t *testing.T) {

@@ -277,11 +277,20 @@ func (f *Facts) describeRetention(m *target) string {
 	return "The message is kept."
 }
 
+// The explanation and the advice for a message that the store may have lost.
+const (
+	textMayBeLost = "The store may have lost it, for example in a restore or a failover: " +
+		"the store's record of this key is incomplete for that time. The message may also have expired or been removed."
+	adviceMayBeLost = "Check whether the store has been restored, failed over or been emptied since the push. If so, push the message again."
+)
+
 // explainRemoval explains why a message is no longer stored.
 func (f *Facts) explainRemoval(m *target) (text, advice string) {
 	switch d := f.findDeletion(m.id); {
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
+	case m.mayBeLost:
+		return "It is no longer stored. " + textMayBeLost, adviceMayBeLost
 	case f.Full:
 		return "The message was removed to make room for newer messages, because the key has reached " + f.Policy.maxStoredSetting() + ".", "Raise " + f.Policy.maxStoredSetting() + "."
 	}
@@ -369,15 +378,20 @@ func (f *Facts) explainNoEvidence(m *target, found *deliveries) (a Answer) {
 	}
 	arrived := len(connected) > 0
 	switch {
-	case m.pushed.After(f.Now.Add(lateThreshold)):
+	case m.pushed.After(f.Now.Add(lateThreshold)) && !m.mayBeLost:
 		a.Outcome, a.Text = NeverPushed, "There is no such message: the time in its ID is in the future."
 	case f.InSimilarKey:
 		a.Outcome, a.Text = NeverPushed, fmt.Sprintf("There is no such message for this key. It was pushed to %q.", f.SimilarKeys[0])
 	case m.evidence == noEvidence:
 		a.Outcome, a.Text = Gone, "If the message was pushed to this key, it is no longer stored: messages from that time have expired or were removed."
+		condition := " In that case"
+		if m.mayBeLost && f.findDeletion(m.id) == nil {
+			a.Text, a.Advice = "If the message was pushed to this key, it is no longer stored. "+textMayBeLost, adviceMayBeLost
+			condition = " If it was pushed"
+		}
 		if arrived {
 			a.Outcome = Unknown
-			a.Text += " In that case, it was sent to " + joinFew(connected) + "."
+			a.Text += condition + ", it was sent to " + joinFew(connected) + "."
 		}
 	case f.Last == 0 && len(found.all) == 0 && len(f.Records) == 0:
 		a.Outcome, a.Text = NeverPushed, "Nothing is known about this key: no message was stored, and no client has subscribed."

@@ -72,6 +72,8 @@ func (f *Facts) describePush(m *target) string {
 	switch {
 	case !m.isStored():
 		return "pushed without storing"
+	case m.mayBeLost:
+		return "pushed"
 	case m.stored == nil:
 		return "pushed and stored"
 	case m.stored.Expires.Sub(f.Now) > noExpiryThreshold:

@@ -51,6 +51,8 @@ type Facts struct {
 	Policy  Policy
 	Records []records.Record
 	Reads   []records.Read // reads of the key's history, oldest first
+	// CompleteAfter is the ID up to which the store may have lost messages without a trace.
+	CompleteAfter int64
 	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
 	Positions        []Position
 	HasMorePositions bool
@@ -170,6 +172,9 @@ type target struct {
 	evidence evidence
 	stored   *Message  // nil if the message is not in the store
 	later    []Message // the stored messages with higher IDs
+	// mayBeLost means that the store has no trace of the message, and may have lost messages of that
+	// time.
+	mayBeLost bool
 }
 
 // evidence is the kind of evidence that a message was pushed to the key.
@@ -220,19 +225,22 @@ func (f *Facts) findTarget(id int64) *target {
 		m.stored, m.later = &m.later[0], m.later[1:]
 		return m
 	}
-	m.evidence = f.findEvidence(id, m.later)
+	// Find the ID of the message that was stored just before m.later[0], or the key's last stored ID
+	// if there is no later message.
+	before := f.Last
+	if len(m.later) > 0 {
+		before = m.later[0].Prev
+	}
+	if m.mayBeLost = id <= f.CompleteAfter && before != id && !f.Policy.IsUnstored; m.mayBeLost {
+		before = max(before, f.CompleteAfter+1) // a lower ID does not prove that m was never stored
+	}
+	m.evidence = f.findEvidence(id, before)
 	return m
 }
 
-// findEvidence reports what is known about a message that is not in the store. The slice named
-// later holds the stored messages with higher IDs.
-func (f *Facts) findEvidence(id int64, later []Message) evidence {
-	// Find the ID of the message that was stored just before later[0], or the key's last stored ID
-	// if there is no later message.
-	before := f.Last
-	if len(later) > 0 {
-		before = later[0].Prev
-	}
+// findEvidence reports what is known about a message that is not in the store. The store has no
+// trace of the messages between id and before, and there were none if before is the lower one.
+func (f *Facts) findEvidence(id, before int64) evidence {
 	switch {
 	case before == id, before > id && f.isPosition(id), f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
 		return wasStored

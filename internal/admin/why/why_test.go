@@ -139,6 +139,22 @@ func TestExplain(t *testing.T) {
 		"of another key": {func(f *why.Facts) {
 			f.Stored, f.Last, f.SimilarKeys, f.InSimilarKey = nil, 0, []string{"user-42"}, true
 		}, why.NeverPushed, []string{`It was pushed to "user-42".`}},
+		"lost with its key": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = nil, 0, m2
+		}, why.Gone, []string{"The store may have lost it", "push the message again"}},
+		"lost after an earlier message": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = storedMessages(m0), m2, m2
+		}, why.Gone, []string{"The store may have lost it"}},
+		"lost after it was sent to one of two clients": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = nil, 0, m2
+			f.Records = []records.Record{tab("alice", -time.Hour, m1), newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") })}
+		}, why.Gone, []string{"Received by 1 of 2", "push the message again"}},
+		"expired before a loss": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = storedMessages(m1, m2)[1:], m2, m2
+		}, why.Gone, []string{"It has expired."}},
+		"unknown key, after a loss": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = nil, 0, m0
+		}, why.NeverPushed, []string{"Nothing is known about this key"}},
 		"unknown key":            {func(f *why.Facts) { f.Stored, f.Last = nil, 0 }, why.NeverPushed, []string{"Nothing is known about this key"}},
 		"a node does not answer": {func(f *why.Facts) { f.Missing = []string{"n3"} }, why.Unknown, []string{"n3 did not answer", "Ask again"}},
 		"older than the records": {func(f *why.Facts) { f.Since = afterNoon(time.Minute) }, why.Unknown, []string{"before the oldest connection record"}},
