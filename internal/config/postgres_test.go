@@ -69,3 +69,26 @@ func TestPostgresPasswordFileIsReadAgain(t *testing.T) {
 		t.Errorf("a new password needs a restart because of %q", fixed)
 	}
 }
+
+func TestPasswordFileWithLineOfSpacesIsExplained(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte("hunter2\n  \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := config.Load([]string{"--store=postgres", "--postgres.url=host=db", "--postgres.password-file", file}, nil)
+	if err == nil || !strings.Contains(err.Error(), "line of spaces") || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("Load returned %v, want an error about the line of spaces, without the password", err)
+	}
+}
+
+func TestQuotesAroundPostgresURLAreRemoved(t *testing.T) {
+	t.Parallel()
+	const url = "postgres://u@db/app?sslmode=disable"
+	for _, quote := range []string{`"`, "'"} {
+		c, err := config.Load([]string{"--store=postgres", "--postgres.url=" + quote + url + quote}, nil)
+		if err != nil || c.Postgres().URL != url {
+			t.Errorf("with the quotes %s, the URL is %q, %v, want %q", quote, c.Postgres().URL, err, url)
+		}
+	}
+}

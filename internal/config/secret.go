@@ -93,6 +93,9 @@ func readSecretFile(file string) (raw, text Secret, err error) {
 		return "", "", err
 	}
 	line := strings.TrimRight(string(decoded), "\r\n")
+	if _, rest, ok := strings.Cut(line, "\n"); ok && strings.TrimSpace(rest) == "" {
+		return "", "", fmt.Errorf("%s must hold one line, the secret; remove the line of spaces after it", file)
+	}
 	if line == "" || strings.ContainsAny(line, "\r\n") {
 		return "", "", fmt.Errorf("%s must hold one line, the secret", file)
 	}
