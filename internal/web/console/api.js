@@ -60,7 +60,7 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   if (!problem && answer.status >= 502) throw new Unreachable(`the node does not answer; the proxy reports ${answer.status}`);
   if (problem) heard();
   if (answer.status === 401) refused();
-  if (problem?.code === "unavailable") problem.message = `messages cannot be read or stored: ${problem.message.replace(/^.*store unavailable: /s, "").replace(/; nothing was stored.*$/s, "")}`;
+  if (problem?.code === "unavailable") problem.message = `messages cannot be read or stored: ${problem.message.replace(/^.*store unavailable: /s, "").replace(/; (nothing was stored, )?try again later$/, "")}`;
   throw new Refusal(answer.status, problem ?? {code: "", message: `${answer.status} ${text.slice(0, 200)}`});
 }
 
