@@ -13,6 +13,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/outbox"
 	"gopush/internal/pg"
+	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
 
@@ -157,6 +158,16 @@ func TestEveryIsolationLevel(t *testing.T) {
 		a.waitUntilEmpty()
 		a.execOn(other, "SELECT gopush.push('"+level+"', 'third'); COMMIT")
 		a.expect(level, "first", "second", "third")
+	}
+}
+
+func TestHintForMissingRightsNamesOnlyTheOutbox(t *testing.T) {
+	t.Parallel()
+	a := newApp(t)
+	r := a.startRelayAt(a.db.URLFor(a.db.NewRole("secret"), "secret"), nil)
+	testkit.Eventually(t, "the relay reports an error", func() bool { return r.Err() != nil })
+	if err := r.Err(); !strings.Contains(err.Error(), "--parts outbox") {
+		t.Errorf("the error is %q, want a hint with --parts outbox", err)
 	}
 }
 

@@ -144,9 +144,11 @@ func (t table) write(ctx context.Context, scan func(pgx.Rows) error, sql string,
 // describe adds advice for the operator to a database error. It also removes the text of
 // store.ErrUnavailable, which package pg adds. That text would be misleading here, because the
 // node's store may not be in this database.
+// The advice for missing rights creates only the outbox, and not the tables of the store.
 func describe(err error) error {
 	if err == nil {
 		return nil
 	}
-	return errors.New(strings.Replace(pg.AddHint(err).Error(), store.ErrUnavailable.Error()+": ", "", 1))
+	text := strings.Replace(pg.AddHint(err).Error(), store.ErrUnavailable.Error()+": ", "", 1)
+	return errors.New(strings.Replace(text, "gopush postgres sql --node-role", "gopush postgres sql --parts outbox --node-role", 1))
 }

@@ -45,8 +45,24 @@ type oneLine struct{ error }
 func (e oneLine) Unwrap() error { return e.error }
 
 func (e oneLine) Error() string {
-	lines := slices.Compact(strings.Split(e.error.Error(), "\n\t"))
-	return strings.Replace(strings.Join(lines, "; "), ":; ", ": ", 1)
+	lines := strings.Split(e.error.Error(), "\n\t")
+	if failed, ok := errors.AsType[*pgconn.ConnectError](e.error); ok && len(lines) > 2 && isTLSOptional(failed.Config) {
+		// The attempt without TLS has the real cause.
+		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, refusedTLS) })
+	}
+	return strings.Replace(strings.Join(slices.Compact(lines), "; "), ":; ", ": ", 1)
+}
+
+// refusedTLS is the driver's error for a server that has ssl turned off.
+const refusedTLS = "server refused TLS connection"
+
+// isTLSOptional reports whether the driver also tries TCP without TLS, as with sslmode=prefer.
+func isTLSOptional(c *pgconn.Config) bool {
+	first := &pgconn.FallbackConfig{Host: c.Host, TLSConfig: c.TLSConfig}
+	return slices.ContainsFunc(append([]*pgconn.FallbackConfig{first}, c.Fallbacks...), func(f *pgconn.FallbackConfig) bool {
+		network, _ := pgconn.NetworkAddress(f.Host, f.Port)
+		return f.TLSConfig == nil && network == "tcp"
+	})
 }
 
 // commitOutcome converts the result of a batch that ends with COMMIT into the error for the caller.

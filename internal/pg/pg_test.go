@@ -185,7 +185,7 @@ func TestErrorsOfLoginHaveHints(t *testing.T) {
 	d := server.SharedPostgres(t)
 	role := d.NewRole("right")
 	for url, hint := range map[string]string{
-		d.URLFor(role, "hunter2"):                         "postgres.password_file",
+		d.URLFor(role, "hunter2"):                         "postgres.password_file; invisible characters count",
 		d.URLFor(role, "right"):                           "gopush postgres sql",
 		"postgres://postgres@" + d.Address() + "/missing": "CREATE DATABASE",
 		strings.Replace(d.URL(), "disable", "require", 1): "turn on ssl",
@@ -194,6 +194,19 @@ func TestErrorsOfLoginHaveHints(t *testing.T) {
 		expectError(t, err, store.ErrUnavailable, hint)
 		if err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("the error contains the password: %v", err)
+		}
+	}
+}
+
+func TestErrorOmitsRefusalOfOptionalTLS(t *testing.T) {
+	t.Parallel()
+	d := server.SharedPostgres(t)
+	for _, mode := range []string{"prefer", "allow"} {
+		url := strings.Replace(d.URLFor(d.NewRole("right"), "wrong"), "disable", mode, 1)
+		err := open(t, url, d.Schema).Migrate(t.Context(), notes)
+		expectError(t, err, store.ErrUnavailable, "password authentication failed")
+		if err != nil && strings.Contains(err.Error(), "TLS") {
+			t.Errorf("with sslmode=%s, the error mentions TLS: %v", mode, err)
 		}
 	}
 }

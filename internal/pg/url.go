@@ -30,6 +30,9 @@ func CheckURL(url string) error {
 }
 
 func parseURL(url string) (*pgxpool.Config, error) {
+	if err := checkForeignSyntax(url); err != nil {
+		return nil, err
+	}
 	// The driver would parse a URL with another scheme as a keyword/value string, and treat the
 	// text before the first = as a parameter name. The server's error about that parameter would
 	// then reveal the password.
@@ -48,6 +51,9 @@ func parseURL(url string) (*pgxpool.Config, error) {
 	}
 	if slices.ContainsFunc(publicValues(c.ConnConfig), passwordKeyword.MatchString) {
 		return nil, errMisplacedPassword
+	}
+	if err := checkForeignParameters(c.ConnConfig.RuntimeParams); err != nil {
+		return nil, err
 	}
 	return c, nil
 }

@@ -42,3 +42,27 @@ func TestPasswordThatBecomesAnotherValueIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestURLForAnotherProgramIsRefused(t *testing.T) {
+	t.Parallel()
+	const url = "postgres://u:hunter2@db/app"
+	for bad, want := range map[string]string{
+		"DATABASE_URL=" + url:                   "name of a variable",
+		`export DATABASE_URL="` + url + `"`:     "name of a variable",
+		"url = '" + url + "'":                   "name of a variable",
+		"PGHOST=db PGPASSWORD=hunter2":          "name of a variable",
+		"jdbc:postgresql://db?password=hunter2": "remove jdbc:",
+		url + "?schema=public":                  "postgres.schema",
+		url + "?pgbouncer=true":                 `"pgbouncer" belongs to another driver`,
+		"Host=db;Database=app":                  "another driver",
+	} {
+		if err := pg.CheckURL(bad); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("CheckURL(%q) = %v, want an error with %q and without the password", bad, err, want)
+		}
+	}
+	for _, good := range []string{url + "?search_path=app&TimeZone=UTC", "TimeZone=UTC host=db", "password=a://b host=db"} {
+		if err := pg.CheckURL(good); err != nil {
+			t.Errorf("CheckURL(%q) = %v, want no error", good, err)
+		}
+	}
+}
