@@ -74,7 +74,7 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 func (s *Store) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
 	excerpts, err := s.readRanges(ctx, queries, true)
 	if err != nil {
-		return nil, fmt.Errorf("read %d keys: %w", len(queries), err)
+		return nil, fmt.Errorf("read messages: %w", err)
 	}
 	return excerpts, nil
 }
