@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"gopush/internal/auth"
@@ -60,6 +61,9 @@ func bodyTooLarge(limit string, maxBytes int) *Error {
 	return &Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes, %s", maxBytes, limit)}
 }
 
+// nothingStored is the part of an error message that applies only to requests that write.
+const nothingStored = "nothing was stored, "
+
 // toError converts err to an error response.
 func toError(err error) *Error {
 	if p := (*Error)(nil); errors.As(err, &p) {
@@ -94,7 +98,7 @@ func toError(err error) *Error {
 		p.Message = "an earlier message of this call to the same key failed; send both again"
 	case errors.Is(err, message.ErrUnavailable):
 		p.Status, p.Code = http.StatusServiceUnavailable, "unavailable"
-		p.Message += "; nothing was stored, try again later"
+		p.Message += "; " + nothingStored + "try again later"
 		p.Header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrUnknown), errors.Is(err, context.DeadlineExceeded):
 		p.Status, p.Code = http.StatusGatewayTimeout, "unknown"
@@ -130,6 +134,11 @@ func (l *listener) withErrorResponse(serve func(http.ResponseWriter, *http.Reque
 
 // sendError sends err as an error response of the v1 API.
 func (l *listener) sendError(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Method == http.MethodGet && errors.Is(err, message.ErrUnavailable) {
+		p := *toError(err)
+		p.Message = strings.Replace(p.Message, nothingStored, "", 1)
+		err = &p
+	}
 	body, head := l.appendError(nil, r.Pattern, err)
 	head.send(w, body)
 }

@@ -238,6 +238,14 @@ func TestV1RefusesEncodedBodies(t *testing.T) {
 	}
 }
 
+func TestFailedReadDoesNotMentionStoring(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.keys.err = message.ErrUnavailable
+	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
+	wantError(t, w, "GET /v1/keys/k1/messages", 503, "unavailable", "store unavailable; try again later")
+}
+
 func TestV1Batch(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
