@@ -60,18 +60,20 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 	return receipt, err
 }
 
-// save writes a position unless it is stored already. The map "owned" holds the stored positions of
-// the same user or token, as Service.load returns them.
+// save writes a position. The map "owned" holds the stored positions of the same user or token, as
+// Service.load returns them.
+//
+// save also writes a position that is stored already. The earlier write may have failed after it
+// became visible, but before it reached the store's replicas, so a failover could still undo it.
 func (s *Service) save(ctx context.Context, at slot, p position, owned map[message.Holder]record) error {
 	stored, isStored := owned[at.holder]
-	switch {
-	case !isStored:
+	if !isStored {
 		return s.registry.register(ctx, at, p, len(owned) == 0)
-	case p.id > stored.id:
-		return s.cfg.Store.PutItems(ctx, s.registry.appendItems(nil, at, p, s.cfg.Now()))
 	}
-	s.renew(at, owned)
-	return nil
+	if p.id == stored.id {
+		s.renew(at, owned)
+	}
+	return s.cfg.Store.PutItems(ctx, s.registry.appendItems(nil, at, p, s.cfg.Now()))
 }
 
 // Status returns the position of h in key. It does not move the position, and does not create one.

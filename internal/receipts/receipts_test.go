@@ -28,6 +28,20 @@ func TestPositionsOnlyMoveForwardAndNotBeyondTheNewestMessage(t *testing.T) {
 	f.expectAck(phone, 9, 3, 0)
 }
 
+// A position can be visible in the store although its write has failed, because no replica has
+// confirmed it. So the store must confirm a repeated acknowledgement, too.
+func TestRepeatedAcknowledgementNeedsAConfirmedWrite(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "", "")
+	f.expectAck(device("ann", "phone"), 2, 2, 0)
+	f.failsWrites.Store(true)
+	for id := range int64(2) {
+		if _, err := f.service.Acknowledge(t.Context(), Ack{Key: "k", Holder: device("ann", "phone"), ID: id + 1}); err == nil {
+			t.Errorf("the acknowledgement of %d succeeded although the store confirms no writes", id+1)
+		}
+	}
+}
+
 func TestUnreadLeavesOutOwnExpiredAndDeletedMessages(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, "", "ann", "bob", "")
