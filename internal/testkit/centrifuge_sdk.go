@@ -284,7 +284,12 @@ func (c *CentrifugeClient) EventsOf(event, channel string) (found []CentrifugeEv
 // started. It checks that their data is exactly want, in order.
 func (c *CentrifugeClient) ExpectMessages(channel string, want ...string) (got []CentrifugeEvent) {
 	c.T.Helper()
-	Poll(func() bool { got = c.EventsOf("publication", channel); return len(got) >= len(want) })
+	// The timeout starts again with each message, because large messages are slow on a busy machine.
+	for hasMore := true; hasMore && len(got) < len(want); {
+		before := len(got)
+		hasMore = Poll(func() bool { got = c.EventsOf("publication", channel); return len(got) > before })
+	}
+	got = c.EventsOf("publication", channel)
 	if i := firstDifference(got, want); i >= 0 {
 		at := func(data []string) []string { return data[min(i, len(data)):min(i+3, len(data))] }
 		c.T.Errorf("%s: %s has %d messages, want %d; from the %dth on they are %.200q, want %.200q", c.Name, channel, len(got), len(want), i+1, at(DataOf(got)), at(want))
