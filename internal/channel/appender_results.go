@@ -191,6 +191,19 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
+// resolveUnknown is called after a conclusive read of the store (see loader.isReadConclusive). It
+// records that no append of c has an unknown outcome any more. The caller holds the bucket's lock.
+//
+// A relay relies on the key's new owner to lock out such an append, and to send its message if it
+// was stored. But that owner may not have registered yet, and a push may still reach this node. So
+// the relay gives up its own registration: before it assigns another ID, it must register again.
+func (c *Channel) resolveUnknown() {
+	if c.state&(outcomeUnknown|relayed) == outcomeUnknown|relayed {
+		c.state |= notClaimed
+	}
+	c.state &^= outcomeUnknown
+}
+
 // lowestUnknownID concerns the messages of c that may or may not be stored, because their append
 // has an unknown outcome. It returns the lowest ID that such a message can have, or 0 if there is
 // none.

@@ -175,7 +175,7 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 	}
 	c.state = c.state&^needsSync | loaded
 	if isConclusive {
-		c.state &^= outcomeUnknown
+		c.resolveUnknown()
 	}
 	if c.state&relayed != 0 {
 		c.state |= positioned

@@ -191,6 +191,27 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	}
 }
 
+// A node sends an append that has an unknown outcome, and then the key moves to another node. That
+// node has not registered as the owner yet, so the store would still accept the append. If the
+// former owner gets another push to the key, it must first make the store refuse the append.
+func TestLateAppendIsRefusedAfterFormerOwnerEmits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		var isRemote atomic.Bool
+		a, sinks := openHub(t, s, 1, func(c *channel.Config) {
+			c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
+		})
+		subscribe(t, a, sinks[0], "k", 1)
+		publish(t, a, push("k", "1", time.Hour))
+		pushWithUnknownOutcome(t, a, time.Hour)
+		isRemote.Store(true)
+		a.UpdateOwnership()
+		time.Sleep(5 * time.Second)
+		checkLateAppendIsRefused(t, a, s)
+	})
+}
+
 // partialOutageStore is like lateAppendStore, but ClaimKey and Info fail for the key "k" while
 // isKeyDown is set.
 type partialOutageStore struct {

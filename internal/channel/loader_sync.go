@@ -145,7 +145,7 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 	}
 	c.lastStored = info.Last
 	if isConclusive {
-		c.state &^= outcomeUnknown
+		c.resolveUnknown()
 	}
 	return touched
 }
