@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -32,6 +33,8 @@ type keyLog struct {
 	// removesMessages means that messages of the key are removed or expire during the run. A
 	// subscriber may miss them, but must then get a gap notice.
 	removesMessages bool
+	// failedRemoval is the time at which a request to remove messages last failed, or 0.
+	failedRemoval atomic.Int64
 
 	mu     sync.Mutex
 	pushes []*push // indexed by push number

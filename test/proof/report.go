@@ -30,7 +30,8 @@ const (
 	LostWakeUp Violation = "lost wake-up"
 	// an event names a user who has acknowledged the message before its deadline
 	FalseWakeUp Violation = "false wake-up"
-	// Vanished means that an unacknowledged message was read from the store and later disappeared.
+	// Vanished means that an unacknowledged message was read from the store and later disappeared,
+	// or that a client saw the effect of an unacknowledged removal, which was later undone.
 	// Topology.VanishReason allows this.
 	Vanished Violation = "vanished"
 )

@@ -36,7 +36,7 @@ func (r *run) trimOrClear(ctx context.Context, n *Node, key *keyLog, rng *rand.R
 		if err != nil {
 			return
 		}
-		_ = r.callAdmin(req, nil)
+		_ = r.noteRemoval(key, r.callAdmin(req, nil))
 		return
 	}
 	_ = r.trim(ctx, n, key, rng.IntN(8), rng)
@@ -56,5 +56,19 @@ func (r *run) trim(ctx context.Context, n *Node, key *keyLog, keep int, rng *ran
 		return err
 	}
 	_, err = c.call("XTRIM", key.name, "MAXLEN", "=", fmt.Sprint(keep))
+	return r.noteRemoval(key, err)
+}
+
+// noteRemoval records the result of a request to remove messages of key, and returns it.
+func (r *run) noteRemoval(key *keyLog, err error) error {
+	if err != nil {
+		key.failedRemoval.Store(int64(r.ledger.now()))
+	}
 	return err
+}
+
+// mayHaveReappeared reports whether the message of a push may have been missing for a while. That
+// happens if its removal was visible without being confirmed, and a failover then undid the removal.
+func (c *keyChecker) mayHaveReappeared(number int) bool {
+	return c.r.cfg.Topology.VanishReason != "" && time.Duration(c.key.failedRemoval.Load()) > c.key.pushes[number].startedAt
 }

@@ -60,7 +60,11 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 func (c *keyChecker) checkComplete(sub *subscriber) {
 	for _, k := range c.history {
 		c.report.Checks["subscribers against the store"]++
-		if k.number >= 0 && !sub.received[k.number] && !c.mayBeRestored(k.number) {
+		switch {
+		case k.number < 0 || sub.received[k.number] || c.mayBeRestored(k.number):
+		case c.mayHaveReappeared(k.number): // checkGapNotices still requires a gap notice.
+			c.report.Allowed[Vanished]++
+		default:
 			c.addFinding(Lost, "%v: ID %d is stored but did not arrive: %s; the last received ID is %d; its connection %d to %s ended with %v; %s",
 				sub, k.id, c.describePush(k.number), sub.lastID, sub.connNumber, sub.node, sub.closeReason, c.describeSkip(sub, k.id))
 		}
