@@ -44,8 +44,7 @@ func mustFill(t *testing.T, s store.Store, name string, keys int, expires time.T
 }
 
 // The sweeper is idle most of the time in a store with many keys and no expiring messages. The test
-// counts calls of the clock, because each step of a scan reads the time. An idle tick reads it at
-// most three times: for idempotency keys, for items, and to see whether the pause is over.
+// counts calls of the clock, because each step of a scan reads the time.
 func TestSweeperPausesInIdleStore(t *testing.T) {
 	t.Parallel()
 	disk, clockCalls := &tickCountingDisk{FS: vfs.NewMem()}, &atomic.Int64{}
@@ -55,10 +54,10 @@ func TestSweeperPausesInIdleStore(t *testing.T) {
 	}
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, Now: now, MinFreeBytes: 1, Tick: 10 * time.Millisecond})
 	mustFill(t, s, "k", 10_000, message.Never)
-	waitUntil(t, "the store asked for the time no more than three times a tick", func() bool {
+	waitUntil(t, "the store asked for the time no more than twice a tick", func() bool {
 		before, began := clockCalls.Load(), disk.n.Load()
 		waitUntil(t, "20 ticks are over", func() bool { return disk.n.Load() >= began+20 })
-		return clockCalls.Load()-before <= 3*(disk.n.Load()-began)
+		return clockCalls.Load()-before <= 2*(disk.n.Load()-began)
 	})
 }
 

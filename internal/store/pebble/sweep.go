@@ -20,7 +20,7 @@ const (
 
 // Sweep removes all expired data immediately, without waiting for the background sweeper.
 func (s *Store) Sweep(ctx context.Context) error {
-	if err := s.sweepIdemKeys(ctx); err != nil {
+	if err := s.sweepIdemKeys(ctx, s.cfg.Now()); err != nil {
 		return err
 	}
 	if err := new(itemSweeper).sweepUntil(ctx, s, message.Never); err != nil {
@@ -87,8 +87,8 @@ func (s *Store) sweepNextPage(ctx context.Context, w *sweepScan) (done bool, err
 }
 
 // sweepIdemKeys removes the generations whose idempotency keys have all expired.
-func (s *Store) sweepIdemKeys(ctx context.Context) error {
-	if in := s.db.Load(); in == nil || in.generations.nextExpiry.Load() > s.cfg.Now().UnixMilli() {
+func (s *Store) sweepIdemKeys(ctx context.Context, now time.Time) error {
+	if in := s.db.Load(); in == nil || in.generations.nextExpiry.Load() > now.UnixMilli() {
 		return nil
 	}
 	return s.do(ctx, &op{entries: 1, apply: (*commit).dropGenerations})

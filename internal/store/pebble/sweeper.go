@@ -71,7 +71,8 @@ type sweeper struct {
 
 // runTick continues the scan for a part of one tick, unless the sweeper is pausing.
 func (w *sweeper) runTick(ctx context.Context) error {
-	if err := w.store.sweepIdemKeys(ctx); err != nil || !w.isScanning && w.isPausing() {
+	now := w.store.cfg.Now()
+	if err := w.store.sweepIdemKeys(ctx, now); err != nil || !w.isScanning && w.isPausing(now) {
 		return err
 	}
 	if err := w.beginScan(ctx); err != nil {
@@ -80,7 +81,7 @@ func (w *sweeper) runTick(ctx context.Context) error {
 	before := w.scanCounts
 	done, err := w.continueScan(ctx, time.Now().Add(w.budget))
 	w.expectsWork = w.expectsWork || w.mayBeProductive()
-	if now := (scanCounts{w.examined - before.examined, w.removed - before.removed}); now.isProductive() || w.expectsWork {
+	if step := (scanCounts{w.examined - before.examined, w.removed - before.removed}); step.isProductive() || w.expectsWork {
 		w.budget = min(2*w.budget, w.store.cfg.Tick/busyTickDivisor)
 	} else {
 		w.budget = w.store.cfg.Tick / idleTickDivisor
@@ -141,7 +142,7 @@ func (w *sweeper) endScan() {
 
 // isPausing reports whether the sweeper should keep pausing. The pause ends early if enough
 // short-lived messages were appended to make a scan productive.
-func (w *sweeper) isPausing() bool {
+func (w *sweeper) isPausing(now time.Time) bool {
 	pause, paused := w.pause, time.Since(w.ended)
 	if w.store.lowSpaceErr.Load() != nil {
 		if w.store.limitChanged.Load() {
@@ -152,7 +153,7 @@ func (w *sweeper) isPausing() bool {
 	if paused < pause {
 		return !w.mayBeProductive()
 	}
-	return paused < maxSweepPause && w.store.cfg.Now().UnixMilli() < min(w.nextExpiry, w.store.shortLived.firstExpiry.Load())
+	return paused < maxSweepPause && now.UnixMilli() < min(w.nextExpiry, w.store.shortLived.firstExpiry.Load())
 }
 
 // mayBeProductive reports whether enough short-lived messages were appended to make the next scan
