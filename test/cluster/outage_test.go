@@ -137,7 +137,8 @@ func TestClusterTwoOwners(t *testing.T) {
 			late := testkit.NewFaultProxy(t, srv.Addr) // the first node's connection to the registry
 			c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: func(*testkit.Cluster) string { return srv.Setting() }, Idle: true}), newPushLog()
 			first, second, third := c.Members[0], c.Members[1], c.Members[2]
-			first.Flags = []string{"--cluster.registry", srv.SettingThrough(late)}
+			// The first node must stay registered while the third starts, however long that takes.
+			first.Flags = []string{"--cluster.registry", srv.SettingThrough(late), "--cluster.session-timeout", "1m"}
 			first.Start()
 			second.Start()
 			c.AwaitRing(first, second)
