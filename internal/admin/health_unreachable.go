@@ -10,8 +10,8 @@ import (
 
 // unreachableRetention is how long after becoming unreachable a node is still reported as down, if
 // it has also disappeared from the registry. A node that shut down cleanly is never reported as
-// down, because it was still reachable when it left the registry. The retention does not apply if the
-// cluster forgets dead nodes.
+// down, because it was still reachable when it left the registry. The retention does not apply if
+// the cluster forgets dead nodes.
 const unreachableRetention = time.Hour
 
 // unreachableNodes remembers which nodes cannot be reached.

@@ -134,8 +134,8 @@
 // An appender reads the store only to resolve a conflict with another node. All other reads before
 // an append are made by loaders (loader.go), so that no unstored message waits for another key's
 // commit. With a shared store, up to 512 loaders run at a time, and their claims and lookups are
-// combined into batch calls (store.Combiner). If a key has no listeners, a message to be stored usually
-// needs no loader: it is appended without a claim, in one round trip (unclaimed.go).
+// combined into batch calls (store.Combiner). If a key has no listeners, a message to be stored
+// usually needs no loader: it is appended without a claim, in one round trip (unclaimed.go).
 //
 // If an append returns ErrUnknown, its message may be in the store, or may arrive there later. The
 // push fails. The hub then reads the key from the store, and emits what it finds before any other

@@ -460,8 +460,8 @@ func (c *Cluster) notAdmittedError() error {
 	return fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, c.cfg.Self().Name)
 }
 
-// maxReachErrors limits admission.reachErrors. At the limit, the errors are forgotten, and are logged
-// again if they recur.
+// maxReachErrors limits admission.reachErrors. At the limit, the errors are forgotten, and are
+// logged again if they recur.
 const maxReachErrors = 256
 
 // logReachError logs that this node cannot reach a node that wants to join, unless the error is the

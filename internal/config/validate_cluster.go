@@ -14,7 +14,8 @@ const minClusterSecret = 16
 // maxClusterWeight is the highest weight of a node. It equals the maximum of cluster.weight.
 const maxClusterWeight = 1000
 
-// storeRegistry is the value of cluster.registry with which nodes find each other through the store.
+// storeRegistry is the value of cluster.registry with which nodes find each other through the
+// store.
 const storeRegistry = "store"
 
 // checkCluster reports settings that would keep the node from joining a cluster.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A connection that has been idle for pingAfter is tested before it is used. Otherwise a write on
-	// a connection that broke in the meantime would have an unknown outcome.
+	// A connection that has been idle for pingAfter is tested before it is used. Otherwise a write
+	// on a connection that broke in the meantime would have an unknown outcome.
 	pingAfter   = time.Second
 	pingTimeout = 3 * time.Second
 

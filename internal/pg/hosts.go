@@ -61,7 +61,8 @@ func (h *hosts) preferLast(c *pgconn.Config) {
 		}
 		return 1
 	}
-	// The sort is stable because a host has two entries, with TLS and without, if sslmode is prefer.
+	// The sort is stable because a host has two entries, with TLS and without, if sslmode is
+	// prefer.
 	all := append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
 	slices.SortStableFunc(all, func(a, b *pgconn.FallbackConfig) int { return rank(a) - rank(b) })
 	c.Host, c.Port, c.TLSConfig, c.Fallbacks = all[0].Host, all[0].Port, all[0].TLSConfig, all[1:]

@@ -30,7 +30,8 @@ type Config struct {
 	// URL is a libpq connection URL or keyword string. It may name several hosts.
 	URL string
 
-	// Password is called for each new connection. A result other than "" replaces the URL's password.
+	// Password is called for each new connection. A result other than "" replaces the URL's
+	// password.
 	Password func() string
 
 	// Schema holds the tables and functions. The default is [DefaultSchema].

@@ -112,7 +112,8 @@ func TestBrokenConnectionMakesWriteUnknown(t *testing.T) {
 
 func TestMissingStandbyMakesWriteUnknown(t *testing.T) {
 	t.Parallel()
-	// With client_min_messages = error, the server would not send its warning about a cancelled wait.
+	// With client_min_messages = error, the server would not send its warning about a cancelled
+	// wait.
 	p := server.StartPostgres(t, "synchronous_standby_names=missing", "synchronous_commit=local", "client_min_messages=error")
 	const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 	for name, url := range map[string]string{"direct": p.URL(), "pooled": server.StartPgBouncer(t, p).URL()} {

@@ -284,7 +284,8 @@ func (c *CentrifugeClient) EventsOf(event, channel string) (found []CentrifugeEv
 // started. It checks that their data is exactly want, in order.
 func (c *CentrifugeClient) ExpectMessages(channel string, want ...string) (got []CentrifugeEvent) {
 	c.T.Helper()
-	// The timeout starts again with each message, because large messages are slow on a busy machine.
+	// The timeout starts again with each message, because large messages are slow on a busy
+	// machine.
 	for hasMore := true; hasMore && len(got) < len(want); {
 		before := len(got)
 		hasMore = Poll(func() bool { got = c.EventsOf("publication", channel); return len(got) > before })

@@ -68,8 +68,8 @@ func (n *network) launch(h *lab.Host, program string, args ...string) *server.Pr
 	return p
 }
 
-// startPostgres adds a host with a PostgreSQL server. The server has a role with the given password,
-// and a database that has the role's name and belongs to it.
+// startPostgres adds a host with a PostgreSQL server. The server has a role with the given
+// password, and a database that has the role's name and belongs to it.
 func (n *network) startPostgres(host, role, password string) *server.Database {
 	n.t.Helper()
 	p := server.StartPostgres(n.t)

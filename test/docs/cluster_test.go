@@ -97,8 +97,8 @@ func (m network) startRedis(password string) {
 	testkit.StartProcess(m.t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "`+password+`"`))
 }
 
-// machineScript sets up the machine with the number $1 in new namespaces, connects it to the network
-// of the process $2, and runs the command $3 in the machine's own directory.
+// machineScript sets up the machine with the number $1 in new namespaces, connects it to the
+// network of the process $2, and runs the command $3 in the machine's own directory.
 const machineScript = `set -e
 hostname machine$1
 ip link set dev lo up

@@ -68,7 +68,8 @@ func (r *run) noteRemoval(key *keyLog, err error) error {
 }
 
 // mayHaveReappeared reports whether the message of a push may have been missing for a while. That
-// happens if its removal was visible without being confirmed, and a failover then undid the removal.
+// happens if its removal was visible without being confirmed, and a failover then undid the
+// removal.
 func (c *keyChecker) mayHaveReappeared(number int) bool {
 	return c.r.cfg.Topology.VanishReason != "" && time.Duration(c.key.failedRemoval.Load()) > c.key.pushes[number].startedAt
 }

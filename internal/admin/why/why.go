@@ -172,8 +172,8 @@ type target struct {
 	evidence evidence
 	stored   *Message  // nil if the message is not in the store
 	later    []Message // the stored messages with higher IDs
-	// mayBeLost means that the store has no trace of the message, and may have lost messages of that
-	// time.
+	// mayBeLost means that the store has no trace of the message, and may have lost messages of
+	// that time.
 	mayBeLost bool
 }
 
@@ -225,8 +225,8 @@ func (f *Facts) findTarget(id int64) *target {
 		m.stored, m.later = &m.later[0], m.later[1:]
 		return m
 	}
-	// Find the ID of the message that was stored just before m.later[0], or the key's last stored ID
-	// if there is no later message.
+	// Find the ID of the message that was stored just before m.later[0], or the key's last stored
+	// ID if there is no later message.
 	before := f.Last
 	if len(m.later) > 0 {
 		before = m.later[0].Prev

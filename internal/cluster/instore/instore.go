@@ -84,7 +84,8 @@ func (r *Registry) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Healthy returns nil if the store answers. Otherwise the error says since when and why it does not.
+// Healthy returns nil if the store answers. Otherwise the error says since when and why it does
+// not.
 func (r *Registry) Healthy() error { return r.health.Err() }
 
 // Refresh implements cluster.StoreRegistry.
@@ -103,8 +104,8 @@ func (r *Registry) CheckAddresses() error {
 	return nil
 }
 
-// SetSecrets changes Config.Secret and Config.OldSecret. After a switch from the secret in the store
-// to a configured secret, or back, the former secret is still accepted until the next call.
+// SetSecrets changes Config.Secret and Config.OldSecret. After a switch from the secret in the
+// store to a configured secret, or back, the former secret is still accepted until the next call.
 func (r *Registry) SetSecrets(secret, old string) {
 	r.secrets.configure(secret, old)
 	r.Refresh()

@@ -110,9 +110,10 @@ func (s *session) synchronize(ctx context.Context, record []byte) (store.Roster,
 	return roster, s.r.secrets.adopt(roster.Secret, s.r.cfg.Log)
 }
 
-// endFormerLeases ends the leases of processes that had this node's name, machine and addresses, and
-// returns the other leases. Such a process has died, because this process listens at its addresses
-// now. A node that restarts after a crash thus need not wait for its former lease to expire.
+// endFormerLeases ends the leases of processes that had this node's name, machine and addresses,
+// and returns the other leases. Such a process has died, because this process listens at its
+// addresses now. A node that restarts after a crash thus need not wait for its former lease to
+// expire.
 func (s *session) endFormerLeases(ctx context.Context, leases []store.Lease) (others []store.Lease, err error) {
 	cfg := &s.r.cfg
 	for _, l := range leases {

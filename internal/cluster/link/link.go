@@ -39,8 +39,8 @@ type Config struct {
 	// nodes are allowed.
 	IsListed func(name string) bool
 
-	// OnAnnounce, if not nil, is called when a node that has dialled this one sends a changed Hello,
-	// as it does after joining the cluster. It must not block.
+	// OnAnnounce, if not nil, is called when a node that has dialled this one sends a changed
+	// Hello, as it does after joining the cluster. It must not block.
 	OnAnnounce func()
 
 	// TLS, if not nil, is used for dialling. An empty ServerName defaults to the host of the

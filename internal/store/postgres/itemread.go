@@ -61,8 +61,8 @@ func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err erro
 	return n, nil
 }
 
-// scanItem reads a row whose columns 2 to 4 are the version, the value and the expiry of an item. It
-// stores the other columns in first and more.
+// scanItem reads a row whose columns 2 to 4 are the version, the value and the expiry of an item.
+// It stores the other columns in first and more.
 func scanItem(row pgx.Rows, first any, more ...any) (it store.Item, err error) {
 	var expires int64
 	err = row.Scan(append([]any{first, &it.Version, &it.Value, &expires}, more...)...)

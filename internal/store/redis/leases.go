@@ -61,8 +61,8 @@ func (s *Store) OfferSecret(ctx context.Context, secret string) error {
 	return nil
 }
 
-// LocalIP implements store.Leases. If only some servers or Sentinels run on this machine, it returns
-// the address of a connection to another machine.
+// LocalIP implements store.Leases. If only some servers or Sentinels run on this machine, it
+// returns the address of a connection to another machine.
 func (s *Store) LocalIP() netip.Addr {
 	s.conns.mu.Lock()
 	defer s.conns.mu.Unlock()
