@@ -154,6 +154,16 @@ func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	}
 }
 
+// openMovableOwner opens a hub with one sink. The hub owns all keys unless isRemote is set.
+func openMovableOwner(t *testing.T, backend store.Store) (h *channel.Hub, sinks []*sink, isRemote *atomic.Bool) {
+	t.Helper()
+	isRemote = new(atomic.Bool)
+	h, sinks = openHub(t, backend, 1, func(c *channel.Config) {
+		c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
+	})
+	return h, sinks, isRemote
+}
+
 // A node sends an append that has an unknown outcome. The key then moves to another node and back,
 // without any push in between. The first node must register in the store as the key's owner again,
 // so that the store refuses the old append if it arrives late.
@@ -164,10 +174,7 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := &lateAppendStore{faultyStore: newFaultyStore()}
-				var isRemote atomic.Bool
-				a, sinks := openHub(t, s, 1, func(c *channel.Config) {
-					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
-				})
+				a, sinks, isRemote := openMovableOwner(t, s)
 				if hasSubscribers {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
@@ -198,10 +205,7 @@ func TestLateAppendIsRefusedAfterFormerOwnerEmits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &lateAppendStore{faultyStore: newFaultyStore()}
-		var isRemote atomic.Bool
-		a, sinks := openHub(t, s, 1, func(c *channel.Config) {
-			c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
-		})
+		a, sinks, isRemote := openMovableOwner(t, s)
 		subscribe(t, a, sinks[0], "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		pushWithUnknownOutcome(t, a, time.Hour)
