@@ -177,7 +177,7 @@ func testCancelledJoin(t *testing.T, g *group) {
 	all := append([]*member{m, watcher}, g.startJoined("n3")...)
 	g.wantReported(all, all[1:])
 	for _, nodes := range watcher.reportsSince(0) {
-		if nodes[0].Name == "n1" {
+		if containsAll(nodes, []string{"n1"}) {
 			t.Errorf("got the report %+v, want it without the cancelled join", nodes)
 		}
 	}
