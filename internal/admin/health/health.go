@@ -51,7 +51,7 @@ func (w *Watch) Check(now time.Time) (all []Problem) {
 	w.metrics.sample(now)
 	for i := range w.rules {
 		r := &w.rules[i]
-		text := r.detect(w.metrics)
+		level, text := r.detect(w.metrics)
 		if text == "" {
 			continue
 		}
@@ -61,7 +61,7 @@ func (w *Watch) Check(now time.Time) (all []Problem) {
 			w.occurrences[r.code] = seen
 		}
 		if seen.last = now; now.Sub(seen.first) >= r.minDuration {
-			all = append(all, soften(Problem{r.code, r.level, seen.first, text, r.advice}, w.metrics))
+			all = append(all, Problem{r.code, level, seen.first, text, r.advice})
 		}
 	}
 	return all

@@ -23,81 +23,89 @@ const (
 // exception is a rule that predicts a trend, which must hold for minDuration. Otherwise copying one
 // large file would be reported as a disk that is filling up.
 type rule struct {
-	code, level string
+	code        string
 	minDuration time.Duration
-	detect      func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
+	detect      detector
 	// advice for the operator; the description of the Prometheus alert ends with the same text
 	advice string
+}
+
+// A detector returns Problem.Level and Problem.Text. The text is empty if there is no problem.
+type detector func(m *Metrics) (level, text string)
+
+// atLevel returns the detector for a problem that always has the same level.
+func atLevel(level string, describe func(*Metrics) string) detector {
+	return func(m *Metrics) (string, string) { return level, describe(m) }
 }
 
 // rules returns all rules, the most important first.
 func rules() []rule {
 	return []rule{
 		{
-			"store_unhealthy", Critical, 0, detectUnhealthyStore,
+			"store_unhealthy", 0, atLevel(Critical, detectUnhealthyStore),
 			"Fix the cause. The node then recovers without a restart.",
 		}, {
-			"not_ready", Critical, 0, detectNotReady,
+			"not_ready", 0, atLevel(Critical, detectNotReady),
 			"Fix the cause. The node then accepts clients again without a restart.",
 		}, {
-			"link_down", Critical, 0, detectLinkDown,
+			"link_down", 0, atLevel(Critical, detectLinkDown),
 			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
-			"registry_unreachable", Critical, 0, detectUnreachableRegistry,
+			"registry_unreachable", 0, atLevel(Critical, detectUnreachableRegistry),
 			"Repair the store, ZooKeeper or etcd, whichever cluster.registry names, and do not restart any node until the registry works again.",
 		}, {
-			"pushes_fail", Critical, 0, detectFailedPushes,
+			"pushes_fail", 0, detectFailedPushes,
 			`Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
 		}, {
-			"disk_nearly_full", Critical, 0, detectFullDisk,
+			"disk_nearly_full", 0, atLevel(Critical, detectFullDisk),
 			"Delete messages or other files, or enlarge the disk.",
 		}, {
-			"memory_near_limit", Warning, 0, detectMemoryLimit,
+			"memory_near_limit", 0, atLevel(Warning, detectMemoryLimit),
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
-			"too_many_connections", Warning, 0, detectConnectionLimit,
+			"too_many_connections", 0, atLevel(Warning, detectConnectionLimit),
 			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.",
 		}, {
-			"slow_clients", Warning, 0, detectSlowClients,
+			"slow_clients", 0, atLevel(Warning, detectSlowClients),
 			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
 		}, {
-			"disk_full_in_a_day", Warning, time.Hour, detectFillingDisk,
+			"disk_full_in_a_day", time.Hour, atLevel(Warning, detectFillingDisk),
 			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",
 		}, {
-			"redis_evicts", Warning, 0, detectEvictions,
+			"redis_evicts", 0, atLevel(Warning, detectEvictions),
 			"Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.",
 		}, {
-			"redis_shared", Warning, 0, detectForeignNodes("gopush_redis_foreign_nodes", "Redis"),
+			"redis_shared", 0, atLevel(Warning, detectForeignNodes("gopush_redis_foreign_nodes", "Redis")),
 			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.",
 		}, {
-			"postgres_shared", Warning, 0, detectForeignNodes("gopush_postgres_foreign_nodes", "PostgreSQL schema"),
+			"postgres_shared", 0, atLevel(Warning, detectForeignNodes("gopush_postgres_foreign_nodes", "PostgreSQL schema")),
 			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.",
 		}, {
-			"token_keys_fail", Warning, 0, detectFailingJWTKeys,
+			"token_keys_fail", 0, atLevel(Warning, detectFailingJWTKeys),
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
-			"webpush_fails", Warning, 0, detectFailingWebPush,
+			"webpush_fails", 0, atLevel(Warning, detectFailingWebPush),
 			"If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.",
 		}, {
-			"webhook_fails", Warning, 0, detectFailingWebhook,
+			"webhook_fails", 0, atLevel(Warning, detectFailingWebhook),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for 7 days, and sends them when the backend accepts them again.",
 		}, {
-			"events_delayed", Warning, 0, detectDelayedEvents,
+			"events_delayed", 0, atLevel(Warning, detectDelayedEvents),
 			"Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.",
 		}, {
-			"wake_overdue", Warning, 0, detectOverdueWakeUps,
+			"wake_overdue", 0, atLevel(Warning, detectOverdueWakeUps),
 			"Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.",
 		}, {
-			"outbox_delayed", Warning, 0, detectDelayedOutbox,
+			"outbox_delayed", 0, atLevel(Warning, detectDelayedOutbox),
 			"Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.",
 		}, {
-			"outbox_rejected", Warning, 0, detectRejectedOutboxRows,
+			"outbox_rejected", 0, atLevel(Warning, detectRejectedOutboxRows),
 			"Read the reasons in the table outbox_rejected. Correct the settings and push the messages again, or delete the rows.",
 		}, {
-			"reload_failed", Warning, 0, detectFailedReload,
+			"reload_failed", 0, atLevel(Warning, detectFailedReload),
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
-			"certificate_expires", Warning, 0, detectExpiringCertificate,
+			"certificate_expires", 0, atLevel(Warning, detectExpiringCertificate),
 			"Replace the certificate files. The node loads the new files without a reload.",
 		},
 	}
@@ -140,36 +148,31 @@ func detectUnreachableRegistry(m *Metrics) string {
 		m.reason("gopush_cluster_registry_healthy"))
 }
 
-// failedPushMetrics returns the names of the counters of pushes that did not succeed.
-func failedPushMetrics() []string {
-	return []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
-}
-
-// soften turns the problem pushes_fail into a warning if all recent pushes have succeeded, because
-// backends are then no longer affected. It returns other problems unchanged.
-func soften(p Problem, m *Metrics) Problem {
-	const recent = 15 * time.Second // The counters are sampled every 10 s, so this covers at least 5 s.
-	if p.Code == "pushes_fail" && m.rate(recent, failedPushMetrics()...) == 0 && m.rate(recent, `gopush_pushes_total{outcome="accepted"}`) > 0 {
-		p.Level, p.Text = Warning, p.Text+" The most recent pushes have succeeded."
-	}
-	return p
-}
-
-func detectFailedPushes(m *Metrics) string {
-	const window = 5 * time.Minute
-	failures := failedPushMetrics()
+// detectFailedPushes reports only a warning if all recent pushes have succeeded, because backends
+// are then no longer affected.
+func detectFailedPushes(m *Metrics) (level, text string) {
+	const (
+		window   = 5 * time.Minute
+		recent   = 15 * time.Second // The counters are sampled every 10 s, so this covers at least 5 s.
+		accepted = `gopush_pushes_total{outcome="accepted"}`
+	)
+	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
 	failed := m.rate(window, failures...)
 	// Report no problem if nothing has failed for a minute. The Prometheus alert uses a longer
 	// window, so it may still be firing.
 	if m.rate(time.Minute, failures...) == 0 {
-		return ""
+		return "", ""
 	}
-	all := failed + m.rate(window, `gopush_pushes_total{outcome="accepted"}`, `gopush_pushes_total{outcome="duplicate"}`,
+	all := failed + m.rate(window, accepted, `gopush_pushes_total{outcome="duplicate"}`,
 		`gopush_pushes_total{outcome="refused"}`, `gopush_pushes_total{outcome="skipped"}`)
 	if !(failed > 0.01*all) || m.Value("gopush_store_healthy") == 0 {
-		return ""
+		return "", ""
 	}
-	return fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
+	text = fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
+	if m.rate(recent, failures...) == 0 && m.rate(recent, accepted) > 0 {
+		return Warning, text + " The most recent pushes have succeeded."
+	}
+	return Critical, text
 }
 
 func detectFullDisk(m *Metrics) string {
