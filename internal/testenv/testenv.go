@@ -1,5 +1,5 @@
 // Package testenv is how a test declares that it needs more than Go, or that it is slow. It also
-// reserves ports for the servers that tests start.
+// reserves ports for the servers that tests start, and provides the seed of random tests.
 //
 // The environment variable TESTENV decides what happens to such a test:
 //

@@ -1,0 +1,27 @@
+package testenv
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// seedVariable is the environment variable from which the library rapid takes its seed, too.
+const seedVariable = "RAPID_SEED"
+
+// Seed returns the seed for a random test, and logs it. The seed is the value of the environment
+// variable RAPID_SEED, or 1 if it is not set. The value 0 selects a new seed in each call.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedVariable), "1"), 0, 64)
+	if err != nil {
+		t.Fatalf("read %s: %v", seedVariable, err)
+	}
+	for seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("%s=%d", seedVariable, seed)
+	return seed
+}
