@@ -61,6 +61,7 @@ func (v *nullPoller) wake() {
 
 func (v *nullPoller) dispatch(*loop)                {}
 func (v *nullPoller) end()                          {}
+func (v *nullPoller) updateReading(*conn)           {}
 func (v *nullPoller) shutdown(*loop, *conn)         {}
 func (v *nullPoller) close(*loop, *conn)            {}
 func (v *nullPoller) unacknowledged(*conn) int      { return -1 }

@@ -146,7 +146,7 @@ func (l *loop) turn() (busy bool) {
 
 // hasWork reports whether work other than fan-out passes is waiting for the next turn.
 func (l *loop) hasWork() bool {
-	return len(l.tasks) > 0 || l.jobs.HasWork() || l.requests.HasWork() || l.tls.HasWork()
+	return len(l.tasks) > 0 || l.jobs.HasWork() || l.requests.HasWork() || l.tls.HasWork() || l.setup.HasWork()
 }
 
 // seconds returns the whole seconds since the loop was created. Deadlines use this clock.

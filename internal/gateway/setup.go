@@ -22,7 +22,8 @@ import (
 // PROXY header, admission, protocol detection and WebSocket handshake. It also moves connections to
 // and from net/http. It owns the queue of connections that wait for admission.
 type setup struct {
-	waiting fair.Queue[id]
+	waiting  fair.Queue[id]
+	admitted int // number of connections admitted in the current turn
 }
 
 // Match says whether a protocol is the one that a client speaks.

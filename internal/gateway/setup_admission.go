@@ -20,6 +20,10 @@ import (
 // A single address may use all of max_joining. So that such an address does not delay the others,
 // the limit may be exceeded by a quarter, but only by addresses that use less than a quarter of it.
 // A client that connects and sends nothing does not count.
+//
+// WebSocket handshakes and checks of HMAC signatures run on the loop, so they are not jobs and
+// max_joining does not limit them. Each loop therefore also admits only a few connections per turn.
+// Otherwise a request of an existing connection would wait behind the setup of all new ones.
 
 // admission counts the connection setup jobs in progress on all loops.
 type admission struct {
@@ -145,18 +149,19 @@ func (g *Gateway) mustWait(from fair.Address) bool {
 const (
 	// admissionPollInterval is how often a loop checks whether queued connections can be admitted.
 	admissionPollInterval = 5 * time.Millisecond
-	maxAdmissionsPerTurn  = 16 // maximum number of queued connections admitted in one turn
+	maxAdmissionsPerTurn  = 16 // maximum number of connections admitted in one turn
 )
 
 // AdmitOrQueue is called when the first bytes of c have arrived. It lets c continue with connection
 // setup, or queues c if too many other connections are being set up.
 func (st *setup) AdmitOrQueue(l *loop, c *conn) {
 	from := l.peers.Address(l, c)
-	if !st.waiting.Has(from) && !l.g.mustWait(from) {
-		c.state = st.stateAfterAdmission(l, c)
+	if l.g.mustWait(from) {
+		l.g.Stats.AdmissionWaits.Add(1)
+	} else if st.admitted < maxAdmissionsPerTurn && !st.waiting.Has(from) {
+		st.admit(l, c)
 		return
 	}
-	l.g.Stats.AdmissionWaits.Add(1)
 	c.state = awaitsAdmission
 	l.setReading(c, false)
 	st.waiting.Add(from, c.id)
@@ -166,29 +171,27 @@ func (st *setup) AdmitOrQueue(l *loop, c *conn) {
 	l.wakeAt(time.Now().Add(admissionPollInterval))
 }
 
-// stateAfterAdmission returns the state in which c continues after admission. A TLS connection
-// passes admission twice: before its handshake and before its first request.
-func (st *setup) stateAfterAdmission(l *loop, c *conn) state {
+// admit moves c to the next state of connection setup. A TLS connection passes admission twice:
+// before its handshake and before its first request.
+func (st *setup) admit(l *loop, c *conn) {
+	st.admitted++
 	if c.flags&isEncrypted != 0 {
-		return sniffing
+		c.state = sniffing
+	} else {
+		c.state = l.g.allListeners()[c.listener].admittedState()
 	}
-	return l.g.allListeners()[c.listener].admittedState()
 }
 
-// AdmitWaiting admits some of the queued connections.
+// AdmitWaiting is called at the start of each turn, and admits some of the queued connections.
 func (st *setup) AdmitWaiting(l *loop) {
-	if st.waiting.Len() == 0 {
-		return
-	}
-	next := time.Now()
-	for range maxAdmissionsPerTurn {
+	st.admitted = 0
+	for st.waiting.Len() > 0 && st.admitted < maxAdmissionsPerTurn {
 		id, ok := st.waiting.NextFunc(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
 		if !ok {
-			next = next.Add(admissionPollInterval)
 			break
 		}
 		if c := l.find(id); c != nil {
-			c.state = st.stateAfterAdmission(l, c)
+			st.admit(l, c)
 			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 			if c.state == handshaking {
 				l.setReading(c, true)
@@ -202,6 +205,11 @@ func (st *setup) AdmitWaiting(l *loop) {
 		}
 	}
 	if st.waiting.Len() > 0 {
-		l.wakeAt(next)
+		l.wakeAt(time.Now().Add(admissionPollInterval))
 	}
+}
+
+// HasWork reports whether connections are queued because the current turn has admitted its share.
+func (st *setup) HasWork() bool {
+	return st.admitted >= maxAdmissionsPerTurn && st.waiting.Len() > 0
 }
