@@ -81,6 +81,9 @@ func TestAsynchronousFailoverIsLoss(t *testing.T) {
 
 	p.standby.Set("synchronous_standby_names", "")
 	s.waitForWrites()
+	if got := other.wantLoss(lost); got != since {
+		t.Errorf("the changed setting has made the second node declare the loss again: Since = %d, want %d", got, since)
+	}
 	_, err = s.ClaimKey(ctx, "unclaimed", store.Owner{Name: "n", Epoch: epoch.Number})
 	if owned, ok := errors.AsType[*store.OwnedError](err); !ok || owned.Epoch <= epoch.Number {
 		t.Errorf("a claim in the lost epoch %d gets %v, want an OwnedError with a later epoch", epoch.Number, err)

@@ -29,7 +29,7 @@ import (
 
 const (
 	checkTermSQL = "SELECT gopush.check_term_v1($1)"
-	enterTermSQL = "SELECT coalesce(o_term::text, ''), coalesce(o_synchronous, false), coalesce(o_loss, '') " +
+	enterTermSQL = "SELECT coalesce(o_term::text, ''), coalesce(o_synchronous, false), coalesce(o_loss, ''), o_is_lost " +
 		"FROM gopush.enter_term_v1($1, nullif($2, '')::uuid, $3, $4)"
 
 	// awaitStandbySQL returns the current WAL position, and makes the commit wait for the
@@ -173,10 +173,13 @@ func (g *guard) findTerm(ctx context.Context) (*term, error) {
 	g.mu.Unlock()
 	var t term
 	var loss string
-	err := g.side.WriteLocal(ctx, pg.Into(&t.id, &t.isSynchronous, &loss), enterTermSQL,
+	var isLost bool
+	err := g.side.WriteLocal(ctx, pg.Into(&t.id, &t.isSynchronous, &loss, &isLost), enterTermSQL,
 		message.IDAt(g.now()), latest.term, latest.position, highest)
 	if err == nil && loss != "" {
 		g.log.Warn("postgres may have lost messages: clients that resume get gap notices", "reason", loss)
+	}
+	if err == nil && (loss != "" || isLost) {
 		g.mu.Lock()
 		g.latest = commit{}
 		g.mu.Unlock()

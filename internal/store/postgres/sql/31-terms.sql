@@ -48,13 +48,15 @@ END $$;
 
 -- enter_term_v1 returns the current term, which it begins if necessary. The term is null while the
 -- caller has to wait for other nodes. If the function has declared a loss, it returns the reason.
+-- o_is_lost means that the caller's commit is missing, and that this or another node has declared
+-- the loss. The caller must then forget the commit, or it would declare the loss in the next term.
 --
 -- p_now is the time as a message ID. The other parameters describe the caller's latest acknowledged
 -- commit: its term, a WAL position just before the commit, and the highest message ID that the
 -- caller may have assigned. p_term is null if there is no such commit.
 CREATE FUNCTION gopush.enter_term_v1(
     p_now bigint, p_term uuid, p_position bigint, p_highest bigint,
-    OUT o_term uuid, OUT o_synchronous boolean, OUT o_loss text
+    OUT o_term uuid, OUT o_synchronous boolean, OUT o_loss text, OUT o_is_lost boolean
 ) LANGUAGE plpgsql AS $$
 BEGIN
     -- If nothing has changed, nothing is written, so a read-only server can still be read.
@@ -74,6 +76,7 @@ BEGIN
         END IF;
     END IF;
     SELECT id, synchronous INTO o_term, o_synchronous FROM gopush.current_term;
+    o_is_lost := gopush.lacks_commit_v1(p_term, p_position);
 END $$;
 
 -- begin_term_v1 ends the latest term and begins one for this server. If the change of the server

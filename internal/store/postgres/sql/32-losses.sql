@@ -1,10 +1,16 @@
--- has_new_loss_v1 reports whether a commit is missing, and no node has declared that loss yet. The
--- parameters are as for enter_term_v1.
-CREATE FUNCTION gopush.has_new_loss_v1(p_term uuid, p_position bigint, p_highest bigint)
+-- lacks_commit_v1 reports whether a commit is missing. The parameters are as for enter_term_v1.
+CREATE FUNCTION gopush.lacks_commit_v1(p_term uuid, p_position bigint)
 RETURNS boolean LANGUAGE sql AS $$
     SELECT p_term IS NOT NULL
        AND NOT EXISTS (
            SELECT FROM gopush.terms WHERE id = p_term AND (ended IS NULL OR ended > p_position))
+$$;
+
+-- has_new_loss_v1 reports whether a commit is missing, and no node has declared that loss yet. The
+-- parameters are as for enter_term_v1.
+CREATE FUNCTION gopush.has_new_loss_v1(p_term uuid, p_position bigint, p_highest bigint)
+RETURNS boolean LANGUAGE sql AS $$
+    SELECT gopush.lacks_commit_v1(p_term, p_position)
        AND NOT EXISTS (
            SELECT FROM gopush.current_term t, gopush.meta m
            WHERE t.loss IS NOT NULL AND m.lost >= p_highest)
