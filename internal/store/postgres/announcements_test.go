@@ -10,6 +10,16 @@ import (
 	"gopush/internal/testkit"
 )
 
+// enter returns the store's first answer to Enter. An announcement has a short timeout, so a node
+// repeats the call if it gets no answer.
+func enter(t *testing.T, s *postgres.Store, p store.Process) (err error) {
+	testkit.Poll(func() bool {
+		err = s.Enter(t.Context(), p)
+		return err == nil || errors.Is(err, store.ErrOccupied)
+	})
+	return err
+}
+
 func waitForConflict(t *testing.T, s *postgres.Store, want string) {
 	t.Helper()
 	testkit.Eventually(t, "Conflict() says "+want, func() bool {
@@ -36,10 +46,10 @@ func TestNodeOfAnotherKindMustWait(t *testing.T) {
 			cfg := postgres.Config{DB: newSchema(t)}
 			a, b := openStore(t, cfg), openStore(t, cfg)
 			c.first.Name, c.first.Address, c.second.Name, c.second.Address = "a", "a:6970", "b", "b:6970"
-			if err := a.Enter(t.Context(), c.first); err != nil {
+			if err := enter(t, a, c.first); err != nil {
 				t.Fatal(err)
 			}
-			err := b.Enter(t.Context(), c.second)
+			err := enter(t, b, c.second)
 			if !errors.Is(err, store.ErrOccupied) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("Enter of the second node = %v, want ErrOccupied with %q", err, c.want)
 			}
@@ -57,8 +67,8 @@ func TestStandaloneNodesServeAndReportEachOther(t *testing.T) {
 	cfg := postgres.Config{DB: newSchema(t)}
 	a, b := openStore(t, cfg), openStore(t, cfg)
 	if err := errors.Join(
-		a.Enter(t.Context(), store.Process{Name: "a", Address: "a:6970"}),
-		b.Enter(t.Context(), store.Process{Name: "b", Address: "b:6970"}),
+		enter(t, a, store.Process{Name: "a", Address: "a:6970"}),
+		enter(t, b, store.Process{Name: "b", Address: "b:6970"}),
 	); err != nil {
 		t.Fatal(err)
 	}

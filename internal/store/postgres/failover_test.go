@@ -153,7 +153,7 @@ func TestStartingNodeWaitsForRunningNodeAfterFailover(t *testing.T) {
 	p := serverPair{primary: primary, standby: primary.StartSyncStandby()}
 	address := testkit.NewSwitchProxy(t, primary.Addr)
 	running := openWatched(t, primary.Via(address.Addr()).URL())
-	if err := running.Enter(t.Context(), store.Process{Name: "running", Address: "?"}); err != nil {
+	if err := enter(t, running.Store, store.Process{Name: "running", Address: "?"}); err != nil {
 		t.Fatal(err)
 	}
 	e := running.push("k")
