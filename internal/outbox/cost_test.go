@@ -1,12 +1,18 @@
 package outbox_test
 
-import "testing"
+import (
+	"testing"
+
+	"gopush/internal/testkit/server"
+)
 
 // The SQL functions must stay cheap on a large table, although their queries were planned while the
 // table was empty. The test measures the cost in buffer pages, not in time.
 func TestCostDoesNotGrowWithTheTable(t *testing.T) {
 	t.Parallel()
-	a := newApp(t)
+	// On a shared server, the schema changes of other tests would discard the cached plans and
+	// catalog entries, and the pages that are read to rebuild them would be counted.
+	a := newAppOn(t, server.StartPostgres(t, "autovacuum=off").Database)
 	a.exec("VACUUM ANALYZE gopush.outbox")
 	pagesOf := func(query string) int {
 		t.Helper()
