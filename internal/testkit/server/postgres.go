@@ -133,6 +133,9 @@ func (p *Postgres) StartSyncStandby() *Postgres {
 	standby := p.StartStandby()
 	p.Set("synchronous_standby_names", standby.postgres.Name)
 	p.must(p.postgres.WaitForStandby(context.Background(), standby.postgres.Name, "sync"))
+	// Commits begin to wait only when the checkpointer has read the setting, too. It does so before
+	// it makes the next checkpoint.
+	p.Exec("CHECKPOINT")
 	return standby
 }
 
