@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/rand"
-	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"gopush/internal/localpg"
+	"gopush/internal/testenv"
 )
 
 // Database is a test's access to a PostgreSQL database. Its methods fail the test on an error.
@@ -37,22 +37,15 @@ func SharedPostgres(t testing.TB) *Database {
 }
 
 var sharedPostgres = sync.OnceValues(func() (*PostgresProcess, error) {
-	// No test lives long enough to reserve the port, so another program may take it first.
-	for attempt := 1; ; attempt++ {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		p, err := NewPostgres("postgres", l.Addr().String(), "max_connections=500", "shared_buffers=64MB")
-		l.Close()
-		if err != nil {
-			return nil, err
-		}
-		if err = p.Start(context.Background()); err == nil || attempt == 3 {
-			return p, err
-		}
-		_ = p.Remove() // The error of the last attempt is reported.
+	addr, _, err := testenv.ReserveAddress() // The port stays reserved until the test binary exits.
+	if err != nil {
+		return nil, err
 	}
+	p, err := NewPostgres("postgres", addr, "max_connections=500", "shared_buffers=64MB")
+	if err != nil {
+		return nil, err
+	}
+	return p, p.Start(context.Background())
 })
 
 // UniqueName returns a new name for a schema, a database or a role. It needs no quotes in SQL.
