@@ -49,7 +49,7 @@ type Registry struct {
 	token        *token
 	health       *registry.Health
 	timeout      *registry.Timeout
-	wake         chan struct{} // wakes the session goroutine; capacity 1
+	requests     *registry.Requests
 	registration registry.Registration
 }
 
@@ -61,7 +61,8 @@ func New(c Config) (*Registry, error) {
 	if c.Prefix == "" {
 		c.Prefix = "/gopush"
 	}
-	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/nodes/", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1), token: new(token)}
+	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/nodes/", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), token: new(token)}
+	r.requests = registry.NewRequests(r.health)
 	r.key = r.root + c.Node.Name + "/" + r.id
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            c.Servers,
@@ -102,11 +103,7 @@ func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
 
 // Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
-	done := r.registration.Set(registry.Encode(r.cfg.Node, r.id))
-	r.wakeSession()
-	if err := r.health.Await(ctx, done); err != nil {
-		r.registration.Set(nil)
-		r.wakeSession()
+	if err := r.requests.Register(ctx, &r.registration, registry.Encode(r.cfg.Node, r.id)); err != nil {
 		return fmt.Errorf("register as %s: %w", r.key, err)
 	}
 	return nil
@@ -115,21 +112,8 @@ func (r *Registry) Join(ctx context.Context) error {
 // Leave removes this process's registration. If ctx ends first, the removal continues in the
 // background.
 func (r *Registry) Leave(ctx context.Context) error {
-	done := r.registration.Set(nil)
-	r.wakeSession()
-	if err := r.health.Await(ctx, done); err != nil {
-		return fmt.Errorf("leave the registry: %w", err)
-	}
-	return nil
+	return r.requests.Leave(ctx, &r.registration)
 }
 
 // Healthy returns nil if etcd answers. Otherwise the error says since when and why it does not.
 func (r *Registry) Healthy() error { return r.health.Err() }
-
-// wakeSession wakes the session goroutine.
-func (r *Registry) wakeSession() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}

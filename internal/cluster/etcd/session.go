@@ -48,7 +48,7 @@ func (s *session) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-next.C:
-		case <-s.r.wake:
+		case <-s.r.requests.Woken():
 		case event, ok := <-s.watch:
 			if !ok || event.Err() != nil {
 				s.stopWatch()

@@ -34,7 +34,7 @@ type Registry struct {
 	cfg          Config
 	id           string
 	health       *registry.Health
-	wake         chan struct{} // wakes the session goroutine; capacity 1
+	requests     *registry.Requests
 	registration registry.Registration
 	secrets      secrets
 	addressErr   atomic.Pointer[error] // the result of CheckAddresses; nil before the first read
@@ -47,8 +47,9 @@ func New(c Config) (*Registry, error) {
 	if err := registry.CheckName(c.Node.Name); err != nil {
 		return nil, err
 	}
+	health := registry.NewHealth(c.Log)
 	return &Registry{
-		cfg: c, id: registry.NewID(), health: registry.NewHealth(c.Log), wake: make(chan struct{}, 1),
+		cfg: c, id: registry.NewID(), health: health, requests: registry.NewRequests(health),
 		secrets: secrets{onChange: c.OnSecrets, configured: c.Secret, configuredOld: c.OldSecret, current: c.Secret},
 	}, nil
 }
@@ -63,11 +64,7 @@ func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
 
 // Join registers this node. If ctx ends first, the registration is cancelled.
 func (r *Registry) Join(ctx context.Context) error {
-	done := r.registration.Set(encodeLease(r.cfg.Node, r.cfg.Host, r.id))
-	r.Refresh()
-	if err := r.health.Await(ctx, done); err != nil {
-		r.registration.Set(nil)
-		r.Refresh()
+	if err := r.requests.Register(ctx, &r.registration, encodeLease(r.cfg.Node, r.cfg.Host, r.id)); err != nil {
 		return fmt.Errorf("register in the store: %w", err)
 	}
 	return nil
@@ -76,12 +73,7 @@ func (r *Registry) Join(ctx context.Context) error {
 // Leave removes this process's registration. If ctx ends first, the removal continues in the
 // background.
 func (r *Registry) Leave(ctx context.Context) error {
-	done := r.registration.Set(nil)
-	r.Refresh()
-	if err := r.health.Await(ctx, done); err != nil {
-		return fmt.Errorf("leave the registry: %w", err)
-	}
-	return nil
+	return r.requests.Leave(ctx, &r.registration)
 }
 
 // Healthy returns nil if the store answers. Otherwise the error says since when and why it does
@@ -89,12 +81,7 @@ func (r *Registry) Leave(ctx context.Context) error {
 func (r *Registry) Healthy() error { return r.health.Err() }
 
 // Refresh implements cluster.StoreRegistry.
-func (r *Registry) Refresh() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *Registry) Refresh() { r.requests.Wake() }
 
 // CheckAddresses implements cluster.StoreRegistry.
 func (r *Registry) CheckAddresses() error {

@@ -43,7 +43,7 @@ func (s *session) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-next.C:
-		case <-s.r.wake:
+		case <-s.r.requests.Woken():
 		}
 		next.Reset(s.reconcile(ctx))
 	}

@@ -1,13 +1,9 @@
 package registry
 
-import (
-	"context"
-	"fmt"
-	"sync"
-)
+import "sync"
 
-// Registration holds the registry entry that a process wants to have. Any goroutine may set the
-// entry with Set, and the registry's goroutine then writes it to the server.
+// Registration holds the registry entry that a process wants to have. Any goroutine may change the
+// entry through Requests, and the registry's goroutine then writes it to the server.
 type Registration struct {
 	mu        sync.Mutex
 	data      []byte        // the record to register; nil for none
@@ -15,10 +11,10 @@ type Registration struct {
 	done      chan struct{} // closed when the request has been applied; nil before the first request
 }
 
-// Set sets the record to register, or removes the registration if data is nil. The returned
-// channel is closed when the change is applied. It is never closed if another call of Set replaces
+// set sets the record to register, or removes the registration if data is nil. The returned
+// channel is closed when the change is applied. It is never closed if another call of set replaces
 // the request first.
-func (c *Registration) Set(data []byte) <-chan struct{} {
+func (c *Registration) set(data []byte) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	done := make(chan struct{})
@@ -41,7 +37,7 @@ func (c *Registration) Pending() (data []byte, done chan struct{}) {
 	return c.data, c.done
 }
 
-// MarkApplied notifies the caller of Set that its request has been applied. The channel must be
+// MarkApplied notifies the waiting caller that its request has been applied. The channel must be
 // one that Pending returned.
 func (c *Registration) MarkApplied(done chan struct{}) {
 	c.mu.Lock()
@@ -58,18 +54,4 @@ func isClosed(done chan struct{}) bool {
 	default:
 		return false
 	}
-}
-
-// Await waits until the given channel is closed, and then returns nil. If ctx ends first, it
-// returns the error of ctx, together with the reason why the registry is unreachable, if it is.
-func (h *Health) Await(ctx context.Context, done <-chan struct{}) error {
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-	}
-	if reason := h.Err(); reason != nil {
-		return fmt.Errorf("%w: %w", ctx.Err(), reason)
-	}
-	return ctx.Err()
 }

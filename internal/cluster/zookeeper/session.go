@@ -107,7 +107,7 @@ func (s *session) handleEvent(e zk.Event) {
 	case e.State == zk.StateDisconnected && !s.dialer.isClosed():
 		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s closes the connection, or does not answer", strings.Join(s.r.cfg.Servers, ", ")))
 	}
-	s.r.wakeSession()
+	s.r.requests.Wake()
 }
 
 func (s *session) recordEvent(e zk.Event) {
@@ -148,7 +148,7 @@ func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
 		case <-all.C:
 			s.invalidateCaches()
 			all.Reset(s.r.nextReread())
-		case <-s.r.wake:
+		case <-s.r.requests.Woken():
 			sleep.For(ctx, debounceDelay)
 		case <-again.C:
 		}

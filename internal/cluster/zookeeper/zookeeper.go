@@ -43,12 +43,12 @@ type Config struct {
 
 // Registry implements cluster.Registry with ZooKeeper.
 type Registry struct {
-	cfg     Config
-	id      string
-	root    string // parent path of all nodes
-	health  *registry.Health
-	timeout *registry.Timeout
-	wake    chan struct{} // wakes the session goroutine; capacity 1
+	cfg      Config
+	id       string
+	root     string // parent path of all nodes
+	health   *registry.Health
+	timeout  *registry.Timeout
+	requests *registry.Requests
 
 	node    *registration
 	message *registration
@@ -64,7 +64,8 @@ func New(c Config) (*Registry, error) {
 	if c.Reread == 0 {
 		c.Reread = 10 * time.Second
 	}
-	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/gopush-cluster-comet", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log), wake: make(chan struct{}, 1)}
+	r := &Registry{cfg: c, id: registry.NewID(), root: c.Prefix + "/gopush-cluster-comet", health: registry.NewHealth(c.Log), timeout: registry.NewTimeout(c.Timeout, c.Log)}
+	r.requests = registry.NewRequests(r.health)
 	r.node = &registration{dir: path.Join(r.root, c.Node.Name)}
 	r.message = &registration{dir: c.Prefix + "/gopush-cluster-message"}
 	return r, nil
@@ -99,14 +100,7 @@ func (r *Registry) RegisterMessage(ctx context.Context, rpc []string, weight int
 // Leave removes this process's registrations. If ctx ends first, the removal continues in the
 // background.
 func (r *Registry) Leave(ctx context.Context) error {
-	message, node := r.message.Set(nil), r.node.Set(nil)
-	r.wakeSession()
-	for _, done := range []<-chan struct{}{message, node} {
-		if err := r.health.Await(ctx, done); err != nil {
-			return fmt.Errorf("leave the registry: %w", err)
-		}
-	}
-	return nil
+	return r.requests.Leave(ctx, &r.message.Registration, &r.node.Registration)
 }
 
 // Healthy returns nil if there is a session. Otherwise the error says since when and why there is
@@ -114,23 +108,10 @@ func (r *Registry) Leave(ctx context.Context) error {
 func (r *Registry) Healthy() error { return r.health.Err() }
 
 func (r *Registry) register(ctx context.Context, c *registration, data []byte) error {
-	done := c.Set(data)
-	r.wakeSession()
-	err := r.health.Await(ctx, done)
-	if err != nil {
-		c.Set(nil)
-		r.wakeSession()
+	if err := r.requests.Register(ctx, &c.Registration, data); err != nil {
 		return fmt.Errorf("register at %s: %w", c.dir, err)
 	}
 	return nil
-}
-
-// wakeSession wakes the session goroutine.
-func (r *Registry) wakeSession() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
 }
 
 // nextReread returns the delay until the next full read, with jitter so that nodes do not all read
