@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // Cold keys are keys that are seldom pushed to. They imitate a service with one key per user, where
@@ -99,7 +101,7 @@ func (r *run) nextColdKey(rng *rand.Rand) *keyLog {
 // trimColdKeys trims or empties keys while they are pushed to, until ctx ends.
 func (r *run) trimColdKeys(ctx context.Context) {
 	rng, nodes := r.newRNG("trimmer", 1), r.cfg.Topology.Nodes
-	for ; ctx.Err() == nil; sleep(ctx, randomDuration(rng, 40*time.Millisecond)) {
+	for ; ctx.Err() == nil; sleep.For(ctx, randomDuration(rng, 40*time.Millisecond)) {
 		if key := r.nextColdKey(rng); key.removesMessages {
 			r.trimOrClear(ctx, nodes[rng.IntN(len(nodes))], key, rng)
 		}

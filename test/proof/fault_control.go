@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // EnableFaultInjection enables fault injection inside the nodes of t. It must be called before t is
@@ -56,7 +58,7 @@ func (n *Node) SendFaultCommand(ctx context.Context, command string) error {
 		if err == nil || errors.Is(err, errCommandRejected) || !n.Running() {
 			return keepRejection(err)
 		}
-		if sleep(ctx, 20*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("%s: %w: %w", n.Name, ctx.Err(), err)
 		}
 	}

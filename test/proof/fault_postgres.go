@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // lossyFailoverName is the name of the fault that loses acknowledged messages. The checker treats
@@ -93,7 +95,7 @@ func (p *Postgres) stopPrimary(context.Context) error {
 // restartAlone kills the standby, lets some commits wait for it, and restarts the primary.
 func (p *Postgres) restartAlone(ctx context.Context) error {
 	p.standby.Kill()
-	sleep(ctx, 300*time.Millisecond)
+	sleep.For(ctx, 300*time.Millisecond)
 	p.primary.Kill()
 	return p.primary.StartWithRetries(ctx)
 }

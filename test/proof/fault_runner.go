@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // startTimeout is how long a node may take to become ready.
@@ -34,7 +36,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 // runSchedule injects and heals the steps of a schedule.
 func (r *run) runSchedule(ctx context.Context, steps []scheduledFault) error {
 	for _, s := range steps {
-		if sleep(ctx, s.delay); ctx.Err() != nil {
+		if sleep.For(ctx, s.delay) != nil {
 			return nil
 		}
 		if err := r.runStep(ctx, s); err != nil {
@@ -54,7 +56,7 @@ func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 	r.logf("%s for %v", f.Name(), s.duration.Round(time.Millisecond))
 	injected := f.Inject(heal)
 	if injected == nil {
-		sleep(ctx, s.duration)
+		sleep.For(ctx, s.duration)
 	}
 	healed := f.Heal(heal)
 	r.ledger.recordHealed(faultNumber)
@@ -63,17 +65,4 @@ func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 	}
 	r.logf("healed: %s", s.kind.Name)
 	return nil
-}
-
-// sleep waits for d, or the end of ctx.
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"gopush/internal/sleep"
 	"gopush/internal/testkit/server"
 )
 
@@ -49,7 +50,7 @@ func pushOutbox(ctx context.Context, p *pusher, _ *Node, key *keyLog, m *push) (
 	case 0:
 		return 0, refusedError{"rolled back"}
 	case 1:
-		sleep(ctx, randomDuration(p.rng, 200*time.Millisecond))
+		sleep.For(ctx, randomDuration(p.rng, 200*time.Millisecond))
 	}
 	return 0, tx.Commit(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/localpg"
+	"gopush/internal/sleep"
 	"gopush/internal/testkit/server"
 )
 
@@ -141,7 +142,7 @@ func (p *Postgres) awaitCommits(ctx context.Context) error {
 			}
 			err = errors.New(resp.Status)
 		}
-		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("fewer than two nodes can write to PostgreSQL; %s: %w", n.Name, err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -49,7 +51,7 @@ func (sub *subscriber) describeRecentEvents() string {
 func (r *run) awaitConnected(ctx context.Context) {
 	offline := func(sub *subscriber) bool { return !sub.isStablyConnected() }
 	for until := r.ledger.now() + probeTimeout; slices.ContainsFunc(r.subscribers, offline) && r.ledger.now() < until && ctx.Err() == nil; {
-		sleep(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 }
 
@@ -69,7 +71,7 @@ func (r *run) pushProbes(ctx context.Context, p *pusher) [][]*push {
 
 // awaitProbes returns the subscribers that did not receive their probes in time.
 func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (notReceiving []*subscriber) {
-	for until := r.ledger.now() + probeTimeout; ; sleep(ctx, 20*time.Millisecond) {
+	for until := r.ledger.now() + probeTimeout; ; sleep.For(ctx, 20*time.Millisecond) {
 		notReceiving = slices.DeleteFunc(slices.Clone(r.subscribers), func(sub *subscriber) bool { return sub.hasReceived(sent[sub.key.index]) })
 		if len(notReceiving) == 0 || r.ledger.now() > until || ctx.Err() != nil {
 			return notReceiving

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"gopush/internal/sleep"
 )
 
 // pusher pushes messages one at a time, and retries pushes that are not acknowledged.
@@ -79,7 +81,7 @@ func (p *pusher) run(ctx context.Context) {
 		if p.rng.IntN(6) == 0 && len(p.repeatable) > 0 {
 			p.repeat(ctx, p.repeatable[p.rng.IntN(len(p.repeatable))])
 		}
-		sleep(ctx, randomDuration(p.rng, p.maxInterval))
+		sleep.For(ctx, randomDuration(p.rng, p.maxInterval))
 	}
 }
 
@@ -151,7 +153,7 @@ func (p *pusher) pushWithRetries(ctx context.Context, m *push) {
 		if p.attempt(ctx, m) || m.unknownOutcomes > 0 && !p.shouldRetry(m) {
 			return
 		}
-		sleep(ctx, randomDuration(p.rng, 300*time.Millisecond))
+		sleep.For(ctx, randomDuration(p.rng, 300*time.Millisecond))
 	}
 }
 

@@ -1,6 +1,10 @@
 package proof
 
-import "time"
+import (
+	"time"
+
+	"gopush/internal/sleep"
+)
 
 // A Scenario is a sequence of steps that random load rarely produces. It is played on a new key,
 // with one client of each protocol that gets gap notices. It has no expectations of its own: the
@@ -96,7 +100,7 @@ func SlowLink() Scenario {
 		for keep := backlogMessages; keep > 0; keep -= backlogMessages / 8 {
 			s.push(overflowMessages/2, largePayload)
 			s.trim(keep / 4)
-			sleep(s.ctx, 100*time.Millisecond)
+			sleep.For(s.ctx, 100*time.Millisecond)
 		}
 	}}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // A scenarioRun has the key and the clients of one scenario. Its methods are the steps of
@@ -54,7 +56,7 @@ func (r *run) runScenarios(ctx context.Context) error {
 	for i, s := range r.scenarioRuns {
 		running.Go(func() {
 			start := r.cfg.Duration * time.Duration(i) / time.Duration(len(r.scenarioRuns))
-			sleep(ctx, start)
+			sleep.For(ctx, start)
 			// A fault can block a scenario until the end of the load, so the timeout includes that
 			// time.
 			errs[i] = s.run(ctx, r.cfg.Duration-start+healTimeout+r.cfg.SettleTimeout)
@@ -84,7 +86,7 @@ func (s *scenarioRun) await(what string, done func(*subscriber) bool) {
 	if s.ctx.Err() != nil {
 		return
 	}
-	for waiting := slices.Clone(s.subscribers); ; sleep(s.ctx, 5*time.Millisecond) {
+	for waiting := slices.Clone(s.subscribers); ; sleep.For(s.ctx, 5*time.Millisecond) {
 		if waiting = slices.DeleteFunc(waiting, done); len(waiting) == 0 {
 			return
 		}
@@ -102,7 +104,7 @@ func (s *scenarioRun) startSubscribers() {
 	var connected sync.WaitGroup
 	for _, sub := range s.subscribers {
 		connected.Go(func() {
-			for ; ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
+			for ; ctx.Err() == nil; sleep.For(ctx, 20*time.Millisecond) {
 				sub.listen(ctx)
 			}
 		})
@@ -186,7 +188,7 @@ func (s *scenarioRun) buildBacklog() {
 func (s *scenarioRun) trim(keep int) {
 	nodes, rng := s.r.cfg.Topology.Nodes, s.pusher.rng
 	for s.ctx.Err() == nil && s.r.trim(s.ctx, nodes[rng.IntN(len(nodes))], s.key, keep, rng) != nil {
-		sleep(s.ctx, 100*time.Millisecond)
+		sleep.For(s.ctx, 100*time.Millisecond)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // settle waits until all nodes are ready and every resuming subscriber has received all stored
@@ -23,7 +25,7 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 	if err := r.awaitEmptyOutbox(ctx); err != nil {
 		return nil, err
 	}
-	for deadline := r.ledger.now() + r.cfg.SettleTimeout; ; sleep(ctx, 250*time.Millisecond) {
+	for deadline := r.ledger.now() + r.cfg.SettleTimeout; ; sleep.For(ctx, 250*time.Millisecond) {
 		if histories, err = r.readHistories(ctx, r.subscribedKeys()); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // subscriber is a simulated client that subscribes to one key. It connects, reads, sometimes lags,
@@ -149,7 +151,7 @@ func (sub *subscriber) offlineTime() time.Duration {
 // waitOffline waits for the given time. It returns early if the load ends meanwhile.
 func (sub *subscriber) waitOffline(ctx context.Context, offline time.Duration) {
 	if sub.r.isSettling() {
-		sleep(ctx, offline)
+		sleep.For(ctx, offline)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, offline)

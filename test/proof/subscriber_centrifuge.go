@@ -8,6 +8,8 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/golang-jwt/jwt/v5"
+
+	"gopush/internal/sleep"
 )
 
 // jwtSecret signs the connection tokens of Centrifuge clients.
@@ -218,7 +220,7 @@ func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error 
 			if channel == c.sub.key.name {
 				c.sub.recordGap(0)
 			}
-			sleep(ctx, 20*time.Millisecond) // The SDK backs off.
+			sleep.For(ctx, 20*time.Millisecond) // The SDK backs off.
 			return c.subscribe(ctx, channel)
 		}
 		return c.handleFailure("subscribe", r.Error)

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -48,7 +50,7 @@ func (l *throttledConn) Read(b []byte) (int, error) {
 		return l.Conn.Read(b)
 	}
 	n, err := l.Conn.Read(b[:min(len(b), l.sub.rate/20)])
-	sleep(l.ctx, time.Duration(n)*time.Second/time.Duration(l.sub.rate))
+	sleep.For(l.ctx, time.Duration(n)*time.Second/time.Duration(l.sub.rate))
 	return n, err
 }
 

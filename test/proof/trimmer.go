@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 // runTrimmer trims or empties the keys that have removesMessages set, until ctx ends. It imitates
@@ -20,7 +22,7 @@ func (r *run) runTrimmer(ctx context.Context) {
 		}
 	}
 	for len(trimmedKeys) > 0 && ctx.Err() == nil {
-		sleep(ctx, randomDuration(rng, 400*time.Millisecond))
+		sleep.For(ctx, randomDuration(rng, 400*time.Millisecond))
 		n := r.cfg.Topology.Nodes[rng.IntN(len(r.cfg.Topology.Nodes))]
 		r.trimOrClear(ctx, n, trimmedKeys[rng.IntN(len(trimmedKeys))], rng)
 	}

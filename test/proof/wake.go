@@ -14,6 +14,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 )
 
 const (
@@ -59,7 +60,7 @@ func (r *run) runConversations(ctx context.Context, number int) {
 		r.wake.mu.Lock()
 		r.wake.conversations = append(r.wake.conversations, c)
 		r.wake.mu.Unlock()
-		sleep(ctx, randomDuration(rng, 100*time.Millisecond))
+		sleep.For(ctx, randomDuration(rng, 100*time.Millisecond))
 	}
 }
 
@@ -104,7 +105,7 @@ func (r *run) acknowledge(ctx context.Context, key, user string, id int64, rng *
 // postWithRetries sends a request to random nodes until it succeeds, and reports whether it did
 // before ctx ended.
 func (r *run) postWithRetries(ctx context.Context, rng *rand.Rand, out any, header http.Header, target func(*Node) string) bool {
-	for nodes := r.cfg.Topology.Nodes; ctx.Err() == nil; sleep(ctx, randomDuration(rng, 300*time.Millisecond)) {
+	for nodes := r.cfg.Topology.Nodes; ctx.Err() == nil; sleep.For(ctx, randomDuration(rng, 300*time.Millisecond)) {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		req, err := http.NewRequestWithContext(attempt, http.MethodPost, target(nodes[rng.IntN(len(nodes))]), nil)
 		if err == nil {
@@ -122,7 +123,7 @@ func (r *run) postWithRetries(ctx context.Context, rng *rand.Rand, out any, head
 // awaitWakeUps reads the events until every message has its wake-up, or SettleTimeout has passed.
 func (r *run) awaitWakeUps(ctx context.Context) (err error) {
 	isMissing := func(c *conversation) bool { return len(c.findUnwoken(r.wake.events[c.key])) > 0 }
-	for deadline := r.ledger.now() + wakeAfter + r.cfg.SettleTimeout; ; sleep(ctx, 250*time.Millisecond) {
+	for deadline := r.ledger.now() + wakeAfter + r.cfg.SettleTimeout; ; sleep.For(ctx, 250*time.Millisecond) {
 		r.wake.events, err = r.readWakeEvents(ctx)
 		if err == nil && !slices.ContainsFunc(r.wake.conversations, isMissing) || r.ledger.now() > deadline || ctx.Err() != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"gopush/internal/localpg"
+	"gopush/internal/sleep"
 	"gopush/internal/testenv"
 )
 
@@ -213,7 +214,7 @@ func WaitForQuery(ctx context.Context, url, sql string, args ...any) error {
 			if done != nil && *done {
 				return nil
 			}
-			if !sleep(ctx, 2*pollInterval) {
+			if sleep.For(ctx, 2*pollInterval) != nil {
 				return ctx.Err()
 			}
 		}

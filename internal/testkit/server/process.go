@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"gopush/internal/sleep"
 )
 
 const (
@@ -89,7 +91,7 @@ func (p *Process) start(ctx context.Context, retry bool) error {
 		if err == nil {
 			return nil
 		}
-		if !retry || !sleep(ctx, restartDelay) {
+		if !retry || sleep.For(ctx, restartDelay) != nil {
 			output := p.Output()
 			return fmt.Errorf("start %s: %w; its output ends with:\n%s", p.Name, err, output[max(0, len(output)-4<<10):])
 		}
@@ -177,7 +179,7 @@ func (p *Process) WaitReady(ctx context.Context) error {
 		if !p.Running() {
 			return fmt.Errorf("the process exited: %w", err)
 		}
-		if !sleep(ctx, pollInterval) {
+		if sleep.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}
@@ -276,15 +278,6 @@ func (p *Process) CrashReport() string {
 		}
 	}
 	return ""
-}
-
-// sleep waits until d has passed or ctx ends. It returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }
 
 // lockedBuffer is a buffer that is safe for concurrent use.
