@@ -46,7 +46,8 @@ func TestScriptsDoNotDestroyGroupsWithBlockedReaders(t *testing.T) {
 // FuzzReplies compares replies with those of a redis-server, using coverage-guided scripts.
 func FuzzReplies(f *testing.F) {
 	for seed := range uint64(8) {
-		bytes := make([]byte, 4<<10)
+		// The library rapid silently skips an input that ends before its script is complete.
+		bytes := make([]byte, 16<<10)
 		random := rand.NewChaCha8([32]byte{byte(seed)})
 		random.Read(bytes)
 		f.Add(bytes)
