@@ -23,7 +23,11 @@ func StartSentinels(t testing.TB, master *Server, n, replicas int) (sentinels []
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		sentinels = append(sentinels, StartRedis(t, file, "--sentinel"))
+		s := StartRedis(t, file, "--sentinel")
+		// A Sentinel that has stalled for two seconds enters TILT mode, in which it performs no
+		// failover. By default, that mode lasts for 30 seconds, which is longer than tests wait.
+		s.mustCall("SENTINEL DEBUG TILT-PERIOD 1000")
+		sentinels = append(sentinels, s)
 	}
 	for _, s := range sentinels {
 		s.waitUntil("knows the other servers", func() bool {
