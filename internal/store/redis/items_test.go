@@ -1,6 +1,7 @@
 package redis_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -11,9 +12,17 @@ import (
 	"gopush/internal/testkit/server"
 )
 
+// patientContext returns a context with a distant deadline. Without a deadline, the store waits
+// only two seconds for Redis and its replicas, which is too short on a busy machine.
+func patientContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 func mustPutItems(t *testing.T, s *redis.Store, items ...store.Item) {
 	t.Helper()
-	if err := s.PutItems(t.Context(), items); err != nil {
+	if err := s.PutItems(patientContext(t), items); err != nil {
 		t.Fatalf("PutItems: %v", err)
 	}
 }
@@ -45,7 +54,7 @@ func TestExpiredItemsLeaveRedis(t *testing.T) {
 	mustPutItems(t, s, lasting, store.Item{Set: "test", Name: "hour", Expires: time.Now().Add(time.Hour)},
 		store.Item{Set: "test", Name: "expired", Expires: time.Now().Add(-time.Hour)})
 	want(2, -time.Millisecond, -time.Millisecond)
-	if err := s.DeleteItems(t.Context(), []store.Item{lasting}); err != nil {
+	if err := s.DeleteItems(patientContext(t), []store.Item{lasting}); err != nil {
 		t.Fatal(err)
 	}
 	want(1, 50*time.Minute, 62*time.Minute)
@@ -62,19 +71,19 @@ func TestFullRedisRefusesNewItems(t *testing.T) {
 	existing, other := store.Item{Set: "test", Name: "a", Version: 7}, store.Item{Set: "test", Name: "b"}
 	mustPutItems(t, s, existing)
 	send(t, rawClient(t, srv.Addr), "CONFIG", "SET", "maxmemory", "1")
-	if err := s.PutItems(t.Context(), []store.Item{other}); !errors.Is(err, store.ErrUnavailable) {
+	if err := s.PutItems(patientContext(t), []store.Item{other}); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("PutItems = %v, want ErrUnavailable", err)
 	}
-	if _, _, err := s.CreateItem(t.Context(), other); !errors.Is(err, store.ErrUnavailable) {
+	if _, _, err := s.CreateItem(patientContext(t), other); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("CreateItem of a new item = %v, want ErrUnavailable", err)
 	}
-	if it, created, err := s.CreateItem(t.Context(), store.Item{Set: "test", Name: "a"}); err != nil || created || it.Version != 7 {
+	if it, created, err := s.CreateItem(patientContext(t), store.Item{Set: "test", Name: "a"}); err != nil || created || it.Version != 7 {
 		t.Errorf("CreateItem of an existing item = %v, %v, %v, want that item", it, created, err)
 	}
-	if err := s.DeleteItems(t.Context(), []store.Item{existing}); err != nil {
+	if err := s.DeleteItems(patientContext(t), []store.Item{existing}); err != nil {
 		t.Errorf("DeleteItems: %v", err)
 	}
-	if n, err := s.CountItems(t.Context(), "test"); n != 0 || err != nil {
+	if n, err := s.CountItems(patientContext(t), "test"); n != 0 || err != nil {
 		t.Errorf("CountItems = %d, %v, want 0", n, err)
 	}
 }
@@ -90,7 +99,7 @@ func TestPartlyRefusedItemsHaveUnknownOutcome(t *testing.T) {
 	for i := range 50 {
 		items = append(items, store.Item{Set: fmt.Sprint("test:", i)})
 	}
-	if err := s.PutItems(t.Context(), items); !errors.Is(err, store.ErrUnknown) || errors.Is(err, store.ErrUnavailable) {
+	if err := s.PutItems(patientContext(t), items); !errors.Is(err, store.ErrUnknown) || errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("PutItems = %v, want only ErrUnknown", err)
 	}
 }

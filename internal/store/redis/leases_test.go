@@ -61,7 +61,7 @@ func TestLeasesAreRemoved(t *testing.T) {
 	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	const name = "gopush:leases{gopush:midlimits}"
 	send(t, c, "HSET", name, "invalid", "text")
-	err := errors.Join(s.RenewLease(t.Context(), store.Lease{ID: "dead"}, 0), s.RenewLease(t.Context(), store.Lease{ID: "live"}, time.Hour))
+	err := errors.Join(s.RenewLease(patientContext(t), store.Lease{ID: "dead"}, 0), s.RenewLease(patientContext(t), store.Lease{ID: "live"}, time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"context"
 	"crypto/hmac"
 	"slices"
 	"testing"
@@ -13,7 +14,9 @@ import (
 // The store's server must run on a loopback address.
 func RunLeases(t *testing.T, s store.Leases) {
 	t.Helper()
-	f := leaseFixture{t, s}
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	f := leaseFixture{t, ctx, s}
 	f.want("")
 	f.checkOrder()
 	f.checkExpiry()
@@ -24,8 +27,9 @@ func RunLeases(t *testing.T, s store.Leases) {
 }
 
 type leaseFixture struct {
-	t *testing.T
-	s store.Leases
+	t   *testing.T
+	ctx context.Context
+	s   store.Leases
 }
 
 func (f leaseFixture) checkOrder() {
@@ -57,7 +61,7 @@ func (f leaseFixture) checkExpiry() {
 
 func (f leaseFixture) checkSecret() {
 	for _, step := range []struct{ offer, want string }{{"5B", "5B"}, {"5C", "5B"}, {"59", "59"}, {"A", "59"}, {"5", "5"}} {
-		if err := f.s.OfferSecret(f.t.Context(), step.offer); err != nil {
+		if err := f.s.OfferSecret(f.ctx, step.offer); err != nil {
 			f.t.Fatalf("OfferSecret(%q): %v", step.offer, err)
 		}
 		f.want(step.want)
@@ -66,7 +70,7 @@ func (f leaseFixture) checkSecret() {
 
 func (f leaseFixture) renew(l store.Lease, ttl time.Duration) {
 	f.t.Helper()
-	if err := f.s.RenewLease(f.t.Context(), l, ttl); err != nil {
+	if err := f.s.RenewLease(f.ctx, l, ttl); err != nil {
 		f.t.Fatalf("RenewLease(%q): %v", l.ID, err)
 	}
 }
@@ -74,7 +78,7 @@ func (f leaseFixture) renew(l store.Lease, ttl time.Duration) {
 func (f leaseFixture) end(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
-		if err := f.s.EndLease(f.t.Context(), id); err != nil {
+		if err := f.s.EndLease(f.ctx, id); err != nil {
 			f.t.Fatalf("EndLease(%q): %v", id, err)
 		}
 	}
@@ -82,7 +86,7 @@ func (f leaseFixture) end(ids ...string) {
 
 func (f leaseFixture) want(secret string, leases ...store.Lease) {
 	f.t.Helper()
-	got, err := f.s.Roster(f.t.Context())
+	got, err := f.s.Roster(f.ctx)
 	if err != nil || !hmac.Equal([]byte(got.Secret), []byte(secret)) || !slices.Equal(got.Leases, leases) {
 		f.t.Fatalf("Roster() = %+v, %v, want the leases %+v and the secret %q", got, err, leases, secret)
 	}
