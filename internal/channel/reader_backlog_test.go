@@ -15,6 +15,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
+	"gopush/internal/testenv"
 )
 
 // backlogStore adds store.BacklogBatcher to the memory store.
@@ -56,7 +57,7 @@ func (s *backlogStore) BacklogBatch(ctx context.Context, queries []store.Backlog
 
 func TestResumeShortAgreesWithResume(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testenv.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	h, sinks := openHub(t, newBacklogStore(), 1, nil)
 	short := 0

@@ -13,6 +13,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/testenv"
 	"gopush/internal/trust"
 	"gopush/internal/wire/http1"
 )
@@ -185,15 +186,15 @@ func (p *publisher) runUntilIdle() {
 	}
 }
 
-// randomRequests returns random requests and the expected answers. If the argument is true, it
+// randomRequests returns random requests and the expected answers. If "other" is true, it
 // appends requests that must go to net/http.
-func randomRequests(other bool) (sent, answers string) {
-	for i := range rand.IntN(200) {
+func randomRequests(random *rand.Rand, other bool) (sent, answers string) {
+	for i := range random.IntN(200) {
 		path := fmt.Sprint("/", i)
-		if rand.IntN(20) == 0 {
+		if random.IntN(20) == 0 {
 			path = fmt.Sprint("/many", i)
 		}
-		sent += request(path, rand.IntN(1+rand.IntN(3000)))
+		sent += request(path, random.IntN(1+random.IntN(3000)))
 		answers += path + "\n"
 	}
 	if other {
@@ -207,29 +208,30 @@ func randomRequests(other bool) (sent, answers string) {
 // loop cannot serve, after all earlier ones are answered.
 func TestPushesMatchModel(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	for range 100 {
 		p := newPublisher(t)
-		lateness := rand.IntN(4)
-		p.keys.late = func() bool { return rand.IntN(4) < lateness }
-		other := rand.IntN(2) == 0
-		sent, want := randomRequests(other)
+		lateness := random.IntN(4)
+		p.keys.late = func() bool { return random.IntN(4) < lateness }
+		other := random.IntN(2) == 0
+		sent, want := randomRequests(random, other)
 		fed := 0
 		for range 400 {
-			switch rand.IntN(8) {
+			switch random.IntN(8) {
 			case 0, 1, 2:
-				fed += p.feed(sent[fed:min(len(sent), fed+1+rand.IntN(8000))])
+				fed += p.feed(sent[fed:min(len(sent), fed+1+random.IntN(8000))])
 			case 3:
 				if n := len(p.keys.waiting); n > 0 {
-					p.answer(rand.IntN(n))
+					p.answer(random.IntN(n))
 				}
 			case 4, 5:
 				p.turn()
 			case 6:
-				if p.engine.full[publisherFD] = rand.IntN(2) == 0; !p.engine.full[publisherFD] {
+				if p.engine.full[publisherFD] = random.IntN(2) == 0; !p.engine.full[publisherFD] {
 					p.makeWritable()
 				}
 			case 7:
-				if p.keys.crowded = rand.IntN(2) == 0; !p.keys.crowded {
+				if p.keys.crowded = random.IntN(2) == 0; !p.keys.crowded {
 					p.admit()
 				}
 			}

@@ -16,6 +16,7 @@ import (
 	"gopush/internal/namespace"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
+	"gopush/internal/testenv"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -154,20 +155,21 @@ func lastRequests() []string {
 // the same messages, whether the loops or net/http serve the plain pushes.
 func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 		loops, plain := startAdmin(t, engine, true, nil), startAdmin(t, engine, false, nil)
 		subscribers := []*subscriberConn{listen(t, loops, "k"), listen(t, plain, "k")}
 		plainOnes, others, last := plainPushes(), otherRequests(), lastRequests()
 		for range 50 {
 			var sent []string
-			for range 1 + rand.IntN(8) {
-				sent = append(sent, plainOnes[rand.IntN(len(plainOnes))])
+			for range 1 + random.IntN(8) {
+				sent = append(sent, plainOnes[random.IntN(len(plainOnes))])
 			}
-			for range rand.IntN(3) {
-				sent = append(sent, others[rand.IntN(len(others))])
+			for range random.IntN(3) {
+				sent = append(sent, others[random.IntN(len(others))])
 			}
-			sent = append(sent, last[rand.IntN(len(last))])
+			sent = append(sent, last[random.IntN(len(last))])
 			all := strings.Join(sent, "")
-			got, want := loops.exchange(t, splitRandomly(all)...), plain.exchange(t, all)
+			got, want := loops.exchange(t, splitRandomly(random, all)...), plain.exchange(t, all)
 			if maskVariableParts(got) != maskVariableParts(want) {
 				t.Fatalf("%q\nloops answer    %q\nnet/http answers %q", sent, got, want)
 			}
@@ -183,9 +185,9 @@ func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 }
 
 // splitRandomly splits b into pieces of random length.
-func splitRandomly(b string) (pieces []string) {
+func splitRandomly(random *rand.Rand, b string) (pieces []string) {
 	for len(b) > 0 {
-		n := min(len(b), 1+rand.IntN(1+rand.IntN(2000)))
+		n := min(len(b), 1+random.IntN(1+random.IntN(2000)))
 		pieces, b = append(pieces, b[:n]), b[n:]
 	}
 	return pieces

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // simulate runs a test on three nodes with a simulated clock. The first node is the leader.
@@ -146,8 +148,7 @@ func TestMemoryForDeparturesIsBounded(t *testing.T) {
 
 func TestEventsAlternateUnderRandomFaults(t *testing.T) {
 	simulate(t, func(c *cluster, a, b, d *node) {
-		seed := rand.Uint64()
-		c.t.Log("seed", seed)
+		seed := testenv.Seed(c.t)
 		random, faults := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 		c.setFaults(func() bool { return faults.IntN(5) == 0 })
 		nodes, at := []*node{a, b, d}, make([]*node, 10) // "at" has the node of each user, or nil.

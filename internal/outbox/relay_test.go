@@ -16,6 +16,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/outbox"
 	"gopush/internal/store/memory"
+	"gopush/internal/testenv"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
@@ -25,8 +26,7 @@ import (
 func TestOnceAndInOrderWithConcurrentWriters(t *testing.T) {
 	t.Parallel()
 	const writers, transactions, keys = 6, 60, 4
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testenv.Seed(t)
 	a := newApp(t)
 	a.exec(fmt.Sprintf("CREATE TABLE gopush.counters AS SELECT key::text, 0 AS n FROM generate_series(0, %d) key", keys-1))
 	pooler := server.StartPgBouncer(t, a.db)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"gopush/internal/testenv"
 )
 
 // FuzzParse checks that parsing arbitrary bytes terminates, and that a parsed entry survives being
@@ -98,11 +100,12 @@ func FuzzFiles(f *testing.F) {
 // the entries of each key.
 func TestTableContainsAllEntriesOfItsLog(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	disk := vfs.NewMem()
 	var log []byte
 	want := map[uint64][]uint64{}
 	for i := range uint64(20_000) {
-		name := 5 + rand.Uint64N(1<<rand.IntN(12))*3
+		name := 5 + random.Uint64N(1<<random.IntN(12))*3
 		want[name] = append(want[name], i)
 		log = appendBlock(log, (&entry{name: name, connection: i}).append(nil))
 	}
@@ -132,16 +135,19 @@ func TestTableContainsAllEntriesOfItsLog(t *testing.T) {
 // 40 MB.
 func TestRecordsAreSmall(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	const connections, keys = 20_000, 50
 	singleKey, multiKey := openStore(t), openStore(t)
 	clients := make([]Connection, connections)
 	for i := range clients {
-		clients[i] = Connection{ID: 1<<32 | rand.Uint64N(1<<32), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)}), 40000), Protocol: "websocket"}
+		clients[i] = Connection{ID: 1<<32 | random.Uint64N(1<<32), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)}), 40000), Protocol: "websocket"}
 		if i%3 == 0 {
 			clients[i].Address = netip.AddrPortFrom(netip.AddrFrom16([16]byte{32, 1, byte(i >> 8), byte(i)}), 40000)
 		}
 	}
-	ago := func(limit time.Duration) int64 { return idAt(time.Now().Add(-rand.N(limit)).UnixMilli()) }
+	ago := func(limit time.Duration) int64 {
+		return idAt(time.Now().Add(-time.Duration(random.Int64N(int64(limit)))).UnixMilli())
+	}
 	end := &End{Reason: "heartbeat_timeout", Duration: time.Hour, Unacknowledged: 300}
 	for i := range clients {
 		singleKey.disableRateLimit()

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/message"
+	"gopush/internal/testenv"
 	"gopush/internal/web"
 	"gopush/internal/wire/http1"
 )
@@ -299,17 +302,15 @@ func manyKeys(n int) string {
 // response must equal that of net/http.
 func TestMutatedPushResponsesEqualNetHTTP(t *testing.T) {
 	t.Parallel()
-	var all []string
-	for _, request := range plainPushes() {
-		all = append(all, request)
-	}
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
+	all := slices.Sorted(maps.Values(plainPushes()))
 	const letters = "%;&=+?/.,:\"{}[]<\\ 0159aekx\t\x00\xc3\xe9"
 	served := 0
 	for range 1500 {
-		b := []byte(all[rand.IntN(len(all))])
-		for range 1 + rand.IntN(3) {
-			at := 5 + rand.IntN(len(b)-5)
-			if c := letters[rand.IntN(len(letters))]; rand.IntN(3) > 0 {
+		b := []byte(all[random.IntN(len(all))])
+		for range 1 + random.IntN(3) {
+			at := 5 + random.IntN(len(b)-5)
+			if c := letters[random.IntN(len(letters))]; random.IntN(3) > 0 {
 				b[at] = c
 				// Bytes are inserted only into the request line, so that Content-Length stays
 				// correct.

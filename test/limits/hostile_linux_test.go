@@ -13,15 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/internal/testkit"
 )
 
-// These flags set the duration and the random seed of TestHostileConnections. A seed of 0 selects a
-// new seed for each run.
-var (
-	hostileTime = flag.Duration("hostile", 6*time.Second, "how long hostile clients connect in TestHostileConnections")
-	hostileSeed = flag.Uint64("hostileseed", 1, "random seed of TestHostileConnections; 0 selects a new one")
-)
+var hostileTime = flag.Duration("hostile", 6*time.Second, "how long hostile clients connect in TestHostileConnections")
 
 // Hostile clients send random bytes, valid commands in random order, and truncated, spliced and
 // mutated sessions. They use every listener and protocol, and end their connections in every way.
@@ -29,10 +25,7 @@ var (
 // account for every connection, and must have freed their resources.
 func TestHostileConnections(t *testing.T) {
 	t.Parallel()
-	seed := *hostileSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(t)
 	cert, key, _ := testkit.SelfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	for _, engine := range testkit.Engines {
@@ -48,7 +41,7 @@ func TestHostileConnections(t *testing.T) {
 			expectFootprint(n, before)
 			expectNoBug(n)
 			expectAllAccounted(n)
-			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d regular connections, %d messages", seed, c.hostileConns.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
+			t.Logf("seed %d: %d hostile connections, %d bytes; %d regular connections, %d messages", seed, c.hostileConns.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
 		})
 	}
 }

@@ -12,15 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testenv"
 	"gopush/internal/testkit"
 )
 
 // smugglingStreams is the number of connections with ambiguous HTTP that TestNoSmuggling makes.
-// smugglingSeed is their random seed; 0 selects a new seed for each run.
-var (
-	smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
-	smugglingSeed    = flag.Uint64("streamseed", 1, "random seed of TestNoSmuggling; 0 selects a new one")
-)
+var smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
 
 // requestGenerator generates streams of requests, most of which different HTTP parsers could read
 // differently.
@@ -202,10 +199,7 @@ func TestNoSmuggling(t *testing.T) {
 		"/v1/push/a;b?expire=0", "/v1/push/a\x7f", "/v1/push/\xff", "/v1/push/a b", "/v1/push", "/1/admin/push/private?key=a&expire=0", "/v1/keys/a", "/sub", "localhost:80", "/v1/push/a%2?expire=0",
 	}
 	const before = "GET /v1/keys/none HTTP/1.1\r\nHost: localhost\r\n\r\n"
-	seed := *smugglingSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(t)
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		s := requestGenerator{rand.New(rand.NewPCG(seed, 1))}
 		watcher := testkit.Dial(t, n.Admin[0])

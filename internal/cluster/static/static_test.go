@@ -12,6 +12,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/cluster/static"
+	"gopush/internal/testenv"
 )
 
 var _ cluster.Registry = (*static.Registry)(nil)
@@ -110,14 +111,15 @@ func TestNodeCombinesAnnouncedAndListedFields(t *testing.T) {
 
 func TestUnchangedNodesAreNotReportedAgain(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	r, reports := open(t, "static:a=h:1,b=h:2,c=h:3", cluster.Node{Name: "a"})
 	last := fmt.Sprint(<-reports)
 	for range 200 {
-		name := []string{"b", "c"}[rand.IntN(2)]
-		if rand.IntN(2) == 0 {
+		name := []string{"b", "c"}[random.IntN(2)]
+		if random.IntN(2) == 0 {
 			r.MarkDead(name)
 		} else {
-			r.MarkAlive(cluster.Node{Name: name, TCP: []string{fmt.Sprint("h:", rand.IntN(2))}})
+			r.MarkAlive(cluster.Node{Name: name, TCP: []string{fmt.Sprint("h:", random.IntN(2))}})
 		}
 		select {
 		case nodes := <-reports:

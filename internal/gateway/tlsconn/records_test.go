@@ -5,26 +5,29 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // However a stream of records is split, recordTracker.copyNext never crosses the end of a header or
 // record, and loses nothing.
 func TestCopyStopsAtRecordBoundaries(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	for range 200 {
 		var stream []byte
 		ends := map[int]bool{0: true} // offsets at which headers and records end
-		for range 1 + rand.IntN(20) {
-			body := bytes.Repeat([]byte{byte(rand.Int())}, rand.IntN(1<<rand.IntN(15)))
+		for range 1 + random.IntN(20) {
+			body := bytes.Repeat([]byte{byte(random.Int())}, random.IntN(1<<random.IntN(15)))
 			stream = binary.BigEndian.AppendUint16(append(stream, 23, 3, 3), uint16(len(body)))
 			ends[len(stream)] = true
 			stream = append(stream, body...)
 			ends[len(stream)] = true
 		}
 		var copied, advanced recordTracker
-		dst := make([]byte, 1+rand.IntN(1<<15))
+		dst := make([]byte, 1+random.IntN(1<<15))
 		for at := 0; at < len(stream); {
-			src := stream[at:min(len(stream), at+1+rand.IntN(1<<12))]
+			src := stream[at:min(len(stream), at+1+random.IntN(1<<12))]
 			n := copied.copyNext(dst, src)
 			if n == 0 || !bytes.Equal(dst[:n], src[:n]) {
 				t.Fatalf("copyNext at %d of %d gave %d bytes of %d", at, len(stream), n, len(src))

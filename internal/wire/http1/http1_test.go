@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/testenv"
 	"gopush/internal/wire/http1"
 )
 
@@ -208,19 +209,20 @@ func seeds() []string {
 // The inputs are pairs of seeds in which random bytes are changed, added, repeated or removed.
 func TestMutatedRequestsAreReadAsNetHTTPDoes(t *testing.T) {
 	t.Parallel()
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	all, strict := seeds(), 0
 	pieces := []string{"\r\n", "\n", "\r", ":", " ", "\t", "\x00", "%", "5", "0", ",", "chunked", "Content-Length: 5\r\n", "Transfer-Encoding: chunked\r\n", "Host: x\r\n", "HTTP/1.1", "POST "}
 	for range 200_000 {
-		b := []byte(all[rand.IntN(len(all))] + all[rand.IntN(len(all))])
-		for range rand.IntN(4) {
-			at := rand.IntN(len(b))
-			switch rand.IntN(4) {
+		b := []byte(all[random.IntN(len(all))] + all[random.IntN(len(all))])
+		for range random.IntN(4) {
+			at := random.IntN(len(b))
+			switch random.IntN(4) {
 			case 0:
-				b[at] = byte(rand.IntN(256))
+				b[at] = byte(random.IntN(256))
 			case 1:
-				b = append(b[:at:at], b[min(len(b), at+1+rand.IntN(3)):]...)
+				b = append(b[:at:at], b[min(len(b), at+1+random.IntN(3)):]...)
 			case 2:
-				b = append(b[:at:at], pieces[rand.IntN(len(pieces))]+string(b[at:])...)
+				b = append(b[:at:at], pieces[random.IntN(len(pieces))]+string(b[at:])...)
 			case 3:
 				b[at] ^= 0x20
 			}
