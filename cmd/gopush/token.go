@@ -23,7 +23,7 @@ type tokenCmd struct {
 	Key      string          `kong:"-"` // set by Validate
 	KeyArg   leadingArg      `arg:"" optional:"" name:"key" help:"Key that the token allows a client to subscribe to. Omit it only for a connection token (--jwt)."`
 	Token    *string         `arg:"" optional:"" help:"With --revoke: the token to revoke. Default: all tokens of the key."`
-	Lifetime config.Duration `placeholder:"TIME" help:"How long the token stays valid without being used, such as 12h or 30d (default: 30d). With --jwt, the token expires after this time even if it is used (default: 1h)."`
+	Lifetime config.Duration `placeholder:"TIME" help:"How long the token stays valid without being used, such as 12h or 30d (default: 30d). With --user, it is at most the node's revocations_keep. With --jwt, the token expires after this time even if it is used (default: 1h)."`
 	Revoke   bool            `help:"Revoke tokens, and disconnect the subscribers that use them."`
 	Quiet    bool            `short:"q" help:"Print the token and nothing else. This is the default if the output is not a terminal."`
 	Public   string          `placeholder:"ADDR" help:"Address of the public listener to show in the printed examples: HOST:PORT, tls://HOST:PORT, ws://HOST:PORT or wss://HOST:PORT. Default: the host of --admin, port 6969."`
@@ -87,7 +87,6 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	if t.Revoke {
 		return t.addAdvice(ctx, t.revoke(ctx, publisher, app.Stdout))
 	}
-	t.Lifetime = cmp.Or(t.Lifetime, tokenLifetime)
 	token, err := t.create(ctx, publisher)
 	if err != nil {
 		return t.addAdvice(ctx, err)
@@ -104,7 +103,7 @@ func (t *tokenCmd) create(ctx context.Context, publisher *client.Publisher) (cli
 	if t.User != "" {
 		return publisher.CreateUserToken(ctx, t.Key, t.User, time.Duration(t.Lifetime))
 	}
-	return publisher.CreateToken(ctx, t.Key, time.Duration(t.Lifetime))
+	return publisher.CreateToken(ctx, t.Key, time.Duration(cmp.Or(t.Lifetime, tokenLifetime)))
 }
 
 // isQuiet reports whether to print only the token, because --quiet is set or the output is not
@@ -133,6 +132,15 @@ func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out 
 	return err
 }
 
+// describeLifetime returns the lifetime of the new token as text. Without --lifetime, the node
+// chooses it.
+func (t *tokenCmd) describeLifetime() string {
+	if t.Lifetime == 0 && t.User != "" {
+		return fmt.Sprintf("%s, or for revocations_keep if that is shorter", tokenLifetime)
+	}
+	return cmp.Or(t.Lifetime, tokenLifetime).String()
+}
+
 // printWithExamples prints the token with examples of its use.
 func (t *tokenCmd) printWithExamples(out io.Writer, token client.Token) error {
 	_, err := fmt.Fprintf(out, `%s
@@ -142,7 +150,7 @@ Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in a browser: open about:blank and paste this into the console:
   %s
-`, token.Text, t.Key, t.Lifetime, programName(), t.addrFlag(), shellQuote(token.Text), shellQuote(t.Key), browserSnippet(t.publicAddr(), t.Key, token.Text))
+`, token.Text, t.Key, t.describeLifetime(), programName(), t.addrFlag(), shellQuote(token.Text), shellQuote(t.Key), browserSnippet(t.publicAddr(), t.Key, token.Text))
 	return err
 }
 

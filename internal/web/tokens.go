@@ -23,8 +23,28 @@ type registerRequest struct {
 	// User is the user that the token's connections belong to. A number stands for its digits.
 	User *jwtkey.Text `json:"user"`
 	// Lifetime is how many seconds the token stays valid after its last use. The default is 30
-	// days.
+	// days, or revocations_keep if that is shorter and the token has a user.
 	Lifetime *uint32 `json:"lifetime"`
+}
+
+// lifetime returns the lifetime of the requested token. Revoking a user does not delete the user's
+// tokens, but only stops their use and thus their renewal. So a token with a user must expire within
+// revocationsKeep, or it would be valid again when the revocation ends.
+func (r *registerRequest) lifetime(revocationsKeep time.Duration) (time.Duration, error) {
+	lifetime, limit := auth.DefaultLifetime, revocationsKeep.Truncate(time.Second)
+	if r.Lifetime != nil {
+		lifetime = time.Duration(*r.Lifetime) * time.Second
+	}
+	switch {
+	case lifetime == 0:
+		return 0, BadBody("lifetime 0: give 1 second or more, or leave it out")
+	case r.User == nil || lifetime <= limit:
+		return lifetime, nil
+	case r.Lifetime == nil:
+		return limit, nil
+	}
+	const text = "a token with a user must not outlive a revocation of the user: give a lifetime of at most %d seconds, or raise revocations_keep"
+	return 0, fmt.Errorf("%w: "+text, auth.ErrRegister, int64(limit.Seconds()))
 }
 
 // registerResponse is the response to a registration.
@@ -48,11 +68,9 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 	if err := charset.CheckSecret(request.Token); err != nil {
 		return nil, fmt.Errorf("%w: the token differs unseen from what a person types: %w", auth.ErrRegister, err)
 	}
-	var lifetime time.Duration
-	if request.Lifetime != nil {
-		if lifetime = time.Duration(*request.Lifetime) * time.Second; lifetime == 0 {
-			return nil, BadBody("lifetime 0: give 1 second or more, or leave it out")
-		}
+	lifetime, err := request.lifetime(l.cfg.Settings().RevocationsKeep)
+	if err != nil {
+		return nil, err
 	}
 	register, text := l.cfg.Tokens.Register, request.Token
 	if request.User != nil {

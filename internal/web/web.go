@@ -143,6 +143,9 @@ type Settings struct {
 	OpenHistory     bool             // /1/msg/get needs no token; set by legacy_history = open
 
 	Access *auth.Access // what the clients of public listeners may do
+	// RevocationsKeep is how long the tokens of a user stay revoked. It limits the lifetime of new
+	// tokens that name a user.
+	RevocationsKeep time.Duration
 
 	APIKeys *auth.APIKeys
 	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API
