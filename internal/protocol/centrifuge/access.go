@@ -76,8 +76,7 @@ func (p *Protocol) authorizeRead(s gateway.Session, c *client, action auth.Actio
 	case asked != nil:
 		return true, nil, true
 	}
-	from := c.caller(s)
-	from.User = userFor(s, s.Proof(key))
+	from := c.callerFor(s, key)
 	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		_, err := p.cfg.Hooks.Subscribe(ctx, from, hooks.SubscribeRequest{Key: key})
 		return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, err} }

@@ -108,7 +108,7 @@ func (c *client) applyRefresh(s gateway.Session, result *hooks.Refreshed) {
 // refreshSubscriptionByHook is like refreshByHook, but for the subscription to key.
 func (p *Protocol) refreshSubscriptionByHook(s gateway.Session, c *client, key string, retry time.Time) {
 	c.setExpiry(key, retry)
-	from := c.caller(s)
+	from := c.callerFor(s, key)
 	callHook(s, s.Defer(len(key)), func(ctx context.Context) step {
 		result, err := p.cfg.Hooks.SubRefresh(ctx, from, key)
 		return func(s gateway.Session, do *gateway.Step) {

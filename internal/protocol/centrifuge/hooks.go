@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 
+	"gopush/internal/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/hooks"
+	"gopush/internal/message"
 )
 
 // The hooks for connect and subscribe hold back the connection's later commands, because those
@@ -28,15 +30,24 @@ func callHook(s gateway.Session, request gateway.Deferred, call func(context.Con
 	}
 }
 
-// caller describes the connection to a hook.
+// caller describes the connection to a hook. It leaves out a user whom only the token for one key
+// has named, because the backend would give that client all rights of the user.
 func (c *client) caller(s gateway.Session) hooks.Caller {
-	from := hooks.Caller{Client: s.ClientID(), Transport: c.format.transport(), User: s.User(), Address: s.Address()}
+	from := hooks.Caller{Client: s.ClientID(), Transport: c.format.transport(), User: userFor(s, message.NoProof), Address: s.Address()}
 	if c.format.isProtobuf() {
 		from.Protocol = "protobuf"
 	}
 	if c.extra != nil {
 		from.Meta, from.Headers = c.extra.meta, c.extra.headers
 	}
+	return from
+}
+
+// callerFor is like client.caller, but for a hook that decides about key. It includes the user of
+// the client's token for that key.
+func (c *client) callerFor(s gateway.Session, key string) hooks.Caller {
+	from := c.caller(s)
+	from.User = accessRequest(s, auth.Subscribe, key).User
 	return from
 }
 

@@ -94,8 +94,8 @@ func (p *Protocol) queuePublish(s gateway.Session, c *client, held heldPublish) 
 }
 
 func (p *Protocol) startOldestPublish(s gateway.Session, c *client) {
-	held, from := c.extra.publishes[0], c.caller(s)
-	from.User = accessRequest(s, auth.Publish, held.push.Key).User
+	held := c.extra.publishes[0]
+	from := c.callerFor(s, held.push.Key)
 	thenNext := func(answer step) step {
 		return func(s gateway.Session, do *gateway.Step) {
 			answer(s, do)

@@ -146,7 +146,6 @@ func (p *Protocol) admit(s gateway.Session, c *client, j *gateway.Join, a *pendi
 // that is passed to addJoin.
 func (p *Protocol) askSubscribeHook(s gateway.Session, c *client, j *gateway.Join, r *subscribeRequest) {
 	batch, from := c.ensurePending(), c.caller(s)
-	from.User = userFor(s, message.NoProof)
 	index, wantsNotices, presence := len(batch.subscriptions), r.JoinLeave, presenceRequest(s, j.Key, message.BackendProof)
 	request := hooks.SubscribeRequest{Key: j.Key, Token: r.Token, Data: bytes.Clone(r.Data)}
 	j.Ask = func(ctx context.Context, j *gateway.Join) error {
