@@ -153,9 +153,6 @@ func parseCloseCode(q url.Values) (gateway.CloseCode, error) {
 	if len(text) > maxCloseTextBytes || !utf8.ValidString(text) {
 		return gateway.CloseCode{}, web.BadParameter("text is at most %d bytes of UTF-8", maxCloseTextBytes)
 	}
-	if text == "" {
-		text = gateway.Disconnected.Public() // Some SDKs require a text.
-	}
 	return gateway.CloseCode{Code: code, Text: text}, nil
 }
 

@@ -1,6 +1,7 @@
 package centrifuge
 
 import (
+	"cmp"
 	"time"
 
 	"gopush/internal/gateway"
@@ -22,13 +23,14 @@ var (
 )
 
 // sanitize returns the reason in a form that a WebSocket close frame may carry. A browser treats
-// any other code, or text that is not UTF-8, as a broken connection.
+// any other code, or text that is not UTF-8, as a broken connection. The text is never empty,
+// because centrifuge-js reconnects after a close frame without a text, whatever its code.
 func sanitize(why *endReason) *endReason {
 	code := why.Code
 	if code < 3000 || code > 4999 {
 		code = 3000
 	}
-	return &endReason{code, validUTF8(why.Reason)}
+	return &endReason{code, cmp.Or(validUTF8(why.Reason), gateway.Disconnected.Public())}
 }
 
 // setEnd sets the code and text with which the connection will be closed.
