@@ -2,7 +2,6 @@ package users
 
 import (
 	"context"
-	"slices"
 
 	"gopush/internal/gateway"
 )
@@ -11,7 +10,6 @@ import (
 type Selection struct {
 	User   string            `json:"user"`
 	Client string            `json:"client,omitempty"` // only the connection with this client ID
-	Except []string          `json:"except,omitempty"` // client IDs of connections that stay open
 	Code   gateway.CloseCode `json:"code,omitzero"`
 }
 
@@ -42,8 +40,7 @@ func newClosed(counts []int, missing []string) Closed {
 
 func (s *Service) disconnectLocal(ctx context.Context, which Selection) ([]int, error) {
 	return s.closeLocal(ctx, which.User, which.Code, func(c gateway.Session) bool {
-		id := c.ClientID()
-		return (which.Client == "" || which.Client == id) && !slices.Contains(which.Except, id)
+		return which.Client == "" || which.Client == c.ClientID()
 	})
 }
 

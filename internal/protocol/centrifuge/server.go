@@ -89,16 +89,6 @@ func (*Protocol) Unsubscribe(s gateway.Session, key string) bool {
 	return true
 }
 
-// Disconnect closes the connection with the given close code and reason. The code 0 stands for
-// 3503, after which the client does not reconnect. Any other code must be between 3000 and 4999.
-func (*Protocol) Disconnect(s gateway.Session, code uint32, reason string) bool {
-	if connectedClient(s) == nil {
-		return false
-	}
-	s.CloseForGood(gateway.CloseCode{Code: int(code), Text: reason})
-	return true
-}
-
 // Refresh sets the time at which the connection expires. The zero time means never. If the time has
 // passed, the connection is closed with the code 3005, and the client reconnects.
 func (p *Protocol) Refresh(s gateway.Session, expires time.Time) bool {
