@@ -66,9 +66,10 @@ func (p *Presence) Stats(ctx context.Context, key string) (Stats, error) {
 	return page.Stats, err
 }
 
-// Find asks all nodes for the members of a key. It never returns an incomplete answer: if a node
-// does not answer, the error wraps message.ErrUnavailable and names the node. The other errors are
-// ErrNotKept and cluster.ErrOldNodes.
+// Find asks all nodes for the members of a key. If a node does not answer, the error wraps
+// message.ErrUnavailable and names the node. The other errors are ErrNotKept and
+// cluster.ErrOldNodes. A draining node is no longer registered, so without a link it cannot be told
+// from a node that has stopped, and Find leaves out its members.
 func (p *Presence) Find(ctx context.Context, q Query) (Page, error) {
 	if !p.cfg.Namespaces().For(q.Key).KeepsPresence {
 		return Page{}, ErrNotKept
