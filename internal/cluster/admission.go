@@ -23,6 +23,9 @@ import (
 // If some nodes already own keys, their acceptance is enough, and the new node owns keys as soon as
 // it is registered. A static registry also lists the nodes that own no keys. With a static
 // registry, the new node therefore asks all nodes in the first step.
+//
+// The steps are in join.go. The file vote_collection.go gets the votes of the other nodes, and
+// vote.go weighs them.
 
 // Timeouts of admission, in beats. A beat is the heartbeat interval of the links, 1 s by default.
 const (
@@ -141,253 +144,11 @@ func (c *Cluster) clearAdmissionError() {
 	c.admission.notAdmitted = nil
 }
 
-// Join registers this node as an owner of keys, and returns when other nodes can see that. It waits
-// until the other nodes admit it or ctx ends.
-func (c *Cluster) Join(ctx context.Context) error {
-	c.checkNameConflict(ctx)
-	select {
-	case <-c.admission.firstReport:
-	case <-ctx.Done():
-		return fmt.Errorf("join the cluster: %w", withCause(ctx.Err(), c.Healthy()))
-	}
-	_, isStatic := c.cfg.Registry.(StaticRegistry)
-	for {
-		if err := c.awaitAdmission(ctx, !isStatic); err != nil {
-			return err
-		}
-		admitted := isStatic || c.isAcceptedByOwner()
-		// Accept forwarded pushes before registering, because other nodes forward pushes to this
-		// node as soon as it is registered.
-		if admitted {
-			c.rejectsForwarded.Store(false)
-			c.joined.Store(true)
-		}
-		if err := c.cfg.Registry.Join(ctx); err != nil {
-			c.rejectsForwarded.Store(true)
-			c.joined.Store(false)
-			return fmt.Errorf("join the cluster: %w", err)
-		}
-		if admitted || c.confirmAdmission(ctx) {
-			break
-		}
-		if err := c.cfg.Registry.Leave(ctx); err != nil {
-			return fmt.Errorf("join the cluster: %w", err)
-		}
-		// Other nodes that registered at the same time were admitted instead of this node. Wait
-		// until they own keys before asking again. Passing an hour makes backOff sleep for its
-		// maximum, one heartbeat interval.
-		if err := c.backOff(ctx, time.Hour); err != nil {
-			return fmt.Errorf("join the cluster: %w", err)
-		}
-	}
-	c.rejectsForwarded.Store(false)
-	c.joined.Store(true)
-	c.clearLastRefusal()
-	c.setAdmissionError(ctx, nil)
-	c.rebuildView(ctx)
-	c.links.Announce()
-	return nil
-}
-
-func withCause(err, reason error) error {
-	if reason != nil {
-		return fmt.Errorf("%w: %w", err, reason)
-	}
-	return err
-}
-
-// awaitAdmission waits until the other nodes admit this one, and returns an error if ctx ends
-// first. If onlyJoined is set, it asks only nodes that own keys, and does not wait for nodes that
-// are starting at the same time.
-func (c *Cluster) awaitAdmission(ctx context.Context, onlyJoined bool) error {
-	for started := time.Now(); ; {
-		reason, decided := c.checkAdmission(ctx, time.Since(started), onlyJoined)
-		if decided && reason == nil {
-			return nil
-		}
-		if decided {
-			c.setAdmissionError(ctx, reason)
-		}
-		if err := c.backOff(ctx, time.Since(started)); err != nil {
-			return fmt.Errorf("join the cluster: %w", withCause(err, reason))
-		}
-	}
-}
-
-// isAcceptedByOwner reports whether this node has a link to a node that owns keys. Such a link
-// means that the running cluster has admitted this node, so Join can skip confirmAdmission.
-func (c *Cluster) isAcceptedByOwner() bool {
-	return slices.ContainsFunc(c.votesFromLinks(), func(o vote) bool { return o.joined && o.status == voteAccept })
-}
-
-// confirmAdmission reports whether the nodes that registered at the same time as this one admit it.
-// It must be called after this node has registered, because nodes that start together find each
-// other only through the registry.
-func (c *Cluster) confirmAdmission(ctx context.Context) bool {
-	for started := time.Now(); ctx.Err() == nil; {
-		if reason, decided := c.checkAdmission(ctx, time.Since(started), false); decided {
-			if reason != nil {
-				c.setAdmissionError(ctx, reason)
-			}
-			return reason == nil
-		}
-		if c.backOff(ctx, time.Since(started)) != nil {
-			break
-		}
-	}
-	return false
-}
-
-// backOff sleeps before the other nodes are asked again to admit this node. The delay grows with
-// the time that this node has already waited for admission, up to one heartbeat interval.
-func (c *Cluster) backOff(ctx context.Context, waited time.Duration) error {
-	timer := time.NewTimer(min(c.heartbeatInterval(), c.heartbeatInterval()/20+waited/4))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
 func (c *Cluster) heartbeatInterval() time.Duration {
 	if c.cfg.Links.Beat == 0 {
 		return time.Second
 	}
 	return c.cfg.Links.Beat
-}
-
-// checkAdmission asks the other nodes whether they admit this node. It returns nil if they do, and
-// otherwise the reason why not. The result "decided" is false if the caller should ask again before
-// acting on the outcome, for example because some nodes have not answered yet. The argument
-// "waited" is how long the caller has been asking.
-func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
-	if r, ok := c.cfg.Registry.(StoreRegistry); ok {
-		if reason = r.CheckAddresses(); reason != nil {
-			return reason, true
-		}
-	}
-	others := c.collectVotes(ctx, onlyJoined)
-	c.updateLastRefusal()
-	beats := int(waited / c.heartbeatInterval())
-	if reason = decideAdmission(c.cfg.Self().Name, false, others); reason != nil {
-		return reason, beats >= startTogetherBeats || slices.ContainsFunc(others, func(o vote) bool { return o.joined && o.status == voteRefuse })
-	}
-	if reason, decided = c.checkStaticList(others, beats); reason != nil || !decided {
-		return reason, decided
-	}
-	isAccepted := slices.ContainsFunc(others, func(o vote) bool { return o.joined && o.status == voteAccept })
-	return nil, c.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !c.isExcluded())
-}
-
-// hasEnoughVotes reports whether this node can stop waiting for more nodes to say whether they
-// admit it. It has already waited for the given number of heartbeat intervals.
-func (c *Cluster) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bool {
-	count, owners := map[voteStatus]int{}, 0
-	for _, o := range others {
-		count[o.status]++
-		if o.status == voteAccept && o.joined {
-			owners++
-		}
-	}
-	_, isStatic := c.cfg.Registry.(StaticRegistry)
-	switch {
-	case count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic:
-		return beats >= isolatedBeats
-	case count[voteSilent] > count[voteAccept]:
-		return beats >= silentBeats
-	case count[voteSilent] > 0:
-		return beats >= startTogetherBeats
-	case onlyJoined || owners > 0:
-		return true
-	case isStatic && len(others) > 0 && count[voteAbsent] == 0:
-		return true // every node in the list is running
-	}
-	return beats >= startTogetherBeats
-}
-
-// collectVotes asks all other nodes whether they accept this one. If onlyJoined is set, it omits
-// nodes that are known to own no keys.
-func (c *Cluster) collectVotes(ctx context.Context, onlyJoined bool) (all []vote) {
-	ctx, cancel := context.WithTimeout(ctx, silentBeats*c.heartbeatInterval())
-	defer cancel()
-	others := c.otherNodes()
-	all = make([]vote, len(others))
-	var wg sync.WaitGroup
-	for i, n := range others {
-		wg.Go(func() { all[i] = c.requestVote(ctx, n.Name, onlyJoined) })
-	}
-	wg.Wait()
-	if onlyJoined {
-		all = slices.DeleteFunc(all, func(o vote) bool { return !o.joined && o.status != voteSilent && o.status != voteAbsent })
-	}
-	return all
-}
-
-// otherNodes returns the registered or statically listed gopush nodes whose name differs from this
-// node's.
-func (c *Cluster) otherNodes() (others []Node) {
-	all := c.registeredNodes()
-	if p, ok := c.cfg.Registry.(StaticRegistry); ok {
-		all = append(all, p.ListedNodes()...)
-	}
-	self := c.cfg.Self().Name
-	for _, n := range all {
-		known := slices.ContainsFunc(others, func(o Node) bool { return o.Name == n.Name })
-		if !n.Self && !n.Legacy && n.Name != self && !known {
-			others = append(others, n)
-		}
-	}
-	return others
-}
-
-// requestVote asks the named node whether it accepts this node. The argument "registered" is true
-// if the named node is in the registry. If an untrusted certificate prevents the link, the named
-// node cannot say whether it owns keys. It is then assumed to own keys if it is registered.
-func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
-	o := vote{name: name}
-	l := c.links.To(name)
-	if l == nil {
-		return o
-	}
-	if l.Up() {
-		h, _ := l.Hello()
-		o.joined, o.previousVersion, o.status = h.Joined, h.Auth == "", voteAccept
-		reachError, _, err := l.AskReachable(ctx)
-		switch {
-		case err != nil:
-			o.status, o.reason = voteSilent, err
-		case reachError != "":
-			o.status, o.reason = voteNoInboundRoute, fmt.Errorf("node %s: %s: see advertise_admin", name, reachError)
-		}
-		return o
-	}
-	// If expired certificates prevent the link, the other node normally counts as absent, so that
-	// this node can start without it. That does not apply to a registered node: it is serving, and
-	// this node would only take keys away from it.
-	if l.Expired() && !registered {
-		o.status = voteAbsent
-		return o
-	}
-	if reason, joined := l.Refused(); reason != nil {
-		if l.RefusedByExcludedNode() && !c.isExcluded() {
-			// The refusing node is itself kept out of the cluster, and is waiting in case the nodes
-			// that refused it are only restarting. This node may be one of them, back from its
-			// restart. Ignore the refusal, or the node that was kept out would take over.
-			o.status = voteAbsent
-			return o
-		}
-		o.status, o.reason = voteRefuse, fmt.Errorf("node %s: %w", name, reason)
-		o.joined = joined || registered && l.Untrusted()
-		return o
-	}
-	switch {
-	case l.Absent():
-		o.status = voteAbsent
-	case c.links.HasLinkFrom(name):
-		o.status, o.reason = voteNoOutboundRoute, fmt.Errorf("node %s: %w", name, l.Err())
-	}
-	return o
 }
 
 // MonitorAdmission monitors this node's admission, and returns nil when ctx ends. If most nodes
@@ -434,24 +195,6 @@ func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 		c.setAdmissionError(ctx, reason)
 		return reason
 	}
-}
-
-// votesFromLinks returns, for each other node, whether it accepts or refuses this node. It derives
-// the result from the state of the links and sends no requests.
-func (c *Cluster) votesFromLinks() (all []vote) {
-	for _, n := range c.otherNodes() {
-		o := vote{name: n.Name}
-		if l := c.links.To(n.Name); l != nil && l.Up() {
-			h, _ := l.Hello()
-			o.joined, o.previousVersion, o.status = h.Joined, h.Auth == "", voteAccept
-		} else if l != nil {
-			if reason, joined := l.Refused(); reason != nil {
-				o.joined, o.status, o.reason = joined, voteRefuse, fmt.Errorf("node %s: %w", n.Name, reason)
-			}
-		}
-		all = append(all, o)
-	}
-	return all
 }
 
 // notAdmittedError returns the error for requests that other nodes send while this node is not
