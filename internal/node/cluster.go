@@ -48,7 +48,7 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	// The callbacks below use components that Open creates later. That is safe, because the
 	// callbacks are not called before Run.
 	m.cluster = cluster.New(cluster.Config{
-		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage.store) },
+		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage) },
 		Links:        link.Config{Secret: []byte(cfg.ClusterSecret), OldSecret: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
 		DisableRelay: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "cluster"),
 		OnRevoked:         n.forgetRevokedTokens,
@@ -132,13 +132,11 @@ func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 
 // completeHello returns the first message that this node sends on a link. That is the given
 // Hello, extended by the settings on which all nodes of a cluster must agree.
-func completeHello(self link.Hello, cfg *config.Config, s store.Backend) link.Hello {
+func completeHello(self link.Hello, cfg *config.Config, s *storage) link.Hello {
 	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
-	if server, ok := s.(store.Server); ok {
+	if server, ok := s.store.(store.Server); ok {
 		self.Store = server.Identity()
-		if self.Postgres = cfg.Store == "postgres"; !self.Postgres {
-			self.Prefix = cfg.RedisPrefix
-		}
+		s.driver.server.describe(&self)
 	}
 	return self
 }

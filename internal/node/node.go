@@ -191,7 +191,7 @@ func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 	if err := n.openHub(ctx, o); err != nil {
 		return err
 	}
-	n.storage = &storage{store: o.store, traits: o.store.Traits(), noBackup: o.driver.noBackup}
+	n.storage = &storage{store: o.store, traits: o.store.Traits(), driver: o.driver}
 	n.hub, n.keys = o.hub, o.hub
 	if cfg.ClusterRegistry == "" {
 		return nil

@@ -13,7 +13,6 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/pg"
 	"gopush/internal/store"
-	"gopush/internal/web"
 )
 
 // A store may also implement these interfaces, besides the optional interfaces of package store.
@@ -38,9 +37,9 @@ type (
 
 // storage owns the open store, and hides which of the optional interfaces the store implements.
 type storage struct {
-	store    store.Backend
-	traits   store.Traits
-	noBackup web.NoBackupError // the error for backup requests if the store cannot write backups
+	store  store.Backend
+	traits store.Traits
+	driver storeDriver
 }
 
 // setLimits applies the settings that a reload can change.
@@ -61,7 +60,7 @@ func (s *storage) writeBackup(ctx context.Context, w io.Writer) error {
 	if b, ok := s.store.(backupWriter); ok {
 		return b.Backup(ctx, w)
 	}
-	return s.noBackup
+	return s.driver.noBackup
 }
 
 // checkHealth returns an error if the store currently refuses messages.
@@ -126,7 +125,7 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	}
 	if server, ok := s.store.(store.Server); ok {
 		// AddFailure supplies the error text. The Add below replaces the value.
-		name := "gopush_" + current().Store + "_foreign_nodes"
+		name := s.driver.server.foreignNodesMetric
 		m.AddFailure(name, server.Conflict)
 		m.Add(name, func() float64 { return float64(server.ForeignNodes()) })
 	}

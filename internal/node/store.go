@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/cluster/link"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
 	"gopush/internal/pg"
@@ -23,14 +24,14 @@ type storeDriver struct {
 	open func() (store.Backend, error)
 
 	// server describes the store if it is another process, for which a starting node waits.
-	// Otherwise it is nil.
+	// Otherwise it is nil. It must be set if the store implements store.Server.
 	server *storeServer
 
 	// noBackup tells the operator what to do instead, if the store cannot write backups.
 	noBackup web.NoBackupError
 }
 
-// storeServer describes a store's server in the messages of a node that waits for it.
+// storeServer describes a store's server for log messages, health checks and other nodes.
 type storeServer struct {
 	name      string // such as "redis"
 	addresses []string
@@ -38,6 +39,10 @@ type storeServer struct {
 	namespace string
 	// adds advice to an error from opening the store
 	addHint func(ctx context.Context, err error) error
+	// the metric that counts the nodes that use the store but are not in this node's cluster
+	foreignNodesMetric string
+	// sets the fields with which nodes compare the settings of their stores
+	describe func(*link.Hello)
 }
 
 // newStoreDriver is the only function that looks at the name of the store. To add a store, add a
@@ -55,7 +60,9 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 			open: func() (store.Backend, error) { return openRedis(cfg, f.now(), log) },
 			server: &storeServer{
 				name: "redis", addresses: cfg.RedisAddress, namespace: "redis.prefix",
-				addHint: func(ctx context.Context, err error) error { return addRedisHint(ctx, err, cfg.RedisAddress) },
+				addHint:            func(ctx context.Context, err error) error { return addRedisHint(ctx, err, cfg.RedisAddress) },
+				foreignNodesMetric: "gopush_redis_foreign_nodes",
+				describe:           func(h *link.Hello) { h.Prefix = cfg.RedisPrefix },
 			},
 			noBackup: "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
 		}
@@ -64,7 +71,9 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 			open: func() (store.Backend, error) { return openPostgres(cfg, f.now(), log) },
 			server: &storeServer{
 				name: "postgres", addresses: pg.Addresses(string(cfg.PostgresURL)), namespace: "postgres.schema",
-				addHint: func(_ context.Context, err error) error { return pg.AddHint(err) },
+				addHint:            func(_ context.Context, err error) error { return pg.AddHint(err) },
+				foreignNodesMetric: "gopush_postgres_foreign_nodes",
+				describe:           func(h *link.Hello) { h.Postgres = true },
 			},
 			noBackup: web.NoBackupError("this node keeps messages in PostgreSQL (store = postgres); back up the database instead, for example with: pg_dump --schema " + cfg.PostgresSchema + " DATABASE"),
 		}
