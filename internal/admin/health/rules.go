@@ -81,28 +81,35 @@ func rules() []rule {
 			"postgres_shared", 0, atLevel(Warning, detectForeignNodes("gopush_postgres_foreign_nodes", "PostgreSQL schema")),
 			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different postgres.schema.",
 		}, {
-			"token_keys_fail", 0, atLevel(Warning, detectFailingJWTKeys),
+			"token_keys_fail", 0,
+			atLevel(Warning, detectFailure("gopush_jwt_keys_failing", "The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted")),
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
-			"webpush_fails", 0, atLevel(Warning, detectFailingWebPush),
+			"webpush_fails", 0,
+			atLevel(Warning, detectFailure("gopush_webpush_failing", "A push service does not accept the Web Push notifications of {node}")),
 			"If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.",
 		}, {
-			"webhook_fails", 0, atLevel(Warning, detectFailingWebhook),
+			"webhook_fails", 0,
+			atLevel(Warning, detectFailure("gopush_webhook_failing", "The webhook gets no events from {node}")),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for 7 days, and sends them when the backend accepts them again.",
 		}, {
-			"events_delayed", 0, atLevel(Warning, detectDelayedEvents),
+			"events_delayed", 0,
+			atLevel(Warning, detectFailure("gopush_events_delayed", "Events about users and keys are delayed at {node}")),
 			"Repair the store or the link to the other node, or give all nodes the same version and the same settings for events.",
 		}, {
-			"wake_overdue", 0, atLevel(Warning, detectOverdueWakeUps),
+			"wake_overdue", 0,
+			atLevel(Warning, detectFailure("gopush_wake_overdue", "Wake-ups for unacknowledged messages are overdue at {node}")),
 			"Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.",
 		}, {
-			"outbox_delayed", 0, atLevel(Warning, detectDelayedOutbox),
+			"outbox_delayed", 0,
+			atLevel(Warning, detectFailure("gopush_outbox_delayed", "Messages from the PostgreSQL outbox are delayed at {node}")),
 			"Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.",
 		}, {
 			"outbox_rejected", 0, atLevel(Warning, detectRejectedOutboxRows),
 			"Read the reasons in the table outbox_rejected. Correct the settings and push the messages again, or delete the rows.",
 		}, {
-			"reload_failed", 0, atLevel(Warning, detectFailedReload),
+			"reload_failed", 0,
+			atLevel(Warning, detectFailure("gopush_config_reload_failed", "The new configuration of {node} has an error and is not in use")),
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
 			"certificate_expires", 0, atLevel(Warning, detectExpiringCertificate),
@@ -245,39 +252,15 @@ func detectForeignNodes(metric, store string) func(*Metrics) string {
 	}
 }
 
-func detectFailingJWTKeys(m *Metrics) string {
-	if m.Value("gopush_jwt_keys_failing") != 1 {
-		return ""
+// detectFailure describes a problem with the given sentence while a metric from Metrics.AddFailure
+// is 1.
+func detectFailure(metric, sentence string) func(*Metrics) string {
+	return func(m *Metrics) string {
+		if m.Value(metric) != 1 {
+			return ""
+		}
+		return withCause(sentence, m.reason(metric))
 	}
-	return withCause("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
-}
-
-func detectFailingWebPush(m *Metrics) string {
-	if m.Value("gopush_webpush_failing") != 1 {
-		return ""
-	}
-	return withCause("A push service does not accept the Web Push notifications of {node}", m.reason("gopush_webpush_failing"))
-}
-
-func detectFailingWebhook(m *Metrics) string {
-	if m.Value("gopush_webhook_failing") != 1 {
-		return ""
-	}
-	return withCause("The webhook gets no events from {node}", m.reason("gopush_webhook_failing"))
-}
-
-func detectDelayedEvents(m *Metrics) string {
-	if m.Value("gopush_events_delayed") != 1 {
-		return ""
-	}
-	return withCause("Events about users and keys are delayed at {node}", m.reason("gopush_events_delayed"))
-}
-
-func detectDelayedOutbox(m *Metrics) string {
-	if m.Value("gopush_outbox_delayed") != 1 {
-		return ""
-	}
-	return withCause("Messages from the PostgreSQL outbox are delayed at {node}", m.reason("gopush_outbox_delayed"))
 }
 
 func detectRejectedOutboxRows(m *Metrics) string {
@@ -285,20 +268,6 @@ func detectRejectedOutboxRows(m *Metrics) string {
 		return fmt.Sprintf("{node} could not push %.0f of the messages that were committed to the PostgreSQL outbox.", rows)
 	}
 	return ""
-}
-
-func detectOverdueWakeUps(m *Metrics) string {
-	if m.Value("gopush_wake_overdue") != 1 {
-		return ""
-	}
-	return withCause("Wake-ups for unacknowledged messages are overdue at {node}", m.reason("gopush_wake_overdue"))
-}
-
-func detectFailedReload(m *Metrics) string {
-	if m.Value("gopush_config_reload_failed") != 1 {
-		return ""
-	}
-	return withCause("The new configuration of {node} has an error and is not in use", m.reason("gopush_config_reload_failed"))
 }
 
 func detectExpiringCertificate(m *Metrics) string {
