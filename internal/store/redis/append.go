@@ -123,12 +123,5 @@ func (s *Store) appendParts(ctx context.Context, parts []part, entries []store.E
 
 // countFittingParts returns how many leading parts fit into one call of append.lua, at least one.
 func countFittingParts(parts []part) int {
-	n, bytes, messages := 1, parts[0].bytes, len(parts[0].entries)
-	for ; n < min(maxAppendKeys, len(parts)); n++ {
-		bytes, messages = bytes+parts[n].bytes, messages+len(parts[n].entries)
-		if bytes > maxCallBytes || messages > maxCallMessages {
-			break
-		}
-	}
-	return n
+	return countFitting(parts, maxCallMessages, func(p *part) (int, int) { return len(p.entries), p.bytes })
 }

@@ -99,14 +99,7 @@ func leadingItemPart(sorted []*store.Item) itemPart {
 
 // countFittingItemParts returns how many leading parts fit into one call, at least one.
 func countFittingItemParts(parts []itemPart) int {
-	n, bytes, items := 1, parts[0].bytes, len(parts[0].items)
-	for ; n < min(maxAppendKeys, len(parts)); n++ {
-		bytes, items = bytes+parts[n].bytes, items+len(parts[n].items)
-		if bytes > maxCallBytes || items > maxCallItems {
-			break
-		}
-	}
-	return n
+	return countFitting(parts, maxCallItems, func(p *itemPart) (int, int) { return len(p.items), p.bytes })
 }
 
 // itemsCall returns the call of a script that uses the function eachSet of lua/items.lua.

@@ -73,3 +73,18 @@ func isCrossSlot(err error) bool {
 	var e *rueidis.RedisError
 	return errors.As(err, &e) && strings.HasPrefix(e.Error(), "CROSSSLOT")
 }
+
+// countFitting returns how many leading parts fit into one call, at least one. A call has at most
+// maxAppendKeys parts, maxCallBytes bytes and maxValues messages or items. The function "size"
+// returns the number of values and of bytes in a part.
+func countFitting[T any](parts []T, maxValues int, size func(*T) (values, bytes int)) int {
+	n, values, bytes := 0, 0, 0
+	for ; n < min(maxAppendKeys, len(parts)); n++ {
+		v, b := size(&parts[n])
+		values, bytes = values+v, bytes+b
+		if n > 0 && (values > maxValues || bytes > maxCallBytes) {
+			break
+		}
+	}
+	return n
+}
