@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -73,19 +74,20 @@ func TestShutdownEndsPauses(t *testing.T) {
 // The timer loop.alarm wakes an otherwise idle loop when the pause between two fan-out passes ends.
 func TestAlarmEndsPause(t *testing.T) {
 	t.Parallel()
-	f := newPausedLoop(t, time.Now().Add(50*time.Millisecond))
-	woken := make(chan struct{}, 1)
-	f.loop.alarm.Stop()
-	f.loop.alarm = time.AfterFunc(time.Hour, func() { woken <- struct{}{} })
-	f.keys.post("a", false)
-	f.turn()
-	select {
-	case <-woken:
-	case <-time.After(10 * time.Second):
-		t.Fatal("the alarm did not wake the loop")
-	}
-	f.turn()
-	if got, want := f.readers[1].seen, f.keys.keys["a"].last; got != want {
-		t.Errorf("after the pause connection 1 has messages up to %d, want %d", got, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		end := time.Now().Add(maxPause)
+		f := newPausedLoop(t, end)
+		woken := make(chan time.Time, 1)
+		f.loop.alarm.Stop()
+		f.loop.alarm = time.AfterFunc(time.Hour, func() { woken <- time.Now() })
+		f.keys.post("a", false)
+		f.turn()
+		if at := <-woken; !at.Equal(end) {
+			t.Fatalf("the alarm woke the loop %v after the end of the pause, want 0s", at.Sub(end))
+		}
+		f.turn()
+		if got, want := f.readers[1].seen, f.keys.keys["a"].last; got != want {
+			t.Errorf("after the pause connection 1 has messages up to %d, want %d", got, want)
+		}
+	})
 }
