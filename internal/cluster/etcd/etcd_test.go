@@ -23,7 +23,7 @@ func TestRegistry(t *testing.T) {
 	registrytest.Run(t, registrytest.Kind{Start: server.StartEtcd, Open: open, CreateInvalidEntries: createInvalidEntries, Timeout: timeout})
 }
 
-func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
+func open(t testing.TB, addrs []string, prefix string, timeout time.Duration, n cluster.Node) cluster.Registry {
 	t.Helper()
 	r, err := etcd.New(etcd.Config{
 		Servers: addrs, Prefix: prefix, Timeout: timeout, Node: n, Log: registrytest.Logger(t).With("node", n.Name, "admin", n.Admin),
@@ -78,7 +78,7 @@ func TestChangeIsReportedAfterCompaction(t *testing.T) {
 	proxy := registrytest.NewProxy(t, srv.Addr)
 	c, ctx := newClient(t, srv.Addr), t.Context()
 	reports := make(chan []cluster.Node, 100)
-	r := open(t, []string{proxy.Addr}, "", cluster.Node{Name: "n0"})
+	r := open(t, []string{proxy.Addr}, "", timeout, cluster.Node{Name: "n0"})
 	running, stop := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/cluster"
-	"gopush/internal/cluster/etcd"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/testkit/server"
 )
@@ -14,14 +12,5 @@ import (
 // value.
 func TestDefaultEtcdRaisesTimeout(t *testing.T) {
 	t.Parallel()
-	registrytest.RunWithGrantedTimeout(t, registrytest.Kind{
-		Start: server.StartDefaultEtcd, Timeout: time.Second,
-		Open: func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
-			r, err := etcd.New(etcd.Config{Servers: addrs, Prefix: prefix, Timeout: time.Second, Node: n, Log: registrytest.Logger(t)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return r
-		},
-	}, 2*time.Second)
+	registrytest.RunWithGrantedTimeout(t, registrytest.Kind{Start: server.StartDefaultEtcd, Open: open, Timeout: time.Second}, 2*time.Second)
 }

@@ -39,7 +39,8 @@ func TestRegistryInPostgres(t *testing.T) {
 		db = server.StartPostgres(t, "max_connections=400")
 		return db.Server
 	}
-	k.LoseData = func(prefix string) { db.Exec("DROP SCHEMA " + schemaOf(prefix) + " CASCADE") }
+	// Unlike DROP SCHEMA, renaming locks no tables, so it cannot deadlock with the registries.
+	k.LoseData = func(prefix string) { db.Exec("ALTER SCHEMA " + schemaOf(prefix) + " RENAME TO lost") }
 	registrytest.Run(t, k)
 }
 
@@ -49,7 +50,7 @@ type opener func(t testing.TB, addrs []string, prefix string) store.Leases
 func newKind(open opener) registrytest.Kind {
 	return registrytest.Kind{
 		Timeout: timeout,
-		Open: func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
+		Open: func(t testing.TB, addrs []string, prefix string, timeout time.Duration, n cluster.Node) cluster.Registry {
 			log := registrytest.Logger(t).With("node", n.Name, "admin", n.Admin)
 			r, err := instore.New(instore.Config{Store: open(t, addrs, prefix), Timeout: timeout, Node: n, Log: log})
 			if err != nil {
@@ -75,7 +76,10 @@ func openRedis(t testing.TB, addrs []string, prefix string) store.Leases {
 
 func openPostgres(t testing.TB, addrs []string, prefix string) store.Leases {
 	t.Helper()
-	url := "postgres://postgres@" + strings.Join(addrs, ",") + "/postgres?sslmode=disable&connect_timeout=1"
+	url := "postgres://postgres@" + strings.Join(addrs, ",") + "/postgres?sslmode=disable"
+	if len(addrs) > 1 {
+		url += "&connect_timeout=1" // A silent server must not use up the timeout of a request.
+	}
 	s, err := postgres.Open(postgres.Config{DB: pg.Config{URL: url, Schema: pg.Schema(schemaOf(prefix)), MaxConnections: 2}})
 	if err != nil {
 		t.Fatal(err)

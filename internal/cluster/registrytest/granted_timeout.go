@@ -1,6 +1,7 @@
 package registrytest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -12,21 +13,40 @@ import (
 func RunWithGrantedTimeout(t *testing.T, k Kind, granted time.Duration) {
 	t.Helper()
 	g := newGroup(t, k, k.Start(t), "/shipped")
-	all := g.startJoined("n1", "n2")
+	g.timeout = k.Timeout
+	all := g.startJoined("n2", "n3")
 	g.wantReported(all, all)
-	before := reportCounts(all)
-	for end := time.Now().Add(2 * granted); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		for _, m := range all {
-			if err := m.Healthy(); err != nil {
-				t.Fatalf("%s is unhealthy while the server is up: %v", m.node.Name, err)
+	g.wantStablePeriod(all, 2*granted)
+	g.wantRemovalAfterSession(all, granted)
+}
+
+// wantStablePeriod waits until the given members have been healthy and have received no report for
+// the given time without interruption. A stall of the machine may exceed the timeouts of a short
+// session, so an interruption only restarts the period. A registry that uses the wrong timeout is
+// interrupted in every period.
+func (g *group) wantStablePeriod(members []*member, period time.Duration) {
+	g.t.Helper()
+	started := time.Now()
+	for since, counts := started, reportCounts(members); time.Since(since) < period; time.Sleep(5 * time.Millisecond) {
+		if err := checkStable(members, counts); err != nil {
+			if time.Since(started) > testTimeout {
+				g.t.Fatalf("the registry was never stable for %v while the server was up: %v", period, err)
 			}
+			since, counts = time.Now(), reportCounts(members)
 		}
 	}
-	g.wantNoReports(all, before)
-	killed := time.Now()
-	all[0].kill()
-	g.wantReported(all[1:], all[1:])
-	if took := time.Since(killed); took < granted/3 {
-		t.Errorf("the node was removed %v after its process had been killed, want no sooner than its session of %v can have ended", took, granted)
+}
+
+// checkStable returns an error if a member is unhealthy, or has received a report since
+// reportCounts returned the given counts.
+func checkStable(members []*member, counts []int) error {
+	for i, m := range members {
+		if err := m.Healthy(); err != nil {
+			return fmt.Errorf("%s is unhealthy: %w", m.node.Name, err)
+		}
+		if reports := m.reportsSince(counts[i]); len(reports) > 0 {
+			return fmt.Errorf("%s got the reports %+v", m.node.Name, reports)
+		}
 	}
+	return nil
 }

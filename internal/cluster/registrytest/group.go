@@ -25,6 +25,7 @@ type group struct {
 	kind    Kind
 	server  *server.Server // the registry's server; may be nil
 	prefix  string
+	timeout time.Duration // the default session timeout of new members
 	opened  int
 	changed chan struct{} // signals that a member got a report; capacity 1
 	members []*member
@@ -33,11 +34,11 @@ type group struct {
 // member is a process of a group.
 type member struct {
 	cluster.Registry
-	g            *group
-	node         cluster.Node
-	proxy        *Proxy // the first proxy to the server
-	otherProxies []*Proxy
-	stop         func() // ends Run and waits until it has returned
+	g       *group
+	node    cluster.Node
+	proxy   *Proxy   // the first of proxies
+	proxies []*Proxy // one for each server address
+	stop    func()   // ends Run and waits until it has returned
 
 	mu      sync.Mutex
 	reports [][]cluster.Node
@@ -45,24 +46,37 @@ type member struct {
 
 func newGroup(t *testing.T, k Kind, s *server.Server, name string) *group {
 	prefix := regexp.MustCompile(`[^a-z0-9/]+`).ReplaceAllString(strings.ToLower(name), "-")
-	return &group{t: t, kind: k, server: s, prefix: prefix, changed: make(chan struct{}, 1)}
+	return &group{t: t, kind: k, server: s, prefix: prefix, timeout: LongTimeout, changed: make(chan struct{}, 1)}
 }
 
-// open starts a process of the named node, without joining. The optional second argument is the
-// number of server addresses that the process gets, 1 by default. Each address has its own proxy to
-// the same server.
-func (g *group) open(name string, proxies ...int) *member {
+// open starts a process of the named node, without joining.
+func (g *group) open(name string) *member {
+	g.t.Helper()
+	return g.openWith(name, g.timeout, 1)
+}
+
+// joinWithShortSession starts a process whose session the test will let expire, and registers it.
+func (g *group) joinWithShortSession(name string) *member {
+	g.t.Helper()
+	m := g.openWith(name, g.kind.Timeout, 1)
+	m.join()
+	return m
+}
+
+// openWith is like open, but sets the session timeout and the number of server addresses. Each
+// address has its own proxy to the same server.
+func (g *group) openWith(name string, timeout time.Duration, addresses int) *member {
 	g.t.Helper()
 	g.opened++
 	addr := func(port int) []string { return []string{fmt.Sprintf("10.0.0.%d:%d", g.opened, port)} }
 	m := &member{g: g, node: cluster.Node{Name: name, Weight: g.opened%5 + 1, Admin: addr(6970), TCP: addr(6969), WS: addr(6968)}}
-	m.proxy = NewProxy(g.t, g.server.Addr)
-	addrs := []string{m.proxy.Addr}
-	for range append(proxies, 1)[0] - 1 {
-		m.otherProxies = append(m.otherProxies, NewProxy(g.t, g.server.Addr))
-		addrs = append(addrs, m.otherProxies[len(m.otherProxies)-1].Addr)
+	var addrs []string
+	for range addresses {
+		proxy := NewProxy(g.t, g.server.Addr)
+		m.proxies, addrs = append(m.proxies, proxy), append(addrs, proxy.Addr)
 	}
-	m.Registry = g.kind.Open(g.t, addrs, g.prefix, m.node)
+	m.proxy = m.proxies[0]
+	m.Registry = g.kind.Open(g.t, addrs, g.prefix, timeout, m.node)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { m.Run(ctx, m.record) })

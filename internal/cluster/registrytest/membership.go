@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 func testJoinAndLeave(t *testing.T, g *group) {
@@ -33,18 +35,27 @@ func testJoinAndLeave(t *testing.T, g *group) {
 	g.wantReported(all, nil)
 }
 
-func testKill(t *testing.T, g *group) {
-	all := g.startJoined("n1", "n2", "n3")
-	before := time.Now()
-	all[0].kill()
-	g.wantReported(all[1:], all[1:])
-	if took := time.Since(before); took < g.kind.Timeout/3 {
-		t.Errorf("the killed process was removed after %v, want no sooner than its session of %v can have ended", took, g.kind.Timeout)
+func testKill(_ *testing.T, g *group) {
+	g.wantRemovalAfterSession(g.startJoined("n2", "n3"), g.kind.Timeout)
+}
+
+// wantRemovalAfterSession starts and kills a process of the node n1. It checks that the given
+// members drop the node, but not before a session with the given timeout can have expired.
+func (g *group) wantRemovalAfterSession(members []*member, timeout time.Duration) {
+	g.t.Helper()
+	// The time counts from the start of the process, because its last renewal is not known.
+	started := time.Now()
+	victim := g.joinWithShortSession("n1")
+	g.wantReported(members, append(serving{victim}, members...))
+	victim.kill()
+	g.wantReported(members, members)
+	if took := time.Since(started); took < timeout*9/10 {
+		g.t.Errorf("the killed process was removed %v after its start, want no sooner than its session of %v can have ended", took, timeout)
 	}
 }
 
 func testStandby(t *testing.T, g *group) {
-	first := g.startJoined("n1")[0]
+	first := g.joinWithShortSession("n1")
 	second, third := g.open("n1"), g.open("n1")
 	watcher := g.startJoined("n2")[0]
 	second.join()
@@ -63,8 +74,9 @@ func testStandby(t *testing.T, g *group) {
 }
 
 func testLostSession(t *testing.T, g *group) {
-	all := g.startJoined("n1", "n2")
-	lost, other := all[0], all[1]
+	other, lost := g.startJoined("n2")[0], g.joinWithShortSession("n1")
+	all := []*member{lost, other}
+	g.wantReported(all, all)
 	before := reportCounts(all)
 	lost.proxy.Freeze()
 	g.wantReported(all[1:], serving{other})
@@ -95,38 +107,41 @@ func testBrokenConnection(t *testing.T, g *group) {
 	}
 }
 
-// testServerFailover gives a process three addresses of the server. Each fails in turn, first by
-// closing connections and then by staying silent.
-func testServerFailover(t *testing.T, g *group) {
+// testServerFailover gives two processes three addresses of the server. Each address fails in turn.
+// It closes the connections of one process, and stays silent for the other.
+func testServerFailover(_ *testing.T, g *group) {
 	if g.kind.HasOneAddress {
 		return
 	}
-	m := g.open("n1", 3)
-	m.join()
-	watcher := g.startJoined("n2")[0]
-	all := []*member{m, watcher}
+	// A process needs most of its session to notice a silent server. The rest must outlast a stall.
+	const addresses = 3
+	timeout := 2 * g.kind.Timeout
+	cut, frozen := g.openWith("n1", timeout, addresses), g.openWith("n2", timeout, addresses)
+	cut.join()
+	frozen.join()
+	all := []*member{cut, frozen, g.startJoined("n3")[0]}
 	g.wantReported(all, all)
 	before := reportCounts(all)
-	proxies := append([]*Proxy{m.proxy}, m.otherProxies...)
-	for _, fail := range []struct{ begin, end func(*Proxy) }{{(*Proxy).Cut, (*Proxy).Restore}, {(*Proxy).Freeze, (*Proxy).Thaw}} {
-		for _, proxy := range proxies {
-			fail.begin(proxy)
-			// Wait long enough for the session to expire if the process fails to renew it.
-			<-time.After(g.kind.Timeout * 3 / 2)
-			g.wantHealth(all, true)
-			fail.end(proxy)
-		}
+	for i := range addresses {
+		cut.proxies[i].Cut()
+		frozen.proxies[i].Freeze()
+		// Wait long enough for a session to expire if its process fails to renew it.
+		<-time.After(timeout * 5 / 4)
+		g.wantHealth(all, true)
+		cut.proxies[i].Restore()
+		frozen.proxies[i].Thaw()
 	}
 	g.wantNoReports(all, before)
-	m.leave()
-	g.wantReported(all, all[1:])
+	cut.leave()
+	frozen.leave()
+	g.wantReported(all, all[2:])
 }
 
 func testDelayedWatch(t *testing.T, g *group) {
 	all := g.startJoined("n1", "n2")
 	late := all[1]
 	late.proxy.Delay(g.kind.Timeout / 8)
-	others := g.startJoined("n3", "n4")
+	others := append(g.startJoined("n3"), g.joinWithShortSession("n4"))
 	others[0].leave()
 	others[0].join()
 	g.wantReported(append(all, others...), append(all, others...))
@@ -189,9 +204,8 @@ func testCancelledJoin(t *testing.T, g *group) {
 // random order. In the end, every surviving process must see the correct nodes.
 func testRandomJoinsAndLeaves(t *testing.T, g *group) {
 	const nodes, steps = 20, 120
-	seed := rand.Uint64()
+	seed := testenv.Seed(t)
 	random := rand.New(rand.NewPCG(seed, seed))
-	t.Logf("seed %d", seed)
 	members, joined := make([]*member, nodes), make([]bool, nodes)
 	for range steps {
 		i := random.IntN(nodes)

@@ -31,7 +31,7 @@ func runAsChildProcess(t *testing.T, k Kind) bool {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	r := k.Open(t, what[:1], what[1], processNode(what[2]))
+	r := k.Open(t, what[:1], what[1], k.Timeout, processNode(what[2]))
 	running.Go(func() { r.Run(ctx, func([]cluster.Node) {}) })
 	if err := r.Join(ctx); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@
 package registrytest
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -10,17 +11,21 @@ import (
 	"gopush/internal/testkit/server"
 )
 
+// LongTimeout is the session timeout of processes whose session is not meant to expire. It is
+// longer than any stall of a busy machine.
+const LongTimeout = 30 * time.Second
+
 // Kind describes a server-based registry to test.
 type Kind struct {
 	// Start starts a server that only this test uses.
 	Start func(t testing.TB) *server.Server
 	// Open returns the registry of a process that reaches the servers at addrs. The registry must
-	// use Timeout as its session timeout, and read everything again every second.
-	Open func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry
+	// request the given session timeout.
+	Open func(t testing.TB, addrs []string, prefix string, timeout time.Duration, n cluster.Node) cluster.Registry
 	// CreateInvalidEntries creates invalid entries on the server under the given prefix. Some of them
 	// are under the given node name, and some elsewhere.
 	CreateInvalidEntries func(t testing.TB, addr, prefix, node string)
-	// Timeout is the session timeout.
+	// Timeout is the session timeout of processes whose session a test lets expire.
 	Timeout time.Duration
 
 	// HasOneAddress means that the registry cannot be given several servers to choose from.
@@ -38,6 +43,9 @@ func Run(t *testing.T, k Kind) {
 	}
 	srv := k.Start(t)
 	t.Run("server is up", func(t *testing.T) {
+		// These tests mostly wait, so they all run at once. With t.Parallel, only a few would.
+		var running sync.WaitGroup
+		defer running.Wait()
 		for name, test := range map[string]func(*testing.T, *group){
 			"join and leave are reported":                 testJoinAndLeave,
 			"killed process is removed after its session": testKill,
@@ -50,23 +58,27 @@ func Run(t *testing.T, k Kind) {
 			"prefixes separate clusters":                  testTwoPrefixes,
 			"invalid entries are ignored":                 testInvalidEntries,
 			"cancelled join does not register":            testCancelledJoin,
-			"random joins and leaves converge":            testRandomJoinsAndLeaves,
 		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				test(t, newGroup(t, k, srv, "/"+t.Name()))
+			running.Go(func() {
+				t.Run(name, func(t *testing.T) { test(t, newGroup(t, k, srv, "/"+t.Name())) })
 			})
 		}
 	})
+	// These tests keep the server busy or stop it, so they run one after the other.
 	for _, row := range []struct {
 		name string
 		test func(*testing.T, *group)
 	}{
+		{"random joins and leaves converge", testRandomJoinsAndLeaves},
 		{"long server outage changes nothing", testServerOutage},
 		{"long server pause changes nothing", testServerPause},
 		{"process killed during an outage is removed", testKillDuringOutage},
 		{"nodes register again after data loss", testServerDataLoss},
 	} {
-		t.Run(row.name, func(t *testing.T) { row.test(t, newGroup(t, k, srv, "/"+t.Name())) })
+		t.Run(row.name, func(t *testing.T) {
+			g := newGroup(t, k, srv, "/"+t.Name())
+			g.timeout = k.Timeout // Any session may have to expire.
+			row.test(t, g)
+		})
 	}
 }

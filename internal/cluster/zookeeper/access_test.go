@@ -31,7 +31,7 @@ func joinAs(t *testing.T, addr, name string, access registry.Access, wait time.D
 func newRegistryAs(t *testing.T, addr, name string, access registry.Access) *zookeeper.Registry {
 	t.Helper()
 	r, err := zookeeper.New(zookeeper.Config{
-		Servers: []string{addr}, Timeout: timeout, Access: access, Log: registrytest.Logger(t),
+		Servers: []string{addr}, Timeout: registrytest.LongTimeout, Access: access, Log: registrytest.Logger(t),
 		Node: cluster.Node{Name: name, Weight: 1, Admin: []string{"127.0.0.1:6970"}},
 	})
 	if err != nil {
@@ -156,7 +156,7 @@ func TestWebProcessesKeepRequiredPermissions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)
 	r, err := zookeeper.New(zookeeper.Config{
-		Servers: []string{srv.Addr}, Prefix: "/push/live", Timeout: timeout, Access: registry.Access{Username: "gopush", Password: "its-password"},
+		Servers: []string{srv.Addr}, Prefix: "/push/live", Timeout: registrytest.LongTimeout, Access: registry.Access{Username: "gopush", Password: "its-password"},
 		Node: cluster.Node{Name: "n1", Weight: 1, Admin: []string{"127.0.0.1:6970"}}, Log: registrytest.Logger(t),
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ type process struct {
 
 func start(t *testing.T, addr, prefix string, n cluster.Node) *process {
 	t.Helper()
-	return startWith(t, openRegistry(t, []string{addr}, prefix, n))
+	return startWith(t, openWith(t, []string{addr}, prefix, registrytest.LongTimeout, n))
 }
 
 func startWith(t *testing.T, r *zookeeper.Registry) *process {

@@ -13,7 +13,8 @@ import (
 // too. The client must find the only working server before its session expires.
 func TestSessionSurvivesSilentServers(t *testing.T) {
 	t.Parallel()
-	const timeout = 6 * time.Second
+	// Each server gets a twelfth of the timeout to answer, which must outlast a stall.
+	const timeout = 24 * time.Second
 	srv := server.StartZooKeeper(t)
 	var proxies []*registrytest.Proxy
 	var addrs []string
@@ -21,8 +22,9 @@ func TestSessionSurvivesSilentServers(t *testing.T) {
 		proxies = append(proxies, registrytest.NewProxy(t, srv.Addr))
 		addrs = append(addrs, proxies[len(proxies)-1].Addr)
 	}
-	proxies[2].Freeze()
-	proxies[3].Freeze()
+	for _, proxy := range proxies[1:] {
+		proxy.Freeze()
+	}
 	p := startWith(t, openWith(t, addrs, "", timeout, cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}}))
 	if err := p.Join(p.ctx); err != nil {
 		t.Fatal(err)
@@ -34,10 +36,11 @@ func TestSessionSurvivesSilentServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, proxy := range proxies[:2] {
-		proxy.Freeze()
-		<-time.After(timeout * 3 / 2)
-		proxy.Thaw()
+	proxies[0].Freeze()
+	proxies[1].Thaw()
+	// This call returns only after the client has reached a working server.
+	if err := p.RegisterMessage(p.ctx, []string{"10.0.0.1:6970"}, 1); err != nil {
+		t.Fatal(err)
 	}
 	if after, _, err := conn.Children("/gopush-cluster-comet/n1"); err != nil || len(after) != 1 || after[0] != before[0] {
 		t.Errorf("registered before as %q, after as %q, %v; want the session to have survived", before, after, err)

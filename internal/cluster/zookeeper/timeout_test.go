@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/testkit/server"
 )
@@ -13,10 +12,5 @@ import (
 // value.
 func TestDefaultZooKeeperRaisesTimeout(t *testing.T) {
 	t.Parallel()
-	registrytest.RunWithGrantedTimeout(t, registrytest.Kind{
-		Start: server.StartDefaultZooKeeper, Timeout: time.Second,
-		Open: func(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
-			return openWith(t, addrs, prefix, time.Second, n)
-		},
-	}, 4*time.Second)
+	registrytest.RunWithGrantedTimeout(t, registrytest.Kind{Start: server.StartDefaultZooKeeper, Open: open, Timeout: time.Second}, 4*time.Second)
 }

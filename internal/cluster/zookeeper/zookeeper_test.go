@@ -12,21 +12,12 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// timeout is the session timeout. The timeout of a single request is a fraction of it, and must
-// still be long enough for a server on a heavily loaded machine.
-const timeout = 4 * time.Second
-
 func TestRegistry(t *testing.T) {
 	t.Parallel()
-	registrytest.Run(t, registrytest.Kind{Start: server.StartZooKeeper, Open: open, CreateInvalidEntries: createInvalidEntries, Timeout: timeout})
+	registrytest.Run(t, registrytest.Kind{Start: server.StartZooKeeper, Open: open, CreateInvalidEntries: createInvalidEntries, Timeout: 4 * time.Second})
 }
 
-func open(t testing.TB, addrs []string, prefix string, n cluster.Node) cluster.Registry {
-	t.Helper()
-	return openRegistry(t, addrs, prefix, n)
-}
-
-func openRegistry(t testing.TB, addrs []string, prefix string, n cluster.Node) *zookeeper.Registry {
+func open(t testing.TB, addrs []string, prefix string, timeout time.Duration, n cluster.Node) cluster.Registry {
 	t.Helper()
 	return openWith(t, addrs, prefix, timeout, n)
 }
