@@ -19,7 +19,7 @@ import (
 // key's connections on all nodes and in every protocol, and no other connections.
 func TestClusterKick(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{})
+	c := testkit.NewCluster(t, faultFree(nil))
 	for i, owner := range c.Members {
 		key := c.KeyOf(owner)
 		other := c.KeysOf(owner, 2)[1]
@@ -52,7 +52,7 @@ func TestClusterKick(t *testing.T) {
 // it invalid everywhere and immediately closes the connections that use it.
 func TestClusterTokens(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--auth", "token"}})
+	c := testkit.NewCluster(t, faultFree(nil, "--auth", "token"))
 	for i, owner := range c.Members {
 		key, on, off := c.KeyOf(owner), c.Members[(i+1)%3], c.Members[(i+2)%3]
 		c.Members[i].ExpectTokenRejected(key, "secret-token-of-one", "-a\r\n")
@@ -90,7 +90,7 @@ func acceptsToken(m *testkit.Member, key, token string) bool {
 // offline are notified of the gap.
 func TestClusterDeletesOnAllNodes(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{})
+	c := testkit.NewCluster(t, faultFree(nil))
 	for i, owner := range c.Members {
 		for j, remove := range []struct {
 			name string
@@ -169,7 +169,7 @@ func expectGapReported(m *testkit.Member, key string, ids []string, left int) {
 // does, and can tell them the owner's address.
 func TestClusterWithoutRelay(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--relay", "off"}})
+	c := testkit.NewCluster(t, faultFree(nil, "--relay", "off"))
 	owner, wrong := c.Members[0], c.Members[1]
 	key := c.KeyOf(owner)
 	right := owner.Subscribe(key, "", "1")

@@ -44,7 +44,7 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Nodes: 2, Idle: true})
+			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Nodes: 2, Idle: true, Flags: []string{sessionFlag(longSession)}})
 			good := c.Members
 			outsiders := addOutsiders(c)
 			if name == "static" {

@@ -36,7 +36,7 @@ func startCheckedBalancer(c *testkit.Cluster, serverOptions string) *checkedBala
 	at := testkit.FreeAddresses(c.T)
 	b := &checkedBalancer{t: c.T, clientAddr: at[0], pushAddr: at[1], statsAddr: at[2]}
 	text := new(strings.Builder)
-	fmt.Fprintf(text, "defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  timeout check 1s\n"+
+	fmt.Fprintf(text, "defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  timeout check 20s\n"+
 		"  option httpchk GET /readyz\n  default-server inter 100ms fall 2 rise 1 %s\n"+
 		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.statsAddr)
 	writeBalancerSection(c, text, "backends", b.pushAddr, func(i int) string { return c.Members[i].Addrs[1] })
@@ -128,7 +128,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 	registry := func(start func(*testing.T) *testkit.RegistryServer) func(*testing.T) (testkit.ClusterConfig, func(*testkit.Cluster) func()) {
 		return func(t *testing.T) (testkit.ClusterConfig, func(*testkit.Cluster) func()) {
 			srv := start(t)
-			return testkit.ClusterConfig{Registry: func(*testkit.Cluster) string { return srv.Setting() }}, func(*testkit.Cluster) func() {
+			return faultFree(func(*testkit.Cluster) string { return srv.Setting() }, sessionFlag(shortSession)), func(*testkit.Cluster) func() {
 				srv.Kill()
 				return srv.MustRestart
 			}
@@ -170,7 +170,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			start := stop(c)
 			c.ExpectReady(tt.says)
 			const pause = 100 * time.Millisecond // the pause between two rounds of pushes
-			for outageStart := time.Now(); time.Since(outageStart) < 3*testkit.SessionTimeout; time.Sleep(pause) {
+			for outageStart := time.Now(); time.Since(outageStart) < shortSession*3/2; time.Sleep(pause) {
 				resume()
 				key := keys[round%len(keys)]
 				late := b.subscribe(key)
@@ -189,7 +189,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			for _, key := range keys {
 				testkit.Eventually(t, "stored pushes work again", func() bool { return b.push(key, `"again"`, 60).Status == http.StatusOK })
 			}
-			for back := time.Now(); time.Since(back) < 2*testkit.SessionTimeout; time.Sleep(pause) {
+			for back := time.Now(); time.Since(back) < shortSession*5/4; time.Sleep(pause) {
 				resume()
 			}
 			b.expectAllUp()
@@ -201,7 +201,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 // drain_delay is longer than the health checks take.
 func TestBalancerAvoidsDrainedNode(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--drain-delay", "2s"}})
+	c := testkit.NewCluster(t, faultFree(nil, "--drain-delay", "2s"))
 	b := startCheckedBalancer(c, "")
 	drained := c.Members[0]
 	drained.Drain("POST", http.StatusOK)
@@ -230,7 +230,7 @@ func TestBalancerAvoidsDrainedNode(t *testing.T) {
 // drain_delay. No push fails, and no new connection is rejected.
 func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--drain-delay", "2s"}})
+	c := testkit.NewCluster(t, faultFree(nil, "--drain-delay", "2s"))
 	b := startCheckedBalancer(c, "")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

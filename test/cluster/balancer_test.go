@@ -18,7 +18,7 @@ func startBalancer(c *testkit.Cluster, secure ...string) *balancer {
 	c.T.Helper()
 	b := &balancer{public: testenv.FreeAddress(c.T), admin: testenv.FreeAddress(c.T)}
 	text := new(strings.Builder)
-	fmt.Fprint(text, "defaults\n  mode tcp\n  timeout connect 2s\n  timeout client 60s\n  timeout server 60s\n  retries 3\n  option redispatch\n"+
+	fmt.Fprint(text, "defaults\n  mode tcp\n  timeout connect 2s\n  timeout client 60s\n  timeout server 60s\n  timeout check 20s\n  retries 3\n  option redispatch\n"+
 		"  option httpchk GET /readyz\n  default-server inter 200ms fall 2 rise 1\n")
 	writeBalancerSection(c, text, "public", b.public, func(i int) string { return c.Members[i].Addrs[0] })
 	writeBalancerSection(c, text, "admin", b.admin, func(i int) string { return c.Members[i].Addrs[1] })

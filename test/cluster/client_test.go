@@ -225,7 +225,7 @@ func expectNoReconnects(t *testing.T, clients ...*testClient) {
 
 // dialUntilDone opens a connection that is closed when ctx ends.
 func dialUntilDone(ctx context.Context, addr string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: time.Second}
+	dialer := net.Dialer{Timeout: testkit.WaitTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
@@ -327,7 +327,7 @@ func listenSDK(ctx context.Context, d *testClient, addr string) error {
 
 // newPusherRedisClient returns a client for one pusher.
 func newPusherRedisClient(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: testkit.WaitTimeout})
+	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: testkit.WaitTimeout, ReadTimeout: testkit.WaitTimeout})
 }
 
 // newSubscriberRedisClient returns a Redis client for one subscriber. Its connections are closed

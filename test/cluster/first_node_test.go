@@ -18,7 +18,9 @@ func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true})
+			cfg := faultFree(registry)
+			cfg.Idle = true
+			c := testkit.NewCluster(t, cfg)
 			first, others := c.Members[0], c.Members[1:]
 			first.Start()
 			c.AwaitRing(first)

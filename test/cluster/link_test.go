@@ -12,7 +12,7 @@ import (
 // has.
 func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{})
+	c := testkit.NewCluster(t, faultFree(nil))
 	owner, relays := c.Members[0], c.Members[1:]
 	key := c.KeyOf(owner)
 	var subscribers []*testkit.RawConn

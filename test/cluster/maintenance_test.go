@@ -241,7 +241,12 @@ func (o *operations) runLoadFor(d time.Duration) {
 	}
 }
 
-func (o *operations) useAPIKey(secret string) { o.apiKey.Store(&secret) }
+// useAPIKey changes the backends' API key. It waits for the pushes that use the former one.
+func (o *operations) useAPIKey(secret string) {
+	o.apiKeyMu.Lock()
+	defer o.apiKeyMu.Unlock()
+	o.apiKey = secret
+}
 
 func (o *operations) reloadAll() {
 	o.t.Helper()
@@ -262,7 +267,6 @@ func (o *operations) rotateAPIKeys() {
 	o.write("keys", "backend:"+firstAPIKey+"\nbackend2:"+secondAPIKey+"\n")
 	o.reloadAll()
 	o.useAPIKey(secondAPIKey)
-	o.runLoadFor(500 * time.Millisecond) // Let the requests with the first API key finish.
 	o.write("keys", "backend2:"+secondAPIKey+"\n")
 	o.reloadAll()
 	for _, m := range o.c.Members {

@@ -44,15 +44,18 @@ func registries() map[string]func(*testkit.Cluster) string {
 	}
 }
 
-// forEachRegistry runs test with a cluster on each kind of registry.
-func forEachRegistry(t *testing.T, test func(t *testing.T, c *testkit.Cluster)) {
+// forEachRegistry runs test with a cluster that has the given configuration, on each kind of
+// registry.
+func forEachRegistry(t *testing.T, cfg testkit.ClusterConfig, test func(t *testing.T, c *testkit.Cluster)) {
 	t.Parallel()
 	all := registries()
 	all["store"] = storeRegistry
 	for name, registry := range all {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry}))
+			cfg := cfg
+			cfg.Registry = registry
+			test(t, testkit.NewCluster(t, cfg))
 		})
 	}
 }
@@ -61,7 +64,7 @@ func forEachRegistry(t *testing.T, test func(t *testing.T, c *testkit.Cluster)) 
 // timeout, other nodes own its keys. Its clients resume on other nodes, and no other client is
 // disconnected.
 func TestClusterKill(t *testing.T) {
-	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, testkit.ClusterConfig{}, func(t *testing.T, c *testkit.Cluster) {
 		a, victim, rest := newPushLog(), c.Members[1], []*testkit.Member{c.Members[0], c.Members[2]}
 		keys := c.KeysOfAll(c.Members...)
 		clients := startClients(c, resumingProtocols(), keys, c.Members...)
@@ -88,7 +91,7 @@ func TestClusterKill(t *testing.T) {
 
 // A joining node takes over its keys during pushes. No push fails and no connection is closed.
 func TestClusterJoin(t *testing.T) {
-	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, faultFree(nil), func(t *testing.T, c *testkit.Cluster) {
 		// The third node leaves before the first push.
 		third, rest := c.Members[2], c.Members[:2]
 		if err := third.Stop(); err != nil {
@@ -124,7 +127,7 @@ func TestClusterJoin(t *testing.T) {
 // A node that receives SIGTERM first leaves the cluster. Other nodes take over its keys
 // immediately, and no push to another node fails.
 func TestClusterLeave(t *testing.T) {
-	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, faultFree(nil), func(t *testing.T, c *testkit.Cluster) {
 		a, leaving, rest := newPushLog(), c.Members[0], c.Members[1:]
 		keys := c.KeysOfAll(c.Members...)
 		clients := startClients(c, resumingProtocols(), keys, c.Members...)
@@ -150,7 +153,7 @@ func TestClusterLeave(t *testing.T) {
 // hanging node continues, it briefly believes that it still owns these keys. Clients must not
 // notice.
 func TestClusterSurvivesHangingNode(t *testing.T) {
-	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, testkit.ClusterConfig{}, func(t *testing.T, c *testkit.Cluster) {
 		a, victim, rest := newPushLog(), c.Members[0], c.Members[1:]
 		keys := c.KeysOfAll(c.Members...)
 		clients := startClients(c, resumingProtocols(), keys, c.Members...)
@@ -181,7 +184,7 @@ func TestClusterStandby(t *testing.T) {
 	for _, kind := range []string{"zookeeper", "etcd"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Registry: registries()[kind]})
+			c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Registry: registries()[kind], Flags: []string{sessionFlag(shortSession)}})
 			a, first := newPushLog(), c.Members[1]
 			standby := &testkit.Member{Cluster: c, Name: first.Name, Addrs: testkit.FreeAddresses(t)}
 			standby.Proxy = testkit.NewFaultProxy(t, standby.Addrs[1])

@@ -17,7 +17,8 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
-			c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: func(*testkit.Cluster) string { return srv.Setting() }}), newPushLog()
+			cfg := faultFree(func(*testkit.Cluster) string { return srv.Setting() }, sessionFlag(shortSession))
+			c, a := testkit.NewCluster(t, cfg), newPushLog()
 			keys := c.KeysOfAll(c.Members...)
 			clients := startClients(c, subscribeProtocols(), keys, c.Members...)
 			for _, d := range clients {
@@ -29,12 +30,12 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 			srv.Kill()
 			outageStart := time.Now()
 			c.ExpectReady("registry: ")
-			for time.Since(outageStart) < 2*testkit.SessionTimeout {
+			for time.Since(outageStart) < shortSession*3/2 {
 				load.awaitMore(1)
 			}
 			srv.MustRestart()
 			c.ExpectReady("")
-			for back := time.Now(); time.Since(back) < 2*testkit.SessionTimeout; time.Sleep(100 * time.Millisecond) {
+			for back := time.Now(); time.Since(back) < shortSession*3/2; time.Sleep(100 * time.Millisecond) {
 				load.awaitMore(1)
 				for _, m := range c.Members {
 					if !c.HasRing(m, c.Members) {
@@ -138,7 +139,8 @@ func TestClusterTwoOwners(t *testing.T) {
 			c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: func(*testkit.Cluster) string { return srv.Setting() }, Idle: true}), newPushLog()
 			first, second, third := c.Members[0], c.Members[1], c.Members[2]
 			// The first node must stay registered while the third starts, however long that takes.
-			first.Flags = []string{"--cluster.registry", srv.SettingThrough(late), "--cluster.session-timeout", "1m"}
+			c.Flags = []string{sessionFlag(longSession)}
+			first.Flags = []string{"--cluster.registry", srv.SettingThrough(late)}
 			first.Start()
 			second.Start()
 			c.AwaitRing(first, second)

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,8 +49,10 @@ type rollingLoad struct {
 	front   *balancer // if not nil, clients and backends connect through it
 	clients []*rollingClient
 
-	apiKey atomic.Pointer[string] // the API key that backends send; nil for none
-	mu     sync.Mutex
+	apiKeyMu sync.RWMutex // read-locked during each push
+	apiKey   string       // the API key that backends send; empty for none
+
+	mu sync.Mutex
 	// pushed holds the acknowledged message numbers, by key. The mutex mu guards this field and the
 	// fields below.
 	pushed          [][]int
@@ -248,8 +249,10 @@ func (r *rollingLoad) post(backend *http.Client, at, key string, number int, hea
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
-	if secret := r.apiKey.Load(); secret != nil {
-		req.Header.Set("X-API-Key", *secret)
+	r.apiKeyMu.RLock()
+	defer r.apiKeyMu.RUnlock()
+	if r.apiKey != "" {
+		req.Header.Set("X-API-Key", r.apiKey)
 	}
 	resp, err := backend.Do(req)
 	if err != nil {
@@ -356,7 +359,7 @@ func TestClusterCanceledDrainRestoresOwnership(t *testing.T) {
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry})
+			c := testkit.NewCluster(t, faultFree(registry))
 			m, others := c.Members[0], c.Members[1:]
 			key := c.KeyOf(m)
 			p := m.Subscribe(key, "", "1", "0")

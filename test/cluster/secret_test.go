@@ -19,7 +19,9 @@ func TestClusterSecretRotationUnderLoad(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	write := func(lines ...string) { testkit.WriteFile(t, file, []byte("[cluster]\n"+strings.Join(lines, "\n"))) }
 	write(fmt.Sprintf("secret = %q", testkit.ClusterSecret))
-	c, a := testkit.NewCluster(t, testkit.ClusterConfig{Config: file}), newPushLog()
+	cfg := faultFree(nil)
+	cfg.Config = file
+	c, a := testkit.NewCluster(t, cfg), newPushLog()
 	keys := c.KeysOfAll(c.Members...)
 	clients := startClients(c, subscribeProtocols(), keys, c.Members...)
 	for _, d := range clients {

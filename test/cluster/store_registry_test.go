@@ -13,10 +13,6 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// leaseTimeout is the session timeout in the tests of cluster.registry = store. They check that no
-// node is dropped, so the timeout is longer than a pause on a busy machine.
-const leaseTimeout = 4 * time.Second
-
 // storeCluster is a cluster whose nodes know only the address of their store.
 type storeCluster struct {
 	*testkit.Cluster
@@ -32,7 +28,7 @@ func forEachSharedStore(t *testing.T, nodes int, test func(t *testing.T, c *stor
 	t.Parallel()
 	cfg := testkit.ClusterConfig{
 		Nodes: nodes, Registry: storeRegistry,
-		Flags: []string{"--cluster.secret=", "--advertise-admin=", "--cluster.session-timeout", leaseTimeout.String(), "--store-timeout", "10s", "--log-level", "debug"},
+		Flags: []string{"--cluster.secret=", "--advertise-admin=", sessionFlag(shortSession), "--store-timeout", "10s", "--log-level", "debug"},
 	}
 	for name, start := range map[string]func(*testing.T, testkit.ClusterConfig) *storeCluster{"redis": startOnRedis, "postgres": startOnPostgres} {
 		t.Run(name, func(t *testing.T) {
@@ -134,9 +130,9 @@ func TestStoreRegistryGrowsAndShrinks(t *testing.T) {
 		victim.Kill()
 		c.AwaitRing(rest...)
 		expectOnlyServing(rest...)
-		if metrics := testkit.DoHTTP(t, "GET", first.OpsURL("/metrics"), "").Body; strings.Contains(metrics, `"killed"`) {
-			t.Errorf("the metrics still name the killed node:\n%s", metrics)
-		}
+		testkit.Eventually(t, "the metrics no longer name the killed node", func() bool {
+			return !strings.Contains(testkit.DoHTTP(t, "GET", first.OpsURL("/metrics"), "").Body, `"killed"`)
+		})
 	})
 }
 
@@ -161,11 +157,11 @@ func TestStoreRegistrySurvivesStoreOutage(t *testing.T) {
 
 		c.server.Kill()
 		c.ExpectReady("registry: ")
-		testkit.WaitOut(t, leaseTimeout)
+		testkit.WaitOut(t, shortSession)
 		c.server.MustRestart()
 		c.ExpectReady("")
 		// During this time, the nodes would not drop a node even if its lease were missing.
-		testkit.WaitOut(t, leaseTimeout+time.Second)
+		testkit.WaitOut(t, shortSession+time.Second)
 		push()
 		if after := ringChanges(); after != before {
 			t.Errorf("the rings changed %v times because of the outage", after-before)

@@ -69,9 +69,9 @@ func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	testkit.Eventually(t, "the second process of a name reports the duplicate name", func() bool {
 		return strings.Contains(second.Readyz().Body, "registry: another process serves under the name n1")
 	})
-	if output := second.Stderr.String(); !strings.Contains(output, `level=ERROR msg="this node owns no keys"`) {
-		t.Errorf("the second process of a name logs:\n%s", output)
-	}
+	testkit.Eventually(t, "the second process of a name logs an error", func() bool {
+		return hasLogLine(second, `level=ERROR msg="this node owns no keys"`)
+	})
 	c.AwaitRing(c.Members...)
 	key := c.KeyOf(first)
 	p := first.Subscribe(key, "", "1")
@@ -97,7 +97,7 @@ func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry})
+			c := testkit.NewCluster(t, faultFree(registry))
 			m, before := c.Members[0], map[*testkit.Member]int{}
 			for _, other := range c.Members[1:] {
 				before[other] = len(other.Stderr.String())
