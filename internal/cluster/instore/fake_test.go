@@ -42,6 +42,7 @@ type fakeNode struct {
 
 	// The mutex of the store guards the following fields.
 	isCutOff          bool
+	readDelay         time.Duration // how long a read of the roster takes
 	secret, oldSecret string
 	nodes             []cluster.Node
 }
@@ -118,6 +119,9 @@ func (n *fakeNode) EndLease(_ context.Context, id string) error {
 }
 
 func (n *fakeNode) Roster(context.Context) (roster store.Roster, err error) {
+	var delay time.Duration
+	n.locked(func() { delay = n.readDelay })
+	time.Sleep(delay)
 	err = n.request(func(r *store.Roster) { roster = store.Roster{Leases: slices.Clone(r.Leases), Secret: r.Secret} })
 	return roster, err
 }

@@ -53,8 +53,12 @@ func (s *session) run(ctx context.Context) {
 // nodes. It returns the maximum delay until it must be called again.
 func (s *session) reconcile(ctx context.Context) time.Duration {
 	started, interval := time.Now(), min(maxReadInterval, s.r.cfg.Timeout/6)
+	roster, err := s.read(ctx)
+	// The read may have taken long, and a Join that was cancelled meanwhile must not begin a lease.
 	record, done := s.r.registration.Pending()
-	roster, err := s.synchronize(ctx, record)
+	if err == nil {
+		roster, err = s.synchronize(ctx, roster, record)
+	}
 	if err != nil {
 		if ctx.Err() == nil {
 			s.r.health.MarkDown(err)
@@ -79,13 +83,9 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	return max(interval-time.Since(started), interval/10)
 }
 
-// synchronize writes the secret and the lease if necessary, and returns the resulting roster. If
-// record is nil, this process must have no lease.
-func (s *session) synchronize(ctx context.Context, record []byte) (store.Roster, error) {
-	roster, err := s.read(ctx)
-	if err != nil {
-		return roster, err
-	}
+// synchronize writes the secret and the lease if the given roster shows that this is necessary, and
+// returns the resulting roster. If record is nil, this process must have no lease.
+func (s *session) synchronize(ctx context.Context, roster store.Roster, record []byte) (_ store.Roster, err error) {
 	if !s.hasStarted {
 		if roster.Leases, err = s.endFormerLeases(ctx, roster.Leases); err != nil {
 			return roster, err

@@ -1,6 +1,7 @@
 package instore_test
 
 import (
+	"context"
 	"testing"
 	"time"
 )
@@ -54,5 +55,25 @@ func TestRestartedNodeDoesNotWaitForFormerLease(t *testing.T) {
 				t.Errorf("the restarted node got the report %+v, want only itself", n.nodes)
 			}
 		})
+	})
+}
+
+func TestJoinCancelledDuringReadBeginsNoLease(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		n := s.start(t, nodeAt("n1", "10.0.0.1:6970"))
+		n.locked(func() { n.readDelay = 200 * time.Millisecond })
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := n.Join(ctx); err == nil {
+			t.Fatal("Join() = nil, want a timeout")
+		}
+		n.locked(func() { n.readDelay = 50 * time.Millisecond })
+		advance(110 * time.Millisecond)
+		n.locked(func() {
+			if n.readDelay = 0; len(s.roster.Leases) > 0 {
+				t.Errorf("after the cancelled Join, the store has the leases %v, want none", s.roster.Leases)
+			}
+		})
+		advance(time.Second)
 	})
 }
