@@ -104,7 +104,9 @@ func TestMembersOfDrainingNodeStayUntilTheyAreDisconnected(t *testing.T) {
 	n2.Drain("POST", http.StatusOK)
 	c.AwaitRingOn(n1, n1, c.Members[2])
 	// The node disconnects one client per second, so most are still there.
-	if page := testkit.ParseJSON[presencePage](t, askPresence(n1.Node, presenceRoom, "")); page.NumClients < 2 {
+	var got testkit.Response
+	answersAtOnce(func() bool { got = askPresence(n1.Node, presenceRoom, ""); return got.Status == http.StatusOK })
+	if page := testkit.ParseJSON[presencePage](t, got); page.NumClients < 2 {
 		t.Errorf("the room has %d members during the drain, want those of the draining node too", page.NumClients)
 	}
 	for _, conn := range conns {

@@ -67,6 +67,16 @@ func (m roomMember) expectEvents(event string, members ...roomMember) {
 	}
 }
 
+// askAboutRoom sends a request that all nodes must answer, and returns its result.
+func (m roomMember) askAboutRoom(request string) (got testkit.CentrifugeEvent) {
+	m.T.Helper()
+	answersAtOnce(func() bool {
+		got = m.Ask(testkit.CentrifugeRequest{Do: request, Channel: presenceRoom})
+		return got.Code == 0
+	})
+	return got
+}
+
 // expectPresence checks the answers to presence and presence_stats.
 func (m roomMember) expectPresence(users int, members ...roomMember) {
 	m.T.Helper()
@@ -74,10 +84,10 @@ func (m roomMember) expectPresence(users int, members ...roomMember) {
 	for _, other := range members {
 		want[other.info.Client] = other.info
 	}
-	if got := m.Ask(testkit.CentrifugeRequest{Do: "presence", Channel: presenceRoom}); got.Code != 0 || !maps.Equal(got.Clients, want) {
+	if got := m.askAboutRoom("presence"); got.Code != 0 || !maps.Equal(got.Clients, want) {
 		m.T.Errorf("presence: %s, want %v", got.Line, want)
 	}
-	if got := m.Ask(testkit.CentrifugeRequest{Do: "presence_stats", Channel: presenceRoom}); got.Code != 0 || got.NumClients != len(want) || got.NumUsers != users {
+	if got := m.askAboutRoom("presence_stats"); got.Code != 0 || got.NumClients != len(want) || got.NumUsers != users {
 		m.T.Errorf("presence_stats: %s, want %d clients and %d users", got.Line, len(want), users)
 	}
 }

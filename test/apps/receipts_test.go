@@ -54,10 +54,22 @@ func expectAckRefused(t *testing.T, got testkit.Response, status int, code strin
 	}
 }
 
-// expectUnreadOfReceipts lists receipts, and writes each as USER/DEVICE+UNREAD.
+// expectUnreadOfReceipts checks the result of listUnreadOfReceipts.
 func expectUnreadOfReceipts(n *testkit.Node, key, user, want string) {
 	n.T.Helper()
+	got := ""
+	if !answersAtOnce(func() bool { got = listUnreadOfReceipts(n, key, user); return got == want }) {
+		n.T.Fatalf("the receipts of %q are %q, want %q", key, got, want)
+	}
+}
+
+// listUnreadOfReceipts lists receipts, and writes each as USER/DEVICE+UNREAD.
+func listUnreadOfReceipts(n *testkit.Node, key, user string) string {
+	n.T.Helper()
 	all, err := newUserPublisher(n).Receipts(n.T.Context(), key, user)
+	if err != nil {
+		n.T.Fatalf("list the receipts of %q: %v", key, err)
+	}
 	var got []string
 	for _, r := range all {
 		got = append(got, fmt.Sprintf("%s/%s+%d", r.User, r.Device, r.Unread))
@@ -65,9 +77,7 @@ func expectUnreadOfReceipts(n *testkit.Node, key, user, want string) {
 			n.T.Errorf("the receipt %+v is inconsistent", r)
 		}
 	}
-	if text := strings.Join(got, " "); text != want || err != nil {
-		n.T.Fatalf("the receipts of %q are %q, %v; want %q", key, text, err, want)
-	}
+	return strings.Join(got, " ")
 }
 
 func TestAcknowledgementsOverHTTPSurviveKillAndRestore(t *testing.T) {
@@ -178,10 +188,19 @@ func testReceiptsAcrossThreeNodes(t *testing.T, cfg testkit.ClusterConfig) {
 	a, b, last := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeysOf(a, 1, c.Members...)[0]
 	token, ids := a.RegisterToken(key, `{"user":"ann"}`), pushForReceipts(a.Node, key, 3)
+	expectAtB := func(method, query, id string, unread int) {
+		t.Helper()
+		var got testkit.Response
+		answersAtOnce(func() bool {
+			got = callAckRoute(b.Node, method, key+query, token)
+			return strings.Contains(got.Body, id)
+		})
+		expectAckAnswer(t, got, id, unread)
+	}
 
 	// The node writes an XACK later, but the other nodes see it at once.
 	xackForReceipts(a.Node, key, token, "cli", ids[1], "9999999999999-0")
-	expectAckAnswer(t, callAckRoute(b.Node, "GET", key+"?device=cli", token), ids[1], 2)
+	expectAtB("GET", "?device=cli", ids[1], 2)
 	xackForReceipts(b.Node, key, token, "tv", ids[2])
 	expectUnreadOfReceipts(last.Node, key, "ann", "ann/cli+2 ann/tv+1")
 
@@ -190,7 +209,7 @@ func testReceiptsAcrossThreeNodes(t *testing.T, cfg testkit.ClusterConfig) {
 		t.Fatal(err)
 	}
 	unstored := subscriber.Next().ID
-	expectAckAnswer(t, callAckRoute(b.Node, "POST", key+"?id="+message.FormatID(unstored), token), ids[3], 0)
+	expectAtB("POST", "?id="+message.FormatID(unstored), ids[3], 0)
 	a.Kill()
 	expectUnreadOfReceipts(last.Node, key, "", "ann/+0 ann/cli+2 ann/tv+1")
 }

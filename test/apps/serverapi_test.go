@@ -33,7 +33,11 @@ func callAPI(n *testkit.Node, path, body string, header ...string) string {
 func expectAPI(n *testkit.Node, path, body, want string, header ...string) {
 	n.T.Helper()
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + "$"
-	if got := callAPI(n, path, body, header...); !regexp.MustCompile(pattern).MatchString(got) {
+	got := ""
+	if !answersAtOnce(func() bool {
+		got = callAPI(n, path, body, header...)
+		return regexp.MustCompile(pattern).MatchString(got)
+	}) {
 		n.T.Errorf("POST /api%s %.200s\n got %.1000s\nwant %s", path, body, got, want)
 	}
 }

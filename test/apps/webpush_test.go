@@ -228,7 +228,9 @@ func testWebPushOfClusterWithKilledSender(t *testing.T, cfg testkit.ClusterConfi
 	id := pushAndWake(others[1].Node, "k", "1")
 	ann.Await(1)
 	bob.Await(1)
-	deleteOfUser(others[1].Node, "bob", "/tokens", `{"closed":0}`)
+	if _, err := newUserPublisher(others[1].Node).RevokeUser(t.Context(), "bob"); err != nil {
+		t.Fatal(err)
+	}
 	awaitWebPushUsers(sender.Node, "k", "ann")
 
 	s.RespondWith(nil)

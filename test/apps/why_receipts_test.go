@@ -45,7 +45,11 @@ func testWhyTellsSentFromAcknowledgedAndRead(t *testing.T, cfg testkit.ClusterCo
 	phone.Expect(key, "2")
 	n3.ExpectWhy(key, id, "delivered", `Sent to user "bob", but not acknowledged.`, `device "phone"`)
 	want := []admin.Receipt{{User: "bob", State: "sent"}, {User: "bob", Device: "laptop", State: "waiting"}, {User: "bob", Device: "phone", State: "sent"}}
-	if got := whyExplanation(n3, key, id); got.Receipt != "sent" || !slices.Equal(got.Receipts, want) {
+	var got admin.Explanation
+	if !answersAtOnce(func() bool {
+		got = whyExplanation(n3, key, id)
+		return got.Receipt == "sent" && slices.Equal(got.Receipts, want)
+	}) {
 		t.Errorf("the explanation is %+v, want the receipts %+v", got, want)
 	}
 	whyAcknowledge(n1, key, id, "bob", "phone")
