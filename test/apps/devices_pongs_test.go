@@ -50,6 +50,12 @@ func (c *pongClient) await(text string) string {
 func (c *pongClient) ask(name, format string, args ...any) string {
 	c.T.Helper()
 	c.Send(c.Command(name, format, args...))
+	return c.awaitAnswer()
+}
+
+// awaitAnswer returns the answer to the last command.
+func (c *pongClient) awaitAnswer() string {
+	c.T.Helper()
 	return c.await(fmt.Sprintf(`{"id":%d,`, c.LastID))
 }
 
@@ -79,8 +85,10 @@ func TestPongAcknowledgesOnlyWhatPrecededItsPing(t *testing.T) {
 		c.ask("subscribe", `{"channel":%q}`, key)
 	}
 	c.ask("subscribe", `{"channel":"in:manual","data":{"ack":"manual"}}`)
-	c.Send("{}\n{}\n{}") // These pongs are unsolicited.
-	c.ask("unsubscribe", `{"channel":"none"}`)
+	// These pongs are unsolicited. They share a frame with the command, so that no ping that they
+	// have not answered can precede its answer.
+	c.Send("{}\n{}\n{}\n" + c.Command("unsubscribe", `{"channel":"none"}`))
+	c.awaitAnswer()
 	c.pings = 0
 
 	first := devicePush(n, "in:a", 1, 1)
@@ -88,9 +96,9 @@ func TestPongAcknowledgesOnlyWhatPrecededItsPing(t *testing.T) {
 	c.await("{}")
 	beforeSecond := c.pings
 	devicePush(n, "in:manual", 2, 2)
-	devicePush(n, "in:left", 3, 3)
-	second, other := devicePush(n, "in:a", 4, 4), devicePush(n, "in:b", 5, 5)
-	n.Push("in:b", "6", "?expire=0")
+	second, other := devicePush(n, "in:a", 3, 3), devicePush(n, "in:b", 4, 4)
+	n.Push("in:b", "5", "?expire=0")
+	devicePush(n, "in:left", 6, 6) // Only a stored message is sure to be followed by a ping.
 	c.await(`"data":6`)
 	c.await("{}")
 	expectDevicePosition(n, "in:a", "ann", "phone", deviceNothing)
