@@ -141,7 +141,7 @@ func TestHooksAdmitEveryProtocol(t *testing.T) {
 		}
 	}))
 	t.Cleanup(backend.Close)
-	n := testkit.StartNode(t, userNodeFlags("--namespace", `[{"prefix":"room:","subscribe":"backend"}]`, "--max-joining", "1",
+	n := testkit.StartNode(t, userNodeFlags("--namespace", `[{"prefix":"room:","subscribe":"backend"}]`, "--max-joining", "1", "--joining-wait", "1m",
 		"--hooks.connect", backend.URL+"/connect", "--hooks.subscribe", backend.URL+"/subscribe", "--hooks.secret", "shared", "--hooks.timeout", "1m")...)
 	defer n.Kill()
 	for range 2 {

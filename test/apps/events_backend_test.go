@@ -75,7 +75,7 @@ func (r *webhookReceiver) ServeHTTP(w http.ResponseWriter, request *http.Request
 
 // flags returns the flags of a node that sends to r, with the given grace period.
 func (r *webhookReceiver) flags(grace string) []string {
-	return []string{"--webhook.url", r.url, "--webhook.secret", webhookSecret, "--events-grace", grace, "--jwt.hmac-secret", testkit.JWTSecret}
+	return userNodeFlags("--webhook.url", r.url, "--webhook.secret", webhookSecret, "--events-grace", grace)
 }
 
 func (r *webhookReceiver) answerWith(status int) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -54,7 +55,7 @@ func TestEventsKeyIsOnlyForNodesAndBackends(t *testing.T) {
 	defer everything.Close()
 	_, patternErr := everything.Receive(ctx)
 	stream := testkit.OpenStream(t, n.Admin[0], "/v1/sub/"+eventsKey+"?after=0")
-	client := testkit.ConnectRawCentrifuge(t, n, testkit.SignCentrifuge(t, testkit.JWTSecret, "", testkit.WaitTimeout))
+	client := testkit.ConnectRawCentrifuge(t, n, testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour))
 	if got := string(stream.Next().Msg); !strings.Contains(got, "user.online") {
 		t.Errorf("the admin listener streams %s, want the event user.online", got)
 	}
@@ -76,7 +77,7 @@ func TestEventsKeyIsOnlyForNodesAndBackends(t *testing.T) {
 			t.Errorf("%v: %v, want a refusal", command, err)
 		}
 	}
-	if got := client.AllowedCommands(eventsKey, testkit.SignCentrifuge(t, testkit.JWTSecret, eventsKey, testkit.WaitTimeout)); got != "" {
+	if got := client.AllowedCommands(eventsKey, testkit.SignCentrifuge(t, testkit.JWTSecret, eventsKey, time.Hour)); got != "" {
 		t.Errorf("a client with a token for the key may use %q", got)
 	}
 	if got := testkit.DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k="+eventsKey+"&m=0"), ""); strings.Contains(got.Body, "user.online") {

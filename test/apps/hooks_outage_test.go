@@ -34,7 +34,7 @@ func TestHangingHooksDelayNoClientThatNeedsNone(t *testing.T) {
 		return ""
 	})
 	n := testkit.StartNode(t, append(backend.flags("connect", "subscribe"), "--jwt.hmac-secret", testkit.JWTSecret,
-		"--namespace", `[{"prefix":"room:","subscribe":"backend"}]`, "--max-joining", "1", "--loops", "1")...)
+		"--namespace", `[{"prefix":"room:","subscribe":"backend"}]`, "--max-joining", "1", "--joining-wait", "1m", "--loops", "1")...)
 	defer n.Kill()
 	signedIn := fmt.Sprintf(`{"token":%q}`, signUserJWT(t, "42"))
 	for range waiting {

@@ -182,7 +182,7 @@ func TestReloadChangesNamespaces(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, file, []byte("[[namespace]]\nprefix = 'a'\nmax_stored = 4\n"))
-	n := testkit.StartNode(t, "--config", file)
+	n := testkit.StartNode(t, "--config", file, "--store-timeout", testkit.WaitTimeout.String())
 	subscriber := n.Subscribe("a")
 	n.PushLabeled("a", 5, "")
 	n.ExpectInfo("a", 4, 1)

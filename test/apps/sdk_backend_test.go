@@ -38,7 +38,10 @@ func startSDKBackend(t *testing.T, answer func(sdkHookCall) string) *sdkBackend 
 	b := new(sdkBackend)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		call := sdkHookCall{Hook: strings.TrimPrefix(r.URL.Path, "/"), Cookie: r.Header.Get("Cookie"), Request: r}
-		body, _ := io.ReadAll(r.Body)
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return // The node has given up, or was killed.
+		}
 		if err := json.Unmarshal(body, &call); err != nil {
 			t.Errorf("the %s hook got %q: %v", call.Hook, body, err)
 		}
