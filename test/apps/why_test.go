@@ -111,6 +111,7 @@ func TestWhyInChat(t *testing.T) {
 		rows := whyConnections(n1, "carol").Connections
 		return len(rows) == 1 && rows[0].Subscriptions == 0
 	})
+	testkit.WaitOut(t, 2*time.Millisecond) // The records must show that they left before the push.
 	keystroke := n1.PushID(typing, "1", "")
 	second := whySay(alice, room, "second")
 	n1.PushID(typing, "2", "")
