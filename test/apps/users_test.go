@@ -192,7 +192,7 @@ func testUsersOfClusterWithKilledNode(t *testing.T, cfg testkit.ClusterConfig) {
 		testkit.ConnectRawCentrifuge(t, m.Node, signUserJWT(t, online[i]))
 	}
 	var statuses client.UserStatuses
-	ask := func() (got []string) {
+	ask := func(users []string) (got []string) {
 		var err error
 		if statuses, err = newUserPublisher(asked.Node).UsersOnline(t.Context(), users...); err != nil {
 			t.Fatal(err)
@@ -207,15 +207,15 @@ func testUsersOfClusterWithKilledNode(t *testing.T, cfg testkit.ClusterConfig) {
 		}
 		return got
 	}
-	testkit.Eventually(t, "all nodes answer", func() bool { return slices.Equal(ask(), online) && statuses.Missing == nil })
+	testkit.Eventually(t, "all nodes answer", func() bool { return slices.Equal(ask(users), online) && statuses.Missing == nil })
 
 	connected := time.Now()
 	killed.Proxy.Cut()
 	testkit.Eventually(t, "the store has a later sighting of the user on the unreachable node", func() bool {
-		return slices.Equal(ask(), online[:2]) && statuses.Users[9999].LastSeen.After(connected)
+		return slices.Equal(ask(online), online[:2]) && statuses.Users[2].LastSeen.After(connected)
 	})
 	killed.Kill()
-	if got := ask(); statuses.Users[9999].LastSeen.Before(start) || slices.Contains(got, online[2]) {
+	if got := ask(users); statuses.Users[9999].LastSeen.Before(start) || slices.Contains(got, online[2]) {
 		t.Errorf("the user of the killed node: %+v", statuses.Users[9999])
 	}
 
