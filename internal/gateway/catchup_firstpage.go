@@ -171,6 +171,11 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 	if j.HasGap || position == 0 {
 		position = max(position, j.first.start)
 	}
+	if position == j.first.since {
+		// After a loss, the store reports this ID as the key's last. The ID may be ahead of the
+		// clock, but Start must not take it for an ID that nobody has assigned.
+		s.seen = max(s.seen, position)
+	}
 	r := cu.Start(l, c, s, position)
 	j.HasGap = j.HasGap || r.isFutureID
 	r.started, r.isFutureID, r.since = true, false, j.first.since

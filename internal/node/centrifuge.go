@@ -12,7 +12,7 @@ import (
 // openCentrifuge creates n.centrifuge, the protocol that serves the Centrifuge SDKs.
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
-		Keys: n.keys, Publish: n.keys.Publish, JWT: n.jwt.verifier, Access: n.settings.access, Hooks: n.access.hooks,
+		Keys: n.keys, Positions: n.hub, Publish: n.keys.Publish, JWT: n.jwt.verifier, Access: n.settings.access, Hooks: n.access.hooks,
 		Presence: n.presence, Receipts: n.receipts, PersonalPrefix: func() string { return n.settings.config().PersonalKeyPrefix },
 		Node: n.name, Quota: n.quota, Log: partLogger(n.log, "centrifuge"),
 	}
@@ -20,22 +20,9 @@ func (n *Node) openCentrifuge() {
 		cfg.Backlog = backlogReader{n.hub}.read
 	}
 	if n.member != nil {
-		cfg.Keys, cfg.Forward = localInfoKeys{n.member.cluster, n.hub}, n.member.cluster.FeedClient
+		cfg.Keys, cfg.Forward = n.member.cluster, n.member.cluster.FeedClient
 	}
 	n.centrifuge = centrifuge.New(cfg)
-}
-
-// localInfoKeys gives the Centrifuge protocol access to the keys of a cluster. It replaces Info
-// with a version that uses only the local hub, and so does not ask other nodes for their subscriber
-// counts.
-type localInfoKeys struct {
-	centrifuge.Keys
-	hub *channel.Hub
-}
-
-// Info implements centrifuge.Keys.
-func (k localInfoKeys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	return k.hub.Info(ctx, key)
 }
 
 // backlogReader reads the messages that a Centrifuge client has missed, if they fit into one small
@@ -43,10 +30,10 @@ func (k localInfoKeys) Info(ctx context.Context, key string) (message.KeyInfo, e
 type backlogReader struct{ hub *channel.Hub }
 
 // read implements centrifuge.Backlog.
-func (r backlogReader) read(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error) {
-	b, err := r.hub.Backlog(ctx, key, after)
+func (r backlogReader) read(ctx context.Context, key string, after int64) (messages []message.Message, position int64, isShort bool, err error) {
+	messages, position, err = r.hub.BacklogWithPosition(ctx, key, after)
 	if errors.Is(err, channel.ErrNotShort) {
 		return nil, 0, false, nil
 	}
-	return b.Messages, b.Last, true, err
+	return messages, position, true, err
 }

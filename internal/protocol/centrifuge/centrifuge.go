@@ -33,22 +33,30 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Keys gives commands read access to stored messages. *channel.Hub implements it.
+// Keys gives commands read access to stored messages.
 type Keys interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
-	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	Position() int64 // Position returns an ID that is lower than the IDs of all future messages.
 }
 
+// Positions returns message IDs from which clients can resume. *channel.Hub implements it.
+type Positions interface {
+	// KeyPosition returns the key's last ID, or a higher ID if the store may have lost messages.
+	KeyPosition(ctx context.Context, key string) (int64, error)
+	// PositionAfterLoss returns an ID above the messages that the store may have lost, or 0.
+	PositionAfterLoss() int64
+}
+
 // Backlog returns all stored messages of key whose IDs are higher than the given ID, and the key's
-// last ID, with one small read of the store. If the messages are too many or too large for one
+// position, with one small read of the store. If the messages are too many or too large for one
 // small read, isShort is false.
-type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error)
+type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, position int64, isShort bool, err error)
 
 // Config holds the settings and the parts of the node that the protocol needs.
 type Config struct {
-	Keys    Keys
-	Backlog Backlog // nil unless the store is reached over a network
+	Keys      Keys
+	Positions Positions
+	Backlog   Backlog // nil unless the store is reached over a network
 	// JWT verifies the tokens that clients send when they connect. While JWT.Enabled is false,
 	// these tokens are ignored.
 	JWT    *auth.JWT

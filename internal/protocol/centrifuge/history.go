@@ -132,12 +132,12 @@ func (h *HistoryResult) add(f format, messages []message.Message, maxBytes int) 
 // readHistory reads all messages that r asks for. It reports whether their size is within maxBytes.
 // A single message always counts as within the limit.
 func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format, maxBytes int) (result *HistoryResult, fits bool, err error) {
-	info, err := p.cfg.Keys.Info(ctx, r.Channel)
+	position, err := p.cfg.Positions.KeyPosition(ctx, r.Channel)
 	if err != nil {
 		return nil, false, err
 	}
-	result = newHistoryResult(info.Last)
-	from, to, left := r.bounds(info.Last)
+	result = newHistoryResult(position)
+	from, to, left := r.bounds(position)
 	for left > 0 && from <= to {
 		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(maxBytes, 1))
 		if err != nil || len(messages) == 0 {
@@ -157,7 +157,7 @@ func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format,
 }
 
 // bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.
-// The parameter "last" is the ID of the key's newest message.
+// The parameter "last" is the key's position, which no stored message exceeds.
 func (r *HistoryRequest) bounds(last int64) (from, to int64, limit int) {
 	from, to, limit = 0, last, int(r.Limit)
 	if limit < 0 {

@@ -158,8 +158,11 @@ const positionMargin = 24 * time.Hour
 // The position lies up to positionMargin in the past. Message IDs are derived from the clock of the
 // node that owns the key, which may be behind this node's clock. If the position were the current
 // time, new messages could get lower IDs, and a resuming client would skip them.
+//
+// The position also lies after the store's last loss. Otherwise the client would get a gap notice
+// each time that it resumes.
 func (p *Protocol) earliestPosition() int64 {
-	return max(p.startPosition, p.cfg.Keys.Position()-int64(positionMargin/message.IDTick))
+	return max(p.startPosition, p.cfg.Positions.PositionAfterLoss(), p.cfg.Keys.Position()-int64(positionMargin/message.IDTick))
 }
 
 // Gap closes the connection, because the protocol can report a gap only in the answer to a
