@@ -119,12 +119,19 @@ func (s *Service) scan(ctx context.Context, key string, visit func([]store.Item)
 
 // Forget removes the positions of user in key, or all positions in key if user is empty. It returns
 // their number.
-func (s *Service) Forget(ctx context.Context, key, user string) (removed int, err error) {
+func (s *Service) Forget(ctx context.Context, key, user string) (int, error) {
 	// Ignore the error: a full store refuses writes, but still allows the deletions below.
 	_ = s.Sync(ctx)
-	if user != "" {
-		return s.registry.forgetUser(ctx, key, user)
-	}
+	return store.RemoveDurably(ctx, s.cfg.Store, keySet(key), func() (int, error) {
+		if user != "" {
+			return s.registry.forgetUser(ctx, key, user)
+		}
+		return s.forgetKey(ctx, key)
+	})
+}
+
+// forgetKey removes all positions in key, and returns their number.
+func (s *Service) forgetKey(ctx context.Context, key string) (removed int, err error) {
 	err = s.scan(ctx, key, func(items []store.Item) error {
 		holders := make([]message.Holder, 0, len(items))
 		for i := range items {

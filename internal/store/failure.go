@@ -21,7 +21,8 @@ type DurableReader interface {
 type Replicated interface {
 	// AwaitReplicas waits until all messages that earlier reads of key have returned are as safe as
 	// an acknowledged append. Its error wraps ErrUnavailable. If appends do not wait for replicas,
-	// it returns nil at once.
+	// it returns nil at once. The key may also be the name of a set of items. The wait then covers
+	// the writes and deletions of items that earlier reads of that set have seen.
 	AwaitReplicas(ctx context.Context, key string) error
 }
 

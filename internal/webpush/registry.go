@@ -151,16 +151,19 @@ func (r registry) remove(ctx context.Context, subscriptions ...*subscription) er
 
 // removeOfKey deletes the subscriptions of key whose IDs begin with prefix, and returns their
 // number.
-func (r registry) removeOfKey(ctx context.Context, key, prefix string) (count int, err error) {
-	err = r.eachPage(ctx, key, prefix, func(page []*subscription) error {
-		count += len(page)
-		return r.remove(ctx, page...)
+func (r registry) removeOfKey(ctx context.Context, key, prefix string) (int, error) {
+	return store.RemoveDurably(ctx, r.items, keySetPrefix+key, func() (count int, err error) {
+		err = r.eachPage(ctx, key, prefix, func(page []*subscription) error {
+			count += len(page)
+			return r.remove(ctx, page...)
+		})
+		return count, err
 	})
-	return count, err
 }
 
 // removeOfOwner deletes the subscriptions that an owner has with the given browser, for all keys.
-// If browser is empty, it deletes those of all browsers.
+// If browser is empty, it deletes those of all browsers. It needs no store.RemoveDurably, because
+// an item leaves the index only after the deletion of its subscription has been confirmed.
 func (r registry) removeOfOwner(ctx context.Context, owner, browser string) error {
 	const browserBytes = subscriptionIDBytes - ownerIDBytes
 	for from := browser; ; {
