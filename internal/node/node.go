@@ -191,7 +191,7 @@ func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 	if err := n.openHub(ctx, o); err != nil {
 		return err
 	}
-	n.storage = &storage{store: o.store, traits: o.store.Traits(), driver: o.driver}
+	n.storage = &storage{store: o.store, traits: o.store.Traits(), driver: o.driver, losses: watchForLoss(o.store)}
 	n.hub, n.keys = o.hub, o.hub
 	if cfg.ClusterRegistry == "" {
 		return nil

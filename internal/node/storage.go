@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -40,6 +41,7 @@ type storage struct {
 	store  store.Backend
 	traits store.Traits
 	driver storeDriver
+	losses *lossWatch // nil unless the store is shared
 }
 
 // setLimits applies the settings that a reload can change.
@@ -79,6 +81,15 @@ func (s *storage) checkConflict() error {
 	return nil
 }
 
+// checkRecentLoss returns an error with the possible causes if the shared store has recently lost
+// data.
+func (s *storage) checkRecentLoss() error {
+	if !s.losses.hasRecentLoss() {
+		return nil
+	}
+	return errors.New(s.driver.lossCauses)
+}
+
 // dependency returns the state of the disk or the server that a durable store needs.
 func (s *storage) dependency() admin.Dependency {
 	text := ""
@@ -92,6 +103,10 @@ func (s *storage) dependency() admin.Dependency {
 func (s *storage) register(reg prometheus.Registerer) {
 	if owner, ok := s.store.(metricsOwner); ok {
 		owner.RegisterMetrics(reg)
+	}
+	if s.losses != nil {
+		registerFlag(reg, "gopush_store_lost_data",
+			"1 for an hour after Redis was emptied or PostgreSQL may have lost data while this node was running, otherwise 0.", s.losses.hasRecentLoss)
 	}
 	pool, ok := s.store.(poolOwner)
 	if !ok {
@@ -119,6 +134,9 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	if disk, ok := s.store.(diskUser); ok {
 		m.Add("gopush_store_free_bytes", disk.FreeBytes)
 		m.Add("gopush_store_min_free_bytes", func() float64 { return float64(current().MinFreeBytes) })
+	}
+	if s.losses != nil {
+		m.AddFailure("gopush_store_lost_data", s.checkRecentLoss)
 	}
 	if e, ok := s.store.(evicter); ok {
 		m.Add("gopush_redis_may_evict", flagValue(e.MayEvict))

@@ -29,6 +29,9 @@ type storeDriver struct {
 
 	// noBackup tells the operator what to do instead, if the store cannot write backups.
 	noBackup web.NoBackupError
+
+	// lossCauses tells the operator how the store may have lost data, if it implements store.Dated.
+	lossCauses string
 }
 
 // storeServer describes a store's server for log messages, health checks and other nodes.
@@ -64,7 +67,8 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 				foreignNodesMetric: "gopush_redis_foreign_nodes",
 				describe:           func(h *link.Hello) { h.Prefix = cfg.RedisPrefix },
 			},
-			noBackup: "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
+			noBackup:   "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
+			lossCauses: "an emptied Redis, for example after FLUSHALL or a restart without persistence",
 		}
 	case "postgres":
 		return storeDriver{
@@ -75,7 +79,8 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 				foreignNodesMetric: "gopush_postgres_foreign_nodes",
 				describe:           func(h *link.Hello) { h.Postgres = true },
 			},
-			noBackup: web.NoBackupError("this node keeps messages in PostgreSQL (store = postgres); back up the database instead, for example with: pg_dump --schema " + cfg.PostgresSchema + " DATABASE"),
+			noBackup:   web.NoBackupError("this node keeps messages in PostgreSQL (store = postgres); back up the database instead, for example with: pg_dump --schema " + cfg.PostgresSchema + " DATABASE"),
+			lossCauses: "a failover or restore of PostgreSQL, a dropped schema, or a call of declare_loss",
 		}
 	}
 	return storeDriver{open: func() (store.Backend, error) { return openPebble(cfg, f, log) }}

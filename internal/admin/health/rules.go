@@ -60,6 +60,10 @@ func rules() []rule {
 			"disk_nearly_full", 0, atLevel(Critical, detectFullDisk),
 			"Delete messages or other files, or enlarge the disk.",
 		}, {
+			"store_lost_data", 0, atLevel(Warning, detectFailure("gopush_store_lost_data",
+				"The store of {node} may have lost messages, tokens and other data, and clients that resume get gap notices")),
+			"Register the lost tokens again, and repeat recent revocations. If the loss was not intended, check the persistence and the replication of the store. The warning ends after an hour.",
+		}, {
 			"memory_near_limit", 0, atLevel(Warning, detectMemoryLimit),
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
