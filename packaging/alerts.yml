@@ -257,6 +257,16 @@ groups:
             time service such as chrony.
           manual: docs/cluster.md#set-it-up
 
+      - alert: GopushStoreLostData
+        expr: gopush_store_lost_data == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The store of {{ $labels.instance }} may have lost messages, tokens and other data'
+          description: >-
+            Redis was emptied, or PostgreSQL had a failover or a restore. Register the lost tokens again, and repeat recent revocations. If the loss was not intended, check the persistence and the replication of the store. The warning ends after an hour.
+          manual: docs/cluster.md#when-something-fails
+
       - alert: GopushRedisEvicts
         expr: gopush_redis_may_evict == 1
         for: 10m
