@@ -20,6 +20,16 @@ import (
 	"gopush/internal/store/memory"
 )
 
+// These durations are long enough for a heavily loaded machine. A test that passes never waits for
+// them to expire.
+const (
+	testTimeout      = time.Minute // how long a test waits for an expected event
+	longStoreTimeout = time.Minute // the store_timeout of tests that are not about this timeout
+)
+
+// epochInterval is the minimum time between two epochs of a hub that has longStoreTimeout.
+const epochInterval = 25 * time.Millisecond
+
 // sink is a channel.Sink that records the messages that the hub posts to it, by channel.
 type sink struct {
 	id channel.SinkID
@@ -72,13 +82,16 @@ func (s *sink) postedTo(c *channel.Channel) []message.Message {
 // unless it is nil, can modify the hub's configuration.
 func openHub(t testing.TB, backend store.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
 	t.Helper()
-	cfg := channel.Config{Store: backend, Node: "n"}
+	cfg := channel.Config{Store: backend, Node: "n", StoreTimeout: longStoreTimeout}
 	if set != nil {
 		set(&cfg)
 	}
 	h, err := channel.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if cfg.StoreTimeout == longStoreTimeout {
+		h.SetEpochInterval(epochInterval)
 	}
 	sinks := make([]*sink, n)
 	for i := range sinks {
@@ -94,6 +107,10 @@ func openHub(t testing.TB, backend store.Store, n int, set func(*channel.Config)
 	})
 	return h, sinks
 }
+
+// useDefaultTimeout makes a hub use the default store_timeout. It is for tests with a simulated
+// clock.
+func useDefaultTimeout(cfg *channel.Config) { cfg.StoreTimeout = 0 }
 
 func publish(t *testing.T, h *channel.Hub, pushes ...message.Push) []message.Receipt {
 	t.Helper()
@@ -440,7 +457,7 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 	last := int64(0)
 	for _, step := range []time.Duration{0, -time.Hour, time.Second, -24 * time.Hour, time.Minute, time.Hour} {
 		now = now.Add(step)
-		h, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", Now: func() time.Time { return now }})
+		h, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: longStoreTimeout, Now: func() time.Time { return now }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -57,6 +57,7 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 				h, _ := openLaggingOwner(t, backend)
 				backend.isFrozen.Store(false)
 				relay, sinks := openHub(t, backend, 1, func(c *channel.Config) {
+					useDefaultTimeout(c)
 					c.Node, c.Owns = "relay", func(string) bool { return false }
 				})
 				backend.isFrozen.Store(staysFrozen)

@@ -297,7 +297,7 @@ func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &outageStore{Store: memory.New(memory.Config{})}
-		h, sinks := openHub(t, limitOutageStore{s}, 1, nil)
+		h, sinks := openHub(t, limitOutageStore{s}, 1, useDefaultTimeout)
 		subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, pushAhead("k", "first", 30*time.Minute))
 		publish(t, h, pushAhead("k", "unknown", 40*time.Minute))

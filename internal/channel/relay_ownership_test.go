@@ -16,7 +16,7 @@ import (
 func TestAllNonOwnerWritesAreReported(t *testing.T) {
 	t.Parallel()
 	b, _ := openHub(t, &sharedStore{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {
-		cfg.StoreTimeout, cfg.Owns = time.Minute, func(string) bool { return false }
+		cfg.Owns = func(string) bool { return false }
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

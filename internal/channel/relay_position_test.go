@@ -37,7 +37,7 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	var whileOwning, whileAppending atomic.Bool
 	backend := &sharedStore{Store: memory.New(memory.Config{}), beforeClaim: resumeIf(&whileOwning), afterAppend: resumeIf(&whileAppending)}
 	hub, sinks := openHub(t, backend, 1, func(cfg *channel.Config) {
-		cfg.StoreTimeout, cfg.Owns = time.Minute, func(string) bool { return false }
+		cfg.Owns = func(string) bool { return false }
 	})
 	relay = &member{Hub: hub, sink: sinks[0]}
 	push := func() int64 {

@@ -205,12 +205,13 @@ func openMembersWith(t *testing.T, backend *sharedStore, attach func(*member), n
 		m.owner.Store(&names[0])
 		var err error
 		m.Hub, err = channel.Open(t.Context(), channel.Config{
-			Store: backend, Node: name, StoreTimeout: 200 * time.Millisecond,
+			Store: backend, Node: name, StoreTimeout: longStoreTimeout,
 			Owns: func(string) bool { return *m.owner.Load() == name },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
+		m.SetEpochInterval(epochInterval)
 		m.sink.id, m.feeder.id = m.Attach(m.sink), m.Attach(m.feeder)
 		attach(m)
 		all[i] = m
@@ -266,7 +267,7 @@ func (m *member) follow(t *testing.T, owner *member, key string) {
 // posted messages.
 func (m *member) awaitPosted(t *testing.T, c *channel.Channel, n int) []message.Message {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		got := m.sink.postedTo(c)
 		if len(got) >= n {
 			return got
@@ -310,7 +311,7 @@ func TestRelayPostsMessagesOfOwner(t *testing.T) {
 // subscribes to the key at m receives all later messages.
 func (m *member) awaitPosition(t *testing.T, key string) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !m.HasPosition(key); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !m.HasPosition(key); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s has no position for key %s", m.name, key)
 		}
@@ -404,7 +405,7 @@ func TestRelayDetectsGapBeforeHeldMessage(t *testing.T) {
 // awaitClosed waits until the subscribers have been disconnected.
 func (s *sink) awaitClosed(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		s.mu.Lock()
 		closed := len(s.postedBeforeKick) > 0
 		s.mu.Unlock()
@@ -470,7 +471,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	a.push(t, "k", "3", time.Minute)
 	b.follow(t, a, "k")
 	a.push(t, "k", "4", time.Minute)
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		got, last := textOf(page.Messages), max(first.ID, page.UpTo)
 		for _, m := range b.sink.postedTo(c) {
 			if m.ID > last {
@@ -722,7 +723,7 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	a.subscribe(t, "k")
 	_, movedKeys := a.UpdateOwnership()
 	if len(movedKeys) == 0 {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		movedKeys = a.AwaitNonOwnerWrites(ctx)
 	}
@@ -790,7 +791,7 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 			clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
 			hub := func(owns bool) (*channel.Hub, *sink) {
 				h, sinks := openHub(t, s, 1, func(c *channel.Config) {
-					c.Now, c.Node, c.StoreTimeout, c.Owns = clock.now, fmt.Sprint(owns), 100*time.Millisecond, func(string) bool { return owns }
+					c.Now, c.Node, c.Owns = clock.now, fmt.Sprint(owns), func(string) bool { return owns }
 				})
 				return h, sinks[0]
 			}
@@ -821,7 +822,7 @@ func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
 	h, sinks := openHub(t, s, 1, func(c *channel.Config) {
 		clock.install(c)
-		c.Node, c.StoreTimeout, c.Owns = "a", 100*time.Millisecond, func(string) bool { return true }
+		c.Node, c.Owns = "a", func(string) bool { return true }
 	})
 	s.isDown.Store(true)
 	clock.advance(time.Minute)
@@ -982,7 +983,7 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	last := all[owner].push(t, "k", "last", time.Minute)
 	for i, m := range all {
 		var got []message.Message
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 			if got = m.sink.postedTo(channels[i]); len(got) > 0 && got[len(got)-1].ID >= last.ID {
 				break
 			}
@@ -1037,10 +1038,7 @@ func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 		pushes[i] = message.Push{Key: fmt.Sprint("k", i), Payload: []byte("1"), Expire: time.Minute}
 	}
 	for some := range slices.Chunk(pushes, 100) {
-		for i, r := range a.Publish(t.Context(), some) {
-			// Retry pushes that exceeded store_timeout.
-			for ; errors.Is(r.Err, store.ErrUnavailable) && t.Context().Err() == nil; r = a.Publish(t.Context(), some[i:i+1])[0] {
-			}
+		for _, r := range a.Publish(t.Context(), some) {
 			if r.Err != nil {
 				t.Fatal(r.Err)
 			}

@@ -211,7 +211,7 @@ func TestABatchIsBounded(t *testing.T) {
 			limit.Store(max(limit.Load(), int64(size)))
 			return s.Store.Append(ctx, e)
 		}
-		h, _ := openHub(t, s, 1, nil)
+		h, _ := openHub(t, s, 1, useDefaultTimeout)
 		var pushes sync.WaitGroup
 		for i := range 16 {
 			pushes.Go(func() {

@@ -64,7 +64,7 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &outageStore{Store: memory.New(memory.Config{})}
-		h, sinks := openHub(t, s, 1, nil)
+		h, sinks := openHub(t, s, 1, useDefaultTimeout)
 		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		want := "first "
 		publish(t, h, push("k", "first", time.Minute))
@@ -106,7 +106,7 @@ func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &outageStore{Store: memory.New(memory.Config{})}
-		h, sinks := openHub(t, s, 1, nil)
+		h, sinks := openHub(t, s, 1, useDefaultTimeout)
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "first", time.Minute))
 		// Message IDs are timestamps, and the clock stands still. So this push gets the ID right
@@ -134,7 +134,7 @@ func TestUnknownAppendIsEmittedWithoutAnotherPush(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &outageStore{Store: memory.New(memory.Config{})}
-		h, sinks := openHub(t, s, 1, nil)
+		h, sinks := openHub(t, s, 1, useDefaultTimeout)
 		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "unknown", time.Minute))
 		time.Sleep(10 * time.Second)
@@ -176,7 +176,7 @@ func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &blockingStore{Store: memory.New(memory.Config{}), proceed: make(chan struct{}, 1)}
-		h, sinks := openHub(t, unsharedStore{s, s.Store}, 1, nil)
+		h, sinks := openHub(t, unsharedStore{s, s.Store}, 1, useDefaultTimeout)
 		defer close(s.proceed)
 		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		s.proceed <- struct{}{}
