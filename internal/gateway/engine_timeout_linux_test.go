@@ -26,7 +26,7 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		fd := acceptedFrom(t, c.LocalAddr().(*net.TCPAddr).Port, func() {
+		fd := acceptedFrom(t, c, func() {
 			if engine == EngineEpoll {
 				g.loops[0].poll.wait(false)
 				g.loops[0].turn()
@@ -38,9 +38,9 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 	}
 }
 
-// acceptedFrom returns the descriptor of this process's socket whose peer has the given port. It
-// calls the function "turn" until that socket has been accepted.
-func acceptedFrom(t *testing.T, port int, turn func()) int {
+// acceptedFrom returns the descriptor of this process's socket that is the other end of c. It calls
+// the function "turn" until that socket has been accepted.
+func acceptedFrom(t *testing.T, c net.Conn, turn func()) int {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); turn() {
 		files, err := os.ReadDir("/proc/self/fd")
@@ -49,7 +49,8 @@ func acceptedFrom(t *testing.T, port int, turn func()) int {
 		}
 		for _, f := range files {
 			fd, _ := strconv.Atoi(f.Name())
-			if peer, ok := peerOf(fd); ok && peer == port {
+			// Compare both ends, because connections to different servers may share a local port.
+			if addressOf(fd, unix.Getpeername) == c.LocalAddr().String() && addressOf(fd, unix.Getsockname) == c.RemoteAddr().String() {
 				return fd
 			}
 		}
@@ -58,11 +59,13 @@ func acceptedFrom(t *testing.T, port int, turn func()) int {
 	return -1
 }
 
-func peerOf(fd int) (port int, ok bool) {
-	peer, err := unix.Getpeername(fd)
-	in4, isIPv4 := peer.(*unix.SockaddrInet4)
+// addressOf returns the IPv4 address and port that the function "get" reports for fd, or "" if there
+// is none.
+func addressOf(fd int, get func(fd int) (unix.Sockaddr, error)) string {
+	addr, err := get(fd)
+	in4, isIPv4 := addr.(*unix.SockaddrInet4)
 	if err != nil || !isIPv4 {
-		return 0, false
+		return ""
 	}
-	return in4.Port, true
+	return (&net.TCPAddr{IP: in4.Addr[:], Port: in4.Port}).String()
 }
