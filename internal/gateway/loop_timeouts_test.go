@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store/memory"
 )
 
@@ -34,6 +35,30 @@ func TestStalledLoopCausesNoTimeout(t *testing.T) {
 		case <-subscribed:
 		default:
 			t.Errorf("of %d clients %d were subscribed", n, v.writes)
+		}
+	})
+}
+
+// A backend must send its API key within first_packet_timeout, whatever else it sends.
+func TestBackendMustSendAPIKeyInTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
+			cfg.APIKey = func(string, string) bool { return false }
+		})
+		f.ln.TrustLocal(nil)
+		c, start, limit := f.dial(), time.Now(), testLimits().FirstPacketTimeout
+		f.peers.AddUnproven(f.loop, c, new(origin))
+		// The input alternately ends within a command and after one.
+		pieces := []string{"PING\r\n*1\r\n$4\r\n", "PING\r\n"}
+		for i := 0; !c.isClosing() && time.Since(start) <= limit; i++ {
+			f.do(func(l *loop) { l.input(c, []byte(pieces[i%2])) })
+			f.turn()
+			time.Sleep(tick)
+			f.do(func(l *loop) { l.wheel.advance(&l.conns, l.seconds(), turnBudget, l.handleDue) })
+		}
+		if elapsed := time.Since(start); c.why != CommandTimeout || elapsed != limit {
+			t.Errorf("after %v the reason for closing is %v, want %v after %v", elapsed, c.why, CommandTimeout, limit)
 		}
 	})
 }

@@ -2,13 +2,11 @@ package gateway_test
 
 import (
 	"crypto/tls"
-	"io"
 	"net"
 	"testing"
 	"time"
 
 	"gopush/internal/gateway"
-	"gopush/internal/protocol/redis/command"
 )
 
 // dialFrom connects to the address "to", using the local IP address "from" as the source.
@@ -76,39 +74,4 @@ func TestStalledHandshakesBlockNoClient(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A backend must send its API key within first_packet_timeout, whatever else it sends.
-func TestBackendMustSendAPIKeyInTime(t *testing.T) {
-	t.Parallel()
-	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
-		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
-		ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
-		ln.ServeRedis(command.New(command.Config{
-			Keys: g.hub, Now: time.Now,
-			APIKey: func(string, string) bool { return false },
-			Limits: func() command.Limits { return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20} },
-		}))
-		c := dialFrom(t, "127.0.0.1", addr)
-		go func() {
-			for range 100 { // This takes 10 s, unless the connection is closed earlier.
-				if _, err := io.WriteString(c, "PING\r\n*1\r\n$4\r\n"); err != nil {
-					return
-				}
-				time.Sleep(50 * time.Millisecond)
-				io.WriteString(c, "PING\r\n")
-				time.Sleep(50 * time.Millisecond)
-			}
-		}()
-		start := time.Now()
-		io.Copy(io.Discard, c)
-		c.Close()
-		closed := func() int64 { return g.Stats.Closed[gateway.CommandTimeout].Load() }
-		for end := time.Now().Add(timeout); closed() == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			// Wait, because the close is counted only when the peer has disconnected.
-		}
-		if closed() != 1 {
-			t.Errorf("after %v %d connections were closed for being late, want 1", time.Since(start), closed())
-		}
-	})
 }
