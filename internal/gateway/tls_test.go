@@ -160,12 +160,16 @@ func TestTLSMatchesModel(t *testing.T) {
 // A client that sends invalid TLS before, during or after the handshake is closed without affecting
 // other clients.
 func TestGarbageOverTLS(t *testing.T) {
-	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
+	var limits gateway.Limits
+	g, addr := startTLS(t, func(cfg *gateway.Config) { limits = cfg.Limits })
 	other, err := subscribe(relayTLS(t, addr, &tls.Config{InsecureSkipVerify: true}), "other", -1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer other.Close()
+	// Some damage makes both sides of a handshake wait, until the timeout closes the connection.
+	limits.FirstPacketTimeout = time.Second
+	g.SetLimits(limits)
 	var rounds sync.WaitGroup
 	for round := range 60 {
 		c := dialTCP(t, addr)
