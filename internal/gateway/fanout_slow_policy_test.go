@@ -235,8 +235,7 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 				t.Fatalf("the client got a message after an unreported gap: %d of %d messages", got, pushed)
 			}
 		}
-		if got := g.Stats.Closed[gateway.Slow].Load(); got != 1 {
-			t.Errorf("%d connections are counted as closed for being slow, want 1: %v", got, err)
-		}
+		// Over TLS, the client may see the close alert before the close is counted.
+		awaitCount(t, fmt.Sprintf("connections closed as slow after %q", err), 1, g.Stats.Closed[gateway.Slow].Load)
 	})
 }
