@@ -39,6 +39,11 @@ func cpuTime(n *testkit.Node) time.Duration {
 	return time.Duration(ticks) * 10 * time.Millisecond
 }
 
+// loggedAcceptFailures returns the number of log lines about failed accepts.
+func loggedAcceptFailures(n *testkit.Node) int {
+	return strings.Count(n.Stderr.String(), "accept failed")
+}
+
 // At the file descriptor limit, accepting fails. The node counts the failures, logs them at most
 // once per second, and does not spin. Existing connections are not affected, and the node recovers
 // when connections close.
@@ -79,13 +84,15 @@ func testFloodPastLimit(t *testing.T, n *testkit.Node) {
 	conns := testkit.OpenIdleConns(t, n.Public[0], 300)
 	testkit.Eventually(t, "accepting fails, again and again", func() bool {
 		w.Check(t)
-		return count() >= 3 && time.Since(begin) > 2*time.Second
+		return count() >= 3 && loggedAcceptFailures(n) > 0 && time.Since(begin) > 2*time.Second
 	})
+	// Measure the time last, so that it includes everything that was counted.
+	failed, lines := count(), loggedAcceptFailures(n)
 	took := time.Since(begin)
-	if got := count(); got > 25*took.Seconds() {
-		t.Errorf("accepting failed %v times in %v: it spins", got, took)
+	if failed > 25*took.Seconds() {
+		t.Errorf("accepting failed %v times in %v: it spins", failed, took)
 	}
-	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 || lines > int(took.Seconds())+2 {
+	if lines > int(took.Seconds())+2 {
 		t.Errorf("%d lines of accepts that failed in %v:\n%s", lines, took, n.Stderr)
 	}
 	t.Logf("%v of processor time in %v", cpuTime(n)-used, took)
@@ -151,11 +158,13 @@ func TestFloodDoesNotSpin(t *testing.T) {
 			t.Parallel()
 			n := testkit.StartNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h")
 			testkit.OpenIdleConns(t, n.Public[0], 300)
-			logged := func() int { return strings.Count(n.Stderr.String(), "accept failed") }
-			testkit.Eventually(t, "a line of accepts that failed", func() bool { return logged() > 0 })
+			testkit.Eventually(t, "a line of accepts that failed", func() bool { return loggedAcceptFailures(n) > 0 })
 			begin, used := time.Now(), cpuTime(n)
-			testkit.Eventually(t, "two more such lines", func() bool { return logged() > 2 })
-			if took, used := time.Since(begin), cpuTime(n)-used; used > took/4 || took < time.Second {
+			testkit.Eventually(t, "three such lines, and a second of waiting", func() bool {
+				return loggedAcceptFailures(n) > 2 && time.Since(begin) > time.Second
+			})
+			used = cpuTime(n) - used
+			if took := time.Since(begin); used > took/4 {
 				t.Errorf("used %v of processor time in %v of waiting", used, took)
 			}
 		})

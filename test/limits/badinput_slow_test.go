@@ -27,7 +27,9 @@ func TestSlowSubscriber(t *testing.T) {
 				slowWS.ReadUpgrade().ExpectText("+h\r\n")
 				ids := pushUntilSlow(t, n, 2)
 				expectRestAfterResume(t, n, slow, ids)
-				if lines := strings.Count(n.Stderr.String(), "slow"); lines != 2 {
+				logged := func() int { return strings.Count(n.Stderr.String(), "slow") }
+				testkit.Eventually(t, "both slow connections in the log", func() bool { return logged() >= 2 })
+				if lines := logged(); lines != 2 {
 					t.Errorf("%d lines of slow connections, want 2:\n%s", lines, n.Stderr)
 				}
 			})
