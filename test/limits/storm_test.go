@@ -32,7 +32,7 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 		want[key] = n.PushLabeled("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
 	}
 	live := startLatencyProbe(n, 10)
-	beforeStorm := live.during(func() { time.Sleep(2 * time.Second) })
+	beforeStorm := live.during(func() { live.awaitSamples(500) })
 	began := time.Now()
 	var took time.Duration
 	var got []reconnectResult
@@ -247,6 +247,16 @@ func (l *latencyProbe) during(f func()) latencies {
 		l.n.T.Error("no live message arrived")
 	}
 	return all
+}
+
+// awaitSamples waits until the current measurement has count latencies.
+func (l *latencyProbe) awaitSamples(count int) {
+	l.n.T.Helper()
+	testkit.Eventually(l.n.T, "enough live messages", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.samples) >= count
+	})
 }
 
 // stop stops the pushes.
