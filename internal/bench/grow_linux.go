@@ -206,7 +206,7 @@ func (g *growRun) cpuPercent(ctx context.Context, during time.Duration) (percent
 		return 0, err
 	}
 	after, err := g.node.cpu()
-	return 100 * float64(after-before) / float64(time.Since(start)), err
+	return 100 * float64(after.since(before)) / float64(time.Since(start)), err
 }
 
 func sizeOfFiles(dir string) (sum int64) {

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,10 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
-
-	"gopush/internal/localpg"
 )
 
 // rss returns the resident memory of the process, in bytes. It reads smaps_rollup in /proc, which
@@ -23,53 +18,6 @@ import (
 func (t *Target) rss() (int64, error) {
 	kib, err := procField(fmt.Sprintf("/proc/%d/smaps_rollup", t.PID), "Rss:")
 	return kib << 10, err
-}
-
-// cpu returns the user and system time of the process, including threads that have ended. This is
-// the sum that proc(5) shows in ticks, but with nanosecond resolution.
-func (t *Target) cpu() (time.Duration, error) {
-	if t.forks {
-		return cpuWithChildren(t.PID)
-	}
-	const cpuClockSched = 2 // The clock ID is built as in clock_getcpuclockid(3).
-	var used unix.Timespec
-	if err := unix.ClockGettime(int32(^t.PID<<3|cpuClockSched), &used); err != nil {
-		return 0, fmt.Errorf("CPU of process %d: %w (is it there?)", t.PID, err)
-	}
-	return time.Duration(used.Nano()), nil
-}
-
-// cpuWithChildren returns the CPU time of a process and of its children, including those that have
-// ended.
-func cpuWithChildren(pid int) (time.Duration, error) {
-	for {
-		before, err1 := cpuOfEndedChildren(pid)
-		var sum time.Duration
-		for _, id := range localpg.Processes(pid) {
-			used, _ := (&Target{PID: id}).cpu() // A child may have ended.
-			sum += used
-		}
-		// If a child has ended during the loop above, its time may be missing or counted twice. In
-		// that case, measure again.
-		after, err2 := cpuOfEndedChildren(pid)
-		if err := errors.Join(err1, err2); err != nil || after == before {
-			return sum + after, err
-		}
-	}
-}
-
-// cpuOfEndedChildren returns the sum of the fields cutime and cstime in proc_pid_stat(5).
-func cpuOfEndedChildren(pid int) (time.Duration, error) {
-	const tick = 10 * time.Millisecond
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, fmt.Errorf("measure the server: %w", err)
-	}
-	// The second field is the program's name in parentheses, which may contain spaces.
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	user, err1 := strconv.ParseInt(fields[13], 10, 64)
-	system, err2 := strconv.ParseInt(fields[14], 10, 64)
-	return time.Duration(user+system) * tick, errors.Join(err1, err2)
 }
 
 // switches returns the number of context switches of the current threads of the process.
@@ -124,7 +72,7 @@ type meter struct {
 // gauge holds the counters of one process at the start of a measurement.
 type gauge struct {
 	target        Target
-	cpu           time.Duration
+	cpu           cpuTimes
 	switches      int64
 	mallocs       float64 // allocations at the start
 	requestAllocs float64 // allocations that the node makes to answer one request for /stat
@@ -199,7 +147,7 @@ func (m *gauge) read() (c Cost, err error) {
 		return c, err
 	}
 	rss, err := m.target.rss()
-	c.CPU = float64((cpu - m.cpu).Nanoseconds()) / 1000
+	c.CPU = float64(cpu.since(m.cpu).Nanoseconds()) / 1000
 	c.Switches = float64(switches - m.switches)
 	c.Allocs = max(0, mallocs-m.mallocs-m.requestAllocs)
 	c.RSS = float64(rss)
