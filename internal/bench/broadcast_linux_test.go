@@ -16,7 +16,9 @@ import (
 )
 
 // shortStallTimeout is the value of Config.StallTimeout in tests that expect missing messages.
-const shortStallTimeout = 300 * time.Millisecond
+// These tests wait for it to pass. It also limits every other step of a run, so it must be longer
+// than the pauses of a busy machine.
+const shortStallTimeout = 3 * time.Second
 
 // loadConfig returns the base configuration of the tests: 10 messages, 3 connections and a window
 // of 2.

@@ -74,7 +74,7 @@ func TestResumeCountsTheBacklog(t *testing.T) {
 					Config:      bench.Config{Subjects: []string{subject}, Target: &f.Target},
 					Connections: 3, Backlog: 4, Size: 60,
 				}
-				if tt.want.Err() != nil {
+				if tt.want.Lost > 0 {
 					cfg.StallTimeout = shortStallTimeout
 				}
 				report, err := bench.Resume(t.Context(), cfg)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"gopush/internal/bench"
 	"gopush/internal/testenv"
@@ -268,10 +269,14 @@ func TestBlockedReadersCountMessages(t *testing.T) {
 			t.Parallel()
 			s := newFakeStreams(t)
 			s.alterStored = tt.keep
-			report, err := bench.Load(t.Context(), bench.LoadConfig{
-				Config:      bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1, StallTimeout: shortStallTimeout},
+			cfg := bench.LoadConfig{
+				Config:      bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1},
 				Connections: 3, Publishers: 1, Batch: 1, Messages: 9, Size: 60, Expire: 60, Window: 100,
-			})
+			}
+			if tt.want.Lost > 0 {
+				cfg.StallTimeout = shortStallTimeout
+			}
+			report, err := bench.Load(t.Context(), cfg)
 			if report == nil {
 				t.Fatal(err)
 			}
@@ -323,7 +328,7 @@ func TestIdleWithBlockedRedisReaders(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	report, err := bench.Idle(t.Context(), bench.IdleConfig{
-		Config: bench.Config{Subjects: []string{"redis streams"}}, Steps: []int{10, 200}, StableFor: shortStallTimeout,
+		Config: bench.Config{Subjects: []string{"redis streams"}}, Steps: []int{10, 200}, StableFor: 300 * time.Millisecond,
 	})
 	if want := (bench.Tally{Received: 200}); err != nil || report.Tally != want || report.Runs[0].PerConnection <= 0 {
 		t.Errorf("counted %+v, %v; want %+v", report, err, want)

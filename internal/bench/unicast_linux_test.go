@@ -86,7 +86,7 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 			f := newFakeNode(t)
 			f.alterMessage = tt.change
 			cfg := loadConfig(f)
-			if tt.want.Err() != nil {
+			if tt.want.Lost > 0 {
 				cfg.StallTimeout = shortStallTimeout
 			}
 			tt.more(&cfg)
