@@ -203,12 +203,16 @@ func TestHangingDisk(t *testing.T) {
 	h.appendRounds(t, s, 1)
 	hanging.Store(true)
 	first := make(chan error, 1)
-	go func() { first <- appendWithTimeout(s, "first", 200*time.Millisecond) }()
+	firstCtx, cancelFirst := context.WithCancel(t.Context())
+	go func() { first <- appendFirstMessage(firstCtx, s, "first") }()
 	<-hangs
+	cancelFirst()
 	for range 2 {
-		if err := appendWithTimeout(s, "second", 200*time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		if err := appendFirstMessage(ctx, s, "second"); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append queued behind a hanging fsync = %v, want ErrUnavailable", err)
 		}
+		cancel()
 	}
 	h.check(t, "while the disk hangs", s)
 	hanging.Store(false)
@@ -222,9 +226,7 @@ func TestHangingDisk(t *testing.T) {
 	}
 }
 
-func appendWithTimeout(s store.Store, key string, d time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	defer cancel()
+func appendFirstMessage(ctx context.Context, s store.Store, key string) error {
 	e := store.Entry{Message: message.Message{Key: key, ID: 4, Expires: message.Never}}
 	return s.Append(ctx, []store.Entry{e})[0]
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -44,10 +45,10 @@ func (l *recordingSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 }
 
 // runHubWithSubscriber runs a hub on s, and returns it with a sink that is subscribed to the key
-// "k". It closes s when the test ends. The timeout is channel.Config.StoreTimeout.
-func runHubWithSubscriber(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub, *recordingSink) {
+// "k". It closes s when the test ends.
+func runHubWithSubscriber(t *testing.T, s store.Store) (*channel.Hub, *recordingSink) {
 	t.Helper()
-	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: timeout})
+	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,13 +101,17 @@ func (s *signalingStore) Append(ctx context.Context, e []store.Entry) []error {
 // the message may still be stored although it cannot be read yet.
 func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testLaterMessagesWaitForTimedOutCommit)
+}
+
+func testLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	g := &syncGate{syncs: make(chan struct{}, 100), release: make(chan struct{})}
 	inner, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), g)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &signalingStore{Store: inner, began: make(chan struct{}, 100)}
-	hub, received := runHubWithSubscriber(t, s, 2*time.Second)
+	hub, received := runHubWithSubscriber(t, s)
 	openGate := sync.OnceFunc(func() {
 		g.isClosed.Store(false)
 		close(g.release)
@@ -133,9 +138,7 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	var pushing sync.WaitGroup
 	pushing.Go(func() { second = push(uncertain) })
 	<-s.began
-	// Give the second append time to queue up. If it arrives after the first commit has ended, it
-	// commits directly, and the test has the same result.
-	time.Sleep(100 * time.Millisecond)
+	synctest.Wait() // The second append is now queued.
 	g.release <- struct{}{}
 	<-g.syncs
 	pushing.Wait()
@@ -146,10 +149,11 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 		push(message.Push{Key: "k"})
 	}
 	openGate()
-	again := push(uncertain)
-	for again.Err != nil && t.Context().Err() == nil {
+	var again message.Receipt
+	waitUntil(t, "the repeated push succeeds", func() bool {
 		again = push(uncertain)
-	}
+		return again.Err == nil
+	})
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	if !again.Duplicate || !slices.IsSorted(received.ids) || !slices.Contains(received.ids, again.ID) {
@@ -162,12 +166,16 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 // the message. The subscriber must get the message in the end.
 func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testLaterMessagesWaitForOutcomeOfFailedSync)
+}
+
+func testLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	f := &faultInjector{kind: isSync, err: syscall.EIO}
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), f)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub, received := runHubWithSubscriber(t, s, 0)
+	hub, received := runHubWithSubscriber(t, s)
 	push := func(expire time.Duration, idem string) message.Receipt {
 		p := message.Push{Key: "k", Payload: []byte("p"), Expire: expire}
 		if idem != "" {
@@ -188,11 +196,10 @@ func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	}
 	f.heal()
 	var again message.Receipt
-	for again = push(time.Hour, "once"); again.Err != nil; again = push(time.Hour, "once") {
-		if t.Context().Err() != nil {
-			t.Fatal(again.Err)
-		}
-	}
+	waitUntil(t, "the repeated push succeeds", func() bool {
+		again = push(time.Hour, "once")
+		return again.Err == nil
+	})
 	last := push(time.Hour, "")
 	if last.Err != nil {
 		t.Fatal(last.Err)
