@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,9 +17,21 @@ import (
 	"gopush/internal/testkit/server"
 )
 
+// startStableCluster starts a Redis Cluster that does not mistake a pause of a busy machine for a
+// failure. It raises the timeout only after the start, because a cluster with a short timeout forms
+// sooner.
+func startStableCluster(t *testing.T, withReplicas bool) *server.RedisCluster {
+	t.Helper()
+	cluster := server.StartRedisCluster(t, withReplicas)
+	for _, srv := range slices.Concat(cluster.Masters, cluster.Replicas) {
+		send(t, rawClient(t, srv.Addr), "CONFIG", "SET", "cluster-node-timeout", "15000")
+	}
+	return cluster
+}
+
 func TestStoreInCluster(t *testing.T) {
 	t.Parallel()
-	cluster := server.StartRedisCluster(t, false)
+	cluster := startStableCluster(t, false)
 	storetest.Run(t, opener(redis.Config{Addresses: cluster.Addrs()}))
 	storetest.RunReopen(t, opener(redis.Config{Addresses: cluster.Addrs()[:1]}))
 }
@@ -55,7 +68,7 @@ func TestAppendsContinueWhileSlotMigrates(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
 			t.Parallel()
-			cluster := server.StartRedisCluster(t, replicas > 0)
+			cluster := startStableCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // This slot belongs to the first master.
 			keys := keysInSlot(t, cluster.Addrs(), slot, 15)
@@ -92,7 +105,7 @@ func TestStoreFollowsRepeatedSlotMigration(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
 			t.Parallel()
-			cluster := server.StartRedisCluster(t, replicas > 0)
+			cluster := startStableCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // This slot belongs to the first master.
 			keys := keysInSlot(t, cluster.Addrs(), slot, 8)
@@ -120,10 +133,10 @@ func exerciseKey(t *testing.T, s *redis.Store, key string) {
 	if err := appendTo(s, entry(key, message.NextID(time.Now(), info.Last), info.Last)); err != nil {
 		t.Errorf("Append to %q while its slot is half moved: %v", key, err)
 	}
-	if err := s.PutToken(t.Context(), key, [32]byte{1}, time.Hour, time.Now()); err != nil {
+	if err := s.PutToken(patientContext(t), key, [32]byte{1}, time.Hour, time.Now()); err != nil {
 		t.Errorf("PutToken of %q while its slot is half moved: %v", key, err)
 	}
-	if found, err := s.RangeDurable(t.Context(), key, 1, 0); err != nil || len(found) < 4 {
+	if found, err := s.RangeDurable(patientContext(t), key, 1, 0); err != nil || len(found) < 4 {
 		t.Errorf("RangeDurable of %q while its slot is half moved = %d messages, %v", key, len(found), err)
 	}
 }
@@ -132,7 +145,7 @@ func exerciseKey(t *testing.T, s *redis.Store, key string) {
 // MIGRATE. Appends to a key are refused until the cluster has moved that key, and then continue.
 func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 	t.Parallel()
-	cluster := server.StartRedisCluster(t, false)
+	cluster := startStableCluster(t, false)
 	for _, srv := range cluster.Masters {
 		send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "-migrate", "~*")
 	}

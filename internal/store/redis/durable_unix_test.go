@@ -105,7 +105,7 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	replica.Resume()
 	for _, c := range calls {
 		duplicate := (*store.DuplicateError)(nil)
-		if err := c.call(t.Context()); err != nil && !errors.As(err, &duplicate) && !errors.Is(err, message.ErrGroupExists) {
+		if err := c.call(patientContext(t)); err != nil && !errors.As(err, &duplicate) && !errors.Is(err, message.ErrGroupExists) {
 			t.Errorf("%s = %v after the replica has resumed", c.name, err)
 		}
 	}
@@ -157,7 +157,7 @@ func TestEpochsAreReplicated(t *testing.T) {
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
 	s, c := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}), rawClient(t, master.Addr)
-	if e, err := s.BeginEpoch(t.Context(), 0); err != nil || e.Number != 1 {
+	if e, err := s.BeginEpoch(patientContext(t), 0); err != nil || e.Number != 1 {
 		t.Fatalf("BeginEpoch = %+v, %v, want number 1", e, err)
 	}
 	shortContext := func() context.Context {
@@ -181,10 +181,10 @@ func TestEpochsAreReplicated(t *testing.T) {
 		t.Errorf("SetLimitIn = %+v, %v in the current epoch, want epoch 2 without waiting for replicas", e, err)
 	}
 	replica.Resume()
-	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, LowerBound: 1000}) {
+	if e, err := s.SetLimitIn(patientContext(t), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, LowerBound: 1000}) {
 		t.Errorf("SetLimitIn = %+v, %v after the replica has resumed, want number 2, floor 1000", e, err)
 	}
-	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (store.Epoch{Number: 3, LowerBound: 2000}) {
+	if e, err := s.BeginEpoch(patientContext(t), 2); err != nil || e != (store.Epoch{Number: 3, LowerBound: 2000}) {
 		t.Errorf("BeginEpoch = %+v, %v after the replica has resumed, want number 3, floor 2000", e, err)
 	}
 }
@@ -213,7 +213,7 @@ func isReplicaCaughtUp(t *testing.T, addr string) bool {
 // missing, and recovers afterwards. Reads work throughout.
 func TestMissingReplicaMakesStoreUnhealthy(t *testing.T) {
 	t.Parallel()
-	cluster := server.StartRedisCluster(t, true)
+	cluster := startStableCluster(t, true)
 	master := server.StartRedis(t)
 	for name, test := range map[string]struct {
 		addrs   []string
@@ -257,15 +257,15 @@ func TestDeletionsWorkWhileRedisIsFull(t *testing.T) {
 	server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	mustAppend(t, s, "k")
-	if err := s.PutToken(t.Context(), "k", [32]byte{1}, time.Hour, time.Now()); err != nil {
+	if err := s.PutToken(patientContext(t), "k", [32]byte{1}, time.Hour, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	send(t, rawClient(t, master.Addr), "CONFIG", "SET", "maxmemory", "1")
 	for range 2 {
-		if _, err := s.DeleteTokens(t.Context(), "k", [32]byte{1}); err != nil {
+		if _, err := s.DeleteTokens(patientContext(t), "k", [32]byte{1}); err != nil {
 			t.Errorf("DeleteTokens = %v", err)
 		}
-		if _, err := s.Delete(t.Context(), "k"); err != nil {
+		if _, err := s.Delete(patientContext(t), "k"); err != nil {
 			t.Errorf("Delete = %v", err)
 		}
 	}

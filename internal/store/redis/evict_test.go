@@ -46,7 +46,7 @@ func TestFullRedisRefusesPushOrReportsGap(t *testing.T) {
 // in which one master evicts keys.
 func TestFullClusterRefusesPushOrReportsGap(t *testing.T) {
 	t.Parallel()
-	cluster := server.StartRedisCluster(t, false)
+	cluster := startStableCluster(t, false)
 	c := rawClient(t, cluster.Masters[1].Addr)
 	send(t, c, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
 	fillAndResume(t, cluster.Addrs(), []rueidis.Client{c}, "allkeys-random")
@@ -162,7 +162,7 @@ func evictOne(t *testing.T, c rueidis.Client) {
 	t.Helper()
 	before := infoField(t, c, "evicted_keys")
 	// The policy volatile-ttl evicts this Redis key first, because it has the shortest TTL.
-	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "1")
+	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "600")
 	used, err := strconv.Atoi(infoField(t, c, "used_memory"))
 	if err != nil {
 		t.Fatal(err)

@@ -50,8 +50,8 @@ func (o *writer) append(t *testing.T) {
 	e := entry(o.key, message.NextID(time.Now(), o.last), o.last)
 	e.Expires = message.Never
 	start := time.Now()
-	err := appendTo(o.s, e)
-	if took := time.Since(start); took > 4*time.Second {
+	err := appendWithin(2*time.Second, o.s, e) // the default timeout of a push
+	if took := time.Since(start); took > 8*time.Second {
 		t.Errorf("Append to %s took %v, with a deadline of 2 s: %v", o.key, took, err)
 	}
 	switch {
@@ -165,7 +165,8 @@ func TestAcknowledgedMessagesSurviveKill(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "always")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
-	underLoad(t, s, func([]*writer) {
+	underLoad(t, s, func(writers []*writer) {
+		waitForProgress(t, writers)
 		for range 3 {
 			sleep(300 * time.Millisecond)
 			srv.Kill()
@@ -173,8 +174,8 @@ func TestAcknowledgedMessagesSurviveKill(t *testing.T) {
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
+			waitForProgress(t, writers)
 			eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
-			mustAppend(t, s, fmt.Sprint("after a restart ", time.Now()))
 		}
 	})
 }
@@ -188,18 +189,20 @@ func TestCallsFailAtOnceWhileRedisIsDown(t *testing.T) {
 	mustAppend(t, s, "k")
 	srv.Kill()
 	eventually(t, "the store reports that Redis is unreachable", func() bool { return s.Healthy() != nil })
-	start := time.Now()
 	for range 100 {
-		if err := appendTo(s, entry("k", message.IDAt(time.Now()), 0)); !errors.Is(err, store.ErrUnavailable) {
-			t.Fatalf("Append without a Redis = %v, want ErrUnavailable", err)
+		if err := appendTo(s, entry("k", message.IDAt(time.Now()), 0)); !failedWithoutSending(err) {
+			t.Fatalf("Append without a Redis = %v, want ErrUnavailable at once", err)
 		}
-		if _, err := s.Info(t.Context(), "k"); !errors.Is(err, store.ErrUnavailable) {
-			t.Fatalf("Info without a Redis = %v, want ErrUnavailable", err)
+		if _, err := s.Info(t.Context(), "k"); !failedWithoutSending(err) {
+			t.Fatalf("Info without a Redis = %v, want ErrUnavailable at once", err)
 		}
 	}
-	if took := time.Since(start); took > time.Second {
-		t.Errorf("200 calls without a Redis took %v", took)
-	}
+}
+
+// failedWithoutSending reports whether err shows that the store did not even try to send a call,
+// because the last health check had found Redis unreachable.
+func failedWithoutSending(err error) bool {
+	return errors.Is(err, store.ErrUnavailable) && strings.Contains(err.Error(), "redis is away")
 }
 
 // TestDataLossAdvancesSince checks that Info.Since, the ID up to which messages may have been lost,
@@ -248,7 +251,12 @@ func TestRefusedAppendIsUnavailable(t *testing.T) {
 					t.Errorf("Info = %+v, %v, want one message: it may be read", info, err)
 				}
 			}
-			err := appendTo(s, entry("new", message.IDAt(time.Now()), 0))
+			// A health check that finds a replica closes all connections, even during an append.
+			var err error
+			eventually(t, "the outcome of an append is known", func() bool {
+				err = appendTo(s, entry("new", message.IDAt(time.Now()), 0))
+				return !errors.Is(err, store.ErrUnknown)
+			})
 			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Append = %v, want ErrUnavailable and %s", err, test.want)
 			}

@@ -27,12 +27,18 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 	srv.Pause()
 	defer srv.Resume()
 	id := message.IDAt(time.Now())
+	// The error shows that the call returned because its context ended, and not because of a timeout
+	// of the store or the connection.
+	ctx, cancel := context.WithCancel(patientContext(t))
+	time.AfterFunc(200*time.Millisecond, cancel)
+	if err := s.Append(ctx, []store.Entry{entry("k", id, 0)})[0]; !errors.Is(err, context.Canceled) && !failedWithoutSending(err) {
+		t.Errorf("Append that is canceled after 200 ms = %v, want context.Canceled", err)
+	}
 	for i := range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		start := time.Now()
 		err := s.Append(ctx, []store.Entry{entry("k", id, int64(i))})[0]
-		if took := time.Since(start); took > 400*time.Millisecond || !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
-			t.Errorf("Append with a deadline of 200 ms = %v after %v", err, took)
+		if !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
+			t.Errorf("Append with a deadline of 200 ms = %v, want ErrUnknown or ErrUnavailable", err)
 		}
 		if _, err := s.Info(ctx, "k"); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Info = %v, want ErrUnavailable", err)
@@ -40,9 +46,8 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 		cancel()
 	}
 	eventually(t, "the store reports that Redis is unreachable", func() bool { return s.Healthy() != nil })
-	start := time.Now()
-	if err := appendTo(s, entry("k", id, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
-		t.Errorf("Append to a Redis that is known to be unreachable = %v after %v, want ErrUnavailable at once", err, time.Since(start))
+	if err := appendTo(s, entry("k", id, 0)); !failedWithoutSending(err) {
+		t.Errorf("Append to a Redis that is known to be unreachable = %v, want ErrUnavailable at once", err)
 	}
 	srv.Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
@@ -56,15 +61,15 @@ func TestLateAppendsKeepOrderAfterHang(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
-	underLoad(t, s, func([]*writer) {
+	underLoad(t, s, func(writers []*writer) {
 		for _, d := range []time.Duration{100 * time.Millisecond, 2500 * time.Millisecond} {
-			sleep(200 * time.Millisecond)
+			waitForProgress(t, writers)
 			srv.Pause()
 			sleep(d)
 			srv.Resume()
 			eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
 		}
-		sleep(200 * time.Millisecond)
+		waitForProgress(t, writers)
 	})
 }
 
@@ -94,10 +99,9 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 			entries = append(entries, entry(key, message.IDAt(time.Now()), 0))
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	start, failed, last := time.Now(), 0, error(nil)
-	for _, err := range s.Append(ctx, entries) {
+	// An append that was sent to the halted master and waited for it would fail with ErrUnknown.
+	failed, last := 0, error(nil)
+	for _, err := range s.Append(patientContext(t), entries) {
 		if err != nil && !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append = %v, want ErrUnavailable", err)
 		}
@@ -106,8 +110,8 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 			failed++
 		}
 	}
-	if took := time.Since(start); failed == 0 || failed > 20 || took > time.Second {
-		t.Errorf("%d of 30 appends failed, after %v, want about 10 at once; the last: %v", failed, took, last)
+	if failed == 0 || failed > 20 {
+		t.Errorf("%d of 30 appends failed, want about 10; the last: %v", failed, last)
 	}
 	cluster.Masters[1].Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })

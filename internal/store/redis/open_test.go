@@ -62,9 +62,11 @@ func mustAppend(t *testing.T, s *redis.Store, key string) {
 	}
 }
 
-// appendTo appends e with the default timeout of a push.
-func appendTo(s *redis.Store, e store.Entry) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+// appendTo appends e with a distant deadline.
+func appendTo(s *redis.Store, e store.Entry) error { return appendWithin(time.Minute, s, e) }
+
+func appendWithin(timeout time.Duration, s *redis.Store, e store.Entry) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return s.Append(ctx, []store.Entry{e})[0]
 }
