@@ -70,11 +70,11 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 		const each = 60
 		ctx, cancel := context.WithTimeout(t.Context(), 3*testkit.WaitTimeout)
 		defer cancel()
-		c := redis.NewClient(&redis.Options{Addr: n.Admin[0]})
+		c := redis.NewClient(&redis.Options{Addr: n.Admin[0], ReadTimeout: testkit.WaitTimeout})
 		defer c.Close()
-		resp3 := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 3})
+		resp3 := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 3, ReadTimeout: testkit.WaitTimeout})
 		defer resp3.Close()
-		two := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 2})
+		two := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 2, ReadTimeout: testkit.WaitTimeout})
 		defer two.Close()
 		legacy, web := n.Subscribe("k", "", "1"), n.SubscribeWS("k", "&ver=1")
 		subscriptions := map[string]*redis.PubSub{

@@ -97,13 +97,14 @@ func TestRedisCLISubscribes(t *testing.T) {
 			args      []string
 			confirmed string // the last line of the subscription's confirmation
 			publish   string
+			channel   string // unique, because the server may still count the previous subscriber
 		}{
-			{[]string{"SUBSCRIBE", "a", "b"}, "2", "PUBLISH"},
-			{[]string{"-3", "SUBSCRIBE", "a", "b"}, "2", "PUBLISH"},
-			{[]string{"PSUBSCRIBE", "[ab]"}, "1", "PUBLISH"},
-			{[]string{"-3", "PSUBSCRIBE", "[ab]"}, "1", "PUBLISH"},
-			{[]string{"SSUBSCRIBE", "a", "b"}, "2", "SPUBLISH"},
-			{[]string{"-3", "SSUBSCRIBE", "a", "b"}, "2", "SPUBLISH"},
+			{[]string{"SUBSCRIBE", "a", "b1"}, "2", "PUBLISH", "b1"},
+			{[]string{"-3", "SUBSCRIBE", "a", "b2"}, "2", "PUBLISH", "b2"},
+			{[]string{"PSUBSCRIBE", "[ab]3"}, "1", "PUBLISH", "b3"},
+			{[]string{"-3", "PSUBSCRIBE", "[ab]4"}, "1", "PUBLISH", "b4"},
+			{[]string{"SSUBSCRIBE", "a", "b5"}, "2", "SPUBLISH", "b5"},
+			{[]string{"-3", "SSUBSCRIBE", "a", "b6"}, "2", "SPUBLISH", "b6"},
 		} {
 			args := row.args
 			t.Run(strings.Join(args, " "), func(t *testing.T) {
@@ -129,7 +130,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 					t.Fatalf("redis-cli %v ended without %q:\n%s", args, line, strings.Join(seen, "\n"))
 				}
 				until(row.confirmed)
-				testkit.ExpectOutput(t, row.publish, target.cli(t, "", row.publish, "b", "it comes"), "1")
+				testkit.ExpectOutput(t, row.publish, target.cli(t, "", row.publish, row.channel, "it comes"), "1")
 				until("it comes")
 				cmd.Process.Kill()
 				_ = cmd.Wait()
