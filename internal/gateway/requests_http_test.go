@@ -14,6 +14,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/namespace"
+	"gopush/internal/protocol/httppush"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/testenv"
@@ -41,6 +42,8 @@ func (f failingStore) Append(ctx context.Context, entries []store.Entry) []error
 type admin struct {
 	*server
 	pushAddr string
+	ln       *gateway.Listener
+	pushers  gateway.Pushers
 }
 
 // startAdmin starts a gateway with an admin listener. If inLoops is true, the loops serve plain
@@ -68,7 +71,7 @@ func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gat
 		server.Close()
 		<-done
 	})
-	return &admin{g, addr}
+	return &admin{g, addr, ln, h.Pushes}
 }
 
 // exchange sends the pieces, closes the writing side, and returns all answers.
@@ -257,7 +260,10 @@ func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 // no other publisher.
 func TestPublisherThatNeverReadsIsClosed(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
-		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.IdleTimeout = time.Second })
+		a := startAdmin(t, engine, false, func(cfg *gateway.Config) { cfg.IdleTimeout = time.Second })
+		// Only unread answers have a short timeout, so a pause between two requests closes nothing.
+		p := &httppush.Protocol{Pushers: a.pushers, Requests: &a.Stats.PushRequests, Idle: time.Hour}
+		a.ln.ServeFirst(gateway.Service{Protocol: p, Match: p.Match, Requests: true})
 		c, err := (&net.Dialer{Control: gateway.SmallBuffers}).Dial("tcp", a.pushAddr)
 		if err != nil {
 			t.Fatal(err)
