@@ -113,6 +113,37 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 	}
 }
 
+// heldRegistry is a registry whose Join registers the node, and then waits until the channel
+// "release" is closed.
+type heldRegistry struct {
+	*registryView
+	release <-chan struct{}
+}
+
+func (r heldRegistry) Join(ctx context.Context) error {
+	if err := r.registryView.Join(ctx); err != nil {
+		return err
+	}
+	select {
+	case <-r.release:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// allAnswered reports whether each of the nodes has been accepted or refused by all others.
+func allAnswered(nodes ...*node) bool {
+	for _, n := range nodes {
+		for _, other := range nodes {
+			if reason, _ := refusalFrom(n, other.name); other != n && reason == nil && !n.hasLink(other.name) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // When nodes start together, the only node with a different store is kept out, whatever its name,
 // and never stores a push.
 func TestMajorityWinsWhenNodesStartTogether(t *testing.T) {
@@ -120,16 +151,21 @@ func TestMajorityWinsWhenNodesStartTogether(t *testing.T) {
 	for _, wrong := range []string{"n0", "n9"} {
 		t.Run(wrong, func(t *testing.T) {
 			t.Parallel()
-			b, log := new(fakeRegistry), new(logBuffer)
+			b, log, release := new(fakeRegistry), new(logBuffer), make(chan struct{})
 			start := func(name, store string) *node {
 				return b.joinInBackground(t, name, func(cfg *cluster.Config) {
 					withLog(log, func(h *link.Hello) { h.Store = store })(cfg)
-					// Nodes count as starting together if they start within one heartbeat interval,
-					// so make the interval long.
-					cfg.Links.Beat = 2 * time.Second
+					cfg.Registry = heldRegistry{cfg.Registry.(*registryView), release}
+					// A node waits only three heartbeat intervals for the votes of the others, so
+					// make the interval long.
+					cfg.Links.Beat = time.Second
 				})
 			}
 			n, good := start(wrong, "S2"), []*node{start("n1", "S1"), start("n2", "S1")}
+			// A node that is alone for one heartbeat interval admits itself, so let the nodes decide
+			// only when they have found each other.
+			waitFor(t, "the nodes have found each other", func() bool { return allAnswered(n, good[0], good[1]) })
+			close(release)
 			waitFor(t, "the majority has joined", func() bool { return good[0].Joined() && good[1].Joined() && len(good[0].Nodes()) == 2 })
 			waitFor(t, "the misconfigured node is refused", func() bool { return n.AdmissionError() != nil && !n.Joined() })
 			if r := n.push(t, "k", "x", time.Minute); r.Err == nil {
