@@ -619,6 +619,8 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	}
 	for _, n := range nodes {
 		for _, key := range keys {
+			// The short timeout also limits how long a node may take to start receiving a key.
+			waitFor(t, n.name+" receives "+key, func() bool { return n.StartReceiving(t.Context(), key) == nil && n.Receiving(key) })
 			n.subscribe(t, key)
 		}
 	}
