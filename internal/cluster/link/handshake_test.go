@@ -74,7 +74,11 @@ func TestErrorNamesMissingRegistryOfPeer(t *testing.T) {
 			ours, theirs := net.Pipe()
 			go func() {
 				s := &rawPeer{Conn: theirs}
-				fmt.Fprintf(s, "-ERR unknown command '%s', with args beginning with: '1' 'n1' %q\r\n", link.Command, s.readCommand(t)[3])
+				command := s.readCommand(t)
+				if command == nil {
+					return // The node has stopped while it was dialling again.
+				}
+				fmt.Fprintf(s, "-ERR unknown command '%s', with args beginning with: '1' 'n1' %q\r\n", link.Command, command[3])
 				io.Copy(io.Discard, theirs)
 			}()
 			return ours, nil
