@@ -3,6 +3,7 @@ package records_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -301,6 +302,9 @@ func dirSize(t *testing.T, dir string) (size int64) {
 			return err
 		}
 		info, err := d.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // The store has just removed the file in the background.
+		}
 		if err == nil {
 			size += info.Size()
 		}
