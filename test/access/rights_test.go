@@ -119,7 +119,7 @@ func TestReloadRemovesRights(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, file, []byte("api_keys = ['shop:"+testkit.PushSecret+"']"))
-	n := testkit.StartNode(t, "--config", file)
+	n := testkit.StartNode(t, "--config", file, "--store-timeout", testkit.WaitTimeout.String())
 	p := testkit.Dial(t, n.Admin[0])
 	p.Send(testkit.EncodeCommand("AUTH", testkit.PushSecret) + testkit.EncodeCommand("PSUBSCRIBE", "*"))
 	p.Expect("+OK\r\n*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")

@@ -60,7 +60,8 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	const size, free, message = 200, 128, 100_000
 	config := filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, config, nil)
-	n := testkit.StartNodeIn(t, testkit.MountSmallDisk(t, size), "--config", config, "--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
+	n := testkit.StartNodeIn(t, testkit.MountSmallDisk(t, size), "--config", config, "--store-timeout", testkit.WaitTimeout.String(),
+		"--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message)
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {

@@ -54,12 +54,12 @@ func idempotentRequests() map[string]func(key, payload, name string) string {
 // requestOnce sends a request on a new connection and returns the response. It returns an error if
 // the connection breaks or the push is rejected.
 func requestOnce(addr, request string) (string, error) {
-	c, err := net.DialTimeout("tcp", addr, time.Second)
+	c, err := net.DialTimeout("tcp", addr, testkit.WaitTimeout)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(5 * time.Second))
+	c.SetDeadline(time.Now().Add(testkit.WaitTimeout / 2))
 	if _, err := io.WriteString(c, request); err != nil {
 		return "", err
 	}
@@ -259,6 +259,8 @@ func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
 }
 
 func testRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T, cfg testkit.ClusterConfig) {
+	// The owner's session must expire, but a stall must not expire the other sessions.
+	cfg.Flags = testkit.PatientFlags("--cluster.session-timeout", "4s")
 	c := testkit.NewCluster(t, cfg)
 	owner, one, other := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeyOf(owner)

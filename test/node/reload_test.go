@@ -22,12 +22,12 @@ func TestReload(t *testing.T) {
 		testkit.WriteFile(t, file, []byte(strings.Join(append(lines, fmt.Sprintf("api_keys_file = %q", keysFile)), "\n")))
 	}
 	write("first:secret-of-first\n# second:secret-of-second\n", `max_message_bytes = 50`, `max_stored_per_key = 100`, `loops = 1`)
-	n := testkit.StartNode(t, "--config", file, "--min-heartbeat", "30s")
+	n := testkit.StartNode(t, "--config", file, "--min-heartbeat", "30s", "--store-timeout", testkit.WaitTimeout.String())
 	expectReloaded(n, "secret-of-first", "secret-of-second", 50, "INFO", "30")
 	n.PushBatch("k", 50)
 
-	write("second:secret-of-second", `max_message_bytes = 60`, `max_stored_per_key = 5`, `log_level = "debug"`, `loops = 2`, `store_timeout = "9s"`, `min_heartbeat = "1s"`)
-	n.Reload(`msg="settings changed that need a restart" settings="[loops store_timeout]"`)
+	write("second:secret-of-second", `max_message_bytes = 60`, `max_stored_per_key = 5`, `log_level = "debug"`, `loops = 2`, `shutdown_timeout = "9s"`, `min_heartbeat = "1s"`)
+	n.Reload(`msg="settings changed that need a restart" settings="[loops shutdown_timeout]"`)
 	// The flag --min-heartbeat overrides the file.
 	expectReloaded(n, "secret-of-second", "secret-of-first", 60, "DEBUG", "30")
 	n.Push("k", "last", "?expire=60")
