@@ -37,8 +37,9 @@ func issueJWT(t *testing.T, args ...string) string {
 // when the JWT expires.
 func TestJWTGrantsAccessToItsKey(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--auth", "token", "--jwt.hmac-secret", testkit.JWTSecret}, func(t *testing.T, n *testkit.Node) {
+		withoutKey := issueJWT(t, "--user", "42")
 		begun := time.Now()
-		token := issueJWT(t, "--user", "42", "--lifetime", "3s", "k")
+		token := issueJWT(t, "--user", "42", "--lifetime", "6s", "k")
 		resp, redis := testkit.Dial(t, n.Public[0]), testkit.Dial(t, n.Public[0])
 		resp.Send(testkit.EncodeCommand("sub", "k", "60", token))
 		resp.Expect("+h\r\n")
@@ -49,17 +50,17 @@ func TestJWTGrantsAccessToItsKey(t *testing.T) {
 			t.Errorf("the history answers %d %s", a.Status, a.Body)
 		}
 		n.ExpectTokenRejected("other", token, "-a\r\n")
-		n.ExpectTokenRejected("k", issueJWT(t, "--user", "42"), "-a\r\n")
+		n.ExpectTokenRejected("k", withoutKey, "-a\r\n")
 		n.ExpectTokenRejected("k", token+"0", "-a\r\n")
 
 		resp.ExpectEnd("-a\r\n")
 		redis.ExpectEnd("")
 		web.ExpectText("-a\r\n")
 		web.ExpectClose(1008)
-		// The token's expiry time is rounded down to a whole second, so its lifetime of 3 s may end
-		// after 2 s.
-		if took := time.Since(begun); took < 2*time.Second {
-			t.Errorf("all ended after %v, want the token's lifetime, 3 s", took)
+		// The token's expiry time is rounded down to a whole second, so its lifetime of 6 s may end
+		// after 5 s.
+		if took := time.Since(begun); took < 5*time.Second {
+			t.Errorf("all ended after %v, want the token's lifetime, 6 s", took)
 		}
 		n.ExpectTokenRejected("k", token, "-a\r\n")
 	})

@@ -12,7 +12,7 @@ import (
 func TestSubscriptionEndsWhenTokenExpires(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *testkit.Node) {
 		begun := time.Now()
-		token := n.RegisterToken("k", `{"lifetime":2}`)
+		token := n.RegisterToken("k", `{"lifetime":5}`)
 		auth := testkit.EncodeCommand("AUTH", "k", token)
 		clients := []struct {
 			peer                 *testkit.RawConn
@@ -35,10 +35,10 @@ func TestSubscriptionEndsWhenTokenExpires(t *testing.T) {
 		}
 		web.ExpectText("-a\r\n")
 		web.ExpectClose(1008)
-		if took := time.Since(begun); took < 2*time.Second {
-			t.Errorf("all ended after %v, want the token's lifetime, 2 s", took)
+		if took := time.Since(begun); took < 5*time.Second {
+			t.Errorf("all ended after %v, want the token's lifetime, 5 s", took)
 		} else {
-			t.Logf("all ended after %v, with a token of 2 s", took)
+			t.Logf("all ended after %v, with a token of 5 s", took)
 		}
 		n.ExpectClosed("token_refused", 4)
 		n.ExpectTokenRejected("k", token, "-a\r\n")

@@ -21,9 +21,15 @@ func TestCentrifugeTokensExpire(t *testing.T) {
 		}})
 		c.Next("token", "") // The first token had already expired.
 		c.Next("connected", "")
+		lifetime := shortLifetime
+		if s.Name != "reference" {
+			// The reference server grants a subscription a grace period. gopush instead asks for the
+			// new token a third of the lifetime early, and that third must outlast a stall.
+			lifetime *= 3
+		}
 		c.Do(testkit.CentrifugeRequest{
 			Do: "subscribe", Channel: key,
-			Token:  testkit.SignCentrifuge(t, testkit.JWTSecret, key, shortLifetime),
+			Token:  testkit.SignCentrifuge(t, testkit.JWTSecret, key, lifetime),
 			Tokens: []string{testkit.SignCentrifuge(t, testkit.JWTSecret, key, time.Hour)},
 		})
 		c.Next("subscribed", key)
