@@ -60,7 +60,8 @@ func TestFirstPacketTimeout(t *testing.T) {
 		"GET /1/time/get HTTP/1.1\r\nHost: x\r\nX-Slow: " + strings.Repeat("x", 200),
 		testkit.WSHandshake("k", "", "X-Slow: "+strings.Repeat("x", 200)),
 	}
-	testkit.ForEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *testkit.Node) {
+	const timeout = 3 * time.Second // The subscriber must meet it even during a stall.
+	testkit.ForEachEngine(t, []string{"--first-packet-timeout", timeout.String()}, func(t *testing.T, n *testkit.Node) {
 		begin := time.Now()
 		subscriber := n.Subscribe("k")
 		silent := make([]*testkit.RawConn, len(beginnings))
@@ -76,7 +77,7 @@ func TestFirstPacketTimeout(t *testing.T) {
 			slow = slices.DeleteFunc(slow, func(p *slowSender) bool { return p.sendByte(at) })
 		}
 		for _, p := range silent {
-			expectEndAt(p, begin, time.Second, "")
+			expectEndAt(p, begin, timeout, "")
 		}
 		n.ExpectClosed("first_packet_timeout", float64(len(beginnings)+len(slowly)))
 		subscriber.Send("h")
@@ -116,11 +117,12 @@ func TestHeartbeatTimeout(t *testing.T) {
 		pushed, pinging, once, alive := subscribeShortHeartbeat(n, "pushed"), subscribeShortHeartbeatWS(n, "pinging"), subscribeShortHeartbeat(n, "once"), subscribeShortHeartbeat(n, "alive")
 
 		var beat time.Time // the time at which the client named "once" sent its only heartbeat
-		messages := pushUntilClosed(n, "pushed", pushed, func(i int) {
+		subscribed := time.Now()
+		messages := pushUntilClosed(n, "pushed", pushed, func() {
 			alive.Send("h")
 			alive.Expect("+h\r\n")
 			pinging.TrySend(testkit.MaskedFrame(testkit.FinBit|testkit.OpPing, "x"))
-			if i == 10 {
+			if beat.IsZero() && time.Since(subscribed) >= time.Second {
 				beat = time.Now()
 				once.Send("h")
 			}
@@ -144,7 +146,7 @@ func TestHeartbeatTimeout(t *testing.T) {
 
 // pushUntilClosed pushes to key ten times per second until p is closed, and calls the given
 // function after each message. It returns the number of messages that p received.
-func pushUntilClosed(n *testkit.Node, key string, p *testkit.RawConn, then func(i int)) (messages int) {
+func pushUntilClosed(n *testkit.Node, key string, p *testkit.RawConn, then func()) (messages int) {
 	n.T.Helper()
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
@@ -158,7 +160,7 @@ func pushUntilClosed(n *testkit.Node, key string, p *testkit.RawConn, then func(
 			return messages
 		}
 		p.ReadMessage()
-		then(messages)
+		then()
 		<-ticker.C
 	}
 }

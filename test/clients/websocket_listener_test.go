@@ -68,7 +68,7 @@ func exerciseSubscriber(p *testkit.WSConn, n *testkit.Node) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := testkit.SelfSigned(t, t.TempDir())
-	n := testkit.StartNode(t, "--first-packet-timeout", "1s", "--public", "127.0.0.1:0?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
+	n := testkit.StartNode(t, "--first-packet-timeout", "4s", "--public", "127.0.0.1:0?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	secure := n.Public[1]
 	dialTLS := func(t *testing.T) *testkit.RawConn {
 		p := testkit.Dial(t, secure)
