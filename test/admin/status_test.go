@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -110,11 +111,13 @@ func TestStatsRecordActivity(t *testing.T) {
 	}
 	testkit.Eventually(t, "the pushes are in the history", func() bool {
 		c = readCharts(n, 5)
-		// The sum multiplies each rate by the full length of a time step. It can therefore exceed
-		// the 20 pushes if the first step was shorter.
-		return known(c.Pushes) > 19
+		// The sum multiplies each rate by the nominal length of a time step. It exceeds the 20
+		// pushes if the first step was shorter, and falls short if the node ended a step late.
+		return known(c.Pushes) > 10
 	})
-	if pushes, deliveries := known(c.Pushes), known(c.Deliveries); pushes > 20*5+1 || deliveries != pushes {
+	// A step may end between a push and its delivery. One message adds at most 5 to a sum, and the
+	// rounding of the rates at most 1.
+	if pushes, deliveries := known(c.Pushes), known(c.Deliveries); pushes > 20*5+1 || math.Abs(deliveries-pushes) > 5+1 {
 		t.Errorf("the history has %v pushes and %v deliveries, want 20", pushes, deliveries)
 	}
 	if len(c.Pushes) != 60 || len(c.Connections) != 60 || c.Step != 5 || c.Pushes[0] != nil {
