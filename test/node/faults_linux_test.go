@@ -77,21 +77,34 @@ func TestStalledDisk(t *testing.T) {
 	})
 	t.Run("for longer", func(t *testing.T) {
 		t.Parallel()
-		b := testkit.StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "200ms")
+		// The timeout also applies while the disk works, so it must outlast a stall of the machine.
+		b := testkit.StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "3s")
 		d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
 		d.store(t)
 		b.Inject("stall on")
-		for range 5 {
-			if a := d.store(t); a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout {
-				t.Errorf("a push past store_timeout is answered %d %s, want 503, or 504 where its outcome is not known", a.Status, a.Body)
-			}
-		}
+		// The first push stalls the store. The others arrive after it has timed out.
+		expectPushesTimeOut(b.Node, 1)
+		expectPushesTimeOut(b.Node, 4)
 		b.Push("other", `"live"`, "?expire=0")
 		b.Inject("stall off")
 		testkit.Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
 		d.check(t, b.Node)
 		d.check(t, b.Restart())
 	})
+}
+
+// expectPushesTimeOut sends count stored pushes at once, and checks that all of them fail.
+func expectPushesTimeOut(n *testkit.Node, count int) {
+	n.T.Helper()
+	results := make(chan error, count)
+	for range count {
+		go func() { results <- n.TryPush("k", `"stalled"`, "?expire=600") }()
+	}
+	for range count {
+		if got := fmt.Sprint(<-results); !strings.HasSuffix(got, "503 Service Unavailable") && !strings.HasSuffix(got, "504 Gateway Timeout") {
+			n.T.Errorf("a push past store_timeout: %s, want 503, or 504 where its outcome is not known", got)
+		}
+	}
 }
 
 // Every acknowledged message survives a power loss, once and in order, however much of the unsynced
