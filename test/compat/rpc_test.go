@@ -6,7 +6,6 @@ import (
 	"net/rpc"
 	"strings"
 	"testing"
-	"time"
 
 	"gopush/internal/testkit"
 )
@@ -126,15 +125,12 @@ func TestRemoteLegacyRPCNeedsTrustedNetwork(t *testing.T) {
 
 func TestIdleLegacyRPCDoesNotDelayShutdown(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t, "--legacy-rpc", "on")
+	// If the node waited for the connection, Stop would give up before shutdown_timeout.
+	n := testkit.StartNode(t, "--legacy-rpc", "on", "--shutdown-timeout", "1h")
 	b := testkit.DialRPC(t, n.Admin[0])
 	b.ExpectCall("CometRPC.Ping", 0, new(int), "")
-	began := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Errorf("stop: %v", err)
-	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("a node with an idle net/rpc connection took %v to stop", took)
 	}
 	if err := b.Call("CometRPC.Ping", 0, new(int)); err == nil {
 		t.Error("a call after the stop was answered")

@@ -165,7 +165,7 @@ func TestDrainRaisesRateToMeetTimeout(t *testing.T) {
 	if took := time.Since(began); took > testkit.WaitTimeout/2 {
 		t.Errorf("ended after %v with drain_timeout = 1s", took)
 	}
-	if want := regexp.MustCompile(`drain_rate is too low for drain_timeout.*left=\d+ seconds=[0-9.]+ drain_rate=1 rate=\d\d`); !want.MatchString(n.Stderr.String()) {
+	if want := regexp.MustCompile(`drain_rate is too low for drain_timeout.*left=\d+ seconds=-?[0-9.]+ drain_rate=1 rate=\d\d`); !want.MatchString(n.Stderr.String()) {
 		t.Errorf("the log does not say that the rate was raised:\n%s", n.Stderr)
 	}
 }

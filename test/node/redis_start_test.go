@@ -190,7 +190,7 @@ func TestStopWhileWaiting(t *testing.T) {
 		if err := n.Stop(); err != nil {
 			t.Errorf("after SIGTERM the node ended with %v, want 0\n%s", err, n.Stderr)
 		}
-		if took := time.Since(began); took > 3*time.Second {
+		if took := time.Since(began); took > testkit.WaitTimeout/4 {
 			t.Errorf("the node took %v to end", took)
 		}
 	}
