@@ -25,6 +25,6 @@ func sessionFlag(timeout time.Duration) string {
 func faultFree(registry func(*testkit.Cluster) string, flags ...string) testkit.ClusterConfig {
 	cfg := testkit.FaultFreeConfig()
 	cfg.Registry = registry
-	cfg.Flags = append(append(cfg.Flags, sessionFlag(longSession)), flags...)
+	cfg.Flags = testkit.PatientFlags(flags...)
 	return cfg
 }
