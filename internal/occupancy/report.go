@@ -54,7 +54,8 @@ func (t *Tracker) reportChanges(ctx context.Context) error {
 }
 
 func (t *Tracker) send(ctx context.Context, changes []change) error {
-	// The leader must find the hold of a drain before it learns of the departures.
+	// A draining node asks the leader to delay offline events, because its clients will reconnect
+	// elsewhere. Store that request before reporting that the clients have left.
 	if err := t.holds.write(ctx); err != nil {
 		return err
 	}

@@ -89,7 +89,8 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// If a device in the body were overlooked, the request would mark the messages as read.
+	// Refuse a body instead of ignoring it. The body may name a device, and a request without a
+	// device marks the messages as read.
 	if hasBody(r) {
 		return nil, web.BadBody("this path takes no body; send the ID and the device as ?id=ID&device=NAME")
 	}

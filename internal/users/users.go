@@ -1,4 +1,4 @@
-// Package users answers for a whole cluster whether users are online and when they were last seen.
+// Package users reports whether users are online on any node, and when they were last seen.
 // It also disconnects users and revokes their tokens.
 //
 //	gateway ── first and last connection ──> lastSeen ── once a second ──> store

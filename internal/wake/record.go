@@ -53,8 +53,8 @@ func (r *Record) item() store.Item {
 	}
 }
 
-// listRecords returns the records of key that may cover the message with the given ID or a later
-// message. It returns only the first ones, up to the given limit.
+// listRecords returns the records of wake-ups in key that may have been for the message with the
+// given ID or a later message. It returns them in the order of their messages, up to the limit.
 func (s *Service) listRecords(ctx context.Context, key string, id int64, limit int) ([]Record, error) {
 	items, err := s.cfg.Store.ListItems(ctx, setOf("records", key), nameOf(key, id), key+"\x01", limit)
 	var records []Record

@@ -84,7 +84,7 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 }
 
 // synchronize writes the secret and the lease if the given roster shows that this is necessary, and
-// returns the resulting roster. If record is nil, this process must have no lease.
+// returns the resulting roster. If record is nil, it ends any lease that this process has.
 func (s *session) synchronize(ctx context.Context, roster store.Roster, record []byte) (_ store.Roster, err error) {
 	if !s.hasStarted {
 		if roster.Leases, err = s.endFormerLeases(ctx, roster.Leases); err != nil {

@@ -97,9 +97,10 @@ func (c *appendCall) firstUse(i int) (place int, isEarlier bool) {
 	return place, place < i
 }
 
-// chainLength returns how many of the entries from place start to place end, which belong to one
-// key, form a valid chain: each entry has an ID above its Prev, follows the entry before it, and
-// repeats no idempotency key of this call. The server stores at most that many entries of the key.
+// chainLength returns how many leading entries in the range [start, end) are valid. All entries in
+// the range belong to one key. An entry is valid if its ID is above its Prev, its Prev is the ID of
+// the preceding entry, and it repeats no idempotency key of this call. The server stores at most
+// that many entries of the key.
 func (c *appendCall) chainLength(start, end int) int {
 	for i := start; i < end; i++ {
 		e := c.entry(i)

@@ -15,8 +15,9 @@ import (
 	"gopush/internal/store"
 )
 
-// A failover or a restore can replace the server's data at any time, and behind a pooler even
-// without a new connection. So the guard puts a check at the start of every transaction:
+// A failover or a restore can replace the server's data at any time. Behind a pooler, the node's
+// connections even stay open when that happens. So the guard puts a check at the start of every
+// transaction:
 //
 //	check_term_v1 ─ ok ─> the statements ─> durable writes only: note the WAL position ─> commit
 //	      ^     └─ the server has changed ─> enter_term_v1: was anything lost? ─┐
