@@ -21,10 +21,7 @@ func TestFilesArePrivate(t *testing.T) {
 	s := mustOpen(t, cfg)
 	// The messages need more than one journal.
 	mustAppendChain(t, s, time.Now(), "k", 5000, time.Hour)
-	checkModes(t, "a new store", dir)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	closeAndCheckModes(t, "a new store", s, dir)
 
 	err := filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -38,12 +35,16 @@ func TestFilesArePrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustOpen(t, cfg)
-	checkModes(t, "an older store that was opened", dir)
+	closeAndCheckModes(t, "an older store that was opened", mustOpen(t, cfg), dir)
 }
 
-func checkModes(t *testing.T, label, dir string) {
+// closeAndCheckModes closes the store first, because a running store creates files in the
+// background. Such a file is protected only by its directory until its mode has been set.
+func closeAndCheckModes(t *testing.T, label string, s *pebble.Store, dir string) {
 	t.Helper()
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
 	files := 0
 	err := filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -55,11 +56,11 @@ func checkModes(t *testing.T, label, dir string) {
 		} else {
 			files++
 		}
-		// An error from Info means that pebble has removed the file meanwhile.
-		if info, err := e.Info(); err == nil && info.Mode().Perm() != want {
+		info, err := e.Info()
+		if err == nil && info.Mode().Perm() != want {
 			t.Errorf("%s: %s has mode %o, want %o", label, name, info.Mode().Perm(), want)
 		}
-		return nil
+		return err
 	})
 	if err != nil || files < 4 {
 		t.Errorf("%s: %d files, %v", label, files, err)
