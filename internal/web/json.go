@@ -26,7 +26,7 @@ func parseJSON(body []byte, v any) error {
 		case kind == reflect.String && strings.HasPrefix(typeErr.Value, "number"):
 			hint = "; write it in quotation marks"
 		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
-			hint = "; write a whole number of seconds, without quotation marks"
+			hint = "; write a whole number of seconds from 0 to 4294967295, without quotation marks"
 		}
 		return BadBody("%s cannot be %s%s", cmp.Or(typeErr.Field, "the body"), typeErr.Value, hint)
 	}
