@@ -54,7 +54,7 @@ func (r *Record) item() store.Item {
 }
 
 // listRecords returns the records of wake-ups in key that may have been for the message with the
-// given ID or a later message. It returns them in the order of their messages, up to the limit.
+// given ID or a later message. If there are more than the limit, it returns the oldest ones.
 func (s *Service) listRecords(ctx context.Context, key string, id int64, limit int) ([]Record, error) {
 	items, err := s.cfg.Store.ListItems(ctx, setOf("records", key), nameOf(key, id), key+"\x01", limit)
 	var records []Record
