@@ -29,10 +29,15 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 		if histories, err = r.readHistories(ctx, r.subscribedKeys()); err != nil {
 			return nil, err
 		}
-		if r.allCaughtUp(histories) && r.allGapsReported() || r.ledger.now() > deadline {
+		switch behind := r.findSubscriberBehind(histories); {
+		case behind == nil:
 			r.logf("settled")
-			return r.probeAndReadHistories(ctx, deadline)
+		case r.ledger.now() > deadline:
+			r.logf("%v has not caught up in time; %s", behind, behind.describeRecentEvents())
+		default:
+			continue
 		}
+		return r.probeAndReadHistories(ctx, deadline)
 	}
 }
 
@@ -81,26 +86,17 @@ func (r *run) pushedKeys() []*keyLog {
 	return slices.DeleteFunc(slices.Clone(r.ledger.keys), func(k *keyLog) bool { return k.findPush(0) == nil })
 }
 
-// allCaughtUp reports whether all resuming subscribers have received all stored messages.
-func (r *run) allCaughtUp(histories [][]storedMessage) bool {
-	for _, sub := range r.subscribers {
-		if sub.protocol.resumes && sub.missesStoredMessage(histories[sub.key.index]) {
-			return false
-		}
-	}
-	return true
-}
-
-// allGapsReported reports whether every subscriber that gets gap notices has received the last
-// messages of its key, or a notice for them.
-func (r *run) allGapsReported() bool {
+// findSubscriberBehind returns a subscriber that has yet to receive a stored message, or a gap notice
+// for the last messages of its key. It returns nil if there is no such subscriber.
+func (r *run) findSubscriberBehind(histories [][]storedMessage) *subscriber {
 	acked := r.ackedMessages()
 	for _, sub := range r.subscribers {
-		if sub.protocol.getsGapNotices && sub.missesLastMessages(acked[sub.key.index]) {
-			return false
+		if sub.protocol.resumes && sub.missesStoredMessage(histories[sub.key.index]) ||
+			sub.protocol.getsGapNotices && sub.missesLastMessages(acked[sub.key.index]) {
+			return sub
 		}
 	}
-	return true
+	return nil
 }
 
 // ackedMessage is the ID of a stored message and the time of its acknowledgement.
