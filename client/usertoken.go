@@ -10,8 +10,9 @@ import (
 )
 
 // CreateUserToken is like CreateToken, but the connections that use the token belong to user. It
-// also works if the server has auth = none. The text of the token contains the user's ID. The server
-// refuses a lifetime above its setting revocations_keep, and shortens the default to that setting.
+// also works if the server has auth = none. The text of the token contains the user's ID. The
+// server refuses a lifetime above its setting revocations_keep, and shortens the default to that
+// setting.
 func (p *Publisher) CreateUserToken(ctx context.Context, key, user string, lifetime time.Duration) (Token, error) {
 	input := map[string]any{"user": user}
 	if lifetime != 0 {

@@ -13,8 +13,8 @@ import (
 // it. A client that reloads its state after each gap would never get past it. So the position must
 // lie above the lost messages.
 
-// KeyPosition returns the ID from which a client can resume key without a gap, if it already has the
-// state that results from all stored messages.
+// KeyPosition returns the ID from which a client can resume key without a gap, if it already has
+// the state that results from all stored messages.
 func (h *Hub) KeyPosition(ctx context.Context, key string) (int64, error) {
 	before := h.table.snapshotOf(key)
 	info, err := h.reader.info(ctx, key)

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// rewoundStore is a shared store that can go back to an earlier record, as Redis does in a failover.
+// rewoundStore is a shared store that can go back to an earlier record, as Redis does in a
+// failover.
 type rewoundStore struct {
 	*memory.Store
 	record atomic.Pointer[store.Info] // nil before the loss

@@ -59,8 +59,8 @@ func acceptedFrom(t *testing.T, c net.Conn, turn func()) int {
 	return -1
 }
 
-// addressOf returns the IPv4 address and port that the function "get" reports for fd, or "" if there
-// is none.
+// addressOf returns the IPv4 address and port that the function "get" reports for fd, or "" if
+// there is none.
 func addressOf(fd int, get func(fd int) (unix.Sockaddr, error)) string {
 	addr, err := get(fd)
 	in4, isIPv4 := addr.(*unix.SockaddrInet4)

@@ -28,8 +28,8 @@ type registerRequest struct {
 }
 
 // lifetime returns the lifetime of the requested token. Revoking a user does not delete the user's
-// tokens, but only stops their use and thus their renewal. So a token with a user must expire within
-// revocationsKeep, or it would be valid again when the revocation ends.
+// tokens, but only stops their use and thus their renewal. So a token with a user must expire
+// within revocationsKeep, or it would be valid again when the revocation ends.
 func (r *registerRequest) lifetime(revocationsKeep time.Duration) (time.Duration, error) {
 	lifetime, limit := auth.DefaultLifetime, revocationsKeep.Truncate(time.Second)
 	if r.Lifetime != nil {

@@ -86,8 +86,8 @@ func (r *run) pushedKeys() []*keyLog {
 	return slices.DeleteFunc(slices.Clone(r.ledger.keys), func(k *keyLog) bool { return k.findPush(0) == nil })
 }
 
-// findSubscriberBehind returns a subscriber that has yet to receive a stored message, or a gap notice
-// for the last messages of its key. It returns nil if there is no such subscriber.
+// findSubscriberBehind returns a subscriber that has yet to receive a stored message, or a gap
+// notice for the last messages of its key. It returns nil if there is no such subscriber.
 func (r *run) findSubscriberBehind(histories [][]storedMessage) *subscriber {
 	acked := r.ackedMessages()
 	for _, sub := range r.subscribers {
