@@ -30,6 +30,14 @@ const r = await connect();
 const fields = (i) => ({ msg: String(i) });
 const plain = (entries) => entries.map(({ id, message }) => [id, { ...message }]);
 
+// restartServer restarts the server, and waits until the client r has reconnected. This process may
+// learn of the restart before it notices that its socket is closed, and node-redis fails a command
+// that it has written to such a socket.
+async function restartServer() {
+  await restart();
+  await eventually("the client has reconnected", () => r.ping().then(() => true, () => false));
+}
+
 // read is the entries that one stream gives.
 function only(key, reply) {
   if (reply === null) return [];
@@ -239,7 +247,7 @@ await run({
     const [victim] = (await r.clientList()).filter((c) => c.name === "victim");
     equal(await r.clientKill({ filter: "ID", id: victim.id }), 1, "CLIENT KILL");
     await comesBack("reconnect:b", "killed");
-    await restart();
+    await restartServer();
     await comesBack("reconnect:a", "restarted");
     c.destroy();
   },
@@ -251,7 +259,7 @@ await run({
     const sent = await add(key, 10);
     const acked = (await read(">", 6)).slice(0, 4);
     for (const id of acked) equal(await r.xAck(key, group, id), 1, "XACK");
-    await restart();
+    await restartServer();
     sent.push(...(await add(key, 10)));
     // What was given and not acknowledged is given again: as pending, or, if that is no longer known, as new.
     equal([...acked, ...(await read("0")), ...(await read(">"))], sent, "what was acknowledged, and what came after it");
