@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -469,6 +470,29 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 				t.Fatalf("after a clock step of %v: receipt %+v, the last ID was %d", step, r, last)
 			}
 			last = r.ID
+		}
+	}
+}
+
+// A client resumes from a position that it got before the clock was set back. The position must not
+// look like an ID from the future, and the client must not skip the messages that were pushed since.
+func TestPositionStaysValidWhenTheClockIsSetBack(t *testing.T) {
+	t.Parallel()
+	var now atomic.Int64
+	now.Store(time.Now().UnixNano())
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) {
+		c.Now = func() time.Time { return time.Unix(0, now.Load()) }
+	})
+	now.Add(int64(5 * time.Second))
+	position := h.Position()
+	now.Add(int64(-4 * time.Second))
+
+	if highest := h.HighestID(); highest < position {
+		t.Errorf("HighestID = %d, want at least the position %d", highest, position)
+	}
+	for i, expire := range []time.Duration{0, time.Minute} {
+		if r := publish(t, h, push(fmt.Sprint(i), "x", expire))[0]; r.Err != nil || r.ID <= position {
+			t.Errorf("expire %v: receipt %+v, want an ID above the position %d", expire, r, position)
 		}
 	}
 }

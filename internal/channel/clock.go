@@ -77,6 +77,9 @@ type idClock struct {
 	// lowerBoundSetAt is the time of the last call of raiseLowerBound. Message IDs are timestamps,
 	// and this time is in the same unit.
 	lowerBoundSetAt atomic.Int64
+	// floor is the lowest ID that a new message may get, given the results of Hub.Position so
+	// far. It is ahead of the current time only after the system clock has been set back.
+	floor atomic.Int64
 	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
 	mu            chan struct{}
 	limit         atomic.Int64  // the ID limit: the highest ID that the node may assign
@@ -231,7 +234,14 @@ func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 // While the store fails, the limit cannot be raised, so the result stops increasing and lies in the
 // past. That is acceptable, because the order of IDs matters more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
-	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
+	return max(k.idAboveLowerBound(now), k.floor.Load(), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
+}
+
+// raiseFloor ensures that idAt never again returns less than id.
+func (k *idClock) raiseFloor(id int64) {
+	for old := k.floor.Load(); old < id && !k.floor.CompareAndSwap(old, id); {
+		old = k.floor.Load()
+	}
 }
 
 // isLagging reports whether new message IDs, which are timestamps, would be earlier than the given
@@ -281,7 +291,7 @@ func (k *idClock) highestAssigned() int64 {
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {
 		return k.effectiveLimit()
 	}
-	return min(now, k.effectiveLimit())
+	return min(max(now, k.floor.Load()), k.effectiveLimit())
 }
 
 // nextID returns the ID to assign at the given time. The new ID is above the argument "last", which

@@ -23,6 +23,9 @@ func (h *Hub) Position() int64 {
 	position := h.clock.idAt(now)
 	switch {
 	case h.cfg.Owns == nil:
+		// Later pushes must get higher IDs even if the system clock is set back. In a cluster, the
+		// clocks of all nodes must be correct.
+		h.clock.raiseFloor(position)
 	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
 		position = message.IDAt(now)
 	default:
