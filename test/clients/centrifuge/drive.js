@@ -1,7 +1,8 @@
 // drive has a client of centrifuge-js do what a test asks, and tells the test what happens to it. internal/testkit/centrifuge_sdk.go has both as Go types.
 
-// The client backs off for milliseconds, where users' clients do for seconds.
-const patient = { timeout: 15_000, minReconnectDelay: 5, maxReconnectDelay: 100 };
+// The client backs off for milliseconds, where users' clients do for seconds. Its timeout includes
+// the time that a request waits behind others, so it is longer than a test's wait for one event.
+const patient = { timeout: 120_000, minReconnectDelay: 5, maxReconnectDelay: 100 };
 
 export function drive(Centrifuge, protobuf, more, tell) {
   const pack = (text) => (text === undefined ? undefined : protobuf ? new TextEncoder().encode(text) : JSON.parse(text));
