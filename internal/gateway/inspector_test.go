@@ -112,6 +112,11 @@ func TestFindListsSlowConnectionsFirst(t *testing.T) {
 		for range 20 {
 			connect(t, g, "idle")
 		}
+		// A client can read the answer to its subscription before the gateway notices the end of
+		// that write. Until then, the connection counts as slow.
+		awaitCount(t, "idle connections without pending output", 20, func() int64 {
+			return int64(20 - len(g.find(t, gateway.Search{Slow: true, Limit: 30})))
+		})
 		slow, err := subscribeSmallBuffers(g.addr, "slow", -1)
 		if err != nil {
 			t.Fatal(err)
