@@ -40,7 +40,11 @@ func (v *topView) headline(width int, now time.Time) (lines []string) {
 			slowest = max(slowest, *n.P99)
 		}
 	}
-	parts := []string{v.summary(), withCommas(connections) + " connections", withCommas(int64(deliveries+0.5)) + " deliveries/s"}
+	noun := " connections"
+	if connections == 1 {
+		noun = " connection"
+	}
+	parts := []string{v.summary(), withCommas(connections) + noun, withCommas(int64(deliveries+0.5)) + " deliveries/s"}
 	if slowest >= 0 {
 		parts = append(parts, "99 % within "+formatMillis(slowest))
 	}

@@ -27,6 +27,14 @@ type CloseCode struct {
 	Text string
 }
 
+// Limits of a CloseCode that a backend chooses. Centrifuge SDKs accept the codes in this range. The
+// text must fit into a WebSocket close frame (RFC 6455, section 5.5).
+const (
+	MinCloseCode      = 3000
+	MaxCloseCode      = 4999
+	MaxCloseTextBytes = 123
+)
+
 // users is the part of a loop that knows the identities of its connections. They are kept in maps
 // by connection index, so that connections without an identity use no memory for it.
 type users struct {

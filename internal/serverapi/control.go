@@ -43,10 +43,6 @@ type controlRequest struct {
 // between nodes even after JSON has escaped every character.
 const maxControlBytes = 128 << 10
 
-// maxCloseReason is the longest reason that fits into a WebSocket close frame; see RFC 6455,
-// section 5.5.
-const maxCloseReason = 123
-
 func (a *API) subscribe(c *call) (any, error) {
 	return a.control(c, "subscribe", "subscribe a user", func(r *controlRequest) error {
 		if len(r.BinaryInfo) > 0 {
@@ -75,11 +71,11 @@ func (a *API) unsubscribe(c *call) (any, error) {
 
 func (a *API) disconnect(c *call) (any, error) {
 	return a.control(c, "disconnect", "disconnect a user", func(r *controlRequest) error {
-		if code := r.Disconnect.Code; code != 0 && (code < 3000 || code > 4999) {
-			return newError(codeBadRequest, "disconnect.code must be between 3000 and 4999")
+		if code := r.Disconnect.Code; code != 0 && (code < gateway.MinCloseCode || code > gateway.MaxCloseCode) {
+			return newError(codeBadRequest, "disconnect.code must be between %d and %d", gateway.MinCloseCode, gateway.MaxCloseCode)
 		}
-		if len(r.Disconnect.Reason) > maxCloseReason {
-			return newError(codeBadRequest, "disconnect.reason may have at most %d bytes", maxCloseReason)
+		if len(r.Disconnect.Reason) > gateway.MaxCloseTextBytes {
+			return newError(codeBadRequest, "disconnect.reason may have at most %d bytes", gateway.MaxCloseTextBytes)
 		}
 		return nil
 	})

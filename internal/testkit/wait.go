@@ -40,14 +40,6 @@ func TimeoutContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// SleepContext waits until d has passed or ctx ends.
-func SleepContext(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // WaitOut waits for d. Tests use it to give two events different timestamps, because a node records
 // the events of connections with a resolution of one millisecond.
 func WaitOut(t *testing.T, d time.Duration) {

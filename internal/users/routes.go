@@ -18,14 +18,7 @@ import (
 	"gopush/internal/web"
 )
 
-const (
-	maxUsersPerRequest = 10_000
-
-	// Centrifuge SDKs accept the close codes in this range. The text must fit into a WebSocket close
-	// frame (RFC 6455, section 5.5).
-	lowestCloseCode, highestCloseCode = 3000, 4999
-	maxCloseTextBytes                 = 123
-)
+const maxUsersPerRequest = 10_000
 
 // ConnectionLister returns the first page of a user's connections on all nodes.
 type ConnectionLister func(ctx context.Context, user string) (admin.ConnectionPage, error)
@@ -146,12 +139,12 @@ func parseCloseCode(q url.Values) (gateway.CloseCode, error) {
 		return gateway.CloseCode{}, nil
 	}
 	code, err := strconv.Atoi(q.Get("code"))
-	if err != nil || code < lowestCloseCode || code > highestCloseCode {
-		return gateway.CloseCode{}, web.BadParameter("code is a number from %d to %d, and text requires it", lowestCloseCode, highestCloseCode)
+	if err != nil || code < gateway.MinCloseCode || code > gateway.MaxCloseCode {
+		return gateway.CloseCode{}, web.BadParameter("code is a number from %d to %d, and text requires it", gateway.MinCloseCode, gateway.MaxCloseCode)
 	}
 	text := q.Get("text")
-	if len(text) > maxCloseTextBytes || !utf8.ValidString(text) {
-		return gateway.CloseCode{}, web.BadParameter("text is at most %d bytes of UTF-8", maxCloseTextBytes)
+	if len(text) > gateway.MaxCloseTextBytes || !utf8.ValidString(text) {
+		return gateway.CloseCode{}, web.BadParameter("text is at most %d bytes of UTF-8", gateway.MaxCloseTextBytes)
 	}
 	return gateway.CloseCode{Code: code, Text: text}, nil
 }

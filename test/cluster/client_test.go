@@ -21,6 +21,7 @@ import (
 
 	"gopush/client"
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 	"gopush/internal/testkit"
 )
 
@@ -131,7 +132,7 @@ func (d *testClient) run(ctx context.Context) {
 		d.mu.Lock()
 		d.lastErr = err
 		d.mu.Unlock()
-		testkit.SleepContext(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
+		sleep.For(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
 	}
 }
 

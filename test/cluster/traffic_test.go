@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/message"
+	"gopush/internal/sleep"
 	"gopush/internal/testkit"
 )
 
@@ -175,13 +176,13 @@ func (tr *traffic) run(ctx context.Context, w pushAPI, pusher int, keys []string
 		tr.a.recordResult(key, payload, w.stored, id, err)
 		if err == nil {
 			acks[key].Add(1)
-			testkit.SleepContext(ctx, pushInterval)
+			sleep.For(ctx, pushInterval)
 			continue
 		}
 		at.close()
 		turn++
 		at = newBackendClient(via[turn%len(via)])
-		testkit.SleepContext(ctx, 10*time.Millisecond)
+		sleep.For(ctx, 10*time.Millisecond)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/sleep"
 	"gopush/internal/testenv"
 	"gopush/internal/testkit"
 )
@@ -142,7 +143,7 @@ func (s *hostileClient) runSession(ctx context.Context) {
 		if err != nil {
 			break
 		}
-		testkit.SleepContext(ctx, time.Duration(s.IntN(3))*time.Millisecond)
+		sleep.For(ctx, time.Duration(s.IntN(3))*time.Millisecond)
 	}
 	s.disconnect(ctx, p)
 	<-read
@@ -155,12 +156,12 @@ func (s *hostileClient) disconnect(ctx context.Context, p *hostileConn) {
 		p.raw.SetLinger(0)
 	case 1:
 		p.raw.CloseWrite()
-		testkit.SleepContext(ctx, time.Duration(s.IntN(50))*time.Millisecond)
+		sleep.For(ctx, time.Duration(s.IntN(50))*time.Millisecond)
 	case 2:
 		p.raw.CloseRead()
-		testkit.SleepContext(ctx, time.Duration(s.IntN(20))*time.Millisecond)
+		sleep.For(ctx, time.Duration(s.IntN(20))*time.Millisecond)
 	case 3:
-		testkit.SleepContext(ctx, time.Duration(s.IntN(200))*time.Millisecond)
+		sleep.For(ctx, time.Duration(s.IntN(200))*time.Millisecond)
 	}
 	p.raw.Close()
 }

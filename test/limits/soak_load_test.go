@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"gopush/internal/sleep"
 	"gopush/internal/testkit"
 )
 
@@ -24,7 +25,7 @@ func (s *soak) publish(ctx context.Context, self, of int) error {
 		if err := s.push(client, s.clients[i].key, "3600"); err != nil {
 			return err
 		}
-		if testkit.SleepContext(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
 			break
 		}
 	}
@@ -77,7 +78,7 @@ func (s *soak) pushNumber(client *http.Client, key, expire string, number int64)
 func (s *soak) broadcast(ctx context.Context) error {
 	client := &http.Client{Transport: new(http.Transport), Timeout: testkit.WaitTimeout}
 	defer client.CloseIdleConnections()
-	for ; ctx.Err() == nil; testkit.SleepContext(ctx, 20*time.Millisecond) {
+	for ; ctx.Err() == nil; sleep.For(ctx, 20*time.Millisecond) {
 		if err := s.push(client, broadcastKey, "0"); err != nil {
 			return err
 		}
@@ -88,7 +89,7 @@ func (s *soak) broadcast(ctx context.Context) error {
 // flood pushes large messages to the key floodKey, more than the socket buffers of the clients of
 // subscribeAndStall can hold.
 func (s *soak) flood(ctx context.Context) error {
-	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; testkit.SleepContext(ctx, 100*time.Millisecond) {
+	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
 		if err := s.n.TryPush(floodKey, large, "?expire=0"); err != nil {
 			return err
 		}
@@ -111,7 +112,7 @@ func (s *soak) kick(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
-	testkit.SleepContext(ctx, 50*time.Millisecond)
+	sleep.For(ctx, 50*time.Millisecond)
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("kick %s: %s", key, resp.Status)
 	}
@@ -127,7 +128,7 @@ func (s *soak) subscribeAndStall(ctx context.Context) error {
 	defer c.Close()
 	c.(*net.TCPConn).SetReadBuffer(4 << 10)
 	io.WriteString(c, testkit.EncodeCommand("sub", floodKey, "60", "", "1"))
-	testkit.SleepContext(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
+	sleep.For(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
 	return nil
 }
 

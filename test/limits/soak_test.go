@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/sleep"
 	"gopush/internal/testkit"
 )
 
@@ -72,7 +73,7 @@ func (s *soak) start(ctx context.Context) (ended chan struct{}) {
 		all.Go(func() {
 			for ctx.Err() == nil {
 				s.recordError(f(ctx))
-				testkit.SleepContext(ctx, time.Duration(rand.Float64()*float64(s.maxPause)))
+				sleep.For(ctx, time.Duration(rand.Float64()*float64(s.maxPause)))
 			}
 		})
 	}
