@@ -28,8 +28,7 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 	}
 	args := []string{"serve"}
 	if s.protocol.HasUsers() {
-		// While a room fills, the server is so busy that writes take longer than its default timeout.
-		args = append(args, "-secret", jwtSecret, "-write-timeout", "1m")
+		args = append(args, "-secret", jwtSecret)
 	}
 	if opts.store.isRedis() {
 		args = append(args, "-redis", opts.address)

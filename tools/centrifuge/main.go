@@ -10,7 +10,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"time"
 )
 
 const usage = `usage: centrifuge serve [flags]
@@ -41,7 +40,6 @@ func run(args []string) error {
 	flags.StringVar(&c.redis, "redis", "", "address of the Redis server for the broker and the history; without it, they are in memory")
 	flags.IntVar(&c.history, "history", maxStored, "number of pushed messages that a key keeps")
 	flags.StringVar(&c.secret, "secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
-	flags.DurationVar(&c.writeTimeout, "write-timeout", 300*time.Millisecond, "time after which a client that does not read is disconnected")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}

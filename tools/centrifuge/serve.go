@@ -28,10 +28,11 @@ type config struct {
 	secret  string
 	redis   string // address of Redis; without it, messages are kept in memory
 	history int    // number of pushed messages that a key keeps
-	// writeTimeout is how long a write may take. A client that reads nothing for so long is
-	// disconnected.
-	writeTimeout time.Duration
 }
+
+// writeTimeout is how long a write to a WebSocket may take. The library's default of one second runs
+// out on a busy machine, and the server then disconnects a client that is reading.
+const writeTimeout = time.Minute
 
 // serve serves until the process is killed.
 func serve(c config) error {
@@ -76,7 +77,7 @@ func useRedis(node *centrifuge.Node, addr string) error {
 func handler(node *centrifuge.Node, c config) http.Handler {
 	mux := http.NewServeMux()
 	anyOrigin := func(*http.Request) bool { return true }
-	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: c.writeTimeout}))
+	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: writeTimeout}))
 	mux.Handle("/connection/http_stream", allowAnyOrigin(centrifuge.NewHTTPStreamHandler(node, centrifuge.HTTPStreamConfig{})))
 	mux.Handle("/connection/sse", allowAnyOrigin(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
 	mux.Handle("/emulation", allowAnyOrigin(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
