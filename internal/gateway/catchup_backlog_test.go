@@ -100,11 +100,12 @@ func TestResumeGetsUnstoredMessageBetweenStoredOnes(t *testing.T) {
 }
 
 // Messages overflow the catch-up buffer during a read, and are deleted from the store before the
-// next read. The client must still get later messages.
+// next read. The client must get a gap notice, and then later messages.
 func TestResumeContinuesAfterBacklogIsDeleted(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		s := &gatedStore{Store: memory.New(memory.Config{}), beforeRange: make(chan struct{})}
 		g := startWithStore(t, engine, s, func(c *gateway.Config) { c.Loops = 1 })
+		g.push(t, "k", `"missed"`, time.Hour) // Without a missed message, the catch-up reads nothing.
 		d, err := subscribe(g.addr, "k", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -118,14 +119,17 @@ func TestResumeContinuesAfterBacklogIsDeleted(t *testing.T) {
 		}
 		close(s.beforeRange)
 		g.push(t, "k", `"live"`, 0)
-		for {
-			_, _, text, _, err := d.next()
-			if err != nil {
+		// Each read that finds its messages deleted causes a gap notice. The number of reads depends
+		// on how many messages were pushed before the first one began.
+		hasGap := false
+		for line := ""; !strings.Contains(line, `"live"`); {
+			if line, err = d.r.ReadString('\n'); err != nil {
 				t.Fatalf("the live message did not arrive: %v", err)
 			}
-			if text == "live" {
-				return
-			}
+			hasGap = hasGap || strings.HasPrefix(line, "+g ")
+		}
+		if !hasGap {
+			t.Error("the client got no gap notice for the deleted messages")
 		}
 	})
 }
