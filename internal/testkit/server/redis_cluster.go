@@ -50,6 +50,8 @@ func StartRedisCluster(t testing.TB, withReplicas bool, args ...string) *RedisCl
 	}
 	for _, s := range c.members() {
 		s.waitForField("CLUSTER INFO", fmt.Sprint("cluster_known_nodes:", len(c.members())))
+		// Unless full coverage is required, the state is "ok" even before all slots are known.
+		s.waitForField("CLUSTER INFO", fmt.Sprint("cluster_slots_ok:", hashSlots))
 		s.waitForField("CLUSTER INFO", "cluster_state:ok")
 	}
 	return c
