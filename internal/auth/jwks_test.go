@@ -300,6 +300,17 @@ func TestAWithdrawnKeyIsRefusedAfterTenMinutes(t *testing.T) {
 	wantCause(t, j, token, auth.ErrWithdrawn, "after ten minutes")
 }
 
+// watchedContext reports each call of Done, which shows that a caller has begun to wait.
+type watchedContext struct {
+	context.Context
+	waiting chan<- struct{}
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.waiting <- struct{}{}
+	return c.Context.Done()
+}
+
 func TestConcurrentChecksShareOneFetch(t *testing.T) {
 	t.Parallel()
 	keys := signingKeys(t)
@@ -308,8 +319,17 @@ func TestConcurrentChecksShareOneFetch(t *testing.T) {
 	j := newJWKSVerifier(t, p, &fakeClock{now: jwtStart})
 	token := sign(t, "RS256", keys["RS256"], "a", `{"sub":"42"}`)
 	var clients sync.WaitGroup
+	waiting := make(chan struct{}, 10)
 	for i := range 10 {
-		clients.Go(func() { wantUser(t, j, token, fmt.Sprint("client ", i)) })
+		clients.Go(func() {
+			if got, err := j.Connection(watchedContext{t.Context(), waiting}, token); err != nil || got.User != "42" {
+				t.Errorf("client %d: Connection = %+v, %v, want user 42", i, got, err)
+			}
+		})
+	}
+	// One client fetches the keys. The provider answers when the other nine wait for that fetch.
+	for range 9 {
+		<-waiting
 	}
 	close(p.wait)
 	clients.Wait()
