@@ -42,6 +42,17 @@ func connect(t *testing.T, g *server, key string) *subscriberConn {
 	return d
 }
 
+// awaitNoPendingOutput waits until no connection counts as slow. A client can read the answer to
+// its subscription before the gateway notices that the write has ended.
+func awaitNoPendingOutput(t *testing.T, g *server) {
+	t.Helper()
+	for end := time.Now().Add(timeout); len(g.find(t, gateway.Search{Slow: true, Limit: 1})) > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("a connection still has pending output")
+		}
+	}
+}
+
 // Find selects connections by key and by address, and its pages of results omit no connection.
 // Disconnect closes a connection that was found.
 func TestFindAndDisconnect(t *testing.T) {
@@ -55,6 +66,7 @@ func TestFindAndDisconnect(t *testing.T) {
 			key := fmt.Sprintf("key%02d", i)
 			want, clients[key] = append(want, key), connect(t, g, key)
 		}
+		awaitNoPendingOutput(t, g) // Pending bytes would change a connection's rank between pages.
 		var pages []gateway.Connection
 		for _, newest := range []bool{false, true} {
 			pages = nil
@@ -112,11 +124,7 @@ func TestFindListsSlowConnectionsFirst(t *testing.T) {
 		for range 20 {
 			connect(t, g, "idle")
 		}
-		// A client can read the answer to its subscription before the gateway notices the end of
-		// that write. Until then, the connection counts as slow.
-		awaitCount(t, "idle connections without pending output", 20, func() int64 {
-			return int64(20 - len(g.find(t, gateway.Search{Slow: true, Limit: 30})))
-		})
+		awaitNoPendingOutput(t, g)
 		slow, err := subscribeSmallBuffers(g.addr, "slow", -1)
 		if err != nil {
 			t.Fatal(err)
