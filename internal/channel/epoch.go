@@ -190,6 +190,8 @@ func (k *idClock) noteAbandonedAppend() {
 // than the one in which the other node registered, which is the argument "owned".
 //   - If this node's epoch is lower than "owned", the node switches to the store's current epoch.
 //   - If this node's epoch equals "owned", the node makes the store begin a new epoch.
+//   - If this node belongs to a cluster and is in no epoch yet, it switches to the store's current
+//     epoch. It begins the first epoch only if no other node has done so.
 //
 // The caller must then try again to register as the key's owner, and may be refused again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
@@ -198,12 +200,12 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	}
 	defer k.unlock()
 	ownEpoch := k.epoch.owner.Load().Epoch
-	if ownEpoch < owned {
+	if ownEpoch < owned || ownEpoch == 0 && k.inCluster {
 		if err := k.storeLimit(ctx, k.limit.Load()); err != nil {
 			return err
 		}
 		ownEpoch = k.epoch.owner.Load().Epoch
-		if ownEpoch >= owned {
+		if ownEpoch >= max(owned, 1) {
 			return nil
 		}
 	}

@@ -95,6 +95,25 @@ func openOwner(t *testing.T, backend store.Store, name string) (*channel.Hub, *s
 	return h, sinks[0]
 }
 
+// The nodes of a new cluster share its first epoch. If each node began an epoch for its first key,
+// the others would lose their registrations, and could not renew them while the store is down.
+func TestNodesOfNewClusterShareOneEpoch(t *testing.T) {
+	t.Parallel()
+	s := newFaultyStore()
+	hubs := map[string]*channel.Hub{}
+	for _, name := range []string{"a", "b", "c"} {
+		hubs[name], _ = openOwner(t, s, name)
+	}
+	for key, h := range hubs {
+		if r := publish(t, h, push(key, "x", time.Hour))[0]; r.Err != nil {
+			t.Fatal(r.Err)
+		}
+	}
+	if got := s.epochs.Load(); got != 1 {
+		t.Errorf("the nodes began %d epochs, want 1", got)
+	}
+}
+
 // pushAhead returns a push that asks for an ID ahead of the clock.
 func pushAhead(key, payload string, by time.Duration) message.Push {
 	p, id := push(key, payload, time.Hour), message.IDAt(time.Now().Add(by))
