@@ -211,6 +211,7 @@ func (s *Store) write(in *instance, ops []*op) error {
 	}
 	in.count.add(c)
 	s.countWritten(c.batch.Len())
+	in.reduceShrinkage(int64(c.batch.Len()))
 	if c.durable {
 		s.backoff = 0
 	}

@@ -26,8 +26,11 @@ type instance struct {
 	count       keyCount
 	removed     atomic.Int64 // estimated bytes removed since the reclaimer last ran
 	uncompacted int64        // removed bytes not compacted yet; used only by the reclaimer
-	created     int64        // creation time of the store, as a message ID
-	format      int64        // version of the format; guarded by Store.commitLock
+	// shrinkage estimates how many bytes the stored data is below its peak since the reclaimer last
+	// compacted all tables.
+	shrinkage atomic.Int64
+	created   int64 // creation time of the store, as a message ID
+	format    int64 // version of the format; guarded by Store.commitLock
 	// needsCopy means that an older version of gopush may have created the store; see upgradeFormat.
 	needsCopy bool
 

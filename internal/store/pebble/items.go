@@ -144,7 +144,7 @@ func (c *commit) putItem(name []byte, v itemValue, old *itemValue) error {
 
 // deleteItem removes the item old, which is stored at the given pebble key.
 func (c *commit) deleteItem(name []byte, old *itemValue) error {
-	c.in.removed.Add(int64(2*len(name) + len(old.data)))
+	c.in.countRemoved(int64(2*len(name) + len(old.data)))
 	return errors.Join(c.moveItemExpiry(name, old.indexedAt, store.NeverMilli), c.delete(name))
 }
 

@@ -174,7 +174,7 @@ func (c *commit) dropOldest(r *record) (messageMeta, error) {
 	if err := c.deleteMessage(r.key, s.id); err != nil {
 		return s, err
 	}
-	c.in.removed.Add(s.size)
+	c.in.countRemoved(s.size)
 	return s, c.updateFirst(r)
 }
 
@@ -199,7 +199,7 @@ func (c *commit) remove(r *record, ids []int64) (unexpired int, err error) {
 		if err := c.deleteMessage(r.key, id); err != nil {
 			return 0, err
 		}
-		c.in.removed.Add(size)
+		c.in.countRemoved(size)
 		if expires > c.now.UnixMilli() {
 			unexpired++
 		}

@@ -63,14 +63,38 @@ const (
 
 	// The reclaimer compacts only if at least 1/garbageShare of the table data is garbage, because
 	// a compaction has to rewrite all remaining data. It relies on pebble's estimate of the
-	// garbage, which is sometimes only half of the true amount.
+	// garbage, which is often only half of the true amount.
 	garbageShare      = 6
 	garbageShareIfLow = 32 // replaces garbageShare while disk space is low
+
+	// Pebble's estimate is far too low if the removed messages were larger than the average entry.
+	// So the reclaimer also compacts if the data has shrunk by 1/shrinkageShare of the table data,
+	// or by 1/garbageShareIfLow while disk space is low. A store whose new messages replace old
+	// ones does not shrink, and is left to pebble.
+	shrinkageShare = 3
 
 	// reclaimRangeBytes is the approximate number of bytes compacted at a time. The new tables need
 	// space before the old ones are deleted.
 	reclaimRangeBytes = 32 << 20
 )
+
+// countRemoved counts bytes that a commit removes.
+func (in *instance) countRemoved(bytes int64) {
+	in.removed.Add(bytes)
+	in.shrinkage.Add(bytes)
+}
+
+// reduceShrinkage subtracts bytes that were written or reclaimed from in.shrinkage.
+func (in *instance) reduceShrinkage(bytes int64) {
+	if in.shrinkage.Add(-bytes) < 0 {
+		in.shrinkage.Store(0)
+	}
+}
+
+// hasShrunk reports whether the given shrinkage justifies a compaction of all table data.
+func hasShrunk(shrinkage, tableBytes int64) bool {
+	return shrinkage >= max(minReclaimBytes, tableBytes/shrinkageShare)
+}
 
 // runReclaimer frees the disk space of removed data, until the store is closed.
 func (s *Store) runReclaimer() {
@@ -98,8 +122,8 @@ func (s *Store) runReclaimer() {
 // worthwhile. It needs pebble's estimate of the garbage, and checks for that estimate at every
 // tick.
 func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
-	removed, err := s.reclaimableBytes(ctx)
-	if err != nil || removed == 0 {
+	removed, shrinkage, err := s.reclaimableBytes(ctx)
+	if err != nil || removed == 0 && shrinkage == 0 {
 		return err
 	}
 	if err := s.endJournals(ctx); err != nil {
@@ -113,7 +137,7 @@ func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 		case <-tick:
 		}
 		err := s.withInstance(ctx, func(in *instance) (err error) {
-			hasEstimate, compacted, err = s.compactIfWorthwhile(ctx, in, in.uncompacted+removed)
+			hasEstimate, compacted, err = s.compactIfWorthwhile(ctx, in, in.uncompacted+removed, shrinkage)
 			return err
 		})
 		if err != nil {
@@ -125,21 +149,31 @@ func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 		if in.uncompacted += min(removed, never/4); compacted {
 			in.uncompacted = 0
 		}
+		if compacted || in.db.Metrics().Total().TablesSize < minReclaimBytes {
+			in.reduceShrinkage(shrinkage)
+		}
 		return nil
 	})
 }
 
-// reclaimableBytes returns the number of removed bytes, or 0 if they are too few to consider a
-// compaction.
-func (s *Store) reclaimableBytes(ctx context.Context) (removed int64, err error) {
+// reclaimableBytes returns the values of instance.removed and instance.shrinkage. Both results are
+// 0 if they are too low to consider a compaction.
+func (s *Store) reclaimableBytes(ctx context.Context) (removed, shrinkage int64, err error) {
 	err = s.withInstance(ctx, func(in *instance) error {
-		removed = in.removed.Load()
-		if s.lowSpaceErr.Load() == nil && (removed < minReclaimBytes || removed < in.db.Metrics().Total().TablesSize/garbageShare) {
-			removed = 0
+		removed, shrinkage = in.removed.Load(), in.shrinkage.Load()
+		if s.lowSpaceErr.Load() != nil && removed > 0 {
+			return nil
 		}
+		if max(removed, shrinkage) >= minReclaimBytes {
+			all := in.db.Metrics().Total().TablesSize
+			if removed >= max(minReclaimBytes, all/garbageShare) || hasShrunk(shrinkage, all) {
+				return nil
+			}
+		}
+		removed, shrinkage = 0, 0
 		return nil
 	})
-	return removed, err
+	return removed, shrinkage, err
 }
 
 // withInstance calls f with the instance locked for reading. f must not wait for a commit, because
@@ -170,22 +204,27 @@ func (s *Store) endJournals(ctx context.Context) error {
 	return err
 }
 
-// compactIfWorthwhile compacts all tables if they contain enough garbage. The last argument is the
-// number of bytes removed since the last such compaction. The first result is false if pebble has
-// not finished estimating the garbage. The second reports whether a compaction was run.
-func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed int64) (hasEstimate, compacted bool, err error) {
+// compactIfWorthwhile compacts all tables if they contain enough garbage. The last two arguments
+// count the bytes that were removed since the last such compaction, and those by which the data has
+// shrunk. The first result is false if pebble has not finished estimating the garbage. The second
+// reports whether a compaction was run.
+func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed, shrinkage int64) (hasEstimate, compacted bool, err error) {
 	m := in.db.Metrics()
 	if !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0 {
 		return false, false, nil
 	}
 	garbage, all := m.Table.Garbage.PointDeletionsBytesEstimate+m.Table.Garbage.RangeDeletionsBytesEstimate, m.Total().TablesSize
 	share, minBytes := uint64(garbageShare), uint64(minReclaimBytes)
-	if s.lowSpaceErr.Load() != nil {
+	isLow := s.lowSpaceErr.Load() != nil
+	if isLow {
 		share, minBytes = garbageShareIfLow, 1
 	}
 	newest := uint64(m.Levels[0].TablesSize)
 	if 2*newest > uint64(all) {
 		garbage += min(uint64(removed), newest) // pebble's estimate omits deletions within level 0
+	}
+	if isLow || hasShrunk(shrinkage, int64(all)) {
+		garbage = max(garbage, min(uint64(shrinkage), uint64(all)))
 	}
 	s.cfg.Log.Debug("store looked for removed messages", "removed", garbage, "of", all)
 	if garbage == 0 || garbage*share < uint64(all) || uint64(all) < minBytes {

@@ -238,7 +238,7 @@ func (c *commit) removeExpired(r *record, d *keyRemoval) error {
 			return err
 		}
 	}
-	c.in.removed.Add(d.bytes)
+	c.in.countRemoved(d.bytes)
 	r.count -= int64(len(d.ids))
 	r.oldest = nil
 	c.markChanged(r)
