@@ -32,7 +32,12 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 				g.loops[0].turn()
 			}
 		})
-		if got, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); got != userTimeout*1000 || err != nil {
+		// The engine "net" sets the option in another goroutine, after it has accepted the socket.
+		got := 0
+		for end := time.Now().Add(20 * time.Second); got == 0 && err == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+			got, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+		}
+		if got != userTimeout*1000 || err != nil {
 			t.Errorf("engine %v: TCP_USER_TIMEOUT = %d ms, %v, want %d", engine, got, err, userTimeout*1000)
 		}
 	}
