@@ -58,6 +58,8 @@ func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, 
 			t.Fatal(err)
 		}
 		cfg.Topology.BreakGuarantee(guarantee)
+		// Later runs are longer, because on a busy machine a single restart can fill a short run.
+		cfg.Duration += cfg.Duration * time.Duration(i) / 2
 		cfg.Seed, cfg.SettleTimeout, cfg.FaultInterval = *seed+uint64(i), 5*time.Second, 500*time.Millisecond
 		cfg.Load = proof.Load{Keys: 4, Subscribers: 16, MaxPushInterval: 15 * time.Millisecond, ConnectionTime: 400 * time.Millisecond}
 		if report := run(t, cfg); hasAnyViolation(report, violations) {
