@@ -113,10 +113,19 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	case l.g.topAddress.Load().exists():
 		l.g.topAddress.Load().free(pageReserve, func() {})
 	default:
-		more = l.memory.CloseLargest(l, l.g.catchUpMemoryLimit()-pageReserve, budget)
+		more = l.memory.CloseLargest(l, l.g.catchUpMemoryLimit()-int64(cu.neededByFirst(l)), budget)
 	}
 	l.wakeAt(time.Now().Add(memoryPollInterval))
 	return more
+}
+
+// neededByFirst returns how many bytes the first queued catch-up needs for its next page.
+func (cu *catchUps) neededByFirst(l *loop) int {
+	first, _ := cu.waiting.First()
+	if c := cu.findWaiting(l, first); c != nil {
+		return c.firstCatchUp().nextPageSize()
+	}
+	return pageReserve
 }
 
 // isStalled reports whether catch-ups have waited on this loop for the duration maxMemoryWait,

@@ -344,3 +344,33 @@ func TestProgressOnAnotherLoopPreventsClosing(t *testing.T) {
 		t.Error("no connection was closed, although no loop has made progress")
 	}
 }
+
+// Stalled clients leave enough memory for a small page, but not for the large page of a waiting
+// catch-up. They must be closed, or that catch-up and all behind it would wait forever.
+func TestStalledCatchUpGetsMemoryForLargePage(t *testing.T) {
+	t.Parallel()
+	f := newFakeLoop(t.Fatalf, "o")
+	l, g := f.loop, f.loop.g
+	g.loops = []*loop{l}
+	limits := *g.limits.Load()
+	limits.MaxMemory = 16 * pageReserve
+	g.SetLimits(limits)
+	f.keys.post("o", true)
+	f.deliver()
+	for !l.catchUp.HasWaiting() {
+		f.join("o", 0) // Each read keeps its reservation, because the test runs no job.
+	}
+	first, _ := l.catchUp.waiting.First()
+	l.find(first).firstCatchUp().pageSize = 4 * pageReserve
+	limits.MaxMemory += 2 * pageReserve
+	g.SetLimits(limits)
+	// No address uses nearly all memory. The time in the future keeps that result valid.
+	g.topAddress.Store(&topAddress{searched: time.Now().Add(time.Hour)})
+
+	l.catchUp.waitingSince = time.Now().Add(-2 * maxMemoryWait)
+	l.memory.Enforce(l, turnBudget) // closes connections
+	l.memory.Enforce(l, turnBudget) // continues the catch-up
+	if l.catchUp.HasWaiting() {
+		t.Errorf("the catch-up still waits after %d connections were closed", g.Stats.Closed[Memory].Load())
+	}
+}
