@@ -111,6 +111,7 @@ func New(cfg Config) *Cluster {
 	c.view.Store(&view{})
 	c.rejectsForwarded.Store(true)
 	c.admission.firstReport, c.admission.reachErrors = make(chan struct{}), map[string]string{}
+	c.inquiryHandlers[topicForwarding] = c.answerForwarding
 	c.relays.init()
 	c.nonOwnerWrites.keys = map[string]notification{}
 	c.patterns.followed = map[string]*followedPattern{}
@@ -147,50 +148,6 @@ func (c *Cluster) Run(ctx context.Context) {
 	wg.Go(func() { c.removeIdleRelays(ctx) })
 	wg.Go(func() { c.evictCometSubscribers(ctx) })
 	wg.Wait()
-}
-
-// Leave gives up this node's keys. It then waits until the other nodes stop forwarding pushes to
-// this node, which shows that they have noticed the change. This node continues to relay messages
-// to its own subscribers.
-func (c *Cluster) Leave(ctx context.Context) error {
-	c.joined.Store(false)
-	c.clearAdmissionError()
-	err := c.cfg.Registry.Leave(ctx)
-	c.links.Leave()
-	c.awaitForwardingEnd(ctx)
-	return err
-}
-
-// After this node has left, other nodes keep forwarding pushes to it until they notice the change.
-// These constants control how long Leave waits for them.
-const (
-	// forwardingIdleTime is how long Leave waits for another forwarded push. If none arrives in
-	// this time, each other node has either noticed that this node has left, or has nothing to
-	// push.
-	forwardingIdleTime = 200 * time.Millisecond
-	// maxLeaveWait is the longest that Leave waits. By then, all other nodes are assumed to have
-	// noticed that this node has left.
-	maxLeaveWait = 2 * time.Second
-)
-
-// awaitForwardingEnd waits until other nodes stop forwarding pushes to this one, for at most
-// maxLeaveWait.
-func (c *Cluster) awaitForwardingEnd(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
-	defer cancel()
-	tick := time.NewTicker(forwardingIdleTime)
-	defer tick.Stop()
-	for before := int64(-1); before != c.links.Stats.ForwardedIn.Load(); {
-		before = c.links.Stats.ForwardedIn.Load()
-		if len(c.links.All()) == 0 {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // Healthy returns an error if this node's list of nodes may be out of date.

@@ -426,6 +426,22 @@ func TestSubscriptionsSurviveLossOfOwner(t *testing.T) {
 	nodes[1].wantPayloads(t, key, "10123456789")
 }
 
+// A node that has not noticed that another has left may forward a push to it at any time. If the
+// leaving node ended too early, the outcome of that push would be unknown.
+func TestLeaveWaitsForNodeThatHasNotNoticed(t *testing.T) {
+	t.Parallel()
+	_, _, nodes := startThreeNodes(t)
+	nodes[0].registry.setReporting(false)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if err := nodes[2].Leave(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if ctx.Err() == nil {
+		t.Error("Leave returned before its deadline, although n1 still has the node in its ring")
+	}
+}
+
 func TestNodeKeepsRelayingAfterLeave(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := startThreeNodes(t)

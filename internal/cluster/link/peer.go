@@ -62,6 +62,17 @@ func (l *Link) Name() string { return l.name }
 // Up reports whether the link is established.
 func (l *Link) Up() bool { return l.current.Load() != nil }
 
+// AwaitsReceipts reports whether a push that was forwarded to the peer has not been answered yet.
+func (l *Link) AwaitsReceipts() bool {
+	d := l.current.Load()
+	if d == nil {
+		return false
+	}
+	d.queue.mu.Lock()
+	defer d.queue.mu.Unlock()
+	return d.calls.head < len(d.calls.list)
+}
+
 // Hello returns the peer's last Hello, and reports whether it has ever sent one.
 func (l *Link) Hello() (Hello, bool) {
 	l.mu.Lock()
