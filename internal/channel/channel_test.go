@@ -475,7 +475,7 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 }
 
 // A client resumes from a position that it got before the clock was set back. The position must not
-// look like an ID from the future, and the client must not skip the messages that were pushed since.
+// look like an ID from the future, and the client must not skip messages that were pushed since.
 func TestPositionStaysValidWhenTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
 	var now atomic.Int64

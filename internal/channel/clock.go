@@ -77,8 +77,8 @@ type idClock struct {
 	// lowerBoundSetAt is the time of the last call of raiseLowerBound. Message IDs are timestamps,
 	// and this time is in the same unit.
 	lowerBoundSetAt atomic.Int64
-	// floor is the lowest ID that a new message may get, given the results of Hub.Position so
-	// far. It is ahead of the current time only after the system clock has been set back.
+	// floor is the lowest ID that a new message may get, given the results of Hub.Position so far.
+	// It is ahead of the current time only after the system clock has been set back.
 	floor atomic.Int64
 	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
 	mu            chan struct{}

@@ -30,8 +30,8 @@ type config struct {
 	history int    // number of pushed messages that a key keeps
 }
 
-// writeTimeout is how long a write to a WebSocket may take. The library's default of one second runs
-// out on a busy machine, and the server then disconnects a client that is reading.
+// writeTimeout is how long a write to a WebSocket may take. The library's default of one second
+// runs out on a busy machine, and the server then disconnects a client that is reading.
 const writeTimeout = time.Minute
 
 // serve serves until the process is killed.
