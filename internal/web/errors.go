@@ -140,6 +140,10 @@ func (l *listener) sendError(w http.ResponseWriter, r *http.Request, err error) 
 		err = &p
 	}
 	body, head := l.appendError(nil, r.Pattern, err)
+	if head.status == http.StatusUnauthorized && r.Header.Get("Gopush-Console") != "" {
+		// After any 401, Chromium forgets the password that a proxy in front of the node needs.
+		head.status = http.StatusForbidden
+	}
 	head.send(w, body)
 }
 

@@ -71,6 +71,10 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 	p := b.newConsoleTab(t)
 	p.navigate("http://ada:password@" + addr + "/gopush/") // the browser remembers the password
 	p.awaitText("main", "This listener needs an API key")
+	// The node's refusals must not make the browser forget the proxy's password.
+	p.fill("#secret", "wrong")
+	p.press("Enter")
+	p.awaitText("main", "No API key of this node has this secret.")
 	p.signIn()
 	p.pushAndReceive()
 	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {

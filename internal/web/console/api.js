@@ -11,6 +11,9 @@ export class Refusal extends Error {
   }
 }
 
+// lacksKey reports whether an error of the node says that the API key is missing or wrong.
+export const lacksKey = error => error?.code === "api_key_missing" || error?.code === "api_key_wrong";
+
 // Unreachable says that the node has not answered at all.
 export class Unreachable extends Error {}
 
@@ -41,7 +44,7 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   try {
     // A proxy in front of the node may need its cookies and the header Authorization.
     answer = await fetch(base + path + (given.length ? "?" + new URLSearchParams(given) : ""),
-      {method, body, signal, headers: {...headers, ...(secret ? {"X-API-Key": secret} : {})}, credentials: "same-origin", redirect: "manual", cache: "no-store"});
+      {method, body, signal, headers: {...headers, "Gopush-Console": "1", ...(secret ? {"X-API-Key": secret} : {})}, credentials: "same-origin", redirect: "manual", cache: "no-store"});
   } catch (error) {
     if (signal?.aborted && signal.reason?.name !== "TimeoutError") throw error;
     throw new Unreachable("the node does not answer", {cause: error});
@@ -59,7 +62,7 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   if (proxy.wantsSignIn) throw new Unreachable("your session at the proxy has ended; reload the page to sign in again");
   if (!problem && answer.status >= 502) throw new Unreachable(`the node does not answer; the proxy reports ${answer.status}`);
   if (problem) heard();
-  if (answer.status === 401) refused();
+  if (lacksKey(problem)) refused();
   if (problem?.code === "unavailable") problem.message = `messages cannot be read or stored: ${problem.message.replace(/^.*store unavailable: /s, "").replace(/; (nothing was stored, )?try again later$/, "")}`;
   throw new Refusal(answer.status, problem ?? {code: "", message: `${answer.status} ${text.slice(0, 200)}`});
 }

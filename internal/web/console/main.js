@@ -1,7 +1,7 @@
 // The frame around the screens: which is shown, who looks, and whether the node answers.
 
 import {$, drawFoot, empty, h, icons, refill, released, toast} from "./dom.js";
-import {apiKey, get, isKnownUser, keep, keyPath, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
+import {apiKey, get, isKnownUser, keep, keyPath, lacksKey, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
 import {capital, clock, duration, isAddress, now, trim} from "./words.js";
 import {pulse, start, watch} from "./pulse.js";
 import {link, me} from "./state.js";
@@ -106,7 +106,7 @@ async function begin() {
   try {
     me.become(await get("/v1/me"));
   } catch (error) {
-    if (error.status === 401) {
+    if (lacksKey(error)) {
       const was = apiKey();
       keep("");
       return signIn(was ? "No API key of this node has this secret." : "");
