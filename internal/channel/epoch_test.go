@@ -246,10 +246,12 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	// The test holds sink.mu, so this push blocks in Sink.Post while it holds the lock of its
 	// bucket. Node "a" must lock every bucket to change to the new epoch, so it cannot finish the
 	// change.
-	start(push("held", "live", 0))
 	limits := s.limits.Load()
+	start(push("held", "live", 0))
 	start(push("x", "3", time.Hour))
-	for s.limits.Load() == limits {
+	// Wait until the change has begun. It cannot begin yet if "x" happens to share the locked
+	// bucket, so the wait is limited.
+	for end := time.Now().Add(500 * time.Millisecond); s.limits.Load() == limits && time.Now().Before(end); {
 		runtime.Gosched()
 	}
 	for _, p := range pushes {
