@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
+	"gopush/internal/testkit"
 )
 
 // faultyStore is a shared store whose methods can be made to fail. It counts calls.
@@ -225,10 +225,9 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	s := newFaultyStore()
 	a, sink := openOwner(t, s, "a")
 	b, _ := openOwner(t, s, "b")
-	subscribe(t, a, sink, "held", 1)
 	var pushes []message.Push
 	for i := range 500 {
-		subscribe(t, a, sink, fmt.Sprint(i), uint32(i+2))
+		subscribe(t, a, sink, fmt.Sprint(i), uint32(i+1))
 		pushes = append(pushes, push(fmt.Sprint(i), "stored", time.Hour))
 	}
 	publish(t, a, pushes...)
@@ -238,21 +237,15 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	publish(t, b, push("x", "2", time.Hour))
 
 	var running sync.WaitGroup
-	answered := make(chan message.Receipt, len(pushes)+2)
+	answered := make(chan message.Receipt, len(pushes)+1)
 	start := func(p message.Push) {
 		running.Go(func() { answered <- a.Publish(t.Context(), []message.Push{p})[0] })
 	}
-	sink.mu.Lock()
-	// The test holds sink.mu, so this push blocks in Sink.Post while it holds the lock of its
-	// bucket. Node "a" must lock every bucket to change to the new epoch, so it cannot finish the
-	// change.
-	limits := s.limits.Load()
-	start(push("held", "live", 0))
+	// Node "a" must lock every bucket to change to the new epoch, so it cannot finish the change.
+	unlock := a.LockOtherBucket("x")
 	start(push("x", "3", time.Hour))
-	// Wait until the change has begun. It cannot begin yet if "x" happens to share the locked
-	// bucket, so the wait is limited.
-	for end := time.Now().Add(500 * time.Millisecond); s.limits.Load() == limits && time.Now().Before(end); {
-		runtime.Gosched()
+	if !testkit.Poll(a.IsChangingEpoch) {
+		t.Error("the push did not make the node change its epoch")
 	}
 	for _, p := range pushes {
 		start(p)
@@ -269,7 +262,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		default:
 		}
 	}
-	sink.mu.Unlock()
+	unlock()
 	running.Wait()
 	close(answered)
 	for r := range answered {

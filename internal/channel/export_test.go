@@ -10,3 +10,14 @@ func (h *Hub) SetEpochInterval(d time.Duration) {
 		e.minInterval = d
 	}
 }
+
+// LockOtherBucket locks a bucket that does not contain the given key. A test cannot choose such a
+// bucket by the name of another key, because each hub hashes keys with its own random seed.
+func (h *Hub) LockOtherBucket(key string) (unlock func()) {
+	b := h.table.bucketOf(^h.table.hash(key))
+	b.mu.Lock()
+	return b.mu.Unlock
+}
+
+// IsChangingEpoch reports whether the hub has left one epoch and not yet entered the next.
+func (h *Hub) IsChangingEpoch() bool { return h.clock.isChangingEpoch() }
