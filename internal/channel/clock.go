@@ -78,7 +78,8 @@ type idClock struct {
 	// and this time is in the same unit.
 	lowerBoundSetAt atomic.Int64
 	// floor is the lowest ID that a new message may get, given the results of Hub.Position so far.
-	// It is ahead of the current time only after the system clock has been set back.
+	// It can be ahead of the current time after a restart, or after the system clock has been set
+	// back. Unlike lowerBound, it is not followed by a range of unused IDs.
 	floor atomic.Int64
 	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
 	mu            chan struct{}
