@@ -30,6 +30,9 @@ type callQueue struct {
 	bytes   int // total size of the calls, as pushBytes computes it
 }
 
+// isEmpty reports whether no call is queued or waits for receipts.
+func (q *callQueue) isEmpty() bool { return q.head == len(q.list) }
+
 // pushOverheadBytes is the approximate memory overhead of a push that waits for its receipt.
 const pushOverheadBytes = 128
 
@@ -247,7 +250,7 @@ func (d *dialledConn) failTimedOutCalls() {
 	after := 2 * d.link.links.cfg.StoreTimeout
 	for {
 		d.queue.mu.Lock()
-		if d.calls.head == len(d.calls.list) || now.Sub(d.calls.list[d.calls.head].started) < after {
+		if d.calls.isEmpty() || now.Sub(d.calls.list[d.calls.head].started) < after {
 			d.queue.mu.Unlock()
 			d.flush()
 			return

@@ -123,9 +123,9 @@ func (d *dialledConn) cancelClose() {
 // closeIfIdle closes the connection if closeAfterReceipts was called and no push is pending.
 func (d *dialledConn) closeIfIdle() {
 	d.queue.mu.Lock()
-	err, waits := d.closeWhenIdle, d.calls.head < len(d.calls.list)
+	err, isIdle := d.closeWhenIdle, d.calls.isEmpty()
 	d.queue.mu.Unlock()
-	if err != nil && !waits {
+	if err != nil && isIdle {
 		d.close(err)
 	}
 }
@@ -147,15 +147,16 @@ func runConn(ctx context.Context, ls *Links, q *queue, in *input, reason *firstE
 		}
 		in.conn.Close()
 	})
+	conn := in.conn // A timer may outlive this call, and must not keep the node in memory.
 	stop := context.AfterFunc(ctx, func() {
 		reason.set(ErrStopped)
 		q.close()
-		time.AfterFunc(closeTimeout, func() { in.conn.Close() })
+		time.AfterFunc(closeTimeout, func() { conn.Close() })
 	})
 	defer stop()
 	err := reason.set(read())
 	q.close()
-	closing := time.AfterFunc(closeTimeout, func() { in.conn.Close() })
+	closing := time.AfterFunc(closeTimeout, func() { conn.Close() })
 	wg.Wait()
 	closing.Stop()
 	ls.Stats.Broken[breakReason(err)].Add(1)

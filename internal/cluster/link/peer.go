@@ -70,7 +70,7 @@ func (l *Link) AwaitsReceipts() bool {
 	}
 	d.queue.mu.Lock()
 	defer d.queue.mu.Unlock()
-	return d.calls.head < len(d.calls.list)
+	return !d.calls.isEmpty()
 }
 
 // Hello returns the peer's last Hello, and reports whether it has ever sent one.
