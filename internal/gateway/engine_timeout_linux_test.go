@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/testkit"
 )
 
 // Every accepted socket has TCP_USER_TIMEOUT set. The kernel then detects a dead peer as quickly
@@ -34,9 +36,10 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 		})
 		// The engine "net" sets the option in another goroutine, after it has accepted the socket.
 		got := 0
-		for end := time.Now().Add(20 * time.Second); got == 0 && err == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		testkit.Poll(func() bool {
 			got, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-		}
+			return got != 0 || err != nil
+		})
 		if got != userTimeout*1000 || err != nil {
 			t.Errorf("engine %v: TCP_USER_TIMEOUT = %d ms, %v, want %d", engine, got, err, userTimeout*1000)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
+	"gopush/internal/testkit"
 )
 
 // find returns the connections that match s.
@@ -46,11 +47,9 @@ func connect(t *testing.T, g *server, key string) *subscriberConn {
 // its subscription before the gateway notices that the write has ended.
 func awaitNoPendingOutput(t *testing.T, g *server) {
 	t.Helper()
-	for end := time.Now().Add(timeout); len(g.find(t, gateway.Search{Slow: true, Limit: 1})) > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("a connection still has pending output")
-		}
-	}
+	testkit.Eventually(t, "no connection has pending output", func() bool {
+		return len(g.find(t, gateway.Search{Slow: true, Limit: 1})) == 0
+	})
 }
 
 // Find selects connections by key and by address, and its pages of results omit no connection.

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/fair"
+	"gopush/internal/testkit"
 )
 
 func TestPoolLimitsConcurrentJobs(t *testing.T) {
@@ -67,9 +67,7 @@ func TestFullOrStoppedPoolRejectsJobs(t *testing.T) {
 		p.stop()
 		close(stopped)
 	}()
-	for !isStopped(p) {
-		runtime.Gosched()
-	}
+	testkit.Eventually(t, "the pool stops", func() bool { return isStopped(p) })
 	close(gate)
 	<-stopped
 	if p.run(func() {}) || ran.Load() != 0 {

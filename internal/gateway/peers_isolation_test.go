@@ -14,6 +14,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/testkit"
 )
 
 // An address that exhausts a shared resource must not delay other addresses. In these tests, the
@@ -37,10 +38,8 @@ func subscribeCommand(key, token string, messageID int) string {
 // awaitCount waits until the function "count" returns at least the wanted value.
 func awaitCount(t *testing.T, what string, want int64, count func() int64) {
 	t.Helper()
-	for end := time.Now().Add(timeout); count() < want; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: %d, want %d", what, count(), want)
-		}
+	if !testkit.Poll(func() bool { return count() >= want }) {
+		t.Fatalf("%s: %d, want %d", what, count(), want)
 	}
 }
 

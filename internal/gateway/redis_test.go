@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -467,9 +466,8 @@ func TestMessageWakesOneGroupConsumer(t *testing.T) {
 				}
 			}()
 		}
-		for g.Stats.Blocked.Load() < consumers || g.reads.Load() < consumers {
-			runtime.Gosched()
-		}
+		awaitCount(t, "blocked reads", consumers, g.Stats.Blocked.Load)
+		awaitCount(t, "reads of the store", consumers, g.reads.Load)
 		g.reads.Store(0)
 		for i := range messages {
 			g.push(t, "k", fmt.Sprint(i, ">"), time.Hour)
@@ -521,9 +519,7 @@ func TestBlockingReadsDoNotDelayShutdown(t *testing.T) {
 			subscriber.wantReply("[subscribe k 1]", "SUBSCRIBE", "k")
 			all = append(all, reader, subscriber)
 		}
-		for g.Stats.Blocked.Load() < 4 {
-			runtime.Gosched()
-		}
+		awaitCount(t, "blocked reads", 4, g.Stats.Blocked.Load)
 		var closed sync.WaitGroup
 		for _, c := range all {
 			closed.Go(func() {
