@@ -161,19 +161,25 @@ func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 func (s *Store) reclaimableBytes(ctx context.Context) (removed, shrinkage int64, err error) {
 	err = s.withInstance(ctx, func(in *instance) error {
 		removed, shrinkage = in.removed.Load(), in.shrinkage.Load()
-		if s.lowSpaceErr.Load() != nil && removed > 0 {
-			return nil
+		if !s.shouldEstimateGarbage(in, removed, shrinkage) {
+			removed, shrinkage = 0, 0
 		}
-		if max(removed, shrinkage) >= minReclaimBytes {
-			all := in.db.Metrics().Total().TablesSize
-			if removed >= max(minReclaimBytes, all/garbageShare) || hasShrunk(shrinkage, all) {
-				return nil
-			}
-		}
-		removed, shrinkage = 0, 0
 		return nil
 	})
 	return removed, shrinkage, err
+}
+
+// shouldEstimateGarbage reports whether enough data has been deleted that a compaction may be
+// worthwhile. If the disk is nearly full, any deletion is enough.
+func (s *Store) shouldEstimateGarbage(in *instance, removed, shrinkage int64) bool {
+	if s.lowSpaceErr.Load() != nil && removed > 0 {
+		return true
+	}
+	if max(removed, shrinkage) < minReclaimBytes {
+		return false
+	}
+	all := in.db.Metrics().Total().TablesSize
+	return removed >= max(minReclaimBytes, all/garbageShare) || hasShrunk(shrinkage, all)
 }
 
 // withInstance calls f with the instance locked for reading. f must not wait for a commit, because
