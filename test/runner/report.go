@@ -59,6 +59,15 @@ func (r *report) handle(e event) {
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.w, e.Output)
+	case "run", "cont":
+		// A test that hangs is reported even if it has printed nothing.
+		if _, ok := r.output[t]; !ok {
+			r.output[t] = nil
+		}
+	case "pause":
+		if len(r.output[t]) == 0 {
+			delete(r.output, t)
+		}
 	case "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
 			r.output[t] = append(r.output[t], e.Output)
@@ -77,6 +86,7 @@ func (r *report) endTest(t test, result string) {
 	switch result {
 	case "pass":
 		r.passed++
+		r.keepLateOutput(t)
 	case "fail":
 		r.fail(t)
 	case "skip":
@@ -86,6 +96,15 @@ func (r *report) endTest(t test, result string) {
 			return
 		}
 		r.skipped[reason] = append(r.skipped[reason], t)
+	}
+}
+
+// keepLateOutput adds the lines that follow the "--- PASS" line of t to its package's output. They
+// come from other tests or from the runtime, such as the stacks that a killed process prints.
+func (r *report) keepLateOutput(t test) {
+	output, pkg := r.output[t], test{pkg: t.pkg}
+	if i := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- PASS: ") }); i >= 0 {
+		r.output[pkg] = append(r.output[pkg], output[i+1:]...)
 	}
 }
 

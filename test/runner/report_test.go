@@ -76,3 +76,27 @@ func TestRunFailsIfTheCommandFails(t *testing.T) {
 		t.Error("run returned no error for a command that failed")
 	}
 }
+
+// If a process is killed while parallel tests run, "go test -json" attributes its last output to
+// the test that ended last, not to the test that hangs.
+func TestReportNamesASilentHangingTestAndKeepsTheStacks(t *testing.T) {
+	const killed = `{"Action":"run","Package":"a","Test":"TestHangs"}
+{"Action":"pause","Package":"a","Test":"TestHangs"}
+{"Action":"run","Package":"a","Test":"TestWaitsForItsTurn"}
+{"Action":"pause","Package":"a","Test":"TestWaitsForItsTurn"}
+{"Action":"run","Package":"a","Test":"TestGood"}
+{"Action":"cont","Package":"a","Test":"TestHangs"}
+{"Action":"output","Package":"a","Test":"TestGood","Output":"--- PASS: TestGood (0.00s)\n"}
+{"Action":"output","Package":"a","Test":"TestGood","Output":"SIGQUIT: quit\n"}
+{"Action":"pass","Package":"a","Test":"TestGood"}
+{"Action":"output","Package":"a","Output":"FAIL\ta\t9s\n"}
+{"Action":"fail","Package":"a"}
+`
+	var out strings.Builder
+	if err := newReport(&out).read(strings.NewReader(killed)); err != nil {
+		t.Fatal(err)
+	}
+	if want := "--- FAIL: TestHangs (did not end)\nSIGQUIT: quit\nFAIL\ta\t9s\n"; out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
+	}
+}
