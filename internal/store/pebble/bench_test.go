@@ -163,8 +163,10 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
+// heapBytes returns the size of the live heap.
 func heapBytes() uint64 {
 	runtime.GC()
+	runtime.GC() // The contents of a sync.Pool survive one collection.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc

@@ -18,6 +18,7 @@ import (
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testenv"
+	"gopush/internal/testkit"
 )
 
 // groupClient is a simulated client. It pushes to a key, reads the key through a consumer group,
@@ -311,6 +312,20 @@ func testGroupFault(t *testing.T, f *faultInjector, n, many int64) bool {
 	return reached
 }
 
+// idleHeapBytes returns the size of the live heap at a time when s has no background work. A flush
+// or a compaction holds buffers of several hundred kilobytes.
+func idleHeapBytes(t *testing.T, s *pebble.Store) (size uint64) {
+	t.Helper()
+	testkit.Eventually(t, "the store is idle", func() bool {
+		if !s.IsIdle(t.Context()) {
+			return false
+		}
+		size = heapBytes()
+		return s.IsIdle(t.Context())
+	})
+	return size
+}
+
 // TestIdleGroupsUseNoMemory checks that the consumer groups of offline clients use no memory. The
 // heap must grow by less per group than a group's name and counters would need. The test measures
 // the heap, so it does not run in parallel.
@@ -327,9 +342,9 @@ func TestIdleGroupsUseNoMemory(t *testing.T) {
 		}
 	}
 	createGroups(t, s, keys, 0, few)
-	before := heapBytes()
+	before := idleHeapBytes(t, s)
 	createGroups(t, s, keys, few, many)
-	after := heapBytes()
+	after := idleHeapBytes(t, s)
 	const groups = keys * (many - few)
 	if grown := int64(after) - int64(before); grown > 180*groups {
 		t.Errorf("the heap grew by %d bytes with %d groups, each with a consumer and a pending message: %d each", grown, groups, grown/groups)
