@@ -27,7 +27,7 @@ type faultyStore struct {
 	blockLimits  atomic.Bool // if set, SetLimitIn blocks until its context ends
 	isDown       atomic.Bool // if set, the methods below fail, except for Append
 
-	infos, claims, epochs, appends, limits atomic.Int64
+	infos, claims, epochs, appends atomic.Int64
 }
 
 func (s *faultyStore) Append(ctx context.Context, entries []store.Entry) []error {
@@ -73,7 +73,6 @@ func (s *faultyStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch,
 }
 
 func (s *faultyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	s.limits.Add(1)
 	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
