@@ -43,6 +43,39 @@ func consoleFirstPush(t *testing.T, b *browser) {
 	p.awaitText("h1", "Working")
 }
 
+// The first screen announces a client only when one has subscribed. The announcement moves nothing,
+// because a button that moves during a click loses that click.
+func consoleFirstClient(t *testing.T, b *browser) {
+	const announcement = "A client has connected"
+	n := testkit.StartNode(t)
+	p := b.openConsoleTab(t, n.AdminURL("/"))
+	p.awaitText(".inbox", "Listening")
+
+	// The node counts this connection, as it counts the spare connections of browsers and proxies.
+	backend := testkit.Dial(t, n.Admin[0])
+	backend.Send("POST /v1/push/other HTTP/1.1\r\nHost: " + n.Admin[0] + "\r\nContent-Length: 1\r\n\r\n1")
+	backend.Expect("HTTP/1.1 200")
+	p.evaluate(`window.updates = 0;
+		import(new URL("pulse.js", document.querySelector("script[type=module]").src))
+			.then(({watch}) => watch(({latest}) => { if (latest?.connections > 1) updates++; })); 0`)
+	p.await(`updates >= 3`)
+	if strings.Contains(p.text("main"), announcement) {
+		t.Error("the page announces a client, although only a backend has connected")
+	}
+
+	p.clickSlowly("Push", func() {
+		const position = `document.querySelector("button.act").getBoundingClientRect().y`
+		before := p.evaluate(position)
+		subscribeWithoutHeartbeats(n, "first")
+		p.awaitText("main", announcement)
+		if after := p.evaluate(position); after != before {
+			t.Fatalf("the announcement moved the button from y = %s to y = %s", before, after)
+		}
+	})
+	p.awaitText(".inbox", `{"text":"Hello"}`)
+	p.expectClean(n.AdminURL(""))
+}
+
 // A support worker finds a key with the keyboard and sees the outcomes of its messages. Each change
 // takes two clicks and is recorded in the audit log with its reason.
 func consoleSupport(t *testing.T, b *browser) {

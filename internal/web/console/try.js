@@ -154,9 +154,16 @@ export function tryIt({query, signal}) {
 
 // firstDay is the overview until the first client connects: push something, see it arrive.
 export function firstDay({signal, show}) {
-  const next = h("p"), where = node.clients ? `Clients connect to ${node.clients.host}, backends to ${base.replace("http://", "")}.` : "";
-  watch(({latest}) => {
-    if (latest?.connections > 1) refill(next, "A client has connected. ", h("button", {type: "button", class: "quiet", onclick: () => show({focus: true})}, "See the overview"));
+  // The announcement has its place from the start. Otherwise it would move the buttons below it, and
+  // a click on one of them could be lost.
+  const next = h("p", {class: "pending"}, "A client has connected. ", h("button", {type: "button", class: "quiet", onclick: () => show({focus: true})}, "See the overview"));
+  const where = node.clients ? `Clients connect to ${node.clients.host}, backends to ${base.replace("http://", "")}.` : "";
+  watch(async ({latest}) => {
+    if (!next.classList.contains("pending") || !(latest?.connections > 1)) return;
+    // That count includes backends and the spare connections of browsers, so look for subscribers.
+    // This page is one of them.
+    const found = await get("/v1/connections", {limit: 100}, signal).catch(() => null);
+    if (found?.connections.filter(c => c.keys.length).length > 1) next.classList.remove("pending");
   }, signal);
   return {title: "Overview", command: "gopush sub demo", body: [
     h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Running, and ready for a first message"), h("p", {}, `One node, no client yet. ${where}`), next)), ...playground({signal})]};
