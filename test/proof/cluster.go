@@ -55,8 +55,17 @@ func staticRegistry(hosts []string) string {
 // The parameters registry and store are the values of the settings cluster.registry and
 // redis.address.
 func NewClusterNode(binary, name, host, dir, registry, store string, flags ...string) *Node {
+	return newMember(binary, name, host, dir, registry, append([]string{"--store", "redis", "--redis.address", store}, flags...))
+}
+
+// NewPostgresNode is like NewClusterNode for a node that uses the PostgreSQL database at url.
+func NewPostgresNode(binary, name, host, dir, registry, url string, flags ...string) *Node {
+	return newMember(binary, name, host, dir, registry, append([]string{"--store", "postgres", "--postgres.url", url}, flags...))
+}
+
+func newMember(binary, name, host, dir, registry string, flags []string) *Node {
 	return newNode(binary, name, host, dir, append([]string{
-		"--node", name, "--store", "redis", "--redis.address", store,
+		"--node", name,
 		"--cluster.registry", registry, "--cluster.secret", clusterSecret, "--cluster.session-timeout", sessionTimeout.String(),
 	}, flags...)...)
 }

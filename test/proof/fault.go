@@ -26,6 +26,9 @@ type FaultKind struct {
 	// MinDuration and MaxDuration limit how long the fault is active. Both may be 0 for an
 	// instantaneous fault.
 	MinDuration, MaxDuration time.Duration
+	// MaxRingChanges is how often the ring of a node may change during the fault, if no other fault
+	// overlaps it. Each change moves keys to other owners. 0 means that this is not checked.
+	MaxRingChanges int
 	// New returns a fault for a running topology. It must make all choices with rng, so that a
 	// seed reproduces the fault.
 	New func(t *Topology, rng *rand.Rand) Fault

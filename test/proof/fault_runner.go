@@ -50,6 +50,13 @@ func (r *run) runSchedule(ctx context.Context, steps []scheduledFault) error {
 // ends.
 func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 	f := s.kind.New(r.cfg.Topology, rand.New(rand.NewPCG(s.seed, 0)))
+	var before ringStates
+	if s.kind.MaxRingChanges > 0 {
+		var err error
+		if before, err = r.awaitFullRing(ctx); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
 	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.duration+healTimeout)
 	defer cancel()
 	faultNumber := r.ledger.recordFault(s.kind.Name, f.Name())
@@ -57,6 +64,9 @@ func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 	injected := f.Inject(heal)
 	if injected == nil {
 		sleep.For(ctx, s.duration)
+	}
+	if injected == nil && before != nil {
+		injected = r.recordRingChanges(heal, faultNumber, before, s.kind.MaxRingChanges)
 	}
 	healed := f.Heal(heal)
 	r.ledger.recordHealed(faultNumber)

@@ -81,9 +81,7 @@ func (r *run) callAdmin(req *http.Request, out any) error { return r.callAdminWi
 
 // callAdminWith is like callAdmin, but uses the given client.
 func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) error {
-	if key := r.cfg.Topology.APIKey; key != "" && req.Header.Get("Authorization") == "" {
-		req.Header.Set("Authorization", "Bearer "+key)
-	}
+	r.authorize(req)
 	resp, err := client.Do(req)
 	if err != nil {
 		return err
@@ -100,4 +98,11 @@ func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) err
 		return nil
 	}
 	return json.Unmarshal(body, out)
+}
+
+// authorize adds the API key to a request that has no other credential.
+func (r *run) authorize(req *http.Request) {
+	if key := r.cfg.Topology.APIKey; key != "" && req.Header.Get("Authorization") == "" {
+		req.Header.Set("Authorization", "Bearer "+key)
+	}
 }

@@ -17,6 +17,7 @@ type Ledger struct {
 
 	mu       sync.Mutex
 	faults   []faultRecord
+	refusals []refusal // the first refusal of each push that was refused
 	findings []Finding // violations that were detected immediately, during the run
 }
 
@@ -25,6 +26,9 @@ type faultRecord struct {
 	kind, name string
 	// times of injection and healing; the latter is 0 while the fault is active
 	from, to time.Duration
+	// ringChanges is the largest number of times that the ring of one node changed during the fault.
+	// It is set only if maxRingChanges, which is the limit of the fault's kind, is not 0.
+	ringChanges, maxRingChanges int
 }
 
 // keyLog records the pushes to one key.
@@ -55,6 +59,7 @@ type push struct {
 	ackedAt         time.Duration // time just after the first acknowledgement
 	attempts        int
 	unknownOutcomes int // attempts with an unknown outcome
+	refusals        int // attempts that a node refused
 	acked           bool
 	id              int64 // acknowledged message ID; 0 if the protocol does not return it
 	repeats         int   // number of acknowledgements after the first

@@ -35,7 +35,34 @@ func networkCases() (all []testCase) {
 			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster), WakeUps: true}, nil
 		}})
 	}
-	return append(all, manyKeysCases()...)
+	return slices.Concat(all, manyKeysCases(), takeoverCases())
+}
+
+// takeoverCases returns the runs in which nodes crash, flap or are half connected, while the store
+// keeps running.
+func takeoverCases() (all []testCase) {
+	for _, store := range []string{"Redis", "postgres"} {
+		start := func(t *testing.T, binary, dir string) (proof.Config, error) {
+			setup := network.Setup{Binary: binary, Dir: dir, Registry: network.Store, Postgres: store == "postgres"}
+			if setup.Postgres {
+				server.NeedPostgres(t)
+			}
+			cluster, err := network.New(setup)
+			if err != nil {
+				return proof.Config{}, err
+			}
+			cluster.Name += ", takeovers"
+			return proof.Config{
+				Topology: cluster.Topology, Load: proof.Load{Subscribers: 6, Pushers: 1}, WakeUps: true,
+				FaultInterval: 2 * time.Second, Faults: cluster.Takeovers(),
+			}, nil
+		}
+		tc := testCase{name: "takeovers, " + store + ", one version", long: true, scenarioInterval: 30 * time.Second, unavailable: lab.CheckPrerequisites(), start: start}
+		all = append(all, tc)
+		tc.name, tc.start = "takeovers, "+store+", two versions", mixVersions(start)
+		all = append(all, tc)
+	}
+	return all
 }
 
 // manyKeysCases returns the runs that have a delayed store and more keys than the nodes keep in

@@ -32,23 +32,23 @@ func (r *run) newOutboxPusher(number int) *pusher {
 func pushOutbox(ctx context.Context, p *pusher, _ *Node, key *keyLog, m *push) (id int64, err error) {
 	if p.database == nil || p.database.IsClosed() {
 		if p.database, err = pgx.Connect(ctx, p.r.cfg.Topology.OutboxURL); err != nil {
-			return 0, refusedError{err.Error()}
+			return 0, unsentError{err.Error()}
 		}
 	}
 	tx, err := p.database.Begin(ctx)
 	if err != nil {
-		return 0, refusedError{err.Error()}
+		return 0, unsentError{err.Error()}
 	}
 	defer tx.Rollback(ctx) // A rollback that fails closes the connection.
 	_, err = tx.Exec(ctx, "SELECT gopush.push($1::text, $2::text, expire => $3)", key.name, m.payload(), time.Duration(m.expire)*time.Second)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Severity == "ERROR" {
 		return 0, unexpectedError{err.Error()} // The faults end connections, and fail no statement.
 	} else if err != nil {
-		return 0, refusedError{err.Error()}
+		return 0, unsentError{err.Error()}
 	}
 	switch p.rng.IntN(10) {
 	case 0:
-		return 0, refusedError{"rolled back"}
+		return 0, unsentError{"rolled back"}
 	case 1:
 		sleep.For(ctx, randomDuration(p.rng, 200*time.Millisecond))
 	}

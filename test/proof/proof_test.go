@@ -133,7 +133,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	if tc.brief && *only == "" && *hours == 0 {
 		cfg.Duration /= 2
 	}
-	cfg.WakeUps = cfg.WakeUps && *otherBinary == "" // Another binary may not know wake_after.
+	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
 	if cfg.Access == nil {
 		cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))
@@ -147,6 +147,16 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 		t.Error("the checker found no lost message, although the faults lose messages")
 	}
 	recordReport(t, report)
+}
+
+// isAtLeast reports whether all nodes have at least the version 0.minor.
+func isAtLeast(t *testing.T, topology *proof.Topology, minor int) bool {
+	t.Helper()
+	ok, err := topology.IsAtLeast(0, minor)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ok
 }
 
 // run calls proof.Run with a timeout, and fails the test if the run cannot be completed.

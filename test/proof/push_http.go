@@ -105,7 +105,7 @@ func (p *pusher) post(ctx context.Context, target string, m *push) (status int, 
 	}
 	resp, err := p.http.Do(req)
 	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
-		return 0, nil, refusedError{err.Error()}
+		return 0, nil, unsentError{err.Error()}
 	}
 	if err != nil {
 		return 0, nil, err

@@ -36,7 +36,7 @@ func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) 
 func (p *pusher) callRedis(ctx context.Context, n *Node, args ...string) (respValue, error) {
 	c, err := p.connTo(ctx, n)
 	if err != nil {
-		return respValue{}, refusedError{err.Error()}
+		return respValue{}, unsentError{err.Error()}
 	}
 	ended := context.AfterFunc(ctx, func() { c.Close() })
 	v, err := c.call(args...)

@@ -39,15 +39,21 @@ type pushProtocol struct {
 	storedOnly   bool // all messages are stored
 	idempotent   bool // the protocol supports idempotency keys
 	// push makes one attempt and returns the message ID, or 0 if the protocol does not return IDs.
-	// A refusedError or unexpectedError means that nothing was stored. After other errors, the
-	// outcome is unknown.
+	// A refusedError, unsentError or unexpectedError means that nothing was stored. After other
+	// errors, the outcome is unknown.
 	push func(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error)
 }
 
-// refusedError is an error that guarantees that nothing was stored.
+// refusedError is an answer of a node that guarantees that nothing was stored.
 type refusedError struct{ reason string }
 
 func (e refusedError) Error() string { return e.reason }
+
+// unsentError means that a push did not reach a node, for example because the node is not running.
+// Nothing was stored.
+type unsentError struct{ reason string }
+
+func (e unsentError) Error() string { return e.reason }
 
 // unexpectedError is a refusal that no pusher of a run should get.
 type unexpectedError struct{ reason string }
@@ -176,12 +182,16 @@ func (p *pusher) chooseLifetime(key *keyLog) int {
 // attempt pushes once, to any node, and reports whether it was acknowledged.
 func (p *pusher) attempt(ctx context.Context, m *push) (acknowledged bool) {
 	m.attempts++
+	began := p.r.ledger.now()
 	id, err := p.send(ctx, m)
-	var refused refusedError
 	switch {
 	case err == nil:
 		m.id, m.acked, m.ackedAt = id, true, p.r.ledger.now()
-	case !errors.As(err, &refused) && !errors.As(err, new(unexpectedError)):
+	case errors.As(err, new(refusedError)), errors.As(err, new(unexpectedError)):
+		if m.refusals++; m.refusals == 1 {
+			p.r.ledger.recordRefusal(began, err)
+		}
+	case !errors.As(err, new(unsentError)):
 		m.unknownOutcomes++
 	}
 	return err == nil

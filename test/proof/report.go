@@ -38,6 +38,8 @@ const (
 	LateWebPush Violation = "Web Push without access"
 	// a running node neither sends acknowledged messages to a client nor disconnects the client
 	Withheld Violation = "withheld"
+	// keys changed their owners more often than one fault can justify
+	Unstable Violation = "unstable owners"
 	// Vanished means that an unacknowledged message was read from the store and later disappeared,
 	// or that a client saw the effect of an unacknowledged removal, which was later undone.
 	// Topology.VanishReason allows this.
@@ -61,6 +63,17 @@ type Report struct {
 	Pushes       map[string]int `json:"pushes"`       // distinct payloads, by push protocol
 	Attempts     map[string]int `json:"attempts"`     // attempts including retries, by push protocol
 	Acknowledged map[string]int `json:"acknowledged"` // acknowledged pushes, by push protocol
+	// Refused counts the pushes that a node refused at least once, by push protocol. A push that
+	// could not reach a node does not count. Refused is nil if the run did not count refusals.
+	Refused map[string]int `json:"refused,omitempty"`
+	// the same pushes, by the kinds of faults that were active during the refused attempt
+	RefusedDuring map[string]int `json:"refused_during,omitempty"`
+	// the same pushes, by the node's answer
+	refusedWith map[string]int
+	// pushes with an attempt whose outcome is unknown, by push protocol
+	Unknown map[string]int `json:"unknown,omitempty"`
+	// the most changes of one node's ring during one fault, by kind of fault
+	RingChanges map[string]int `json:"ring_changes,omitempty"`
 	// subscribed connections, by subscriber protocol
 	Connections map[string]int `json:"connections"`
 	Deliveries  map[string]int `json:"deliveries"` // received messages, by subscriber protocol
@@ -94,7 +107,8 @@ func newReport() *Report {
 	return &Report{
 		Faults: map[string]int{}, Pushes: map[string]int{}, Attempts: map[string]int{}, Acknowledged: map[string]int{},
 		Connections: map[string]int{}, Deliveries: map[string]int{}, GapNotices: map[string]int{}, Checks: map[string]int{},
-		Endings: map[string]int{}, EndedDuring: map[string]int{},
+		Refused: map[string]int{}, RefusedDuring: map[string]int{}, refusedWith: map[string]int{}, Unknown: map[string]int{},
+		RingChanges: map[string]int{}, Endings: map[string]int{}, EndedDuring: map[string]int{},
 		Violations: map[Violation]int{}, Allowed: map[Violation]int{},
 	}
 }
@@ -114,6 +128,13 @@ func (r *Report) String() string {
 	line("pushes", r.Pushes)
 	line("attempts", r.Attempts)
 	line("acknowledged", r.Acknowledged)
+	line("refused", r.Refused)
+	line("  during", r.RefusedDuring)
+	line("  with", r.refusedWith)
+	line("unknown", r.Unknown)
+	if len(r.RingChanges) > 0 {
+		line("ring changes", r.RingChanges)
+	}
 	line("connections", r.Connections)
 	line("deliveries", r.Deliveries)
 	line("gap notices", r.GapNotices)

@@ -48,6 +48,9 @@ type totals struct {
 	seconds                                float64
 	violations, allowedLosses              int
 	endings, endingsInFaults               int
+	// The pushes in the runs that counted refusals: all of them, those that were refused, and those
+	// with an unknown outcome.
+	counted, refused, unknown int
 }
 
 func (w *totals) add(r *Report) {
@@ -59,10 +62,23 @@ func (w *totals) add(r *Report) {
 	w.gaps += total(r.GapNotices)
 	w.endings += total(r.Endings)
 	w.endingsInFaults += total(r.EndedDuring)
+	if r.Refused != nil {
+		w.refused += total(r.Refused)
+		w.unknown += total(r.Unknown)
+		w.counted += total(r.Pushes)
+	}
 	w.allowedLosses += r.Allowed[Lost]
 	for _, n := range r.Violations {
 		w.violations += n
 	}
+}
+
+// formatRefused returns the cell of the column "Refused pushes".
+func (w *totals) formatRefused() string {
+	if w.counted == 0 {
+		return "not counted"
+	}
+	return fmt.Sprintf("%d refused and %d unknown of %d", w.refused, w.unknown, w.counted)
 }
 
 // Tables returns the results for docs/internals/reliability.md. Every statement is computed from
@@ -91,11 +107,12 @@ func (s *Summary) Tables() string {
 	if all.endings > 0 {
 		fmt.Fprintf(&b, "The runs named \"end of access\" banned, removed or erased %d users, %d of them during a fault.\n", all.endings, all.endingsInFaults)
 	}
-	b.WriteString("\n| Setup | Runs | Minutes | Faults | Acknowledged pushes | Deliveries | Gap notices | Violations |\n" +
-		"| --- | --- | --- | --- | --- | --- | --- | --- |\n")
+	b.WriteString("\n| Setup | Runs | Minutes | Faults | Acknowledged pushes | Refused pushes | Deliveries | Gap notices | Violations |\n" +
+		"| --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		w := rows[name]
-		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %d | %d | %d", name, w.runs, w.seconds/60, w.faults, w.pushes, w.deliveries, w.gaps, w.violations)
+		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %s | %d | %d | %d",
+			name, w.runs, w.seconds/60, w.faults, w.pushes, w.formatRefused(), w.deliveries, w.gaps, w.violations)
 		if w.allowedLosses > 0 {
 			fmt.Fprintf(&b, ", not counting %d losses that this setup [allows](#limits)", w.allowedLosses)
 		}

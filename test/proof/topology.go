@@ -56,14 +56,41 @@ type Node struct {
 // MixVersions makes the last node of t run another binary, and adds the version of that binary to
 // the name of t. It must be called before t is started.
 func (t *Topology) MixVersions(binary string) error {
+	version, err := versionOf(binary)
+	if err != nil {
+		return err
+	}
+	t.Nodes[len(t.Nodes)-1].Binary = binary
+	t.Name += ", one node of version " + version
+	return nil
+}
+
+// IsAtLeast reports whether all nodes have at least the version major.minor.
+func (t *Topology) IsAtLeast(major, minor int) (bool, error) {
+	for _, n := range t.Nodes {
+		version, err := versionOf(n.Binary)
+		if err != nil {
+			return false, err
+		}
+		got := make([]int, 2)
+		if _, err := fmt.Sscanf(version, "%d.%d", &got[0], &got[1]); err != nil {
+			return false, fmt.Errorf("%s has the version %q: %w", n.Binary, version, err)
+		}
+		if slices.Compare(got, []int{major, minor}) < 0 {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// versionOf returns the version of a gopush binary, such as "0.3.0".
+func versionOf(binary string) (string, error) {
 	output, err := exec.Command(binary, "version").Output()
 	words := strings.Fields(string(output))
 	if err != nil || len(words) < 2 {
-		return errors.Join(fmt.Errorf("%s has the version %q", binary, output), err)
+		return "", errors.Join(fmt.Errorf("%s has the version %q", binary, output), err)
 	}
-	t.Nodes[len(t.Nodes)-1].Binary = binary
-	t.Name += ", one node of version " + words[1]
-	return nil
+	return words[1], nil
 }
 
 // processes returns all processes of t in the order in which they are started.

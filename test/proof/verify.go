@@ -16,6 +16,8 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 		report.addFinding(f)
 	}
 	r.addCounts(report)
+	r.ledger.countRefusals(report)
+	r.ledger.checkRingChanges(report)
 	r.checkWakeUps(report)
 	if r.access != nil {
 		r.access.checkAccess(report, histories)
@@ -48,6 +50,8 @@ func (r *run) addCounts(report *Report) {
 			if p.acked {
 				report.Acknowledged[p.protocol.name]++
 			}
+			report.Refused[p.protocol.name] += min(1, p.refusals)
+			report.Unknown[p.protocol.name] += min(1, p.unknownOutcomes)
 		}
 	}
 	for _, sub := range r.subscribers {

@@ -81,12 +81,12 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--net=" + h.ns.path(), name}, args...)...)
 }
 
-// applyRules configures the host to drop and delay packets according to rules.
+// applyRules configures the host to drop, reset and delay packets according to rules.
 func (h *Host) applyRules(rules []*Rule) error {
 	var drop, route strings.Builder
 	for _, r := range rules {
 		if r.To == h {
-			drop.WriteString(r.dropRule())
+			drop.WriteString(r.dropRule() + r.resetRule())
 		}
 	}
 	for _, to := range h.lab.hosts {

@@ -9,12 +9,15 @@ import (
 	"time"
 )
 
-// Rule describes what happens to the packets from one host to another. If Drop and Delay are zero,
-// the rule has no effect.
+// Rule describes what happens to the packets from one host to another. If Drop, Delay and
+// ResetPort are zero, the rule has no effect.
 type Rule struct {
 	From, To *Host
 	Drop     float64       // fraction of packets dropped at random; 1 drops all
 	Delay    time.Duration // delay of the packets, which keep their order
+	// ResetPort is a TCP port of the host To. Packets to that port are answered with a reset, as if
+	// the process that listens there had ended.
+	ResetPort int
 }
 
 func (r *Rule) String() string {
@@ -24,6 +27,9 @@ func (r *Rule) String() string {
 		effects = append(effects, "cut")
 	case r.Drop > 0:
 		effects = append(effects, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
+	}
+	if r.ResetPort > 0 {
+		effects = append(effects, fmt.Sprintf("reset at port %d", r.ResetPort))
 	}
 	if r.Delay > 0 {
 		effects = append(effects, fmt.Sprintf("delayed by %v", r.Delay))
@@ -41,6 +47,14 @@ func (r *Rule) dropRule() string {
 		return fmt.Sprintf("ip saddr %s counter drop\n", r.From.IP)
 	}
 	return fmt.Sprintf("ip saddr %s numgen random mod %d < %d counter drop\n", r.From.IP, resolution, int(math.Round(r.Drop*resolution)))
+}
+
+// resetRule returns the nftables rule that answers packets with a reset, or "" if there is none.
+func (r *Rule) resetRule() string {
+	if r.ResetPort == 0 {
+		return ""
+	}
+	return fmt.Sprintf("ip saddr %s tcp dport %d reject with tcp reset\n", r.From.IP, r.ResetPort)
 }
 
 // totalDelay returns the total delay that rules impose on packets from one host to another.

@@ -39,7 +39,7 @@ func (n *Network) boundaries() []boundary {
 		{"node and pushers", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), []*lab.Host{n.pushers} }},
 		{"node and store", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), n.store }},
 	}
-	if n.setup.Registry != Static {
+	if n.setup.Registry.hasServer() {
 		all = append(all, boundary{"node and registry", func(rng *rand.Rand) (_, _ []*lab.Host) { return randomHost(n.nodes, rng), n.registry }})
 	}
 	return all
@@ -77,10 +77,7 @@ func (n *Network) kindsOf(b boundary) []proof.FaultKind {
 			return lab.BothWays(some, others, lab.Rule{Drop: 1})
 		}),
 		kind("one-way cut", func(some, others []*lab.Host, rng *rand.Rand) []*lab.Rule {
-			if rng.IntN(2) == 0 {
-				some, others = others, some
-			}
-			return lab.OneWay(some, others, lab.Rule{Drop: 1})
+			return eitherWay(some, others, lab.Rule{Drop: 1}, rng)
 		}),
 		kind("loss", func(some, others []*lab.Host, rng *rand.Rand) []*lab.Rule {
 			return lab.BothWays(some, others, lab.Rule{Drop: 0.02 + 0.4*rng.Float64()})

@@ -34,6 +34,8 @@ type Setup struct {
 	WaitReplicas int      // value of the setting redis.wait_replicas
 	Flags        []string // flags for all nodes
 
+	// Postgres makes one PostgreSQL server the store, instead of Redis.
+	Postgres bool
 	// Sentinels is the number of Sentinels that watch one master and its Replicas. If it is set,
 	// Shards must be 0.
 	Sentinels int
@@ -47,11 +49,15 @@ type Registry string
 // The kinds of registries.
 const (
 	Static    Registry = "static"
+	Store     Registry = "store"
 	Etcd      Registry = "etcd"
 	ZooKeeper Registry = "ZooKeeper"
 )
 
-// Network is a set of nodes, Redis servers and a registry that run on the simulated hosts of
+// hasServer reports whether the registry is a server of its own.
+func (r Registry) hasServer() bool { return r == Etcd || r == ZooKeeper }
+
+// Network is a set of nodes, servers of the store and a registry that run on the simulated hosts of
 // package lab, where a test can cut or delay the connections between hosts.
 type Network struct {
 	*proof.Topology
@@ -64,7 +70,7 @@ type Network struct {
 	// store holds the hosts of the Redis servers, followed by those of the Sentinels. In a Redis
 	// Cluster, server i belongs to shard i mod Setup.Shards.
 	store    []*lab.Host
-	registry []*lab.Host // empty for a static registry
+	registry []*lab.Host // empty unless the registry is a server of its own
 	servers  serverGroup // nil for a single Redis server
 }
 
@@ -94,10 +100,18 @@ func (n *Network) build() error {
 		VanishReason: n.vanishReason(),
 		Close:        func() error { n.lab.Close(); return nil },
 	}
-	n.addStore()
+	newNode, store := proof.NewClusterNode, n.redisAddress()
+	if n.setup.Postgres {
+		newNode, store = proof.NewPostgresNode, n.postgresURL()
+		if err := n.addPostgres(); err != nil {
+			return err
+		}
+	} else {
+		n.addStore()
+	}
 	registry := n.addRegistry()
 	for _, h := range n.nodes {
-		node := proof.NewClusterNode(n.setup.Binary, h.Name, h.IP, n.setup.Dir, registry, n.redisAddress(), n.flags()...)
+		node := newNode(n.setup.Binary, h.Name, h.IP, n.setup.Dir, registry, store, n.flags()...)
 		n.runOnHost(node.Process, h, n.readinessCheck(node.Ops))
 		n.Nodes = append(n.Nodes, node)
 	}
@@ -126,7 +140,7 @@ func (n *Network) addHosts() (err error) {
 	for i := range nodeCount {
 		add(fmt.Sprintf("n%d", i+1), &n.nodes)
 	}
-	if n.setup.Registry != Static {
+	if n.setup.Registry.hasServer() {
 		add("registry", &n.registry)
 	}
 	for i := range max(1, n.setup.Shards) * (1 + n.setup.Replicas) {
@@ -144,7 +158,13 @@ func (n *Network) addHosts() (err error) {
 }
 
 func (n *Network) name() string {
-	store := "Redis"
+	registry, store := string(n.setup.Registry), "Redis"
+	if n.setup.Registry == Store {
+		registry += " registry"
+	}
+	if n.setup.Postgres {
+		store = "PostgreSQL"
+	}
 	if n.setup.Shards > 0 {
 		store = fmt.Sprintf("Redis Cluster with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
 	}
@@ -154,7 +174,7 @@ func (n *Network) name() string {
 	if n.setup.StoreDelay > 0 {
 		store += fmt.Sprintf(", %d ms away", n.setup.StoreDelay.Milliseconds())
 	}
-	return fmt.Sprintf("network of three nodes, %s, %s", n.setup.Registry, store)
+	return fmt.Sprintf("network of three nodes, %s, %s", registry, store)
 }
 
 // lossReason returns the value for Topology.LossReason.
@@ -174,8 +194,9 @@ func (n *Network) vanishReason() string {
 }
 
 func (n *Network) flags() []string {
-	flags := []string{
-		"--api-keys", "pushers:" + apiKey, "--public-without-auth", "--redis.wait-replicas", fmt.Sprint(n.setup.WaitReplicas),
+	flags := []string{"--api-keys", "pushers:" + apiKey, "--public-without-auth"}
+	if !n.setup.Postgres {
+		flags = append(flags, "--redis.wait-replicas", fmt.Sprint(n.setup.WaitReplicas))
 	}
 	if n.setup.Sentinels > 0 {
 		flags = append(flags, "--redis.sentinel-master", masterName)

@@ -22,7 +22,7 @@ func (n *Network) runOnHost(p *server.Process, h *lab.Host, ready func(context.C
 	p.Command = func() *exec.Cmd {
 		cmd := inner()
 		onHost := h.Command(cmd.Args[0], cmd.Args[1:]...)
-		onHost.Dir = cmd.Dir
+		onHost.Dir, onHost.Env = cmd.Dir, cmd.Env
 		return onHost
 	}
 	p.Ready = func(ctx context.Context) error {
@@ -46,6 +46,8 @@ func (n *Network) client() *http.Client {
 // cluster.registry.
 func (n *Network) addRegistry() (setting string) {
 	switch n.setup.Registry {
+	case Store:
+		return string(Store)
 	case Etcd:
 		h := n.registry[0]
 		p := proof.NewEtcd(h.Name, h.IP, n.setup.Dir)
