@@ -28,7 +28,8 @@ type Encoding interface {
 // Prefixed is an Encoding that puts bytes specific to the connection before each message.
 type Prefixed interface {
 	Encoding
-	AppendPrefix(dst []byte, s Session) []byte
+	// AppendPrefix appends the bytes that precede m on the connection of s.
+	AppendPrefix(dst []byte, s Session, m *message.Message) []byte
 }
 
 // registry assigns numbers to values, so that a connection can refer to a value with one byte. It
@@ -153,7 +154,7 @@ func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 // AppendFor encodes m for c alone and appends it to dst.
 func (en *encoder) AppendFor(l *loop, dst []byte, c *conn, s *subscription, m *message.Message) []byte {
 	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
-		dst = p.AppendPrefix(dst, Session{l, c})
+		dst = p.AppendPrefix(dst, Session{l, c}, m)
 	}
 	return en.AppendMessage(l, dst, c.variantOf(s), l.subs.Set(s.ref).channel, m)
 }

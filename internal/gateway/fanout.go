@@ -321,7 +321,7 @@ func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscribe
 	var out []byte
 	for i := first; i < len(pass.current); i++ {
 		s.seen = pass.current[i].ID
-		out = append(f.prefix.AppendPrefix(out, Session{l, c}), f.frame(i)...)
+		out = append(f.prefix.AppendPrefix(out, Session{l, c}, pass.current[i]), f.frame(i)...)
 	}
 	fo.delivered += int64(len(pass.current) - first)
 	l.sender.Send(l, c, out, len(pass.current)-first)

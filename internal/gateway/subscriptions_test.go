@@ -42,7 +42,7 @@ func (plain) Append(dst []byte, key string, m *message.Message) []byte {
 // subscriptions. It keeps the positions in the session's state.
 type positioned struct{ plain }
 
-func (positioned) AppendPrefix(dst []byte, s Session) []byte {
+func (positioned) AppendPrefix(dst []byte, s Session, _ *message.Message) []byte {
 	at := s.State().(*[]int64)
 	s.Positions(*at)
 	return fmt.Appendf(dst, "P %v\n", *at)

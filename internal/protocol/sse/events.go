@@ -70,7 +70,7 @@ func (multiKeyEventFormat) Append(dst []byte, key string, m *message.Message) []
 }
 
 // AppendPrefix implements gateway.Prefixed.
-func (multiKeyEventFormat) AppendPrefix(dst []byte, s gateway.Session) []byte {
+func (multiKeyEventFormat) AppendPrefix(dst []byte, s gateway.Session, _ *message.Message) []byte {
 	return appendID(dst, s.State().(*stream).currentPositions(s))
 }
 
