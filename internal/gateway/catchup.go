@@ -300,6 +300,9 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 	if s.seen = m.ID; c.isPinged {
 		l.devices.Sent(l, c, s, m)
 	}
+	if isExcluded(l, c, m) {
+		return out
+	}
 	l.g.Stats.Resent.Add(1)
 	return l.encoder.AppendFor(l, out, c, s, m)
 }

@@ -34,6 +34,7 @@
 //	requests*.go      starting requests and answering them in order
 //	subscriptions*.go subscribing and unsubscribing, subscriber sets, rooms and the [Observer]
 //	notices*.go       sending joins and leaves, which belongs to the part for subscriptions
+//	rosters*.go       members by user, counts of subscribers, and watched users
 //	tokens*.go        ending subscriptions whose tokens have expired
 //	users*.go         the identities of connections, and the connections of each user
 //	devices*.go       saved positions, pongs that acknowledge, and notices of read markers
@@ -65,6 +66,7 @@
 //	pool.go           the workers for store reads and token checks
 //	askers.go         the goroutines that wait for the application's backend
 //	users_index.go    finding the connections of a user
+//	rosters_table.go  the rosters of this node, combined with those of the other nodes
 //	inspector_scan.go combining the searches of operators
 //
 // Four packages below this one hold code that needs no connection: poll (system calls and

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"slices"
 	"sync/atomic"
 
@@ -15,6 +16,8 @@ type encoder struct {
 	deflater   ws.Deflater
 	payload    []byte // scratch space for the payload of a frame
 	compressed []byte // scratch space for a compressed payload
+
+	Splits [256]bool // whether a protocol is Splitting, by its number
 }
 
 // Encoding is the format in which subscribers receive messages. All subscriptions with an equal
@@ -124,12 +127,22 @@ func keepIfSmall(b []byte) []byte {
 }
 
 // Frame wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
+// If the protocol of c is Splitting, each of the messages in these bytes gets a frame.
 func (en *encoder) Frame(c *conn, b []byte, from int) []byte {
 	if c.flags&isWebSocket == 0 || len(b) == from {
 		return b
 	}
 	en.payload = append(en.payload[:0], b[from:]...)
-	return ws.AppendFrame(b[:from], opOf(c.flags), false, en.payload)
+	if !en.Splits[c.protocol] {
+		return ws.AppendFrame(b[:from], opOf(c.flags), false, en.payload)
+	}
+	b = b[:from]
+	for payload := range bytes.SplitSeq(en.payload, []byte{EndOfMessage}) {
+		if len(payload) > 0 {
+			b = ws.AppendFrame(b, opOf(c.flags), false, payload)
+		}
+	}
+	return b
 }
 
 func opOf(f flags) ws.Op {

@@ -54,6 +54,8 @@ type frames struct {
 	// shared is the buffer's entry in the memory accounting. It is nil unless output queues refer
 	// to the buffer.
 	shared *budget.Shared
+	// hasExcept means that some of the messages leave out a client; see fanout_except.go.
+	hasExcept bool
 }
 
 // hold records that an output queue refers to f.bytes, so that the buffer is not reused.
@@ -210,7 +212,7 @@ func (f *frames) reset(limit int) {
 	if f.shared != nil || cap(f.bytes) > limit {
 		f.bytes, f.shared = nil, nil
 	}
-	f.bytes, f.starts = f.bytes[:0], f.starts[:0]
+	f.bytes, f.starts, f.hasExcept = f.bytes[:0], f.starts[:0], false
 }
 
 // endPass ends the fan-out pass of the subscriber set. The pass is kept until the current batch
@@ -285,6 +287,14 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 	if len(f.starts) == 0 {
 		fo.encode(l, f, set.channel, pass.current)
 	}
+	if f.hasExcept {
+		if rest, excludes := withoutExcluded(l, c, pass.current[first:]); excludes {
+			if len(rest) > 0 {
+				fo.sendPass(l, c, s, set, &fanoutPass{current: rest}, 0, before)
+			}
+			return
+		}
+	}
 	if f.prefix != nil {
 		fo.sendPrefixed(l, c, s, set, pass, f, first, before)
 		return
@@ -304,7 +314,7 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, messages []*message.Message) {
 	f.prefix, _ = l.g.encodings.at(uint8(f.variant)).(Prefixed)
 	for _, m := range messages {
-		f.starts = append(f.starts, len(f.bytes))
+		f.starts, f.hasExcept = append(f.starts, len(f.bytes)), f.hasExcept || hasExcept(m)
 		f.bytes = l.encoder.AppendMessage(l, f.bytes, f.variant, ch, m)
 	}
 }
@@ -348,7 +358,7 @@ func (fo *fanout) sendPosted(l *loop, c *conn, s *subscription, pass *fanoutPass
 	n := 0
 	for _, messages := range [][]*message.Message{pass.current, pass.pending} {
 		for _, m := range messages {
-			if m.ID > s.seen {
+			if m.ID > s.seen && !isExcluded(l, c, m) {
 				s.seen = m.ID
 				out = l.encoder.AppendFor(l, out, c, s, m)
 				n++

@@ -48,6 +48,7 @@ type sharedParts struct {
 	pool      *pool
 	askers    askers
 	users     userIndex
+	rosters   Rosters
 	inspector scans
 }
 

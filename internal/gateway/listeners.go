@@ -27,7 +27,7 @@ type Listener struct {
 	trustRule atomic.Pointer[trust.Rule] // if nil, no caller is trusted; see TrustLocal
 
 	services   atomic.Pointer[[]Service]
-	webSockets atomic.Pointer[map[string]WebSocket] // the WebSocket protocols, by URL path
+	webSockets atomic.Pointer[[]webSocketRoute]
 
 	mu       sync.Mutex
 	nonEmpty sync.Cond

@@ -81,6 +81,7 @@ type parts struct {
 	requests     requests
 	users        users
 	devices      devices
+	rosters      rosters
 }
 
 func loopCount(n int) int {

@@ -33,6 +33,17 @@ type memoryGuard struct {
 	// recheck forces a check of the limit even if the total is unchanged. It is set if more
 	// connections remain to be closed, or if the limit has changed.
 	recheck bool
+	extra   map[uint32]int // bytes that other parts hold for a connection, by its index
+}
+
+// SetExtra records how many bytes c uses outside its own fields, and calls Update.
+func (mg *memoryGuard) SetExtra(c *conn, bytes int) {
+	if bytes == 0 {
+		mg.extra = without(mg.extra, c.index)
+	} else {
+		mg.extra = with(mg.extra, c.index, bytes)
+	}
+	mg.Update(c)
 }
 
 // RequestCheck makes the next call of Enforce check the limit, which has changed.
@@ -92,6 +103,9 @@ func (c *conn) memory() (n int) {
 // changed.
 func (mg *memoryGuard) Update(c *conn) {
 	n, shared := c.memory(), 0
+	if mg.extra != nil {
+		n += mg.extra[c.index]
+	}
 	if n > 0 && c.out != nil {
 		shared = c.out.shared
 	}

@@ -103,10 +103,37 @@ func (rq *requests) handleMessage(l *loop, c *conn, msg ws.Message) {
 	case ws.Close:
 		rq.closeWebSocket(l, c, echoCode(msg.Code), "", PeerClosed)
 	case ws.Pong:
+		rq.noteControlFrame(l, c)
 	case ws.Ping:
+		rq.noteControlFrame(l, c)
 		l.sender.Send(l, c, ws.AppendFrame(nil, ws.Pong, false, msg.Payload), 1)
 	default:
 		rq.startMessage(l, c, msg.Payload)
+	}
+}
+
+// Splitting is a WebSocket protocol whose clients accept only one answer in a message. Where its
+// methods append several answers in one call, they separate them with EndOfMessage. This does not
+// apply to an Encoding. Ping frames and pong frames of its clients reset Session.Idle.
+type Splitting interface {
+	WebSocket
+	// SplitsMessages only marks the protocol, and is never called.
+	SplitsMessages()
+}
+
+// EndOfMessage separates the messages of a Splitting protocol. The byte never occurs in UTF-8.
+const EndOfMessage = 0xff
+
+// SendPingFrame sends a ping frame, which every WebSocket client answers with a pong frame. The
+// connection must be a WebSocket.
+func (s Session) SendPingFrame() {
+	s.l.sender.Send(s.l, s.c, ws.AppendFrame(nil, ws.Ping, false, nil), 1)
+}
+
+// noteControlFrame is called when the client of c has sent a ping frame or a pong frame.
+func (rq *requests) noteControlFrame(l *loop, c *conn) {
+	if l.encoder.Splits[c.protocol] {
+		c.lastRequest = l.seconds()
 	}
 }
 

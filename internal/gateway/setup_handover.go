@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -97,17 +98,30 @@ func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
 	return nc, o, from
 }
 
+// WithWebSockets returns a handler that serves the handshakes for the paths of ServeWebSocketIf, as
+// the result of WebSocket does for one path. It passes all other requests to next.
+func (ln *Listener) WithWebSockets(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler := next
+		if r.Method == http.MethodGet && strings.EqualFold(r.Header.Get("Upgrade"), "websocket") && ln.webSocketAt(r.URL.Path).match != nil {
+			handler = ln.WebSocket(r.URL.Path)
+		}
+		handler.ServeHTTP(w, r)
+	})
+}
+
 // WebSocket returns a handler for WebSocket handshakes to the given URL path. The handler moves the
 // connection from net/http back to a loop. A handshake reaches net/http if the client sent other
 // HTTP requests on the same connection first.
 func (ln *Listener) WebSocket(path string) http.Handler {
 	g := ln.g
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		p := ln.webSocketAt(path).protocol
 		if retry, why := g.admission.Refuses(fair.AddressOf(requestPeer(r))); why != 0 {
 			g.refuseRequest(w, r, retryLater(retry, why))
 			return
 		}
-		reply, deflate, refused := g.cfg.acceptWebSocket(r, ln.webSocketAt(path), func() trust.Caller { return trust.FromContext(r.Context()) })
+		reply, deflate, refused := g.cfg.acceptWebSocket(r, p, func() trust.Caller { return trust.FromContext(r.Context()) })
 		if refused != nil {
 			g.refuseRequest(w, r, refused)
 			return
@@ -119,7 +133,7 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 		}
 		// Copy the request, because net/http owns r again when the handler returns.
 		handshake := r.Clone(context.Background())
-		if err := ln.moveToLoop(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
+		if err := ln.moveToLoop(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, p, reply, deflate, handshake) }); err != nil {
 			g.limiter.Uncount(&o)
 			g.cfg.Log.Debug("handshake not taken over", "peer", r.RemoteAddr, "key", r.URL.Query().Get("key"), "err", err)
 		}

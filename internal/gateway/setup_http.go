@@ -3,8 +3,8 @@ package gateway
 import (
 	"bufio"
 	"bytes"
-	"maps"
 	"net/http"
+	"slices"
 
 	"gopush/internal/base/trust"
 	"gopush/internal/wire/ws"
@@ -95,7 +95,7 @@ func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) i
 		st.HandOver(l, c, b)
 		return 0
 	}
-	p := l.listenerOf(c).webSocketAt(r.URL.Path)
+	p := l.listenerOf(c).webSocketAt(r.URL.Path).protocol
 	if p == nil {
 		st.HandOver(l, c, b)
 		return 0
@@ -131,21 +131,44 @@ type WebSocket interface {
 	MaxMessage(limits *Limits) int
 }
 
+// webSocketRoute is a WebSocket protocol, with its URL path or a function that recognizes its paths.
+type webSocketRoute struct {
+	path     string
+	match    func(path string) bool
+	protocol WebSocket
+}
+
 // ServeWebSocket makes ln serve the protocol p to WebSocket clients at the given URL path. It must
 // be called before ln has connections.
 func (ln *Listener) ServeWebSocket(path string, p WebSocket) {
-	all := map[string]WebSocket{path: p}
+	ln.addWebSocket(webSocketRoute{path: path, protocol: p})
+}
+
+// ServeWebSocketIf is like ServeWebSocket for a protocol whose paths have parameters. The function
+// "match" gets the decoded path of each handshake that no protocol added earlier serves, and must
+// not block. WebSocket.Opened can read the parameters from the request. See also WithWebSockets.
+func (ln *Listener) ServeWebSocketIf(match func(path string) bool, p WebSocket) {
+	ln.addWebSocket(webSocketRoute{match: match, protocol: p})
+}
+
+func (ln *Listener) addWebSocket(route webSocketRoute) {
+	all := []webSocketRoute{route}
 	if before := ln.webSockets.Load(); before != nil {
-		maps.Copy(all, *before)
+		all = slices.Concat(*before, all)
 	}
 	ln.webSockets.Store(&all)
 }
 
-func (ln *Listener) webSocketAt(path string) WebSocket {
+// webSocketAt returns the route for a URL path, or the zero value.
+func (ln *Listener) webSocketAt(path string) webSocketRoute {
 	if all := ln.webSockets.Load(); all != nil {
-		return (*all)[path]
+		for _, route := range *all {
+			if route.match == nil && route.path == path || route.match != nil && route.match(path) {
+				return route
+			}
+		}
 	}
-	return nil
+	return webSocketRoute{}
 }
 
 // openWebSocket makes c a WebSocket connection, and answers its handshake r.
@@ -154,6 +177,7 @@ func (st *setup) openWebSocket(l *loop, c *conn, p WebSocket, reply []byte, defl
 		c.flags |= deflates
 	}
 	l.requests.SetProtocol(l, c, p)
+	_, l.encoder.Splits[c.protocol] = p.(Splitting)
 	l.sender.Send(l, c, reply, 0)
 	l.requests.CallOpened(l, c, p, r)
 }

@@ -295,6 +295,7 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 			l.devices.Leave(c, s)
 		}
 		ss.Rooms.Leave(l, c, s)
+		l.rosters.Leave(l, c, s)
 		keys.Unsubscribe(l.id, ch)
 	}
 	if removed(pattern) {

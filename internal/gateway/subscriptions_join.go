@@ -46,6 +46,17 @@ type Join struct {
 	Unlisted    bool   // the client is left out of the key's presence
 	Unannounced bool   // the client's join and leave are not sent to anybody
 
+	// Member makes the client a member of the key's roster, and sends it the other members' joins and
+	// leaves. The protocol must be a RosterProtocol; see rosters.go.
+	Member *Member
+	// MaxMembers refuses a Member whose user is new if the key has this many users. The reason is
+	// SubscriberLimit with ErrTooManyMembers. 0 means no limit.
+	MaxMembers int
+	// Counted makes the subscription count in the key's CountRoster, and sends the client that count
+	// after the answer and when it changes. The protocol must be a RosterProtocol.
+	Counted  bool
+	Observer SubscriptionObserver // is notified when the subscription starts and stops; may be nil
+
 	Resume bool  // the client gets all stored messages with an ID above After
 	After  int64 // with Resume: the ID of the last message that the client has
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
@@ -76,6 +87,9 @@ type Join struct {
 	From   int64         // the client is sent all messages with IDs above this one
 
 	Restored bool // After is the saved position of Device
+	// With Member, and unless Again is set, Members holds the key's users on all nodes, including the
+	// client's own, in no particular order. The client is then sent each change of this list.
+	Members []Member
 
 	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
 	// must contain them. More reports whether other stored messages follow the answer.
@@ -132,6 +146,8 @@ func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 		ss.checkInPool(l, c, joins, l.g.checker.ReadPosition)
 	case slices.ContainsFunc(joins, needsFirstPage):
 		l.catchUp.ReadFirstPages(l, c, joins)
+	case l.rosters.MustSync(l, joins):
+		l.rosters.SyncAndJoin(l, c, joins)
 	default:
 		ss.joinAll(l, c, joins)
 	}
@@ -214,6 +230,10 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		ss.observe(l, c, s, j)
 		return
 	}
+	if l.g.rosters.IsFull(j) {
+		j.Why, j.Err = SubscriberLimit, ErrTooManyMembers
+		return
+	}
 	s, _, _, err := ss.Add(l, c, name, way)
 	if err != nil {
 		j.Why, j.Err = SubscriberLimit, err
@@ -227,6 +247,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	}
 	l.tokens.KeepPass(l, c, s, j.pass)
 	ss.observe(l, c, s, j)
+	l.rosters.Join(l, c, s, j)
 	switch {
 	case j.Check:
 		l.catchUp.StartAfterFirstPage(l, c, s, j)

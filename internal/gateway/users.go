@@ -101,12 +101,21 @@ func (g *Gateway) VisitUser(ctx context.Context, user string, f func(Session)) e
 		loopIndex, id := parseNumber(number)
 		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
 	}
+	return visitSessions(ctx, byLoop, func(s Session) {
+		if s.User() == user {
+			f(s)
+		}
+	})
+}
+
+// visitSessions calls f for those of the given connections that are still open, as VisitUser does.
+func visitSessions(ctx context.Context, byLoop map[*loop][]id, f func(Session)) error {
 	var calling sync.Mutex
 	defer calling.Lock() // Wait for a call of f in progress, and prevent later calls.
 	for l, ids := range byLoop {
 		_, ok := askLoop(ctx, l, func(l *loop, done chan<- struct{}) {
 			l.visitEach(ids, func(c *conn) {
-				if l.users.Of(c) == user && calling.TryLock() {
+				if calling.TryLock() {
 					defer calling.Unlock()
 					f(Session{l, c})
 				}

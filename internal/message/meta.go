@@ -13,6 +13,9 @@ import (
 type Meta struct {
 	Sender *Sender           // the client that published the message; nil if a backend pushed it
 	Tags   map[string]string // labels that a backend has set, which subscribers see
+	// Except names a client that does not get the message, by a number that the client's protocol
+	// has given it. It is 0 if all subscribers get the message. Nodes before 0.4.0 ignore it.
+	Except uint64
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -34,6 +37,7 @@ const (
 	metaKeyInfo  = 4
 	metaTagName  = 5 // followed by metaTagValue
 	metaTagValue = 6
+	metaExcept   = 7 // 8 bytes, big-endian
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -51,6 +55,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 				dst = appendMetaField(dst, metaClient+byte(i), value)
 			}
 		}
+	}
+	if m.Except != 0 {
+		dst = binary.BigEndian.AppendUint64(append(dst, metaExcept, 8), m.Except)
 	}
 	if len(m.Tags) == 0 {
 		return dst
@@ -72,7 +79,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 	if len(encoded) == 0 {
 		return nil, nil
 	}
-	var values [metaTagValue + 1]string // the latest value of each kind
+	var values [metaExcept + 1]string // the latest value of each kind
 	m, text := new(Meta), string(encoded)
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
@@ -92,6 +99,11 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				m.Tags = map[string]string{}
 			}
 			m.Tags[values[metaTagName]] = values[metaTagValue]
+		case metaExcept:
+			if size != 8 {
+				return nil, ErrMeta
+			}
+			m.Except = binary.BigEndian.Uint64(encoded[at-8:])
 		}
 	}
 	if m.Sender != nil {

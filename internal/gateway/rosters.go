@@ -1,0 +1,239 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// A roster counts connections in the whole cluster, and tells its listeners when the result changes.
+// Unlike a room, which a namespace turns on and which knows each connection, a roster is asked for
+// by a protocol and holds only sums. Its changes are never dropped, so a client can keep a list.
+//
+//	Join, WatchUsers ─> rosters (each loop) ─> Rosters (the node) <─> RosterPeers <─> other nodes
+//	                       ^─── numbered changes ──┘  (rosters_table.go)
+//	listeners <────────────┘ (rosters_feed.go)
+
+// RosterKind says what a roster counts.
+type RosterKind uint8
+
+const (
+	MemberRoster RosterKind = iota // the subscriptions to a key that have a Join.Member, by user
+	CountRoster                    // the subscriptions to a key that have Join.Counted
+	UserRoster                     // the connections of a user that have called Session.WatchUsers
+)
+
+// RosterName identifies a roster.
+type RosterName struct {
+	Kind RosterKind
+	Name string // a key, or for a UserRoster a user
+}
+
+// Member is a user as the other members of a key see it. It need not be the user of the connection.
+// If several subscriptions have the same User, the Info of the first one is kept.
+type Member struct{ User, Info string }
+
+// RosterChange tells a listener that a roster has changed. A CountRoster changes with each
+// subscription. The other kinds change only with a user's first and last connection.
+type RosterChange struct {
+	RosterName
+	Member Member // set only for a MemberRoster
+	Count  int    // the number of connections after the change
+}
+
+// RosterProtocol is a Protocol that has a format for the changes of rosters.
+type RosterProtocol interface {
+	Protocol
+	// AppendChange appends one message to dst. The bytes are shared by all listeners.
+	AppendChange(dst []byte, change *RosterChange) []byte
+}
+
+// SubscriptionObserver is notified of the subscriptions that name it in Join.Observer. The methods
+// are called under the lock of an event loop, so they must not block or call the Gateway. The
+// argument "member" is the User of Join.Member, or "".
+type SubscriptionObserver interface {
+	// Started may read the properties of the session.
+	Started(s Session, key, member string)
+	// Stopped is called once after Started, however the subscription ends.
+	Stopped(key, member string)
+	// Counted follows both calls if Join.Counted is set. It gets the new count of all nodes.
+	Counted(key string, subscribers int)
+}
+
+// ErrTooManyMembers is the Join.Err of a subscription that would exceed Join.MaxMembers.
+var ErrTooManyMembers = errors.New("the key has too many members")
+
+// rosters is the part of a loop that enters connections into rosters, and sends them the changes.
+// Connections that use no roster use none of its memory.
+type rosters struct {
+	subs       map[subscriptionID]rosterSubscription
+	watchlists map[uint32]*watchlist // by connection index
+	feeds      map[RosterName]*rosterFeed
+	isSynced   bool // the request that the loop is handling has just waited for the other nodes
+}
+
+// rosterSubscription holds the fields of a Join that are needed when the subscription ends.
+type rosterSubscription struct {
+	member    *Member
+	observer  SubscriptionObserver
+	isCounted bool
+}
+
+func (r rosterSubscription) user() string {
+	if r.member == nil {
+		return ""
+	}
+	return r.member.User
+}
+
+// rosterNames returns the rosters that the requested subscriptions will listen to.
+func rosterNames(joins []Join) (names []RosterName) {
+	for i := range joins {
+		j := &joins[i]
+		if j.Why == 0 && j.Member != nil {
+			names = append(names, RosterName{MemberRoster, j.Key})
+		}
+		if j.Why == 0 && j.Counted {
+			names = append(names, RosterName{CountRoster, j.Key})
+		}
+	}
+	return names
+}
+
+// MustSync reports whether the requested subscriptions have to wait for the other nodes. A new
+// member always waits, so that its list has every member whose subscription was confirmed before.
+func (rs *rosters) MustSync(l *loop, joins []Join) bool {
+	return !rs.isSynced && l.g.rosters.peers != nil && slices.ContainsFunc(rosterNames(joins), func(name RosterName) bool {
+		return name.Kind == MemberRoster || !l.g.rosters.isHeld(name)
+	})
+}
+
+// SyncAndJoin waits for the other nodes, and then continues with subscriptions.ContinueAfterCheck.
+func (rs *rosters) SyncAndJoin(l *loop, c *conn, joins []Join) {
+	c.ensureRequestState().exclusive = true
+	next := continueJoins(c.id, joins).apply
+	rs.afterSync(l, c, rosterNames(joins), func(l *loop) {
+		rs.isSynced = true
+		next(l)
+		rs.isSynced = false
+	})
+}
+
+// afterSync calls f in a later turn, when the named rosters have the entries of the other nodes.
+func (rs *rosters) afterSync(l *loop, c *conn, names []RosterName, f func(*loop)) {
+	table, from := &l.g.rosters, l.peers.Address(l, c)
+	table.hold(names, 1)
+	result := jobResult{func(l *loop) {
+		f(l)
+		table.hold(names, -1)
+	}, effortPerResult}
+	queue := func() { l.post(func(l *loop) { l.jobs.QueueResult(from, result) }) }
+	// If too many clients wait, this one continues at once, and gets the missing entries as changes.
+	if table.peers == nil || !l.g.askers.Run(func(ctx context.Context) { table.peers.Sync(ctx); queue() }) {
+		queue()
+	}
+}
+
+// Join is called when c has made the subscription s that the request j asks for.
+func (rs *rosters) Join(l *loop, c *conn, s *subscription, j *Join) {
+	sub := rosterSubscription{j.Member, j.Observer, j.Counted}
+	if sub.member == nil && sub.observer == nil && !sub.isCounted {
+		return
+	}
+	rs.subs = with(rs.subs, subscriptionID{c.index, s.ref}, sub)
+	key, table := l.subs.NameOf(s.ref).name, &l.g.rosters
+	if sub.observer != nil {
+		sub.observer.Started(Session{l, c}, key, sub.user())
+	}
+	if sub.member != nil {
+		table.add(RosterName{MemberRoster, key}, *sub.member, 1)
+		j.Members = rs.listMembers(l, c, key)
+	}
+	if sub.isCounted {
+		rs.listen(l, c, RosterName{CountRoster, key})
+		sub.count(table, key, 1)
+	}
+}
+
+// count adds delta to the subscribers of key, and reports the result to the observer.
+func (r rosterSubscription) count(table *Rosters, key string, delta int) {
+	if total := table.add(RosterName{CountRoster, key}, Member{}, delta); r.observer != nil {
+		r.observer.Counted(key, total)
+	}
+}
+
+// Leave is called when the subscription s of c ends.
+func (rs *rosters) Leave(l *loop, c *conn, s *subscription) {
+	at := subscriptionID{c.index, s.ref}
+	sub, ok := rs.subs[at]
+	if !ok {
+		return
+	}
+	rs.subs = without(rs.subs, at)
+	key, table := l.subs.NameOf(s.ref).name, &l.g.rosters
+	if sub.observer != nil {
+		sub.observer.Stopped(key, sub.user())
+	}
+	if sub.member != nil {
+		name := RosterName{MemberRoster, key}
+		rs.stopListening(l, c, name)
+		table.add(name, *sub.member, -1)
+	}
+	if sub.isCounted {
+		sub.count(table, key, -1)
+		rs.stopListening(l, c, RosterName{CountRoster, key})
+	}
+}
+
+// MemberOf returns the Join.Member of the client's subscription to key, and reports whether there
+// is one.
+func (s Session) MemberOf(key string) (Member, bool) {
+	if sub := s.liveSubscription(key); sub != nil {
+		if member := s.l.rosters.subs[subscriptionID{s.c.index, sub.ref}].member; member != nil {
+			return *member, true
+		}
+	}
+	return Member{}, false
+}
+
+// Members returns the present value of Join.Members for the client's subscription to key, or nil if
+// the client is no member. The client is then sent only the later changes, so it must get this list.
+func (s Session) Members(key string) []Member {
+	if _, ok := s.MemberOf(key); !ok {
+		return nil
+	}
+	return s.l.rosters.listMembers(s.l, s.c, key)
+}
+
+// listMembers makes c a listener of the members of key, and returns them.
+func (rs *rosters) listMembers(l *loop, c *conn, key string) []Member {
+	members := rs.listen(l, c, RosterName{MemberRoster, key}).members
+	l.requests.AddEffort(len(members) / membersPerStep)
+	return members
+}
+
+// VisitMember is like VisitUser for the connections that have a Join.Member with the given user. It
+// may call f several times for one connection.
+func (g *Gateway) VisitMember(ctx context.Context, user string, f func(Session)) error {
+	byLoop := map[*loop][]id{}
+	for _, l := range g.loops {
+		ids, ok := askLoop(ctx, l, func(l *loop, found chan<- []id) { found <- l.rosters.findMember(l, user) })
+		if !ok {
+			return ctx.Err()
+		}
+		if len(ids) > 0 {
+			byLoop[l] = ids
+		}
+	}
+	return visitSessions(ctx, byLoop, f)
+}
+
+// findMember returns the connection of each subscription that is a member with the given user.
+func (rs *rosters) findMember(l *loop, user string) (ids []id) {
+	for at, sub := range rs.subs {
+		if sub.member != nil && sub.member.User == user {
+			ids = append(ids, l.conns.At(at.conn).id)
+		}
+	}
+	return ids
+}
