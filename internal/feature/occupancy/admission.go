@@ -38,10 +38,7 @@ func (t *Tracker) admit(name string, by Client) bool {
 	if !t.roster.needsAdmission(name) {
 		return true
 	}
-	key := ""
-	if name[:1] == keyPrefix {
-		key = name[1:]
-	}
+	key, _ := splitName(name)
 	isAdmitted := by.IsBackend || t.cfg.Admit(by, key, visitBytes(name)) == nil
 	t.roster.setAdmission(name, by, isAdmitted)
 	return isAdmitted

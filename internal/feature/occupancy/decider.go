@@ -34,7 +34,7 @@ type decider struct {
 }
 
 func newDecider(cfg Config, answer func(context.Context, question) ([]bool, error)) *decider {
-	return &decider{cfg: cfg, ask: peers.NewProcedure(cfg.Nodes, "occupancy.ask", answer), turn: make(chan struct{}, 1)}
+	return &decider{cfg: cfg, ask: peers.NewProcedure(cfg.Nodes, cfg.label()+".ask", answer), turn: make(chan struct{}, 1)}
 }
 
 // observeMembers returns the cluster's nodes, and the hold that began when they last changed.
@@ -102,7 +102,7 @@ func (d *decider) load(ctx context.Context, changes []change) ([]record, error) 
 	for i, c := range changes {
 		names[i] = string(c.Name)
 	}
-	items, err := d.cfg.Items.GetItems(ctx, recordSet, append(names, originName))
+	items, err := d.cfg.Items.GetItems(ctx, d.cfg.recordSet(), append(names, originName))
 	if err != nil {
 		return nil, fmt.Errorf("read from the store: %w", err)
 	}
@@ -124,7 +124,7 @@ func (d *decider) load(ctx context.Context, changes []change) ([]record, error) 
 // event, so the backend is told, and the present ones are reported again.
 func (d *decider) setOrigin(ctx context.Context, item *store.Item) error {
 	if item == nil {
-		created, _, err := d.cfg.Items.CreateItem(ctx, store.Item{Set: recordSet, Name: originName, Version: numberAt(time.Now())})
+		created, _, err := d.cfg.Items.CreateItem(ctx, store.Item{Set: d.cfg.recordSet(), Name: originName, Version: numberAt(time.Now())})
 		if err != nil {
 			return fmt.Errorf("write to the store: %w", err)
 		}
@@ -148,7 +148,7 @@ func (d *decider) complete(ctx context.Context, pending []record) error {
 	slices.SortStableFunc(pending, func(a, b record) int { return cmp.Compare(a.time, b.time) })
 	all := make([]events.Event, len(pending))
 	for i := range pending {
-		all[i], pending[i].isAppended = pending[i].event(), true
+		all[i], pending[i].isAppended = pending[i].event(d.cfg.label()), true
 	}
 	if err := d.cfg.Events.Append(ctx, all...); err != nil {
 		d.needsSweep.Store(true)
@@ -163,7 +163,7 @@ func (d *decider) save(ctx context.Context, records []record) error {
 	}
 	items := make([]store.Item, len(records))
 	for i, r := range records {
-		items[i] = r.item()
+		items[i] = r.item(d.cfg.recordSet())
 	}
 	if err := d.cfg.Items.PutItems(ctx, items); err != nil {
 		d.needsSweep.Store(true)
@@ -195,7 +195,7 @@ func (d *decider) confirmDepartures(ctx context.Context, departures []departure)
 		return nil, err
 	}
 	// A node stores its hold before it answers, so the holds must be read after the answers.
-	holds, err := readHolds(ctx, d.cfg.Items)
+	holds, err := readHolds(ctx, &d.cfg)
 	if err != nil {
 		return nil, err
 	}

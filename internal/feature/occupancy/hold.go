@@ -18,7 +18,7 @@ type hold struct {
 	Begins, Ends int64 // in Unix milliseconds
 }
 
-const holdSet = "occupancy:holds"
+func (cfg *Config) holdSet() string { return cfg.label() + ":holds" }
 
 // holdLinger is how long a hold stays in the store after its end, so that the decider notices it.
 const holdLinger = 10 * time.Minute
@@ -28,8 +28,8 @@ const holdLinger = 10 * time.Minute
 func (h hold) covers(arrived, now int64) bool { return arrived <= h.Begins && now < h.Ends }
 
 // readHolds returns the holds of all nodes.
-func readHolds(ctx context.Context, items store.Items) ([]hold, error) {
-	found, err := items.ListItems(ctx, holdSet, "", "", 0)
+func readHolds(ctx context.Context, cfg *Config) ([]hold, error) {
+	found, err := cfg.Items.ListItems(ctx, cfg.holdSet(), "", "", 0)
 	if err != nil {
 		return nil, fmt.Errorf("read from the store: %w", err)
 	}
@@ -134,6 +134,6 @@ func (w *holdWriter) put(ctx context.Context, cause string, h hold) error {
 	ctx, cancel := context.WithTimeout(ctx, w.cfg.Timeout)
 	defer cancel()
 	return w.cfg.Items.PutItems(ctx, []store.Item{{
-		Set: holdSet, Name: cause + " " + w.cfg.Nodes.Self(), Value: value, Expires: time.UnixMilli(h.Ends).Add(holdLinger),
+		Set: w.cfg.holdSet(), Name: cause + " " + w.cfg.Nodes.Self(), Value: value, Expires: time.UnixMilli(h.Ends).Add(holdLinger),
 	}})
 }

@@ -1,5 +1,6 @@
 // Package occupancy turns the connections of all nodes into the events user.online, user.offline,
-// key.occupied and key.vacated. Users and keys are treated alike, and both are called names here.
+// key.occupied, key.vacated, member.joined and member.left. Users, keys and the members of a key
+// are treated alike, and all are called names here.
 //
 //	event loops ──> roster (each node) ── changes ──> decider (the leader) ──> events.Log
 //	                   ^──── "do you have this name?" ────┘    └──> store: the last event of each name
@@ -36,8 +37,10 @@ type Appender interface {
 	Append(ctx context.Context, events ...events.Event) error
 }
 
-// Config configures a Tracker. All fields are required.
+// Config configures a Tracker. All fields but Name are required.
 type Config struct {
+	// Name keeps the records and requests of a further Tracker apart from those of the first one.
+	Name   string
 	Nodes  peers.Nodes
 	Events Appender
 	Items  store.Items
@@ -50,6 +53,14 @@ type Config struct {
 	Timeout time.Duration
 	Stats   *Stats
 	Log     *slog.Logger
+}
+
+// label returns the prefix of the Tracker's topics and of its sets in the store.
+func (cfg *Config) label() string {
+	if cfg.Name == "" {
+		return "occupancy"
+	}
+	return "occupancy-" + cfg.Name
 }
 
 // Tracker produces the events of one node's users and keys. It is safe for concurrent use.
@@ -75,7 +86,7 @@ type Tracker struct {
 func New(cfg Config) *Tracker {
 	t := &Tracker{cfg: cfg, roster: newRoster(cfg.Grace), holds: newHoldWriter(cfg)}
 	t.decider = newDecider(cfg, t.answer)
-	t.report = peers.NewProcedure(cfg.Nodes, "occupancy.report", t.decider.handleReport)
+	t.report = peers.NewProcedure(cfg.Nodes, cfg.label()+".report", t.decider.handleReport)
 	return t
 }
 
@@ -103,6 +114,18 @@ func (t *Tracker) Subscribed(key string, by Client) {
 
 // Vacated records that a key has lost its last subscriber on this node.
 func (t *Tracker) Vacated(key string) { t.leave(keyPrefix + key) }
+
+// Joined records that a client has become a member of key as the given user. The user is a member
+// on this node until Left has been called as often as Joined.
+func (t *Tracker) Joined(key, user string, by Client) {
+	name := memberName(key, user)
+	if t.arrive(name); !t.admit(name, by) {
+		t.hasLoss.Store(true)
+	}
+}
+
+// Left undoes one call of Joined.
+func (t *Tracker) Left(key, user string) { t.leave(memberName(key, user)) }
 
 func (t *Tracker) arrive(name string) {
 	if len(name) > store.MaxItemName {

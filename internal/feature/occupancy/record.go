@@ -2,19 +2,39 @@ package occupancy
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"gopush/internal/feature/events"
 	"gopush/internal/store"
 )
 
-// A name is a user or a key, with one of these prefixes.
+// A name is a user, a key or a member of a key, with one of these prefixes.
 const (
-	userPrefix = "u"
-	keyPrefix  = "k"
+	userPrefix   = "u"
+	keyPrefix    = "k"
+	memberPrefix = "m"
 )
 
-const recordSet = "occupancy:names"
+// memberSeparator is between the key and the user of a member. It does not occur in keys.
+const memberSeparator = "\n"
+
+func memberName(key, user string) string { return memberPrefix + key + memberSeparator + user }
+
+// splitName returns the key and the user of a name. Either may be empty.
+func splitName(name string) (key, user string) {
+	switch name[:1] {
+	case keyPrefix:
+		key = name[1:]
+	case memberPrefix:
+		key, user, _ = strings.Cut(name[1:], memberSeparator)
+	default:
+		user = name[1:]
+	}
+	return key, user
+}
+
+func (cfg *Config) recordSet() string { return cfg.label() + ":names" }
 
 // record is the last event of a user or key. The decider first stores the record as pending, then
 // appends the event, and then stores the record as appended. If the decider fails in between, the
@@ -66,8 +86,8 @@ func parseRecord(name string, item *store.Item) record {
 
 // item converts r to an item of the store. Each change of a record raises the item's version, so a
 // late write of a previous leader has no effect.
-func (r record) item() store.Item {
-	item := store.Item{Set: recordSet, Name: r.name, Version: r.number << 1, Value: strconv.AppendInt(nil, r.time, 10)}
+func (r record) item(set string) store.Item {
+	item := store.Item{Set: set, Name: r.name, Version: r.number << 1, Value: strconv.AppendInt(nil, r.time, 10)}
 	if r.isAppended {
 		item.Version++
 		if !r.isPresent() {
@@ -97,15 +117,19 @@ func (r record) next(at int64) record {
 	return record{name: r.name, number: r.number + 1, time: max(at, r.time)}
 }
 
-func (r record) event() events.Event {
-	field, types := "user", [...]string{"user.offline", "user.online"}
-	if r.name[:1] == keyPrefix {
-		field, types = "key", [...]string{"key.vacated", "key.occupied"}
+func (r record) event(label string) events.Event {
+	key, user := splitName(r.name)
+	fields, types := map[string]string{"user": user}, [...]string{"user.offline", "user.online"}
+	switch r.name[:1] {
+	case keyPrefix:
+		fields, types = map[string]string{"key": key}, [...]string{"key.vacated", "key.occupied"}
+	case memberPrefix:
+		fields["key"], types = key, [...]string{"member.left", "member.joined"}
 	}
 	// A store that has gone back to an earlier state repeats numbers, so the ID includes the time.
-	idemKey := events.NewID("occupancy", r.name, strconv.FormatInt(r.number, 10))
+	idemKey := events.NewID(label, r.name, strconv.FormatInt(r.number, 10))
 	return events.Event{
 		ID: events.NewID(idemKey, strconv.FormatInt(r.time, 10)), IdemKey: idemKey, Type: types[r.number&1],
-		Time: time.UnixMilli(r.time), Fields: map[string]string{field: r.name[1:]},
+		Time: time.UnixMilli(r.time), Fields: fields,
 	}
 }

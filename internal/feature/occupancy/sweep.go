@@ -71,7 +71,7 @@ func (d *decider) endedHolds(ctx context.Context, memberChange hold, now time.Ti
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
 	defer cancel()
-	holds, err := readHolds(ctx, d.cfg.Items)
+	holds, err := readHolds(ctx, &d.cfg)
 	return slices.DeleteFunc(append(holds, memberChange), func(h hold) bool { return h.Ends > now.UnixMilli() }), err
 }
 
@@ -91,7 +91,7 @@ func (d *decider) sweep(ctx context.Context) (err error) {
 }
 
 // lowestName sorts before or equal to every name, so a sweep starts there.
-const lowestName = min(userPrefix, keyPrefix)
+const lowestName = min(userPrefix, keyPrefix, memberPrefix)
 
 // sweepPage checks one page of the stored users and keys for departures. The page starts at the
 // name in the parameter "from". It returns the name at which the next page starts, or "" after the
@@ -99,7 +99,7 @@ const lowestName = min(userPrefix, keyPrefix)
 func (d *decider) sweepPage(ctx context.Context, from string) (next string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
 	defer cancel()
-	items, err := d.cfg.Items.ListItems(ctx, recordSet, from, "", batchNames)
+	items, err := d.cfg.Items.ListItems(ctx, d.cfg.recordSet(), from, "", batchNames)
 	if err != nil {
 		return "", fmt.Errorf("read from the store: %w", err)
 	}
