@@ -213,7 +213,7 @@ func (rs *rosters) listMembers(l *loop, c *conn, key string) []Member {
 }
 
 // VisitMember is like VisitUser for the connections that have a Join.Member with the given user. It
-// may call f several times for one connection.
+// visits a connection once for each such subscription, unless f has closed the connection.
 func (g *Gateway) VisitMember(ctx context.Context, user string, f func(Session)) error {
 	byLoop := map[*loop][]id{}
 	for _, l := range g.loops {

@@ -71,6 +71,9 @@ func (s Session) Local() string { return s.l.listenerOf(s.c).addr.String() }
 // Now returns the number of seconds since the event loop started.
 func (s Session) Now() uint32 { return s.l.seconds() }
 
+// OpenedAt returns when the client connected. The result may be up to a second too early.
+func (s Session) OpenedAt() time.Time { return s.l.start.Add(time.Duration(s.c.connectedAt) * tick) }
+
 // Idle returns how long ago the client sent its last request.
 func (s Session) Idle() time.Duration { return time.Duration(s.l.seconds()-s.c.lastRequest) * tick }
 

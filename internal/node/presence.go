@@ -2,6 +2,7 @@ package node
 
 import (
 	"gopush/internal/feature/presence"
+	"gopush/internal/feature/roster"
 	"gopush/internal/gateway"
 )
 
@@ -19,4 +20,11 @@ func (n *Node) openPresence(occupancy presence.Occupancy) {
 	n.presence = presence.New(cfg)
 	n.presence.Register(n.metrics, &rooms.NoticeStats)
 	n.tasks = append(n.tasks, n.presence.Run)
+	n.openRosters()
+}
+
+// openRosters connects the gateway's rosters to those of the other nodes.
+func (n *Node) openRosters() {
+	rosters := roster.New(roster.Config{Nodes: n.peers(), Table: n.gateway.Rosters(), Subscribers: n.hub})
+	n.tasks = append(n.tasks, rosters.Run)
 }
