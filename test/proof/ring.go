@@ -17,6 +17,9 @@ const (
 	// MoveOnce is the limit for a fault that stays the same while it lasts. The keys of a node may
 	// move to the other nodes, and must then stay there.
 	MoveOnce = 1
+	// GuessOnce is the limit for a running node that looks to all other nodes as if it had crashed.
+	// They take over its keys, and may give them back once when they find that they were wrong.
+	GuessOnce = 2
 	// ReturnOnce is the limit for a node that fails again and again. The other nodes cannot know
 	// after the first failure that more will follow, so the keys may return once and leave again.
 	ReturnOnce = 3

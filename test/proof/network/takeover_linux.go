@@ -25,6 +25,7 @@ func (n *Network) Takeovers() []proof.FaultKind {
 			return eitherWay(randomHost(n.nodes, rng), n.store, lab.Rule{Drop: 1}, rng)
 		})
 	)
+	resetAll.MaxRingChanges = proof.GuessOnce
 	return []proof.FaultKind{
 		kill, proof.PauseNode(), proof.RestartNode(), n.isolateNode(), cutLinks, resetLinks, resetAll, cutStore,
 		proof.CrashLoop(), proof.Flapping(cutLinks), proof.Flapping(resetLinks), proof.Flapping(resetAll),
