@@ -33,6 +33,7 @@ type benchCmd struct {
 	Positions benchPositionsCmd `cmd:"" help:"Measure the memory for the positions of devices that are not connected."`
 	Deadlines benchDeadlinesCmd `cmd:"" help:"Push with wake_after, and let all deadlines pass in the same second."`
 	Room      benchRoomCmd      `cmd:"" help:"Wake all members of a small and of a large room with Web Push, and compare the costs."`
+	Streams   benchStreamsCmd   `cmd:"" help:"Append to Durable Streams and read them, live or from the start."`
 	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other bench commands start this command."`
 }
 

@@ -1,0 +1,250 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"gopush/internal/base/sleep"
+)
+
+// Durable measures servers of Durable Streams under one load. The report is also returned if the
+// error wraps ErrFailed.
+func Durable(ctx context.Context, cfg DurableConfig) (*FigureReport, error) {
+	title, measure := cfg.describe()
+	report := &FigureReport{Title: title + "; store of gopush: " + cfg.Store.label()}
+	for i := range max(1, cfg.Runs) {
+		for _, name := range cfg.Subjects {
+			cfg.progress(fmt.Sprintf("%s, run %d of %d", name, i+1, max(1, cfg.Runs)))
+			run, err := cfg.run(ctx, name, measure)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			report.Runs = append(report.Runs, run)
+			report.Tally.add(run.Tally)
+		}
+	}
+	return report, report.Tally.Err()
+}
+
+// A durableMeasure makes one run against a new server.
+type durableMeasure func(context.Context, *durableServer) (FigureRun, error)
+
+// describe returns the title of the load and the function that measures it.
+func (cfg *DurableConfig) describe() (title string, measure durableMeasure) {
+	switch cfg.Load {
+	case Answers:
+		return fmt.Sprintf("%d answers at %d chunks a second, each with a live reader", cfg.Streams, cfg.Rate), cfg.measureWriters
+	case ReadClosed:
+		return fmt.Sprintf("reading closed streams of %d and of %d chunks from the start", cfg.Chunks, 10*cfg.Chunks), cfg.measureReads
+	case IdleReaders:
+		return fmt.Sprintf("%d idle live readers, each on its own stream", cfg.Streams), cfg.measureIdle
+	}
+	return fmt.Sprintf("appends of %d bytes to %d streams, each with a live reader", chunkSize, cfg.Streams), cfg.measureWriters
+}
+
+func (cfg *DurableConfig) run(ctx context.Context, name string, measure durableMeasure) (run FigureRun, err error) {
+	s, err := cfg.startServer(ctx, name)
+	if err != nil {
+		return run, err
+	}
+	defer s.finish(ctx, &err)
+	run, err = measure(ctx, s)
+	run.Subject = name
+	return run, err
+}
+
+// measureWriters measures the loads Appends and Answers. A run ends when the last chunk has arrived.
+func (cfg *DurableConfig) measureWriters(ctx context.Context, s *durableServer) (run FigureRun, err error) {
+	readers, err := s.newLiveReaders(ctx, cfg.Streams)
+	if err != nil {
+		return run, err
+	}
+	defer readers.close()
+	if err := readers.connect(0, cfg.Streams); err != nil {
+		return run, err
+	}
+	w := &durableWriters{readers: readers, sent: make([]int64, cfg.Streams), conns: make([]*httpConn, cfg.Streams)}
+	if cfg.Load == Answers {
+		w.interval = time.Second / time.Duration(cfg.Rate)
+	}
+	if _, err := w.measure(cfg.Duration / 5); err != nil {
+		return run, err
+	}
+	readers.resetLatency()
+	before := sumOf(w.sent)
+	cost, err := w.measure(cfg.Duration)
+	if err != nil {
+		return run, err
+	}
+	run.Tally = readers.finish(w.sent)
+	appends, latency := float64(sumOf(w.sent)-before), latencyOf(readers.latency)
+	run.Figures = figures{
+		{"appends_per_s", "appends/s", "%.0f", appends / cost.Seconds},
+		{"cpu_us_per_append", "CPU µs/append", "%.1f", divide(cost.CPU, appends)},
+		{"allocs_per_append", "allocations", "%.1f", divide(cost.Allocs, appends)},
+		{"latency_p50_ms", "latency p50 ms", "%.1f", latency.P50 / 1000},
+		{"latency_p99_ms", "p99", "%.1f", latency.P99 / 1000},
+	}
+	if cfg.Load == Answers {
+		due := float64(cfg.Streams * w.chunksDue(cfg.Duration))
+		run.Figures = append(run.Figures, figure{"within_50_ms_percent", "% within 50 ms", "%.2f", divide(100*float64(readers.inTime), due)})
+	}
+	return run, nil
+}
+
+// durableWriters has one writer for each stream.
+type durableWriters struct {
+	readers  *liveReaders
+	conns    []*httpConn
+	sent     []int64       // acknowledged chunks, by stream
+	interval time.Duration // time between two chunks of a stream; 0 means no pause
+}
+
+// chunksDue returns how many chunks each writer with an interval must send in the given time.
+func (w *durableWriters) chunksDue(d time.Duration) int { return int(d / w.interval) }
+
+// measure returns what writeFor costs the server. The writers get new connections first, because
+// a server may close connections that have been idle.
+func (w *durableWriters) measure(d time.Duration) (cost Cost, err error) {
+	server := w.readers.server.server
+	for i := range w.conns {
+		if w.conns[i], err = dialHTTPConn(w.readers.ctx, server.Admin); err != nil {
+			return cost, err
+		}
+		defer w.conns[i].close()
+	}
+	return measureCost(server, func() error { return w.writeFor(d) })
+}
+
+// writeFor lets all writers append for the given time, and waits until the chunks have arrived.
+func (w *durableWriters) writeFor(d time.Duration) error {
+	start := w.readers.clock.now()
+	err := runTogether(w.readers.ctx, len(w.conns), func(ctx context.Context, stream int) error {
+		return w.write(ctx, stream, start, d)
+	})
+	if err != nil {
+		return err
+	}
+	return w.readers.await(w.sent)
+}
+
+// write appends to one stream. With an interval, the writers are spread evenly over the interval,
+// and a writer goes on after the end until its last chunk could no longer arrive in time.
+func (w *durableWriters) write(ctx context.Context, stream int, start, d time.Duration) error {
+	clock, path, end := w.readers.clock, w.readers.server.appendPath(stream), start+d
+	if w.interval > 0 {
+		start, end = start+w.interval*time.Duration(stream)/time.Duration(len(w.conns)), end+latencyLimit
+	}
+	for i := 0; ctx.Err() == nil && clock.now() < end && (w.interval == 0 || i < w.chunksDue(d)); i++ {
+		due := clock.now()
+		if w.interval > 0 {
+			due = start + time.Duration(i)*w.interval
+			sleep.For(ctx, due-clock.now())
+		}
+		chunk := newChunk(stream, w.sent[stream]+1, due)
+		if err := w.conns[stream].write(http.MethodPost, path, "", chunk[:]); err != nil {
+			return err
+		}
+		w.sent[stream]++
+	}
+	return nil
+}
+
+// measureReads measures the load ReadClosed.
+func (cfg *DurableConfig) measureReads(ctx context.Context, s *durableServer) (run FigureRun, err error) {
+	lengths := []int{cfg.Chunks, 10 * cfg.Chunks}
+	if err := s.create(ctx, len(lengths)); err != nil {
+		return run, err
+	}
+	if err := s.writeEach(ctx, len(lengths), func(c *httpConn, i int) error { return s.fill(c, i, lengths[i]) }); err != nil {
+		return run, err
+	}
+	var medians []float64
+	for i, key := range []string{"short", "long"} {
+		times, err := s.timeReads(ctx, i, lengths[i], &run.Tally)
+		if err != nil {
+			return run, err
+		}
+		medians = append(medians, median(times))
+		run.Figures = append(run.Figures,
+			figure{key + "_ms", fmt.Sprintf("%d chunks ms", lengths[i]), "%.2f", medians[i]},
+			figure{key + "_first_ms", "first read", "%.2f", times[0]})
+	}
+	run.Figures = append(run.Figures, figure{"ratio", "ratio", "%.1f", divide(medians[1], medians[0])})
+	return run, nil
+}
+
+// fill appends chunks to a stream, and closes it.
+func (s *durableServer) fill(c *httpConn, stream, chunks int) error {
+	for seq := range int64(chunks) {
+		chunk := newChunk(stream, seq+1, 0)
+		if err := c.write(http.MethodPost, s.appendPath(stream), "", chunk[:]); err != nil {
+			return err
+		}
+	}
+	if s.cannotClose {
+		return nil
+	}
+	return c.write(http.MethodPost, s.appendPath(stream), "Stream-Closed: true\r\n", nil)
+}
+
+// timeReads reads a stream several times, counts its chunks each time, and returns the milliseconds
+// that each read took.
+func (s *durableServer) timeReads(ctx context.Context, stream, chunks int, tally *Tally) (times []float64, err error) {
+	const reads = 9
+	c, err := dialHTTPConn(ctx, s.server.Public)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	for range reads {
+		start := time.Now()
+		text, err := s.readFromStart(c, stream)
+		if err != nil {
+			return nil, err
+		}
+		times = append(times, time.Since(start).Seconds()*1000)
+		var tracker sequenceTracker
+		if err := visitChunks(text, stream, func(m receivedMessage) { tracker.record(m, tally) }); err != nil {
+			return nil, err
+		}
+		tracker.countLost(int64(chunks), tally)
+	}
+	return times, nil
+}
+
+// measureIdle measures the load IdleReaders, as the slope between a tenth and all of the readers.
+// At the end, each reader receives a chunk, which proves that it was waiting.
+func (cfg *DurableConfig) measureIdle(ctx context.Context, s *durableServer) (run FigureRun, err error) {
+	readers, err := s.newLiveReaders(ctx, cfg.Streams)
+	if err != nil {
+		return run, err
+	}
+	defer readers.close()
+	steps, rss, connected := []int{max(1, cfg.Streams/10), cfg.Streams}, make([]int64, 2), 0
+	for i, n := range steps {
+		if err := readers.connect(connected, n); err != nil {
+			return run, err
+		}
+		connected = n
+		if rss[i], err = (&IdleConfig{StableFor: cfg.Duration}).stableRSS(readers.ctx, &s.server.Target); err != nil {
+			return run, err
+		}
+	}
+	sent := make([]int64, cfg.Streams)
+	err = s.writeEach(readers.ctx, cfg.Streams, func(c *httpConn, i int) error {
+		sent[i]++
+		chunk := newChunk(i, 1, readers.clock.now())
+		return c.write(http.MethodPost, s.appendPath(i), "", chunk[:])
+	})
+	if err == nil {
+		err = readers.await(sent)
+	}
+	return FigureRun{Tally: readers.finish(sent), Figures: figures{
+		{"bytes_per_reader", "bytes/reader", "%.0f", slope(steps, rss)},
+		{"first_mib", fmt.Sprintf("MiB with %d", steps[0]), "%.1f", float64(rss[0]) / (1 << 20)},
+		{"last_mib", fmt.Sprintf("with %d", steps[1]), "%.1f", float64(rss[1]) / (1 << 20)},
+	}}, err
+}
