@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"gopush/internal/base/pace"
 	"gopush/internal/base/sleep"
 )
 
@@ -52,6 +53,8 @@ type admission struct {
 	processes Processes                    // may be nil
 	onChange  func(context.Context, error) // Config.OnAdmissionChange
 	voters    voters
+
+	probationLog pace.Throttle
 
 	// acceptsForwarded is false while this node is not admitted to the cluster, and so rejects pushes
 	// that other nodes forward. It stays true after Leave.

@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
+	"gopush/internal/message"
 	"gopush/internal/store/memory"
 )
 
@@ -221,11 +222,13 @@ func TestUnadmittedNodeRejectsForwardedPushes(t *testing.T) {
 		b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 		idle := b.startWithoutJoin(t, b.network.listen(), store, "n1", nil)
 		n := b.startWithoutJoin(t, b.network.listen(), store, "n2", nil)
-		// Register n1 although it was not admitted, so that n2 forwards pushes to it. The previous
-		// version of gopush would also forward pushes to any registered node.
+		// Register n1 although it was not admitted, so that n2 has a link to it. Earlier versions of
+		// gopush forward pushes to any registered node.
 		b.change(func() { b.nodes = append(b.nodes, idle.registry.self) })
 		waitFor(t, "a link", func() bool { l := n.links.To("n1"); return l != nil && l.Up() && n.Ring() != nil })
-		if r := n.push(t, "k", "x", time.Minute); r.Err == nil || !strings.Contains(r.Err.Error(), "not admitted") {
+		result := make(chan []message.Receipt, 1)
+		n.links.To("n1").Publish([]message.Push{storedPush("k", "x", "")}, func(r []message.Receipt) { result <- r })
+		if r := (<-result)[0]; !errors.Is(r.Err, message.ErrUnavailable) || !strings.Contains(r.Err.Error(), "not admitted") {
 			t.Errorf("push = %v", r.Err)
 		}
 	})

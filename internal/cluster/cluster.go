@@ -29,6 +29,9 @@ type Config struct {
 	// StoreTimeout limits how long a request waits for the store, or for this node to enter the
 	// ring. It is also passed to the links. The default is 2 s.
 	StoreTimeout time.Duration
+	// SessionTimeout is how long the registry keeps a node that is silent. A push waits one second
+	// longer for an owner. The default is 6 s.
+	SessionTimeout time.Duration
 	// OnRevoked, if not nil, is called when tokens were revoked on another node.
 	OnRevoked func(key string, tags []uint64)
 	// OnAdmissionChange, if not nil, is called with the reason when the other nodes do not admit this
@@ -58,6 +61,7 @@ type Cluster struct {
 
 	cfg            Config
 	peers          *Peers
+	takeovers      *takeovers
 	nonOwnerWrites nonOwnerWrites
 }
 
@@ -67,6 +71,7 @@ type localNode struct {
 	links        *link.Links
 	beat         time.Duration // the heartbeat interval of the links
 	storeTimeout time.Duration
+	maxPushWait  time.Duration // how long a push may wait for an owner
 	stats        *Stats
 	log          *slog.Logger
 }
@@ -81,11 +86,13 @@ func New(cfg Config) *Cluster {
 	c.localNode = &localNode{
 		name: cfg.Self().Name, stats: &c.Stats, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		beat: cmp.Or(cfg.Links.Beat, time.Second), storeTimeout: cmp.Or(cfg.StoreTimeout, 2*time.Second),
+		maxPushWait: cmp.Or(cfg.SessionTimeout, 6*time.Second) + time.Second,
 	}
 	c.topology = newTopology(c.localNode, cfg.Registry, c.moveKeys)
 	c.peers = &Peers{localNode: c.localNode, view: &c.view, list: c.list, processes: cfg.Processes, handlers: map[string]peers.Handler{}}
 	c.peers.old.vanished = map[string]vanishedProcess{}
 	c.admission = newAdmission(cfg, c.topology, c.peers)
+	c.takeovers = newTakeovers(c.topology, c.peers)
 	c.nonOwnerWrites = nonOwnerWrites{stats: &c.Stats, view: &c.view, keys: map[string]notification{}}
 	return c
 }
@@ -95,6 +102,7 @@ func New(cfg Config) *Cluster {
 func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	relays, patterns := newRelays(c.localNode, hub, &c.view), &patterns{log: c.log, view: &c.view, subscribers: map[string]int{}}
 	c.Keys = &Keys{Hub: hub, topology: c.topology, relays: relays, patterns: patterns, peers: c.peers, refusal: &c.refusal, disableRelay: c.cfg.DisableRelay}
+	c.Keys.waiting.added = make(chan struct{}, 1)
 	c.Gateway = &Gateway{Keys: c.Keys, now: c.cfg.Now, cometKeysChanged: make(chan struct{}, 1)}
 	cfg := c.cfg.Links
 	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = &localKeys{Hub: hub, cluster: c}, &linkHandler{c, relays, patterns}, c.hello, c.log
@@ -129,6 +137,8 @@ func (c *Cluster) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { c.links.Run(ctx) })
 	wg.Go(func() { c.topology.run(ctx) })
+	wg.Go(func() { c.takeovers.run(ctx) })
+	wg.Go(func() { c.Keys.runWaiting(ctx) })
 	wg.Go(func() { watchSettings(ctx, c.localNode, c.hello) })
 	wg.Go(func() { c.nonOwnerWrites.watch(ctx, c.Keys.Hub) })
 	wg.Go(func() { (&unlinkedOwners{c.topology, c.cfg.Processes, c.Keys.Hub}).poll(ctx) })

@@ -406,9 +406,6 @@ func TestSubscriptionsSurviveLossOfOwner(t *testing.T) {
 		nodes[0].push(t, key, "1", time.Minute)
 		nodes[2].kill()
 		waitFor(t, "the link is down", func() bool { return !nodes[0].links.To("n3").Up() })
-		if r := nodes[0].push(t, key, "lost?", time.Minute); !errors.Is(r.Err, message.ErrUnreachable) || !errors.Is(r.Err, message.ErrUnavailable) {
-			t.Fatalf("a push whose owner is dead returned %+v", r)
-		}
 		nodes[2].registry.remove()
 		waitFor(t, "the ring changes", func() bool { return len(nodes[0].Nodes()) == 2 && len(nodes[1].Nodes()) == 2 })
 		for i := range 10 {

@@ -7,7 +7,8 @@
 //
 // It guarantees the following:
 //
-//   - A push is forwarded at most once, and gets a reply whatever happens to the other node.
+//   - A push is applied at most once, and gets a reply whatever happens to the other node. While its
+//     owner cannot be reached, it waits, and keeps its place among the pushes to its key.
 //   - A subscriber gets the messages of a key in order and without an unreported gap, whichever
 //     node owns the key and however the owner changes.
 //   - If the registry cannot be reached, the last known ring stays in use.
@@ -22,6 +23,7 @@
 //	Gateway         Keys for subscribers, next to comet processes of gopush-cluster
 //	Keys            pushes, subscriptions and queries for the keys of all nodes
 //	admission       joining and leaving; its voters ask whether the other nodes accept this one
+//	takeovers       the nodes that have crashed, but are still registered
 //	relays          the keys that this node receives from their owners
 //	patterns        the patterns that this node follows at all other nodes
 //	nonOwnerWrites  the keys whose owners must learn that this node has stored messages
@@ -74,6 +76,12 @@
 // If the registry reports no nodes at all, the last known nodes stay. A node is not ready if all
 // others refuse it because cluster.secret, certificates or common settings differ. A node that has
 // had a link stays ready if only a single node refuses it.
+//
+// # Failures of nodes
+//
+// A node whose process has ended loses its keys at once (takeover.go). A node that is frozen, or
+// whose machine has vanished, loses them when the registry removes it. Pushes wait meanwhile
+// (waiting.go).
 //
 // # Processes outside the ring
 //

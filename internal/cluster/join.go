@@ -132,6 +132,9 @@ func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, on
 		return reason, decided
 	}
 	isAccepted := slices.ContainsFunc(others, vote.isOwnerAccepting)
+	if isAccepted && a.isOnProbation(ctx, beats) {
+		return nil, false
+	}
 	return nil, a.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !a.voters.isExcluded())
 }
 

@@ -23,6 +23,9 @@ type Keys struct {
 	refusal      *atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
 	disableRelay bool
 
+	waiting waitingPushes
+	calls   atomic.Uint64 // the number of the last pushCall
+
 	linkSink channel.SinkID // the sink that represents the links
 	// dirtySinks is a channel.SinkSet. It holds the sinks, such as event loops, that received
 	// messages or receipts from a link and need a flush.

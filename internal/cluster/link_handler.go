@@ -31,6 +31,7 @@ func (c *linkHandler) Up(l *link.Link, h link.Hello) {
 	c.relays.refollowAll(l)
 	c.patterns.followAll(l)
 	sleep.Signal(c.linkUp)
+	sleep.Signal(c.takeovers.changed)
 	c.nonOwnerWrites.resend(l.Name())
 }
 
@@ -46,6 +47,7 @@ func (c *linkHandler) Down(name string, err error) {
 		c.peers.old.recordDown(h, err)
 	}
 	c.relays.markDown(name)
+	sleep.Signal(c.takeovers.changed)
 	c.forgetIfDeparted(name)
 }
 
@@ -58,7 +60,10 @@ func (c *linkHandler) Missed(name string, n int) {
 }
 
 // HelloChanged implements link.Handler.
-func (c *linkHandler) HelloChanged(_ string, h link.Hello) { c.list.recordHello(h) }
+func (c *linkHandler) HelloChanged(_ string, h link.Hello) {
+	c.list.recordHello(h)
+	sleep.Signal(c.takeovers.changed)
+}
 
 // Left implements link.Handler.
 func (c *linkHandler) Left(name string) {

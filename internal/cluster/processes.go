@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"gopush/internal/cluster/link"
 	"gopush/internal/peers"
@@ -29,6 +30,9 @@ type Processes interface {
 	Others(ctx context.Context) (others []Process, isComplete bool)
 	// Active returns the other processes that have recently written to the store. It does not block.
 	Active() []Process
+	// ActiveSince returns the other processes that are known to have written to the store after t.
+	// It does not block.
+	ActiveSince(t time.Time) []Process
 	// Err returns nil if this process may serve clients. The error wraps ErrCutOff if the process
 	// has lost the store and the others have not.
 	Err() error

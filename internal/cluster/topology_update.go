@@ -27,12 +27,36 @@ func (t *topology) handleRegistryReport(ctx context.Context, nodes []Node) {
 	t.dialPeers()
 	t.mu.Unlock()
 
+	t.closeSilentLinks(ctx, nodes)
 	t.awaitNewLinks(ctx, nodes)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.reportDone = nil
 	t.updateView()
+}
+
+// closeSilentLinks closes the silent links to the nodes that are not among the given ones. The pushes
+// on such a link must return before their keys move, or later pushes would overtake them.
+func (t *topology) closeSilentLinks(ctx context.Context, nodes []Node) {
+	ctx, cancel := context.WithTimeout(ctx, t.beat)
+	defer cancel()
+	for name, l := range t.view.Load().links {
+		if _, stays := findNode(nodes, name); !stays && len(nodes) > 0 {
+			l.CloseIfSilent(ctx)
+		}
+	}
+}
+
+// setCrashed sets the sorted names of the nodes that own no keys although they are registered.
+func (t *topology) setCrashed(names []string) {
+	if slices.Equal(names, t.view.Load().crashed) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	v := t.view.Load()
+	t.replaceView(newView(v.nodes, v.peers, names, t.links))
 }
 
 // addSelfToRing adds this node to the ring if the registry has reported it. It is called when this
@@ -57,7 +81,7 @@ func (t *topology) removeSelfFromRing() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if v := t.view.Load(); v.self != "" {
-		t.replaceView(newView(withoutSelf(v.nodes), withoutSelf(v.peers), t.links))
+		t.replaceView(newView(withoutSelf(v.nodes), withoutSelf(v.peers), v.crashed, t.links))
 	}
 }
 
@@ -84,12 +108,13 @@ func (t *topology) updateView() {
 	if len(peers) == 0 {
 		peers = t.view.Load().peers
 	}
-	t.replaceView(newView(nodes, peers, t.links))
+	t.replaceView(newView(nodes, peers, t.view.Load().crashed, t.links))
 }
 
 // replaceView installs v as the view. The caller must hold t.mu.
 func (t *topology) replaceView(v *view) {
 	before := t.view.Load()
+	t.logChange(before, v)
 	// No key has a new owner, but the addresses of nodes may have changed.
 	if v.hasSameRings(before) {
 		t.view.Store(v)
@@ -97,7 +122,6 @@ func (t *topology) replaceView(v *view) {
 		return
 	}
 	t.stats.RingChanges.Add(1)
-	t.logChange(before, v)
 	t.view.Store(v)
 	if v.self != "" && !t.hasOwned {
 		t.hasOwned = true

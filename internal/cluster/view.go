@@ -13,7 +13,7 @@ import (
 // processes of gopush-cluster. Web processes of gopush-cluster route clients and pushes by that
 // ring. The field "ring" is the ring of only the gopush nodes, and determines the owner of a key.
 // It is needed because comet processes cannot order or store messages for gopush. Without comet
-// processes, the two rings are the same.
+// processes, the two rings are the same. Both omit the nodes that have crashed; see takeover.go.
 type view struct {
 	nodes    []Node                // all registered nodes, including comet processes
 	fullRing *ring.Ring            // ring of all registered nodes; nil if no node is known
@@ -21,6 +21,7 @@ type view struct {
 	ring     *ring.Ring            // ring of the gopush nodes; nil if none is known
 	self     string                // this node's name if it is in the ring, otherwise ""
 	links    map[string]*link.Link // links to the other gopush nodes, by name
+	crashed  []string              // the names of the nodes that are registered but have crashed
 }
 
 // owner returns the name of the gopush node that orders and stores the messages of key, or "" if no
@@ -41,6 +42,20 @@ func ringOwner(r *ring.Ring, key string) string {
 // owns reports whether this node owns key.
 func (v *view) owns(key string) bool { return v.self != "" && v.owner(key) == v.self }
 
+// reaches reports whether pushes can be passed to the named node now, which may be this one.
+func (v *view) reaches(name string) bool {
+	if name == v.self {
+		return name != ""
+	}
+	l := v.links[name]
+	return l != nil && l.AcceptsPushes()
+}
+
+// withKeys returns those of the given nodes that have not crashed.
+func (v *view) withKeys(nodes []Node) []Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Self && slices.Contains(v.crashed, n.Name) })
+}
+
 // findNode returns the node with the given name, and reports whether it exists.
 func findNode(nodes []Node, name string) (Node, bool) {
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
@@ -50,9 +65,10 @@ func findNode(nodes []Node, name string) (Node, bool) {
 	return nodes[i], true
 }
 
-// newView returns the view with the given registered nodes and gopush nodes.
-func newView(nodes, peers []Node, links *link.Links) *view {
-	v := &view{nodes: nodes, fullRing: ring.New(ringNodes(nodes)), peers: peers, links: map[string]*link.Link{}}
+// newView returns the view with the given registered nodes, gopush nodes and crashed nodes.
+func newView(nodes, peers []Node, crashed []string, links *link.Links) *view {
+	v := &view{nodes: nodes, peers: peers, crashed: crashed, links: map[string]*link.Link{}}
+	v.fullRing = ring.New(ringNodes(v.withKeys(nodes)))
 	for _, n := range peers {
 		if n.Self {
 			v.self = n.Name
@@ -65,7 +81,7 @@ func newView(nodes, peers []Node, links *link.Links) *view {
 	case slices.Equal(ringNodes(peers), ringNodes(nodes)):
 		v.ring = v.fullRing
 	default:
-		v.ring = ring.New(ringNodes(peers))
+		v.ring = ring.New(ringNodes(v.withKeys(peers)))
 	}
 	return v
 }
@@ -77,7 +93,8 @@ func withoutSelf(nodes []Node) []Node {
 // hasSameRings reports whether v assigns every key to the same nodes as the given earlier view
 // does, in both rings.
 func (v *view) hasSameRings(before *view) bool {
-	return v.self == before.self && slices.Equal(ringNodes(v.nodes), ringNodes(before.nodes)) && slices.Equal(ringNodes(v.peers), ringNodes(before.peers))
+	isSame := func(a, b []Node) bool { return slices.Equal(ringNodes(v.withKeys(a)), ringNodes(before.withKeys(b))) }
+	return v.self == before.self && isSame(v.nodes, before.nodes) && isSame(v.peers, before.peers)
 }
 
 // ringNodes converts nodes to ring nodes.

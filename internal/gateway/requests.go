@@ -65,8 +65,9 @@ const (
 // requests, and then this struct is not allocated.
 type requestState struct {
 	calls  []*call // in the order of their requests
-	pushes int     // number of pushes in the field "calls"
-	bytes  int     // total size of the requests in the field "calls"
+	aside  []*call // calls that wait for an owner, and are answered out of order
+	pushes int     // number of pushes in the fields "calls" and "aside"
+	bytes  int     // total size of the requests in these fields
 
 	// full is set when the requests in progress reach a limit, and cleared when they have fallen to
 	// half of the limits.
@@ -125,7 +126,7 @@ func (c *conn) ensureRequestState() *requestState {
 
 // isEmpty reports whether p holds no state and can be released.
 func (p *requestState) isEmpty() bool {
-	return len(p.calls) == 0 && !p.waitsForInbox && !p.exclusive && !p.scheduled && !p.postponed && !p.partial && !p.handsOver && !p.inputEnded && p.why == 0 && p.rest == nil &&
+	return len(p.calls)+len(p.aside) == 0 && !p.waitsForInbox && !p.exclusive && !p.scheduled && !p.postponed && !p.partial && !p.handsOver && !p.inputEnded && p.why == 0 && p.rest == nil &&
 		p.unsent.count == 0 && p.server.isEmpty()
 }
 
@@ -318,7 +319,7 @@ func trimPostNewlines(b []byte) []byte {
 }
 
 // EndInput handles the end of c's input. Pushes that have been received are still applied and
-// answered.
+// answered, but they no longer wait for an owner.
 func (rq *requests) EndInput(l *loop, c *conn) {
 	p := c.requestState()
 	if c.state != open || p == nil && c.flags&listensOnly != 0 {
@@ -327,6 +328,7 @@ func (rq *requests) EndInput(l *loop, c *conn) {
 	}
 	p = c.ensureRequestState()
 	p.inputEnded = true
+	p.stopWaiting()
 	rq.continueConn(l, c, p)
 }
 

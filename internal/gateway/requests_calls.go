@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"gopush/internal/message"
 )
@@ -42,6 +43,9 @@ type call struct {
 	rereads   bool  // after this call, Protocol.Read gets the same request again and answers it
 	asks      bool  // the field "work" waits for the backend; see Step.Ask
 	done      bool  // the result is available in the field "receipts" or "reply"
+	isAside   bool  // the call is in requestState.aside
+
+	hasLeft atomic.Bool // see message.Caller; written by the loop, read by anyone
 
 	// The loop owns the fields "receipts", "reply" and "callback" once the field "done" is set.
 	receipts         []message.Receipt
@@ -110,6 +114,8 @@ func (call *call) postReceipts(receipts []message.Receipt) {
 func (call *call) complete(l *loop) {
 	call.done = true
 	switch c := l.findOrEnded(call.conn); {
+	case call.isAside:
+		l.requests.answerAside(l, call)
 	case c == nil:
 		call.appendAnswer(nil, true) // The answer is discarded, but building it updates counters.
 		l.requests.endCall(l, call)
@@ -145,6 +151,7 @@ func (call *call) appendAnswer(dst []byte, last bool) []byte {
 // either to be answered or to start. A call that is still running is released later, by
 // call.complete.
 func (rq *requests) Abandon(l *loop, p *requestState) {
+	p.stopWaiting()
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
 			call.appendAnswer(nil, true) // The answer is discarded, but building it updates counters.
@@ -285,7 +292,7 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 		call.singlePush[0] = pushes[0]
 		pushes = call.singlePush[:]
 	}
-	receipts, posted := l.g.cfg.Keys.Start(l.id, pushes, call.postReceiptsFunc)
+	receipts, posted := call.start(l, c, pushes)
 	rq.posted |= posted
 	if p := c.requestState(); receipts != nil && (p == nil || len(p.calls) == 0) {
 		if do.Answer != nil {

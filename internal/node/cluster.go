@@ -52,6 +52,7 @@ func (n *Node) openCluster(cfg *config.Config) error {
 		Registry: reg, Processes: n.processes(), Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage) },
 		Links:        link.Config{Secret: []byte(cfg.ClusterSecret), OldSecret: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
 		DisableRelay: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "cluster"),
+		SessionTimeout:    time.Duration(cfg.ClusterSessionTimeout),
 		OnRevoked:         n.forgetRevokedTokens,
 		OnAdmissionChange: func(ctx context.Context, reason error) { n.drain.onAdmissionChange(ctx, reason) },
 		Stats:             n.ownStats,

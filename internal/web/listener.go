@@ -227,7 +227,7 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 func withWorkTimeout(r *http.Request) (*http.Request, context.CancelFunc) {
 	ctx := r.Context()
 	if r.Method != http.MethodGet {
-		ctx = context.WithoutCancel(ctx)
+		ctx = message.WithoutCancel(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, workTimeout)
 	return r.WithContext(ctx), cancel

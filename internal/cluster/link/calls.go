@@ -90,7 +90,7 @@ func (c *callQueue) remove(one *call) (done func([]message.Receipt)) {
 //
 //   - ErrUnavailable: the link is down, broke before the call was written, or already has
 //     MaxQueueBytes of pushes in progress. An idle link accepts a call of any size.
-//   - ErrUnknown: the link broke later, or no answer arrived within twice store_timeout.
+//   - ErrUnknown: the link broke later (ErrBroken), or no answer arrived within twice store_timeout.
 //   - Otherwise, the error that the peer returned.
 //
 // The caller may reuse the slice after Publish returns, but the payloads must never change.
@@ -277,11 +277,12 @@ func (d *dialledConn) failAll(err error) {
 		switch {
 		case one.done == nil:
 		case c.first+uint64(i) < c.written:
-			d.link.failPushes(one.done, one.pushes, wrapError(message.ErrUnknown, "the link to node %s broke: %v", d.link.name, err))
+			d.link.failPushes(one.done, one.pushes, wrapError(ErrBroken, "the link to node %s broke: %v", d.link.name, err))
 		default:
 			d.link.failPushes(one.done, one.pushes, d.link.unreachableError(err))
 		}
 	}
+	close(d.failed)
 	d.links.cfg.Handler.Flush()
 	for _, a := range asks {
 		a.finish(d.link.unreachableError(err))

@@ -21,6 +21,10 @@ type dialledConn struct {
 	peerMaxBytes atomic.Int64 // max_message_bytes of the peer
 	knowsUsers   atomic.Bool  // the peer supports featureUsers
 
+	hasJoined atomic.Bool   // the peer's process has joined the cluster; it may have left since
+	isSilent  atomic.Bool   // the peer has missed a heartbeat, and has sent nothing since
+	failed    chan struct{} // closed when failAll has failed the pending calls
+
 	// Only the reading goroutine uses this group of fields.
 	posted           bool // messages or receipts were delivered since the last Handler.Flush
 	lastKey          string
@@ -50,6 +54,7 @@ var errQueueFull = errors.New("too much waits to be written")
 
 func newDialledConn(l *Link, conn net.Conn, addr string) *dialledConn {
 	d := &dialledConn{endpoint: endpoint{links: l.links, kind: commandFrame}, link: l, addr: addr, requests: map[string]*pendingRequest{}, counts: map[countKey][]byte{}}
+	d.failed = make(chan struct{})
 	d.in = input{conn: conn, parse: resp.ParsePush, limits: handshakeLimits(), beat: l.links.cfg.Beat}
 	d.queue.init(&l.links.chunks, d.markWritten)
 	return d
@@ -59,7 +64,7 @@ func newDialledConn(l *Link, conn net.Conn, addr string) *dialledConn {
 func (d *dialledConn) setPeer(h wireHello) {
 	d.peerMaxBytes.Store(int64(h.MaxMessageBytes))
 	d.knowsUsers.Store(h.supports(featureUsers))
-	d.link.setHello(h.Hello)
+	d.hasJoined.Store(d.link.setHello(h.Hello))
 	d.in.limits = frameLimits(d.maxPayload())
 }
 
@@ -112,13 +117,17 @@ func (d *dialledConn) readLoop() error {
 		}
 		d.closeIfIdle()
 		err := d.in.fill()
-		if n, more := d.in.missedBeats(); more && !d.link.isVisit {
+		n, more := d.in.missedBeats()
+		if d.isSilent.Store(n > 0); more && !d.link.isVisit {
 			d.links.cfg.Handler.Missed(d.link.name, n)
 		}
 		if err != nil {
 			return err
 		}
-		d.failTimedOutCalls()
+		// A silent link soon breaks or recovers. If it breaks, its pushes may be repeated.
+		if n == 0 {
+			d.failTimedOutCalls()
+		}
 	}
 }
 

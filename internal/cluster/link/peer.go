@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"gopush/internal/base/pace"
@@ -44,6 +45,8 @@ type Link struct {
 	removed bool
 	hello   *Hello // the peer's last Hello; nil until the peer has sent a Hello
 	err     error  // why the link is down
+
+	liveness liveness // guarded by mu
 }
 
 var (
@@ -56,7 +59,10 @@ var (
 )
 
 func newLink(ls *Links, name string) *Link {
-	return &Link{name: name, links: ls, changed: make(chan struct{}, 1), redial: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds), err: errNotLinkedYet}
+	return &Link{
+		name: name, links: ls, changed: make(chan struct{}, 1), redial: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds),
+		err: errNotLinkedYet, liveness: liveness{downSince: time.Now()},
+	}
 }
 
 // Name returns the peer's name.
@@ -97,6 +103,9 @@ func (l *Link) setAddrs(addrs []string) {
 	l.mu.Lock()
 	changed := l.removed || !slices.Equal(addrs, l.addrs)
 	l.addrs, l.removed = addrs, false
+	if changed {
+		l.liveness = liveness{owner: l.liveness.owner, downSince: time.Now()}
+	}
 	l.mu.Unlock()
 	if !changed {
 		return
@@ -131,10 +140,14 @@ func (l *Link) currentAddrs() ([]string, bool) {
 	return l.addrs, !l.removed
 }
 
-func (l *Link) setHello(h Hello) {
+// setHello records the peer's Hello, and reports whether its process has ever joined the cluster.
+func (l *Link) setHello(h Hello) (hasJoined bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hello = &h
+	if l.hello, l.liveness.isRefused = &h, false; h.Joined {
+		l.liveness.owner = h.Instance
+	}
+	return h.Joined || h.Instance == l.liveness.owner
 }
 
 func (l *Link) setErr(err error) (before error) {
@@ -248,8 +261,8 @@ func (l *Link) connect(ctx context.Context, addrs []string, a *missCounter) (*di
 func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 	err := errors.New("no address is known")
 	for _, addr := range addrs {
-		var r dialResult
-		if r = l.dial(ctx, addr); r.err == nil {
+		r := l.dial(ctx, addr)
+		if l.recordDial(addr, errors.Is(r.err, syscall.ECONNREFUSED)); r.err == nil {
 			return r
 		}
 		err = fmt.Errorf("%s: %w", addr, r.err)
@@ -350,7 +363,7 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 	if l.peerLeft = d.peerLeft; l.peerLeft && !errors.Is(err, ErrStopped) {
 		err = ErrLeft
 	}
-	l.setErr(err)
+	l.recordBreak(d.addr, err)
 	l.current.Store(nil)
 	d.failAll(err)
 	ls.Stats.Lost.Add(1)

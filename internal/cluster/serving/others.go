@@ -24,6 +24,11 @@ func (l *Lease) Active() []cluster.Process {
 	return l.others.processes(func(e *entry) bool { return e.silence < e.Timeout/2 })
 }
 
+// ActiveSince implements cluster.Processes.
+func (l *Lease) ActiveSince(t time.Time) []cluster.Process {
+	return l.others.processes(func(e *entry) bool { return e.writtenAfter.After(t) })
+}
+
 // watch reads the records, and drops those whose leases must have ended.
 func (l *Lease) watch(ctx context.Context) error {
 	if err := l.read(ctx); err != nil {
@@ -76,14 +81,14 @@ func (l *Lease) readRecords(ctx context.Context) error {
 			delete(records, id)
 		// Either this process has just bound the sockets of that one, which must have crashed, or the
 		// store has returned to an older state.
-		case !r.Ended && (!l.hasRead && r.Place == l.cfg.Place || l.others.hasEnded(id, r)):
+		case !r.Ended && (l.lastRead.IsZero() && r.Place == l.cfg.Place || l.others.hasEnded(id, r)):
 			if err := l.drop(ctx, id, r, endedLifetime); err != nil {
 				return err
 			}
 			delete(records, id)
 		}
 	}
-	l.others.update(records, !l.hasRead)
-	l.hasRead = true
+	l.others.update(records, l.lastRead)
+	l.lastRead = l.readAt
 	return nil
 }

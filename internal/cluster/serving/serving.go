@@ -62,7 +62,7 @@ type Lease struct {
 	readAt   time.Time  // when the last read began
 	failedAt time.Time  // when the last failed read ended
 	readErr  error
-	hasRead  bool // a read has succeeded
+	lastRead time.Time // when the last successful read began; zero before the first
 
 	// Only Begin and Run use these fields.
 	counter   uint64

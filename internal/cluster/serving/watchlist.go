@@ -29,17 +29,20 @@ type entry struct {
 	silence time.Duration
 	// isInherited means that the record has not changed since this process first read the store.
 	isInherited bool
+	// writtenAfter is when a read began that did not find this counter yet.
+	writtenAfter time.Time
 }
 
-// update applies the records that were just read from the store.
-func (w *watchlist) update(records map[string]record, isFirst bool) {
+// update applies the records that were just read from the store. The argument lastRead is when the
+// previous read began, and is zero if there was none.
+func (w *watchlist) update(records map[string]record, lastRead time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, r := range records {
 		if known := w.entries[id]; r.Ended {
 			w.endLocked(id, r)
 		} else if known == nil || known.Counter != r.Counter {
-			w.entries[id] = &entry{record: r, isInherited: isFirst}
+			w.entries[id] = &entry{record: r, isInherited: lastRead.IsZero(), writtenAfter: lastRead}
 		}
 	}
 }

@@ -29,6 +29,8 @@ func (r *Relay) pushRows(ctx context.Context, rows []*row) {
 // pushRound passes a batch of the rows to Publish. It returns the rows that were left out of the
 // batch or that Publish skipped, in order. These rows need another round.
 func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
+	// Rows wait for a new owner in the table, so that they do not delay the rows of other keys.
+	ctx = message.WithoutWaiting(ctx)
 	batch, pushes := r.selectBatch(rows)
 	receipts := r.cfg.Publish(ctx, pushes)
 	waiting := map[string]bool{} // keys with a row in rest

@@ -3,8 +3,6 @@ package serverapi
 import (
 	"context"
 	"encoding/json"
-	"hash/maphash"
-	"sync"
 	"time"
 
 	"gopush/internal/message"
@@ -20,8 +18,7 @@ import (
 // both pass, and a crash can cause a repeat. A publication is never dropped by mistake.
 type repeatFilter struct {
 	items store.Items
-	seed  maphash.Seed
-	locks [256]sync.Mutex // chosen by the hash of the key
+	locks keyLocks
 }
 
 // The names of the filter's sets of items in the store, and how long their items are kept.
@@ -41,7 +38,7 @@ type lastVersion struct {
 	ID      int64  `json:"id,omitempty"` // 0 if the message was not stored
 }
 
-func (f *repeatFilter) init(items store.Items) { f.items, f.seed = items, maphash.MakeSeed() }
+func (f *repeatFilter) init(items store.Items) { f.items = items }
 
 // needsFilter reports whether push must be made through repeatFilter.publishOnce.
 func needsFilter(p *publishParams, push *message.Push) bool {
@@ -51,9 +48,8 @@ func needsFilter(p *publishParams, push *message.Push) bool {
 // publishOnce pushes a message unless it is a repeat. It returns the ID of the stored message,
 // which is an earlier one for a repeat, or 0 if none was stored.
 func (f *repeatFilter) publishOnce(ctx context.Context, keys Keys, p *publishParams, push message.Push) (id int64, err error) {
-	mu := &f.locks[maphash.String(f.seed, push.Key)%uint64(len(f.locks))]
-	mu.Lock()
-	defer mu.Unlock()
+	unlock := f.locks.lock(push.Key)
+	defer unlock()
 	item := store.Item{Set: versionSet, Name: push.Key, Expires: time.Now().Add(versionKeep)}
 	if p.Version == 0 {
 		item = store.Item{Set: unstoredSet, Name: push.Key + "\x00" + p.IdempotencyKey, Expires: time.Now().Add(unstoredKeep)}

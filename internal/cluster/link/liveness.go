@@ -1,0 +1,86 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// ErrBroken means that a push was sent, and that the link broke before its receipt arrived. It wraps
+// message.ErrUnknown.
+var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
+
+// liveness is what a Link knows about the peer's process. It is guarded by Link.mu.
+type liveness struct {
+	owner     string    // the instance of the last process that has announced that it has joined
+	resetAddr string    // the address of the last connection, unless that connection fell silent
+	isRefused bool      // the last attempt to connect to resetAddr was refused
+	downSince time.Time // when the last connection ended, or the Link was created
+}
+
+// AcceptsPushes reports whether the peer is expected to answer a push that is sent now. That is not
+// the case if the link is down, if the peer has missed a heartbeat, or if the process at the other
+// end has not joined the cluster yet. A process that has left still accepts pushes.
+func (l *Link) AcceptsPushes() bool {
+	d := l.current.Load()
+	return d != nil && d.hasJoined.Load() && !d.isSilent.Load()
+}
+
+// Ended returns the instance of the last process that has joined under the peer's name, and reports
+// whether that process seems to have ended. It seems so if its connection was closed or reset and
+// new connections are refused, or if another process answers at its address.
+func (l *Link) Ended() (instance string, hasEnded bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	owner := l.liveness.owner
+	return owner, owner != "" && (l.liveness.isRefused || l.hello.Instance != owner)
+}
+
+// DownFor returns how long the link has been down, or 0 if it is up.
+func (l *Link) DownFor() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Up() {
+		return 0
+	}
+	return time.Since(l.liveness.downSince)
+}
+
+// CloseIfSilent closes the link if the peer has missed a heartbeat. It then waits until the pushes
+// on the link have failed, or until ctx ends.
+func (l *Link) CloseIfSilent(ctx context.Context) {
+	d := l.current.Load()
+	if d == nil || !d.isSilent.Load() {
+		return
+	}
+	d.close(fmt.Errorf("%w, and no longer registered", errSilent))
+	select {
+	case <-d.failed:
+	case <-ctx.Done():
+	}
+}
+
+// recordBreak records that the connection to addr has ended with err.
+func (l *Link) recordBreak(addr string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.err, l.liveness.resetAddr, l.liveness.downSince = err, addr, time.Now()
+	if errors.Is(err, errSilent) {
+		l.liveness.resetAddr = ""
+	}
+	if errors.Is(err, ErrLeft) && !l.hello.Joined {
+		l.liveness.owner = "" // The end of a process that has left is no crash.
+	}
+}
+
+// recordDial records whether an attempt to connect to addr was refused.
+func (l *Link) recordDial(addr string, isRefused bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if addr == l.liveness.resetAddr {
+		l.liveness.isRefused = isRefused
+	}
+}

@@ -1,0 +1,222 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/cluster/link"
+)
+
+// The registry notices a crash only after the session timeout. The links notice it at once, because
+// the kernel resets the connections of a process that has ended and refuses new ones. If all nodes
+// that can be reached find that, they take the crashed node's keys without waiting for the registry.
+//
+//	owns keys ── reset and refused, all agree ──> crashed ── the registry removes it ──> gone
+//	    ^                                            │
+//	    └─ a process joins under its name, or it still writes to the store
+//
+// A firewall can cause the same signs, so this is a guess. Epochs keep the messages in order if the
+// guess is wrong. Nothing protects presence or bans in that way, so a crashed node only loses its
+// keys, and stays a member for all other purposes.
+//
+// Two rules keep keys from moving back and forth. A process that was wrongly thought to have crashed
+// is never suspected again. And a node that crashes repeatedly must run for a while before it joins.
+
+const (
+	// topicEnded is the inquiry whether the node that the query names has crashed. The answer is
+	// empty unless the asked node agrees.
+	topicEnded = "ended"
+	// topicUnstable is the inquiry whether the node that the query names has crashed repeatedly. The
+	// answer is empty if it has not.
+	topicUnstable = "unstable"
+)
+
+// These times are in heartbeat intervals.
+const (
+	unstableBeats  = 60 // a node is unstable if it has crashed twice within this time
+	probationBeats = 10 // how long an unstable node must run before it joins
+)
+
+// takeovers decides which of the registered nodes have crashed.
+type takeovers struct {
+	*localNode
+	topology  *topology
+	processes Processes     // may be nil
+	changed   chan struct{} // signals that the state of a link has changed; capacity 1
+
+	mu      sync.Mutex
+	crashes map[string]crash // the last crash of each node, by name
+}
+
+// crash describes the last time that this node concluded that another one had crashed.
+type crash struct {
+	node       Node
+	instance   string    // the process that was thought to have ended
+	at, before time.Time // when this crash and the previous one were noticed
+	isCurrent  bool      // the node's keys are still taken over
+}
+
+func newTakeovers(t *topology, p *Peers) *takeovers {
+	o := &takeovers{localNode: t.localNode, topology: t, processes: p.processes, changed: make(chan struct{}, 1), crashes: map[string]crash{}}
+	p.Handle(topicEnded, o.answerEnded)
+	p.Handle(topicUnstable, o.answerUnstable)
+	return o
+}
+
+// run keeps the crashed nodes out of the ring until ctx ends.
+func (o *takeovers) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		o.review()
+		pause := o.beat / 4
+		for _, n := range o.topology.view.Load().peers {
+			l := o.links.To(n.Name)
+			if n.Self || l == nil || l.AcceptsPushes() {
+				continue
+			}
+			if instance, ok := o.suspects(l); ok && o.othersAgree(ctx, n.Name) {
+				o.record(n, instance)
+			} else if l.DownFor() < o.beat {
+				pause = o.beat / 50
+			}
+		}
+		o.topology.setCrashed(o.current())
+		select {
+		case <-o.changed:
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// suspects reports whether this node finds that the peer of l has newly crashed, and may act on
+// that. It also returns the instance of the peer's process.
+func (o *takeovers) suspects(l *link.Link) (instance string, ok bool) {
+	instance, hasEnded := l.Ended()
+	if !hasEnded || o.lastCrash(l.Name()).instance == instance || o.isCutOff() || o.topology.view.Load().hasOlderVersions() {
+		return "", false
+	}
+	return instance, !slices.ContainsFunc(o.links.AcceptedHellos(), func(h link.Hello) bool { return h.Instance == instance })
+}
+
+func (o *takeovers) isCutOff() bool { return o.processes != nil && o.processes.Err() != nil }
+
+// hasOlderVersions reports whether a registered node may be of a version that follows only the
+// registry. Such a node would have another ring than this one after a takeover.
+func (v *view) hasOlderVersions() bool {
+	for _, l := range v.links {
+		if h, _ := l.Hello(); !h.HoldsLease() {
+			return true
+		}
+	}
+	return slices.ContainsFunc(v.nodes, func(n Node) bool { return n.Legacy })
+}
+
+// othersAgree reports whether all linked nodes of the ring find that the named node has crashed.
+func (o *takeovers) othersAgree(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, o.beat/2)
+	defer cancel()
+	answers, err := askAll(o.topology.view.Load(), func(l *link.Link) (agrees bool, err error) {
+		if l.Name() == name { // A new process may already answer under this name.
+			return true, nil
+		}
+		answer, err := l.Inquire(ctx, topicEnded, name)
+		return len(answer) > 0, err
+	})
+	return err == nil && !slices.Contains(answers, false)
+}
+
+// answerEnded is the handler of topicEnded.
+func (o *takeovers) answerEnded(_ context.Context, name string) ([]string, error) {
+	l := o.topology.view.Load().links[name]
+	if l == nil || o.lastCrash(name).isCurrent {
+		return answerYesIf(true)
+	}
+	_, isSuspected := o.suspects(l)
+	return answerYesIf(isSuspected)
+}
+
+// answerUnstable is the handler of topicUnstable.
+func (o *takeovers) answerUnstable(_ context.Context, name string) ([]string, error) {
+	c := o.lastCrash(name)
+	return answerYesIf(o.topology.Joined() && c.at.Sub(c.before) < unstableBeats*o.beat && time.Since(c.at) < unstableBeats*o.beat)
+}
+
+func answerYesIf(cond bool) ([]string, error) {
+	if cond {
+		return []string{"yes"}, nil
+	}
+	return nil, nil
+}
+
+func (o *takeovers) lastCrash(name string) crash {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.crashes[name]
+}
+
+func (o *takeovers) record(n Node, instance string) {
+	o.log.Warn("a node has crashed: the other nodes take over its keys", "node", n.Name)
+	o.stats.Takeovers.Add(1)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.crashes[n.Name] = crash{node: n, instance: instance, at: time.Now(), before: o.crashes[n.Name].at, isCurrent: true}
+}
+
+// current returns the sorted names of the nodes whose keys are taken over.
+func (o *takeovers) current() (names []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for name, c := range o.crashes {
+		if c.isCurrent {
+			names = append(names, name)
+		}
+	}
+	return sortedSet(names)
+}
+
+// review ends the takeovers that no longer apply, and forgets the old crashes of departed nodes.
+func (o *takeovers) review() {
+	v := o.topology.view.Load()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for name, c := range o.crashes {
+		c.isCurrent = c.isCurrent && !o.isOver(v, c)
+		o.crashes[name] = c
+	}
+	maps.DeleteFunc(o.crashes, func(name string, c crash) bool {
+		return v.links[name] == nil && time.Since(c.at) > unstableBeats*o.beat
+	})
+}
+
+// isOver reports whether the registry alone should decide again about the node that has crashed.
+func (o *takeovers) isOver(v *view, c crash) bool {
+	n, _ := findNode(v.peers, c.node.Name)
+	l := v.links[c.node.Name]
+	if l == nil || !slices.Equal(n.Admin, c.node.Admin) || l.AcceptsPushes() || o.isCutOff() {
+		return true
+	}
+	// If the node is still registered after this time, a successor may have joined that only this
+	// node cannot reach.
+	isOverdue := time.Since(c.at) > 2*o.maxPushWait && !l.Up()
+	return o.processes != nil && slices.ContainsFunc(o.processes.ActiveSince(c.at), func(p Process) bool {
+		return p.Instance == c.instance || isOverdue && p.Name == n.Name
+	})
+}
+
+// isOnProbation reports whether this node must wait longer before it joins, because another node has
+// seen it crash repeatedly. It has already waited for the given number of heartbeat intervals.
+func (a *admission) isOnProbation(ctx context.Context, beats int) bool {
+	if beats >= probationBeats {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.beat/4)
+	defer cancel()
+	isUnstable := a.peers.anyAnswers(ctx, topicUnstable)
+	if isUnstable && a.probationLog.Allow(probationBeats*a.beat) {
+		a.log.Warn("this node has crashed repeatedly: it waits before it takes keys again", "wait", probationBeats*a.beat)
+	}
+	return isUnstable
+}

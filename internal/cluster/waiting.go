@@ -1,0 +1,215 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/base/pace"
+	"gopush/internal/base/sleep"
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// A push whose owner cannot be reached waits until the owner is back or its key has a new one.
+//
+//	push ─> owner reachable, and no push to the key waits? ─ yes ─> hub or link ─> receipt
+//	          │ no                                ^                       │ the link broke
+//	          v                                   │                       │
+//	     waitingPushes ── the ring or a link has changed     <────────────┘
+//	          └─ time is up, the caller has left, or there is no room ─> ErrUnreachable
+//
+// Waiting pushes are started in the order of their arrival, by a single goroutine.
+
+const (
+	// maxWaitingBytes limits the memory of the waiting pushes. Further pushes fail at once. It is
+	// below the limit of a link's queue, so that one new owner can take them all.
+	maxWaitingBytes = 32 << 20
+	// waitingPushOverhead is the approximate memory of a waiting push without its key and payload.
+	waitingPushOverhead = 512
+	// waitingPollInterval is the pause between two checks of the waiting pushes.
+	waitingPollInterval = 20 * time.Millisecond
+	// waitingRefreshInterval is how often the registry is read while pushes wait. The usual interval
+	// would use up the second by which their time exceeds the session timeout.
+	waitingRefreshInterval = 250 * time.Millisecond
+)
+
+// waitingPushes holds the pushes that wait for the owners of their keys.
+type waitingPushes struct {
+	count atomic.Int64  // the number of pushes; pushes take no lock while it is 0
+	added chan struct{} // wakes Keys.runWaiting; capacity 1
+
+	mu      sync.Mutex
+	arrived []*ownerBatch  // the batches that Keys.runWaiting has not taken yet
+	keys    map[string]int // the number of waiting pushes, by key
+	bytes   int
+	stopped bool
+}
+
+func waitingBytes(pushes []message.Push) (bytes int) {
+	for i := range pushes {
+		bytes += pushes[i].Size() + len(pushes[i].Key) + waitingPushOverhead
+	}
+	return bytes
+}
+
+// add adds a batch, and reports whether there was room for it. A single batch may have any size.
+func (w *waitingPushes) add(p *ownerBatch) bool {
+	bytes := waitingBytes(p.pushes)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped || w.bytes > 0 && w.bytes+bytes > maxWaitingBytes {
+		return false
+	}
+	if w.keys == nil {
+		w.keys = map[string]int{}
+	}
+	for i := range p.pushes {
+		w.keys[p.pushes[i].Key]++
+	}
+	w.bytes += bytes
+	w.count.Add(int64(len(p.pushes)))
+	w.arrived = append(w.arrived, p)
+	sleep.Signal(w.added)
+	return true
+}
+
+// remove lets new pushes to the given keys pass again, unless other pushes to these keys wait.
+func (w *waitingPushes) remove(keys []string, bytes int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, key := range keys {
+		if w.keys[key]--; w.keys[key] == 0 {
+			delete(w.keys, key)
+		}
+	}
+	w.bytes -= bytes
+	if w.count.Add(-int64(len(keys))) == 0 {
+		w.keys = nil // A map never shrinks.
+	}
+}
+
+// holdsKeyOf reports whether a push to the key of one of the given pushes waits.
+func (w *waitingPushes) holdsKeyOf(pushes []message.Push) bool {
+	if w.count.Load() == 0 {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(pushes, func(p message.Push) bool { return w.keys[p.Key] > 0 })
+}
+
+// takeArrived adds the new batches to queue, and returns it in the order in which the callers have
+// started the pushes. Pushes that return from a broken link are older than those that already wait.
+func (w *waitingPushes) takeArrived(queue []*ownerBatch, stop bool) []*ownerBatch {
+	w.mu.Lock()
+	arrived := w.arrived
+	w.arrived, w.stopped = nil, stop
+	w.mu.Unlock()
+	if len(arrived) > 0 {
+		queue = append(queue, arrived...)
+		slices.SortFunc(queue, func(a, b *ownerBatch) int { return cmp.Compare(a.number, b.number) })
+	}
+	return queue
+}
+
+// wait lets the pushes of p wait for their owner. It returns an error if they cannot wait.
+func (k *Keys) wait(p *ownerBatch) error {
+	l := p.view.links[p.owner]
+	switch {
+	case p.view.ring == nil:
+		return errNoNodes
+	// The registry would have removed a dead node by now, so the owner is alive and cut off from
+	// this node. Waiting would only tie up the connections of the backends.
+	case l != nil && l.DownFor() > 2*k.topology.maxPushWait, p.hasLeft():
+		return p.unreachableError()
+	case !k.waiting.add(p):
+		return fmt.Errorf("%w, and no more pushes can wait for it", p.unreachableError())
+	}
+	return nil
+}
+
+// runWaiting starts or fails the waiting pushes until ctx ends, and then fails the remaining ones.
+func (k *Keys) runWaiting(ctx context.Context) {
+	var queue []*ownerBatch
+	var refresh pace.Throttle
+	for ctx.Err() == nil {
+		queue = k.waiting.takeArrived(queue, false)
+		before := len(queue)
+		switch queue = k.releaseWaiting(queue, false); {
+		case len(queue) == 0:
+			queue = nil
+			select {
+			case <-k.waiting.added:
+			case <-ctx.Done():
+			}
+		case len(queue) == before:
+			if refresh.Allow(waitingRefreshInterval) {
+				k.topology.refreshRegistry()
+			}
+			sleep.For(ctx, waitingPollInterval)
+		}
+	}
+	k.releaseWaiting(k.waiting.takeArrived(queue, true), true)
+}
+
+// releaseWaiting starts the batches whose owners can be reached, and fails those that may not wait
+// any longer. It returns the others.
+func (k *Keys) releaseWaiting(queue []*ownerBatch, isStopping bool) []*ownerBatch {
+	v, now := k.topology.view.Load(), time.Now()
+	// An owner that returns during this pass must not get a later push before an earlier one.
+	unreachable := map[string]bool{}
+	var posted channel.SinkSet
+	queue = slices.DeleteFunc(splitAgain(v, queue), func(p *ownerBatch) bool {
+		if !v.reaches(p.owner) {
+			unreachable[p.owner] = true
+		}
+		err := k.refusalError()
+		if err == nil && (isStopping || p.hasLeft() || unreachable[p.owner] && now.Sub(p.started) >= k.topology.maxPushWait) {
+			err = p.unreachableError()
+		}
+		if err == nil && unreachable[p.owner] {
+			p.noteWait()
+			return false
+		}
+		if posted |= k.release(p, err); !isStopping && k.IsFull() {
+			k.Flush(posted)
+			k.AwaitRoom()
+		}
+		return true
+	})
+	k.Flush(posted)
+	return queue
+}
+
+// splitAgain returns the batches of queue, divided among the owners that their keys have in v.
+func splitAgain(v *view, queue []*ownerBatch) []*ownerBatch {
+	if !slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.view != v }) {
+		return queue
+	}
+	all := make([]*ownerBatch, 0, len(queue))
+	for _, p := range queue {
+		parts := p.splitByOwner(v)
+		p.remaining.Add(int32(len(parts)) - 1)
+		all = append(all, parts...)
+	}
+	return all
+}
+
+// release ends the wait of p. It starts the pushes if err is nil, and otherwise fails them.
+func (k *Keys) release(p *ownerBatch, err error) (posted channel.SinkSet) {
+	// The caller may reuse the pushes as soon as it has their receipts.
+	keys, bytes := make([]string, len(p.pushes)), waitingBytes(p.pushes)
+	for i := range p.pushes {
+		keys[i] = p.pushes[i].Key
+	}
+	defer k.waiting.remove(keys, bytes)
+	if err != nil {
+		return k.fail(p, err)
+	}
+	return k.send(p)
+}
