@@ -216,7 +216,11 @@ type Config struct {
 	DrainDelay      Duration   `group:"process" default:"0s" min:"0s" max:"1h" reload:"yes" help:"How long /readyz answers 503 before the node begins to drain, so that load balancers notice."`
 	ShutdownTimeout Duration   `group:"process" default:"10s" min:"0s" max:"1h" help:"How long the node waits for open requests to finish after the drain. After this time, it closes all connections."`
 
-	// Namespaces: docs/features/namespaces.md. They come last, because in a file their tables must
-	// follow all other settings.
+	// The lists of tables come last, because in a file they must follow all other settings.
+
+	// Pusher apps: docs/reference/pusher.md.
+	Pusher PusherApps `group:"pusher" reload:"yes" placeholder:"JSON" help:"Apps for Pusher's libraries and Laravel Echo. In the file, each app is a [[pusher]] table. The flag and the variable take a JSON list, such as [{\"id\":\"1\",\"key\":\"app-key\",\"secret\":\"a long secret\"}]."`
+
+	// Namespaces: docs/features/namespaces.md.
 	Namespaces Namespaces `group:"namespaces" name:"namespace" reload:"yes" placeholder:"JSON" help:"Access, retention, presence and limits by key prefix, for all protocols. Each setting of a key comes from the longest prefix that sets it. In the file, each namespace is a [[namespace]] table. The flag and the variable take a JSON list, such as [{\"prefix\":\"chat:\",\"publish\":\"users\"}]."`
 }

@@ -122,8 +122,8 @@ func (l *loader) readValue(name string, value any) {
 		return
 	}
 	convert := flagText
-	if name == namespaceSetting {
-		convert = namespacesJSON
+	if kind := tableKindOf(name); kind != nil {
+		convert = kind.toJSON
 	}
 	text, err := convert(value)
 	if err != nil {

@@ -248,4 +248,4 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 }
 
 // sections lists the sections of the file, as mistakes name them.
-const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [webhook], [webpush] and [[namespace]]"
+const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [webhook], [webpush], [[pusher]] and [[namespace]]"

@@ -83,9 +83,9 @@ func (l *loader) add(m Mistake) {
 	if m.From == "" {
 		m.From = l.sources[m.Setting]
 	}
-	// The position of the setting in the file is that of the first namespace, so it would mislead.
-	if from := l.sources[namespaceSetting]; m.From == "" && strings.HasPrefix(m.Setting, namespaceSetting+" ") {
-		m.From = strings.Replace(from, l.position(namespaceSetting), l.file, 1)
+	// The position of a list in the file is that of its first table, so it would mislead.
+	if list, _, isTable := strings.Cut(m.Setting, " "); m.From == "" && isTable && tableKindOf(list) != nil {
+		m.From = strings.Replace(l.sources[list], l.position(list), l.file, 1)
 	}
 	if m.Setting == "" || !l.mistakes.hasSetting(m.Setting) {
 		l.mistakes = append(l.mistakes, m)
@@ -119,12 +119,12 @@ func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	if mistake.From == "" {
 		mistake.From = m.setting.flag()
 	}
-	if several, ok := errors.AsType[namespaceMistakes](err); ok {
-		m.loader.addNamespaceMistakes(several, mistake.From)
+	if several, ok := errors.AsType[tableMistakes](err); ok {
+		m.loader.addTableMistakes(m.setting.name, several, mistake.From)
 		return nil
 	}
-	// A list of namespaces is too long to repeat.
-	if !m.setting.isSecret() && m.setting.name != namespaceSetting {
+	// A list of tables is too long to repeat, and may contain secrets.
+	if !m.setting.isSecret() && tableKindOf(m.setting.name) == nil {
 		mistake.Value = maskUserInfo(fmt.Sprintf("%q", token.String()))
 	}
 	m.loader.add(mistake)

@@ -19,7 +19,7 @@ import (
 // Redis prefix.
 func (s setting) normalize(value string) string {
 	switch {
-	case s.name == namespaceSetting:
+	case tableKindOf(s.name) != nil:
 		return charset.Trim(value)
 	case s.Type.Kind() == reflect.Slice:
 		return s.normalizeList(value)

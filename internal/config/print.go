@@ -35,11 +35,12 @@ func Example() string {
 # A duration needs a unit (250ms, 5s, 12h, 7d).
 # "gopush check-config --config FILE" checks a file. On SIGHUP, a running node applies the settings
 # marked [reload], and the new certificates of the settings marked [reload: certificates].
-` + c.formatTOML("# ") + exampleNamespace()
+` + c.formatTOML("# ")
 }
 
 // formatTOML formats all settings as TOML, with a title above each group and a comment above each
-// setting. Each setting's line begins with the given prefix, such as "# " to comment it out.
+// setting. Each setting's line begins with the given prefix, such as "# " to comment it out. In
+// that case, each list of tables gets an example.
 func (c *Config) formatTOML(prefix string) string {
 	var out strings.Builder
 	group := ""
@@ -48,8 +49,11 @@ func (c *Config) formatTOML(prefix string) string {
 			group = s.Tag.Get("group")
 			fmt.Fprintf(&out, "\n## %s\n", groupTitle(group))
 		}
-		if s.name == namespaceSetting {
-			fmt.Fprintf(&out, "\n%s%s", wrapComment(s.comment()), c.Namespaces.formatTOML())
+		if kind := tableKindOf(s.name); kind != nil {
+			fmt.Fprintf(&out, "\n%s%s", wrapComment(s.comment()), kind.formatTOML(s.value(c)))
+			if prefix != "" {
+				out.WriteString(kind.formatExample())
+			}
 			continue
 		}
 		fmt.Fprintf(&out, "\n%s%s%s\n", wrapComment(s.comment()), prefix, formatAssignment(s.name, s.printableValue(c)))

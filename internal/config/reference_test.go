@@ -54,13 +54,25 @@ func Reference() string {
 		}
 		fmt.Fprintf(&page, "| `%s`<br>`%s`<br>`%s` | %s | %s | %s | %s |\n",
 			s.name, s.flag(), s.variable(), escapeTableCell(s.Tag.Get("help")), s.printedDefault(&defaults), s.allowedValues(), s.reloadColumn())
-	}
-	page.WriteString("\nA [namespace](../features/namespaces.md) has these settings:\n\n| Setting | Description | Values |\n| --- | --- | --- |\n")
-	for _, field := range namespaceFields() {
-		field.Type = field.Type.Elem()
-		fmt.Fprintf(&page, "| `%s` | %s | %s |\n", field.name, escapeTableCell(field.Tag.Get("help")), field.allowedValues())
+		page.WriteString(tableReference(s.name))
 	}
 	return page.String()
+}
+
+// tableReference returns the description of the fields of the named setting, or "" if the setting
+// is not a list of tables.
+func tableReference(name string) string {
+	kind := tableKindOf(name)
+	if kind == nil {
+		return ""
+	}
+	link := map[string]string{namespaceSetting: "../features/namespaces.md", pusherSetting: "pusher.md"}[name]
+	text := fmt.Sprintf("\nA [%s](%s) has these settings:\n\n| Setting | Description | Values |\n| --- | --- | --- |\n", kind.noun, link)
+	for _, field := range settingsOf(kind.fields) {
+		field.Type = field.Type.Elem()
+		text += fmt.Sprintf("| `%s` | %s | %s |\n", field.name, escapeTableCell(field.Tag.Get("help")), field.allowedValues())
+	}
+	return text
 }
 
 // escapeTableCell escapes the characters that are special in Markdown tables or HTML.

@@ -48,6 +48,7 @@ func (f *Flags) readSecrets(l *loader) {
 	_, c.HookSecret = l.readSecret("hooks.secret", c.HookSecret, c.HookSecretFile)
 	c.readWebhookSecrets(l)
 	c.readWebPushKey(l)
+	c.readPusherSecrets(l)
 }
 
 // readClusterSecrets reads and normalizes the cluster secret, so that all nodes get the same bytes.

@@ -104,8 +104,8 @@ func tomlValue(v reflect.Value) any {
 			return int64(value)
 		}
 		return value.String()
-	case Namespace:
-		return maps.Collect(value.fields())
+	case Namespace, PusherApp:
+		return maps.Collect(tableValues(v))
 	case encoding.TextMarshaler:
 		return fmt.Sprint(value)
 	}

@@ -39,6 +39,7 @@ func (c Config) Validate() Mistakes {
 	c.checkSlowConsumers(add)
 	c.checkRules(add)
 	c.checkNamespaces(add)
+	c.checkPusher(add)
 	c.checkJWT(add)
 	c.checkHooks(add)
 	c.checkEvents(add)

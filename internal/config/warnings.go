@@ -54,6 +54,7 @@ func (c Config) Warnings() (found Mistakes) {
 	found = append(found, c.AccessWarnings()...)
 	found = append(found, c.prefixWarnings()...)
 	found = append(found, c.namespaceWarnings()...)
+	found = append(found, c.pusherWarnings()...)
 	found = append(found, c.secretWarnings()...)
 	found = append(found, c.pemWarnings()...)
 	found = append(found, c.webPushWarnings()...)

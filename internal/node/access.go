@@ -21,8 +21,8 @@ import (
 func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	return &auth.Access{
 		Namespaces: table, OpenByDefault: cfg.Auth == "none", IgnoreMarkers: cfg.RulesIgnoreMarkers, HasUsers: cfg.HasJWT(),
-		PersonalPrefix: cfg.PersonalKeyPrefix,
-		Sealed:         events.Key, // also while events are off, because the key may still have some
+		PersonalPrefix: cfg.PersonalKeyPrefix, Apps: newPusherApps(cfg),
+		Sealed: events.Key, // also while events are off, because the key may still have some
 	}
 }
 

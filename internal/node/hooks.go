@@ -24,7 +24,7 @@ type clientAccess struct {
 // openHooks creates the client that calls the backend's hooks.
 func (n *Node) openHooks(cfg *config.Config) {
 	client := hooks.New(hookSettings(cfg), partLogger(n.log, "hooks"))
-	client.Removals = &n.access.removals
+	client.Removals, client.IsAppUser = &n.access.removals, n.settings.isAppUser
 	client.RegisterMetrics(n.metrics)
 	n.access.hooks = client
 	n.tasks = append(n.tasks, func(ctx context.Context) {

@@ -61,6 +61,10 @@ func newReaderSettings(cfg *config.Config) readerSettings {
 			s.Prefixes = append(s.Prefixes, prefixRights{n.Prefix, n.Subscribe, n.History, n.IsRule})
 		}
 	}
+	// Removing an app opens the stored events of its private channels.
+	for _, prefix := range newPusherApps(cfg).PrivatePrefixes() {
+		s.Prefixes = append(s.Prefixes, prefixRights{Prefix: prefix, Subscribe: namespace.Token, History: namespace.Token})
+	}
 	return s
 }
 

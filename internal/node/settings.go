@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/sha256"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/namespace"
 	"gopush/internal/protocol/gopushcluster/legacyrpc"
+	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/web"
 )
@@ -25,8 +27,9 @@ type settings struct {
 	log   *slog.Logger
 	trust trust.Rule // decides which callers need an API key
 
-	cfg atomic.Pointer[config.Config]
-	web atomic.Pointer[web.Settings] // derived from cfg
+	cfg  atomic.Pointer[config.Config]
+	web  atomic.Pointer[web.Settings] // derived from cfg
+	apps atomic.Pointer[pusher.Apps]  // derived from cfg
 
 	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it succeeded
 	reloadedAt atomic.Int64          // time of the last successful reload in Unix milliseconds, or 0
@@ -50,13 +53,15 @@ func (s *settings) useWithNamespaces(cfg *config.Config, namespaces *namespace.T
 	next.Namespaces = namespaces
 	next.Access = newAccess(cfg, next.Namespaces)
 	s.web.Store(next)
+	s.apps.Store(newPusherApps(cfg))
 	s.cfg.Store(cfg)
 }
 
 // newNamespaces builds the table of namespaces from cfg. The table determines which policy applies
 // to each key.
 func newNamespaces(cfg *config.Config) *namespace.Table {
-	return cfg.NamespaceTable(eventNamespaces(cfg)...)
+	// The namespaces of cfg are repeated, so that they override those of an app with the same prefix.
+	return cfg.NamespaceTable(slices.Concat(newPusherApps(cfg).Namespaces(), cfg.AllNamespaces(), eventNamespaces(cfg))...)
 }
 
 // namespaces returns the current policies of all keys.

@@ -11,7 +11,9 @@ import (
 // openTokens creates the verifier of JWTs, the registry of tokens, the client for hooks, and the
 // guard that uses them.
 func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
-	verifier, err := auth.NewJWT(auth.JWTConfig{Now: n.faults.now(), Log: partLogger(n.log, "jwt"), OnWithdraw: n.requestRecheck, Revoked: n.users.Revoked})
+	verifier, err := auth.NewJWT(auth.JWTConfig{
+		Now: n.faults.now(), Log: partLogger(n.log, "jwt"), OnWithdraw: n.requestRecheck, Revoked: n.users.Revoked, IsAppUser: n.settings.isAppUser,
+	})
 	if err != nil {
 		return err
 	}

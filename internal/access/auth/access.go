@@ -67,6 +67,7 @@ type Access struct {
 	// PersonalPrefix precedes a user's ID in the user's personal key. It is empty if there are no
 	// personal keys. Such a key is reserved for its user, and for clients with a token for it.
 	PersonalPrefix string
+	Apps           Apps // may be nil
 }
 
 // Decide decides a request. It does not block or allocate.
@@ -74,6 +75,9 @@ func (a *Access) Decide(r Request) Verdict {
 	grant, hasMarkers := a.grantFor(r)
 	if grant.Class == namespace.Nobody || a.IsSealed(r.Key) {
 		return Denied
+	}
+	if r.Proof != message.TokenProof && a.isPrivate(r.Key) {
+		return NeedsToken
 	}
 	marker := unmarked
 	switch owner, isPersonal := a.ownerOf(r.Key); {
@@ -166,17 +170,18 @@ func (a *Access) isPersonal(key string) bool {
 	return isPersonal
 }
 
-// IsDefault reports whether key is not a personal key and no namespace says who may read it. The
-// setting auth alone then decides for the requests without Request.WithRules.
+// IsDefault reports whether key is neither personal nor private to an app, and no namespace says
+// who may read it. The setting auth alone then decides for the requests without Request.WithRules.
 func (a *Access) IsDefault(key string) bool {
 	p := a.Namespaces.For(key)
-	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && !a.isPersonal(key)
+	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && !a.isPersonal(key) && !a.isPrivate(key)
 }
 
 // AcceptsRegistered reports whether a registered token that names no user can grant any access to
-// key. With auth = none, that is so only if the key is personal or a namespace sets a class for it.
+// key. With auth = none, that is so only if the key is personal or private to an app, or if a
+// namespace sets a class for it.
 func (a *Access) AcceptsRegistered(key string) bool {
-	return !a.OpenByDefault || a.isPersonal(key) || a.Namespaces.For(key).Access != namespace.Access{}
+	return !a.OpenByDefault || a.isPersonal(key) || a.isPrivate(key) || a.Namespaces.For(key).Access != namespace.Access{}
 }
 
 // Class returns the class of clients that may perform the action of r on its key, ignoring the
@@ -208,7 +213,9 @@ func (a *Access) grantFor(r Request) (grant namespace.Grant, hasMarkers bool) {
 		grants = &policy.WithRules
 	}
 	grant = *[...]*namespace.Grant{&grants.Subscribe, &grants.Publish, &grants.History, &grants.Presence}[r.Action]
-	switch {
+	switch isOwned, _ := a.appKey(r.Key); {
+	case isOwned && r.Action == Publish:
+		return namespace.Grant{Class: namespace.Nobody}, false
 	case grant.Class != namespace.Unset:
 		return grant, !a.IgnoreMarkers
 	case r.Action == Publish || r.Action == Presence:

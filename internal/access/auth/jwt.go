@@ -46,16 +46,20 @@ type JWTConfig struct {
 	// revoked. It must not block, and may be nil. It also applies to the registered tokens of a
 	// Tokens that accepts these JWTs.
 	Revoked func(user string, issuedAt int64) bool
+	// IsAppUser reports whether user belongs to an app. A token that names such a user is refused with
+	// ErrAppUser. It may be nil, and applies to registered tokens as Revoked does.
+	IsAppUser func(user string) bool
 }
 
 // JWT checks JSON Web Tokens with the claims that backends of Centrifuge clients use. Its keys can
 // be replaced while it is in use.
 type JWT struct {
-	now        func() time.Time // set by NewJWT and never changed, like the next four fields
+	now        func() time.Time // set by NewJWT and never changed, like the next five fields
 	client     *http.Client
 	log        *slog.Logger
 	onWithdraw func()
 	revoked    func(user string, issuedAt int64) bool
+	appUser    func(user string) bool
 
 	onAccept func(user string, issuedAt int64) // set by OnAccept; may be nil
 
@@ -66,7 +70,7 @@ type JWT struct {
 // NewJWT returns a JWT that checks tokens by cfg. It fails if cfg.PublicKey contains no key. It
 // does not fetch cfg.JWKSURL yet.
 func NewJWT(cfg JWTConfig) (*JWT, error) {
-	j := &JWT{now: cfg.Now, client: secureClient(cfg.Client), log: cfg.Log, onWithdraw: cfg.OnWithdraw, revoked: cfg.Revoked}
+	j := &JWT{now: cfg.Now, client: secureClient(cfg.Client), log: cfg.Log, onWithdraw: cfg.OnWithdraw, revoked: cfg.Revoked, appUser: cfg.IsAppUser}
 	if j.now == nil {
 		j.now = time.Now
 	}
@@ -133,6 +137,9 @@ func (j *JWT) IsQuick(token string) bool {
 func (j *JWT) isRevoked(user string, issuedAt int64) bool {
 	return j != nil && j.revoked != nil && user != "" && j.revoked(user, issuedAt)
 }
+
+// isAppUser reports whether no token may name user. j may be nil.
+func (j *JWT) isAppUser(user string) bool { return j != nil && j.appUser != nil && j.appUser(user) }
 
 // OnAccept sets a function that is called for each valid token that names a user, including the
 // registered tokens of a Tokens that accepts these JWTs. The function must not block. Call OnAccept
@@ -252,6 +259,9 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 	if errors.Is(err, ErrWithdrawn) {
 		j.updateSigners()
 		signer, err = j.signers.signerFor(from)
+	}
+	if err == nil && j.isAppUser(string(c.Subject)) {
+		return nil, 0, ErrAppUser
 	}
 	if err == nil && j.isRevoked(string(c.Subject), int64(c.IssuedAt)) {
 		return nil, 0, userError{ErrRevoked, string(c.Subject)}

@@ -30,6 +30,9 @@ func (t *Tokens) RegisterForUser(ctx context.Context, key, user string, lifetime
 	if err := message.CheckUser(user); err != nil {
 		return "", time.Time{}, fmt.Errorf("%w: %w", ErrRegister, err)
 	}
+	if t.jwt.isAppUser(user) {
+		return "", time.Time{}, fmt.Errorf("%w: the user belongs to a Pusher app, and only that app may name the user", ErrRegister)
+	}
 	parts := []string{generateToken(), strconv.FormatInt(t.now().Unix(), 36), base64.RawURLEncoding.EncodeToString([]byte(user))}
 	return t.put(ctx, key, userTokenPrefix+strings.Join(parts, userTokenSeparator), lifetime)
 }
@@ -60,6 +63,9 @@ func bearerOf(token string) *message.Bearer {
 // admitRegistered checks a registered token, and adds the user that it names to the result.
 func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	bearer := bearerOf(token)
+	if bearer != nil && t.jwt.isAppUser(bearer.User) {
+		return message.VerifiedToken{}, ErrAppUser
+	}
 	// This check comes first, so that attempts to use a revoked token do not renew it.
 	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
 		return message.VerifiedToken{}, userError{ErrRevoked, bearer.User}

@@ -44,7 +44,9 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true}
 		}
 		found, err = r.connected()
-		found.IssuedAt = issuedAt
+		if found.IssuedAt = issuedAt; c.IsAppUser != nil && c.IsAppUser(found.User) {
+			return errors.New("its user belongs to a Pusher app, and only that app may name the user")
+		}
 		return err
 	})
 	if err == nil && slices.ContainsFunc(found.Channels, func(key string) bool { return c.Removals.Since(removals, found.User, key) }) {

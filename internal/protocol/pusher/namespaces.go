@@ -1,0 +1,46 @@
+package pusher
+
+import (
+	"strings"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// cacheLifetime is how long the last event of a cache channel is kept.
+const cacheLifetime = 30 * time.Minute
+
+// Namespaces returns the policies that make the keys of the apps behave like channels. As
+// namespaces, they also apply to the pushes that do not come through Pusher's API.
+func (t *Apps) Namespaces() (all []namespace.Namespace) {
+	for app := range t.All() {
+		all = append(all, namespace.Namespace{Prefix: app.Prefix, Expire: &app.Resume, Cache: new(false)})
+		for _, kind := range [...]string{"", privatePrefix, encryptedPrefix, presencePrefix} {
+			all = append(all, namespace.Namespace{Prefix: app.KeyOf(kind + cachePrefix), Expire: new(cacheLifetime), Cache: new(true), MaxStored: 1})
+		}
+	}
+	return all
+}
+
+// PrivatePrefixes returns the prefixes of the keys that OwnsKey reports as private.
+func (t *Apps) PrivatePrefixes() (all []string) {
+	for app := range t.All() {
+		all = append(all, app.KeyOf(privatePrefix), app.KeyOf(presencePrefix), app.KeyOf(userPrefix))
+	}
+	return all
+}
+
+// OwnsKey implements auth.Apps.
+func (t *Apps) OwnsKey(key string) (isOwned, isPrivate bool) {
+	app, channel := t.Find(key)
+	kind, _ := kindOf(channel)
+	return app != nil, kind != publicChannel
+}
+
+// OwnsUser reports whether a gopush user belongs to one of the apps.
+func (t *Apps) OwnsUser(user string) bool {
+	rest, isMarked := strings.CutPrefix(user, message.AppUserPrefix)
+	appID, _, hasID := strings.Cut(rest, ":")
+	return isMarked && hasID && t.ByID(appID) != nil
+}
