@@ -39,6 +39,7 @@ type Client struct {
 	// asks the backend at that time.
 	serverRefreshes bool
 	noPongs         bool        // see ConnectRequest.NoPongs
+	isConfined      bool        // see confined.go
 	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
 	signer          auth.Signer // the signer of the token; 0 without a token
 

@@ -5,14 +5,16 @@
 //	                              ├─> hooks: the application's backend
 //	                              └─> gateway.Step: subscribe, push, close
 //
-// Clients prove their rights in one of two ways:
+// Clients prove their rights in one of three ways:
 //
 //   - A client identifies itself once, and then acts on many keys. Service serves these clients.
 //     The files are named after the actions, such as identify.go, subscribe.go and publish.go.
 //   - A client sends a credential together with each key, and only reads. Guard admits these
 //     clients; see guard.go.
+//   - A protocol verifies signatures of its own, and keeps its clients within its own keys. Service
+//     serves these clients, too; see confined.go.
 //
-// control.go has the actions of a backend on the connections of both kinds, and recheck.go applies
+// control.go has the actions of a backend on the connections of all kinds, and recheck.go applies
 // new settings to them.
 //
 // A protocol uses Service like this. The state of its connections implements Conn. Its method Read
@@ -52,6 +54,12 @@ type Config struct {
 	PublishVersion func(ctx context.Context, push message.Push, version int64, epoch string) error
 	// PositionAfterLoss returns an ID above the messages that the store may have lost, or 0.
 	PositionAfterLoss func() int64
+	// KeyPosition returns the ID after which the future messages of key begin.
+	KeyPosition func(ctx context.Context, key string) (int64, error)
+	// ForgetPosition deletes the position of a temporary device.
+	ForgetPosition func(ctx context.Context, key string, h message.Holder) error
+	// AcceptUser reports whether no ban applies to a credential with the given Unix time of issue.
+	AcceptUser func(user string, issuedAt int64) bool
 }
 
 // Service serves the clients that identify themselves once. The methods that take a gateway.Session

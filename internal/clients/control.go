@@ -16,8 +16,8 @@ import (
 
 // Selection selects connections of any protocol.
 type Selection struct {
-	// User is empty for the anonymous clients of the Service. Other anonymous connections are never
-	// selected, because backends are among them.
+	// User is empty for the anonymous clients of the Service that are not confined. Other anonymous
+	// connections are never selected, because backends are among them.
 	User   string
 	Client string   // if not empty, only the connection with this client ID is selected
 	Except []string // client IDs
@@ -36,7 +36,7 @@ func (sv *Service) visit(ctx context.Context, who Selection, f func(gateway.Sess
 		return selected, err
 	}
 	sv.cfg.Gateway.Visit(nil, func(s gateway.Session) (more bool) {
-		if _, ok := s.State().(Conn); ok && s.User() == "" {
+		if conn, ok := s.State().(Conn); ok && s.User() == "" && !conn.state().isConfined {
 			filter(s)
 		}
 		return ctx.Err() == nil
@@ -58,9 +58,9 @@ type Grant struct {
 const subscribeWait = 700 * time.Millisecond
 
 // SubscribeUser subscribes those of the selected clients that have identified themselves to the
-// Service. It waits for the subscriptions, so that the clients do not miss a message that the
-// backend publishes right afterwards. The result "failure" is the error of a subscription that has
-// failed. A client that is already subscribed is not a failure.
+// Service and are not confined. It waits for the subscriptions, so that the clients do not miss a
+// message that the backend publishes right afterwards. The result "failure" is the error of a
+// subscription that has failed. A client that is already subscribed is not a failure.
 func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g Grant) (selected int, failure, err error) {
 	var (
 		// remaining counts the subscriptions in progress. It starts at 1, so that it cannot reach 0
@@ -79,7 +79,7 @@ func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g Grant) (s
 	}
 	remaining.Store(1)
 	selected, err = sv.visit(ctx, who, func(s gateway.Session) {
-		if identifiedClient(s) == nil {
+		if c := identifiedClient(s); c == nil || c.isConfined {
 			return
 		}
 		remaining.Add(1)

@@ -40,7 +40,7 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	sv.guard.Access().Namespaces.SetLifetime(&push, namespace.DefaultLifetime)
 	// The quota is checked last, because its error is temporary and would make the client retry a
 	// publish that can never succeed.
-	if err := sv.chargeQuota(s, &push); err != nil {
+	if err := sv.chargeQuota(s, s.User(), &push); err != nil {
 		return err
 	}
 	push.Payload = bytes.Clone(push.Payload)
@@ -48,11 +48,16 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 		sv.queuePublish(s, heldPublish{push, answer, s.Defer(len(push.Key) + push.Size())})
 		return nil
 	}
+	startPush(push, answer, do)
+	return nil
+}
+
+// startPush makes the gateway push a client's message, and answer with the outcome.
+func startPush(push message.Push, answer Answer, do *gateway.Step) {
 	do.Push = []message.Push{push}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
 		return answer(dst, nil, pushError(receipts[0].Err))
 	}
-	return nil
 }
 
 // senderMeta returns the Meta of a message that the client publishes to key.
@@ -61,13 +66,14 @@ func senderMeta(s gateway.Session, key string) *message.Meta {
 	return &message.Meta{Sender: &message.Sender{User: identity.User, Client: s.ClientID(), Info: identity.Info, KeyInfo: s.KeyInfo(key)}}
 }
 
-// chargeQuota counts a push towards the client's limits, and returns nil if they allow it. The error
-// for a lack of space names its cause, because sending more slowly does not help.
-func (sv *Service) chargeQuota(s gateway.Session, push *message.Push) error {
+// chargeQuota counts a push towards the limits of user, or of the client's address if user is
+// empty, and returns nil if they allow it. The error for a lack of space names its cause, because
+// sending more slowly does not help.
+func (sv *Service) chargeQuota(s gateway.Session, user string, push *message.Push) error {
 	if sv.cfg.Quota == nil {
 		return nil
 	}
-	switch err := sv.cfg.Quota.Admit(quota.Publish{User: s.User(), Address: s.Address(), Key: push.Key, Bytes: push.Size(), Expire: push.Expire}); {
+	switch err := sv.cfg.Quota.Admit(quota.Publish{User: user, Address: s.Address(), Key: push.Key, Bytes: push.Size(), Expire: push.Expire}); {
 	case err == nil:
 		return nil
 	case errors.Is(err, quota.ErrRate), errors.Is(err, quota.ErrBytes):

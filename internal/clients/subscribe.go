@@ -25,6 +25,7 @@ type Subscription struct {
 	WantsNotices bool   // the client asks for the joins and leaves of the key
 	Device       Device
 	Recovery     Recovery
+	Roster       Roster
 
 	isRefresh bool         // the request only replaces the token of an existing subscription
 	options   auth.Options // from a token or a backend
@@ -33,10 +34,22 @@ type Subscription struct {
 	done      func(error)  // called with the outcome of a subscription that SubscribeUser started
 }
 
+// Roster says how a subscription takes part in the rosters of its key. gateway.Join documents the
+// fields. With the zero value, it takes no part.
+type Roster struct {
+	Member     *gateway.Member
+	MaxMembers int
+	IsCounted  bool
+	Observer   gateway.SubscriptionObserver
+}
+
 // Device says which saved position a subscription uses.
 type Device struct {
 	Name string // "" if the client has named no device; otherwise it must pass message.CheckDevice
 	Ack  AckMode
+	// Keep is positive for a temporary device, and is the lifetime of its unused positions. See
+	// message.Temporary.
+	Keep time.Duration
 }
 
 // AckMode says whether pongs acknowledge messages. The zero value means that the client has not
@@ -190,8 +203,15 @@ func (sv *Service) addJoin(s gateway.Session, j *gateway.Join, sub *Subscription
 	policy := sv.guard.Access().Namespaces.For(j.Key)
 	sub.Recovery.apply(j, policy)
 	j.Note, j.Encoding = sub, connOf(s).Encoding()
-	j.Device, j.Pongs = sub.Device.Name, sub.Device.Ack != AckManual && !clientOf(s).noPongs
-	j.DefaultDevice = j.Device == "" && policy.WakeAfter > 0
+	j.Member, j.MaxMembers, j.Counted, j.Observer = sub.Roster.Member, sub.Roster.MaxMembers, sub.Roster.IsCounted, sub.Roster.Observer
+	j.Pongs = sub.Device.Ack != AckManual && !clientOf(s).noPongs
+	isTemporary := sub.Device.Keep > 0
+	if isTemporary {
+		useTemporaryDevice(s, j, sub.Device, policy)
+	} else {
+		j.Device = sub.Device.Name
+	}
+	j.DefaultDevice = (j.Device == "" || isTemporary) && policy.WakeAfter > 0
 	j.Check = j.Check || j.Device != ""
 	do.Join = append(do.Join, *j)
 }

@@ -164,7 +164,14 @@ func (ck *checker) ReadPosition(from fair.Address, j *Join) {
 	ctx, cancel := context.WithTimeout(context.Background(), ck.cfg.StoreTimeout)
 	defer cancel()
 	position, err := ck.cfg.Positions.Position(ctx, j.Key, *j.holder)
-	if err != nil {
+	switch {
+	case errors.Is(err, message.ErrPositionUnsaved):
+		j.holder, j.AssumeGap = nil, true
+		j.Device, j.Resume, j.After = "", true, position
+		return
+	case errors.Is(err, message.ErrPositionLost):
+		j.AssumeGap = true
+	case err != nil:
 		j.Why, j.Err = ResumeFailed, fmt.Errorf("%w: %v", errPosition, err)
 		ck.LogFailure("position of a device not read", from, j.Key, err)
 		return

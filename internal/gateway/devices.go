@@ -16,11 +16,12 @@ import (
 //	Positions.Confirm <─ pong <─ ping <─ stored messages <───────────────────┘ (devices_pings.go)
 
 // Positions keeps the positions of devices. *receipts.Service implements the interface and
-// documents the methods. Only Position may block.
+// documents the methods. Only Position and Flush may block.
 type Positions interface {
 	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
 	Position(ctx context.Context, key string, h message.Holder) (int64, error)
 	Confirm(key string, h message.Holder, id int64)
+	Flush(ctx context.Context) error
 }
 
 // errPosition is the cause that a client is given when Positions.Position has failed.
@@ -37,6 +38,9 @@ func needsPosition(j *Join) bool { return j.Why == 0 && j.WantsPosition() }
 func (d *devices) Prepare(l *loop, c *conn, joins []Join) (mustRead bool) {
 	for i := range joins {
 		j := &joins[i]
+		if j.isTemporary() {
+			mustRead = mustRead || needsPosition(j)
+		}
 		if j.Why != 0 || j.holder != nil || j.Device == "" && !j.DefaultDevice {
 			continue
 		}
@@ -59,8 +63,9 @@ func (j *Join) deviceName() string {
 }
 
 // recordedDevice returns the device whose position the subscription uses, or "" if it uses none.
+// A temporary device has no receipts, so it is not recorded.
 func (j *Join) recordedDevice() string {
-	if j.holder == nil {
+	if j.holder == nil || j.isTemporary() {
 		return ""
 	}
 	return j.holder.Device
@@ -87,6 +92,10 @@ func (s Session) Holder(key, device string) (message.Holder, error) {
 // Join is called when c has made the subscription s that the request j asks for.
 func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 	if j.holder == nil {
+		return
+	}
+	if j.isTemporary() {
+		d.joinTemporary(l, c, s, j)
 		return
 	}
 	if !j.Restored {

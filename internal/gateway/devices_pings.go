@@ -42,6 +42,8 @@ type devices struct {
 	conns map[uint32]*pingedConn // by connection index
 	subs  map[subscriptionID]*pingedSubscription
 
+	leaving map[id]*leavingConn // the connections for whose last pong a drain waits
+
 	// A connection is in at most one of the following queues.
 	ready  []*pingedConn // connections to ping now
 	paused []*pingedConn // connections whose pause has not ended, in the order of the ends
@@ -60,15 +62,21 @@ type pingedConn struct {
 	pongs         uint32                // number of pongs so far
 	isQueued      bool                  // the connection is in devices.ready or devices.paused
 	pauseEnd      time.Duration         // counted from loop.start
+	// isEager means that the client has a temporary device. It is pinged without a pause, and has at
+	// most one unanswered ping.
+	isEager   bool
+	renewedAt uint32 // when Session.RenewPositions last saved the positions, in loop.seconds
 }
 
 // pingedSubscription is the state of a subscription with Join.Pongs.
 type pingedSubscription struct {
 	conn      *pingedConn
 	key       string
-	holder    message.Holder
-	sent      int64 // ID of the last stored message that was queued for the client
-	isChanged bool  // the subscription is in pingedConn.changed
+	holder    message.Holder  // the device of a user or token; may be the zero value
+	temporary *message.Holder // may be nil
+	confirmed int64           // the position of the temporary device
+	sent      int64           // ID of the last stored message that was queued for the client
+	isChanged bool            // the subscription is in pingedConn.changed
 	hasEnded  bool
 }
 
@@ -79,20 +87,35 @@ type pingMark struct {
 	pong uint32 // the value that pingedConn.pongs has after that pong
 }
 
+// confirm moves the positions of the mark's subscription.
+func (m *pingMark) confirm(l *loop) {
+	sub := m.sub
+	if sub.holder != (message.Holder{}) {
+		l.g.cfg.Positions.Confirm(sub.key, sub.holder, m.id)
+	}
+	if sub.temporary != nil {
+		sub.confirmed = m.id
+		l.g.cfg.Positions.Confirm(sub.key, *sub.temporary, m.id)
+	}
+}
+
 // track starts to acknowledge the messages of the new subscription s by pongs.
 func (d *devices) track(l *loop, c *conn, s *subscription, holder message.Holder) *pingedSubscription {
 	pc := d.conns[c.index]
 	if pc == nil {
-		pc = &pingedConn{id: c.id}
+		pc = &pingedConn{id: c.id, renewedAt: l.seconds()}
 		d.conns, c.isPinged = with(d.conns, c.index, pc), true
 	}
 	pc.subscriptions++
-	if !pc.isQueued {
+	if pc.isEager = pc.isEager || holder.IsTemporary(); !pc.isQueued {
 		// Some SDKs handle the answer to a subscription on another thread than pings. The pause gives
 		// them time for the messages in that answer.
 		d.pause(l, pc)
 	}
 	sub := &pingedSubscription{conn: pc, key: l.subs.NameOf(s.ref).name, holder: holder}
+	if holder.IsTemporary() {
+		sub.holder, sub.temporary = message.Holder{}, new(holder)
+	}
 	d.subs = with(d.subs, subscriptionID{c.index, s.ref}, sub)
 	return sub
 }
@@ -158,7 +181,7 @@ func (d *devices) schedule(l *loop, pc *pingedConn) {
 
 // isOverdue reports whether the client has left too many pings unanswered.
 func (pc *pingedConn) isOverdue() bool {
-	return len(pc.marks) > 0 && pc.marks[len(pc.marks)-1].pong-pc.pongs >= maxUnansweredPings
+	return len(pc.marks) > 0 && (pc.isEager || pc.marks[len(pc.marks)-1].pong-pc.pongs >= maxUnansweredPings)
 }
 
 // pingReady pings some of the connections that are ready, and reports whether any are left.
@@ -185,8 +208,11 @@ func (d *devices) ping(l *loop, c *conn, pc *pingedConn) {
 	l.sender.Send(l, c, l.encoder.Frame(c, ping, 0), 0)
 }
 
-// pause keeps pc from being pinged for the duration pingPause.
+// pause keeps pc from being pinged for the duration pingPause, unless it is eager.
 func (d *devices) pause(l *loop, pc *pingedConn) {
+	if pc.isEager {
+		return
+	}
 	pc.isQueued, pc.pauseEnd = true, time.Since(l.start)+pingPause
 	if d.paused = append(d.paused, pc); !d.isWaiting {
 		d.isWaiting = true
@@ -212,8 +238,11 @@ func (d *devices) endPauses(l *loop) {
 // HandlePong acknowledges the messages before the oldest unanswered ping. The protocol must not
 // call it for a pong that answers no ping.
 func (s Session) HandlePong() {
-	if s.c.isPinged {
-		s.l.devices.HandlePong(s.l, s.c)
+	switch d := &s.l.devices; {
+	case d.IsLeaving(s.c):
+		d.handleLastPongs(s.l, s.c)
+	case s.c.isPinged:
+		d.HandlePong(s.l, s.c)
 	}
 }
 
@@ -222,7 +251,7 @@ func (d *devices) HandlePong(l *loop, c *conn) {
 	pc, n := d.conns[c.index], 0
 	for pc.pongs++; n < len(pc.marks) && pc.marks[n].pong == pc.pongs; n++ {
 		if m := &pc.marks[n]; !m.sub.hasEnded {
-			l.g.cfg.Positions.Confirm(m.sub.key, m.sub.holder, m.id)
+			m.confirm(l)
 		}
 	}
 	pc.marks = slices.Delete(pc.marks, 0, n)

@@ -20,8 +20,18 @@ func (g *Gateway) StopAcknowledging(ctx context.Context, key, user string) error
 		}
 		for _, key := range keys {
 			if sub := s.liveSubscription(key); sub != nil {
-				s.l.devices.Leave(s.c, sub)
+				s.l.devices.forgetHolder(s.c, sub)
 			}
 		}
 	})
+}
+
+// forgetHolder stops pongs from moving the position of the user of c in the subscription s. They
+// still move the position of a temporary device.
+func (d *devices) forgetHolder(c *conn, s *subscription) {
+	if sub := d.subs[subscriptionID{c.index, s.ref}]; sub != nil && sub.temporary != nil {
+		sub.holder = message.Holder{}
+	} else {
+		d.Leave(c, s)
+	}
 }

@@ -193,7 +193,12 @@ func (dr *drainer) mustDisconnect(c *conn) bool {
 // disconnect sends c its pending messages and a disconnect notice. If the protocol supports retry
 // times, the notice contains the duration "retry".
 func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
-	l.g.Stats.Drained.Add(1)
+	if l.devices.IsLeaving(c) {
+		return // The drain goes on counting c until it has been disconnected.
+	}
+	if l.g.Stats.Drained.Add(1); l.devices.AwaitLastPong(l, c, retry) {
+		return
+	}
 	l.fanout.FlushTo(l, c)
 	l.disconnect(c, Draining, retry)
 }

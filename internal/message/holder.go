@@ -4,17 +4,30 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
 
 // Holder says whose position in a key is meant. A position is the highest message ID that its
-// holder has acknowledged. Exactly one of User and Token is set.
+// holder has acknowledged. Exactly one of User, Token and Temporary is set.
 type Holder struct {
 	User   string
 	Token  uint64 // the tag of a registered token that names no user
 	Device string // empty for the read marker
+
+	Temporary Temporary `json:"-"`
 }
+
+// Temporary describes a device that belongs to no user or token and lives only for a while, such as
+// a web page. Its name alone identifies it, so other clients must not be able to guess that name.
+type Temporary struct {
+	Keep    time.Duration // how long an unused position is kept; always positive
+	Address [8]byte       // the fair.Address of the client, to which the position is charged
+}
+
+// IsTemporary reports whether h is a temporary device.
+func (h Holder) IsTemporary() bool { return h.Temporary.Keep > 0 }
 
 // IsReadMarker reports whether h stands for the read marker, which belongs to no device.
 func (h Holder) IsReadMarker() bool { return h.Device == "" }
@@ -34,6 +47,15 @@ var (
 	ErrAnonymous = errors.New("an anonymous client has no saved position: it needs a user or a token from gopush")
 	// ErrNotIssued means that a client has acknowledged a message that does not exist yet.
 	ErrNotIssued = errors.New("the ID is above that of the key's newest message")
+)
+
+// These errors come with a valid position of a temporary device. The device may have had an earlier
+// position, so its client must be told of a gap.
+var (
+	// ErrPositionLost means that the store has recently lost its data.
+	ErrPositionLost = errors.New("the position of the device may have been lost")
+	// ErrPositionUnsaved means that the store has no room for the position.
+	ErrPositionUnsaved = errors.New("the position of the device cannot be saved")
 )
 
 // CheckDevice returns an error that wraps ErrDevice unless name is 1 to MaxDeviceBytes bytes of

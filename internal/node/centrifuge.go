@@ -16,7 +16,7 @@ func (n *Node) openCentrifuge() {
 	log := partLogger(n.log, "centrifuge")
 	n.access.clients = clients.New(clients.Config{
 		Guard: n.access.guard, Gateway: n.gateway, Keys: n.keys, Presence: n.presence, Quota: n.quota, Log: log,
-		PositionAfterLoss: n.hub.PositionAfterLoss,
+		PositionAfterLoss: n.hub.PositionAfterLoss, KeyPosition: n.hub.KeyPosition, ForgetPosition: n.receipts.ForgetTemporary, AcceptUser: n.users.Accept,
 		PublishVersion: func(ctx context.Context, push message.Push, version int64, epoch string) error {
 			return n.serverAPI.PublishVersion(ctx, push, version, epoch)
 		},

@@ -25,6 +25,7 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 	subscribers := gopushcluster.Protocol{Heartbeats: &n.gateway.Stats.Heartbeats}
 	ln.ServeWebSocket(subscriberPath, subscribers)
 	ln.ServeWebSocket(centrifugePath, n.centrifuge)
+	n.servePusherClients(ln)
 	switch kind {
 	case gateway.Public:
 		ln.Serve(gateway.Service{Protocol: n.redisProtocol, Match: n.redisProtocol.Match})

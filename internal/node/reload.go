@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/config"
+	"gopush/internal/protocol/pusher"
 )
 
 // Reload applies the settings that can change while the node runs: the log level, limits, API keys,
@@ -76,6 +77,9 @@ func (n *Node) recheckConnections(ctx context.Context) {
 			n.log.Info("connections closed whose API key is none any more", "connections", closed)
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
+		if closed := pusher.Recheck(ctx, n.gateway, n.settings.pusherApps); closed > 0 {
+			n.log.Info("connections closed whose Pusher app, key or secret has been removed", "connections", closed)
+		}
 		n.presence.Refresh(ctx)
 		if ended := n.access.clients.Recheck(ctx); ended > 0 {
 			n.log.Info("subscriptions ended that the namespaces no longer allow", "subscriptions", ended)

@@ -12,7 +12,8 @@
 // write theirs.
 //
 // Losing a position is safe: the device then gets messages again, and never skips any. So the
-// limits on their number are enforced by forgetting positions, and not by refusing clients.
+// limits on their number are enforced by forgetting positions, and not by refusing clients. The
+// positions of temporary devices are an exception; see temporary.go.
 package receipts
 
 import (
@@ -59,6 +60,9 @@ type Config struct {
 	// HighWater returns an upper bound for the IDs of the messages of key that this node has
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
+	// StartOfDevice returns the first position of a temporary device in key, and reports whether the
+	// store may have lost an earlier one. It may be nil if there are no temporary devices.
+	StartOfDevice func(ctx context.Context, key string) (position int64, mayHaveLost bool, err error)
 	// Quota decides whether a user or token may add a position.
 	Quota Quota
 	// RemoveWebPush removes the Web Push subscriptions that user has for key, or all those of key if
@@ -148,7 +152,13 @@ func (s *Service) HolderOf(user string, pass message.VerifiedToken, device strin
 // Position returns the ID after which a subscription of the device h starts. For a new device it
 // returns 0, and registers the device. It may block, and fails if the store cannot be read, or if
 // the user is removed from the key meanwhile.
+//
+// A new temporary device starts at the present instead. Its position is also valid if the error is
+// message.ErrPositionLost or message.ErrPositionUnsaved.
 func (s *Service) Position(ctx context.Context, key string, h message.Holder) (int64, error) {
+	if h.IsTemporary() {
+		return s.temporaryPosition(ctx, slot{key, h})
+	}
 	at, removals := slot{key, h}, s.cfg.Removals.Count()
 	s.flusher.flushIfResponsive(ctx)
 	defer s.Hold(key, h.User)()

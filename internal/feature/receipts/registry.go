@@ -58,6 +58,9 @@ func (r *registry) fingerprint(at slot, now time.Time) (*atomic.Uint64, uint64) 
 }
 
 func (r *registry) isChecked(at slot, now time.Time) bool {
+	if at.holder.IsTemporary() {
+		return true // Service.createTemporary has written it, and no limit removes it.
+	}
 	entry, want := r.fingerprint(at, now)
 	return entry.Load() == want
 }
@@ -97,7 +100,9 @@ func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.T
 }
 
 // payer returns the client to which the position in s is charged.
-func (s slot) payer() quota.Owner { return quota.Owner{User: s.holder.User, Token: s.holder.Token} }
+func (s slot) payer() quota.Owner {
+	return quota.Owner{User: s.holder.User, Token: s.holder.Token, Address: s.holder.Temporary.Address}
+}
 
 // register writes a position that is not in the store yet. isFirst means that its user has no other
 // position in the key. The limits are enforced after the write, so that the last of several

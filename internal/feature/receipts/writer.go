@@ -242,9 +242,13 @@ func (w *writer) requeue(batch []update) {
 
 // write writes positions that are known to be registered.
 func (w *writer) write(ctx context.Context, batch []update) error {
-	items, expires := make([]store.Item, len(batch)), w.cfg.Now().Add(w.cfg.Limits().Keep)
+	items, now, keep := make([]store.Item, len(batch)), w.cfg.Now(), w.cfg.Limits().Keep
 	for i, u := range batch {
-		items[i] = newItem(u.slot, u.position, expires)
+		if u.holder.IsTemporary() {
+			items[i] = newTemporaryItem(u.slot, u.id, now)
+		} else {
+			items[i] = newItem(u.slot, u.position, now.Add(keep))
+		}
 	}
 	return w.cfg.Store.PutItems(ctx, items)
 }

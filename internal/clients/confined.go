@@ -1,0 +1,105 @@
+package clients
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// A confined client belongs to a protocol that has keys and users of its own, and verifies its own
+// signatures. The access rules and the hooks do not apply to such a client, and a backend cannot
+// subscribe it to other keys. Its protocol uses the methods in this file, and SubscribeGranted.
+
+// Confine replaces Authenticate and Identify for a confined client, which is anonymous at first.
+// The device may be the zero value.
+func (*Service) Confine(s gateway.Session, device Device) {
+	c := clientOf(s)
+	if c.isIdentified, c.isConfined = true, true; device != (Device{}) {
+		c.ensureExtra().device = device
+	}
+	s.SetListenOnly()
+}
+
+// ForgetDevice keeps the client's later subscriptions from using the positions of its device.
+func (c *Client) ForgetDevice() {
+	if c.extra != nil {
+		c.extra.device = Device{}
+	}
+}
+
+// IsBanned reports whether a ban applies to a valid credential that names user.
+func (sv *Service) IsBanned(user string, issuedAt time.Time) bool {
+	return !sv.cfg.AcceptUser(user, issuedAt.Unix())
+}
+
+// SignIn gives a confined client a user. The client may have subscribed before, so from now on its
+// pongs also cancel the user's wake-ups in those keys.
+func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
+	s.SetIdentity(identity)
+	s.Prove()
+	for _, key := range s.Names(gateway.Live) {
+		if sv.guard.Access().Namespaces.For(key).WakeAfter > 0 {
+			s.UseDefaultDevice(key)
+		}
+	}
+}
+
+// PublishGranted is like Publish, for an unstored push that the protocol has allowed. It sets the
+// sender in push.Meta, which must not be nil. The push counts towards the limits of the given user,
+// or of the client's address if user is empty.
+func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user string, answer Answer, do *gateway.Step) error {
+	if do.Later = !s.HasInboxSpace(); do.Later {
+		return ErrPending
+	}
+	if limit := s.Limits().MaxMessageBytes; limit > 0 && len(push.Payload) > limit {
+		return ErrTooLarge
+	}
+	push.Meta.Sender = &message.Sender{User: user, Client: s.ClientID()}
+	if err := sv.chargeQuota(s, user, &push); err != nil {
+		return err
+	}
+	startPush(push, answer, do)
+	return nil
+}
+
+// Leave is like Unsubscribe, but also forgets the position of a temporary device, so that a later
+// subscription starts at the present.
+func (sv *Service) Leave(s gateway.Session, key string, do *gateway.Step) {
+	holder, isTemporary := s.TemporaryHolder(key)
+	if !sv.Unsubscribe(s, key) || !isTemporary {
+		return
+	}
+	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		// After a failure, a later subscription gets the events in between, which loses nothing.
+		if err := sv.cfg.ForgetPosition(ctx, key, holder); err != nil {
+			sv.cfg.Log.Debug("position of a temporary device not deleted", "key", key, "err", err)
+		}
+		return dst, nil
+	}
+}
+
+// useTemporaryDevice makes j start from the position of a temporary device, unless the client has
+// a position of its own or the key stores nothing.
+func useTemporaryDevice(s gateway.Session, j *gateway.Join, device Device, policy *namespace.Policy) {
+	if !j.Resume && !policy.IsUnstored() {
+		j.UseTemporaryDevice(message.Holder{Device: device.Name, Temporary: message.Temporary{Keep: device.Keep, Address: s.Address()}})
+	}
+}
+
+// lossWindow is how long after a loss of the store's data the devices without a position are told of
+// a gap.
+const lossWindow = time.Hour
+
+// StartOfDevice returns the position at which a temporary device without a saved position starts in
+// key. The result "mayHaveLost" reports whether the store has recently lost its data, so that the
+// device may not be new. StartOfDevice may block.
+func (sv *Service) StartOfDevice(ctx context.Context, key string) (position int64, mayHaveLost bool, err error) {
+	position, err = sv.cfg.KeyPosition(ctx, key)
+	// A store that was created before this node started may simply be new.
+	loss := sv.cfg.PositionAfterLoss()
+	mayHaveLost = loss > sv.startPosition && time.Since(message.IDTime(loss)) < lossWindow
+	return max(position, sv.earliestPosition()), mayHaveLost, err
+}

@@ -1,0 +1,84 @@
+package receipts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"gopush/internal/access/quota"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// A temporary device, such as a web page, needs no user or token, and never returns once it has
+// ended. Its positions differ from others:
+//
+//   - They start at the present, because the device must not read earlier messages.
+//   - They are in sets of their own, so receipts, wake-ups and the limits of users do not see them.
+//   - They have their own lifetime, and are charged to the client's address.
+//   - None is forgotten to make room, because its device would look new and skip messages.
+
+const (
+	temporarySetPrefix = "receipts:temporary:" // followed by the key; an item's name is the device
+	// temporaryRenewal is the age at which a position is renewed when its device subscribes.
+	temporaryRenewal = time.Hour
+)
+
+func newTemporaryItem(at slot, id int64, now time.Time) store.Item {
+	return store.Item{Set: temporarySetPrefix + at.key, Name: at.holder.Device, Version: id, Expires: now.Add(at.holder.Temporary.Keep)}
+}
+
+// temporaryPosition implements Position for a temporary device.
+func (s *Service) temporaryPosition(ctx context.Context, at slot) (int64, error) {
+	s.flusher.flushIfResponsive(ctx)
+	unwritten, fresh := s.writer.lookup(at), newTemporaryItem(at, 0, s.cfg.Now())
+	found, err := s.cfg.Store.GetItems(ctx, fresh.Set, []string{fresh.Name})
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("read a position: %w", err)
+	case found[0] == nil && unwritten.id == 0:
+		return s.createTemporary(ctx, at)
+	case found[0] == nil:
+		return unwritten.id, nil
+	case fresh.Expires.Sub(found[0].Expires) > temporaryRenewal:
+		s.writer.add(at, position{id: found[0].Version})
+	}
+	return max(found[0].Version, unwritten.id), nil
+}
+
+// createTemporary saves the first position of a temporary device, and returns it. The position must
+// be durable before the client is told that it has subscribed, or a crash would leave a silent gap.
+func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
+	start, mayHaveLost, err := s.cfg.StartOfDevice(ctx, at.key)
+	if err != nil {
+		return 0, fmt.Errorf("read the last ID: %w", err)
+	}
+	// A full store must not keep clients from new messages. A device that cannot have a position is
+	// told of a gap each time that it subscribes.
+	if s.cfg.Quota.Check(at.payer(), quota.Positions) != nil {
+		s.stats.dropped.Add(1)
+		return start, message.ErrPositionUnsaved
+	}
+	item := newTemporaryItem(at, start, s.cfg.Now())
+	s.cfg.Quota.Charge(at.payer(), quota.Item(quota.Positions, at.key, &item))
+	if item, _, err = s.cfg.Store.CreateItem(ctx, item); err != nil {
+		return 0, fmt.Errorf("save a position: %w", err)
+	}
+	if s.stats.registered.Add(1); mayHaveLost {
+		return item.Version, message.ErrPositionLost
+	}
+	return item.Version, nil
+}
+
+// ForgetTemporary deletes the position of a temporary device that has unsubscribed from key.
+func (s *Service) ForgetTemporary(ctx context.Context, key string, h message.Holder) (err error) {
+	at := slot{key, h}
+	if s.writer.lookup(at).id != 0 {
+		err = s.writer.flush(ctx) // A later write would restore the position.
+	}
+	return errors.Join(err, s.cfg.Store.DeleteItems(ctx, []store.Item{newTemporaryItem(at, store.AnyVersion, s.cfg.Now())}))
+}
+
+// Flush returns when the positions that this node has accepted before the call are in the store.
+func (s *Service) Flush(ctx context.Context) error { return s.writer.flush(ctx) }
