@@ -17,6 +17,7 @@ func TestMetaSurvivesEncoding(t *testing.T) {
 		"only key info":    {Sender: &message.Sender{KeyInfo: "1"}},
 		"tags":             {Tags: map[string]string{"": "no name", "no value": "", "a": "b"}},
 		"both":             {Sender: &message.Sender{User: "42"}, Tags: map[string]string{"a": "b"}},
+		"except":           {Except: 1<<63 + 5},
 	} {
 		got, err := message.DecodeMeta(want.Encode(nil))
 		if err != nil || !reflect.DeepEqual(got, want) {
@@ -36,7 +37,7 @@ func TestDecodeMetaReadsTheStoredFormat(t *testing.T) {
 }
 
 func TestDecodeMetaRefusesTruncatedFields(t *testing.T) {
-	for _, encoded := range []string{"\x01", "\x01\x03ab", "\x01\xff", "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
+	for _, encoded := range []string{"\x01", "\x07\x01a", "\x01\x03ab", "\x01\xff", "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"} {
 		if _, err := message.DecodeMeta([]byte(encoded)); !errors.Is(err, message.ErrMeta) {
 			t.Errorf("DecodeMeta(%q) = %v, want ErrMeta", encoded, err)
 		}

@@ -1,0 +1,21 @@
+package occupancy_test
+
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/feature/occupancy"
+)
+
+func TestMemberLeavesWithItsLastNode(t *testing.T) {
+	simulate(t, func(c *cluster, _, b, d *node) {
+		const key, user = "room", "ann\nof two lines"
+		b.Joined(key, user, occupancy.Client{})
+		d.Joined(key, user, occupancy.Client{})
+		b.Left(key, user)
+		c.expectAfter(4*grace, "joined", user+key)
+		d.stop()
+		c.setMembers("a", "b")
+		c.expectAfter(4*grace, "joined left", user+key)
+	})
+}
