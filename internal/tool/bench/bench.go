@@ -97,6 +97,7 @@ const (
 	Events     Protocol = "sse"        // Server-Sent Events
 	Lines      Protocol = "lines"      // one JSON line per message in an HTTP response
 	Centrifuge Protocol = "centrifuge" // the Centrifuge protocol, in JSON over WebSocket
+	Pusher     Protocol = "pusher"     // private channels of the Pusher protocol, and signed triggers
 	Redis      Protocol = "redis"      // SUBSCRIBE and PUBLISH, RESP2
 	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2; every message is stored
 

@@ -21,8 +21,11 @@ const (
 // HasUsers reports whether each subscriber of the protocol has a JWT that names a user.
 func (p Protocol) HasUsers() bool { return p == Presence || p == Joins || p == Devices }
 
-// userSettings returns the flags that a node needs for a protocol with users.
+// userSettings returns the flags that a node needs for a protocol with credentials.
 func (p Protocol) userSettings() []string {
+	if p == Pusher {
+		return []string{"--pusher", pusherApps}
+	}
 	if !p.HasUsers() {
 		return nil
 	}

@@ -50,7 +50,11 @@ func (g *gopush) startIn(ctx context.Context, dir string, opts serverOptions) (_
 	if opts.events {
 		args = append(args, "--events")
 	}
-	return start(ctx, "ops", g.binary, args...)
+	p, err := start(ctx, "ops", g.binary, args...)
+	if err == nil && g.protocol == Pusher {
+		p.Admin = p.Public // Laravel uses one address for clients and triggers.
+	}
+	return p, err
 }
 
 func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
@@ -63,6 +67,8 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return newCentrifuge(t.Public)
 	case Presence, Joins, Devices:
 		return newUserClient(t.Public, g.protocol)
+	case Pusher:
+		return newPusherSubscriber(t.Public)
 	case Redis:
 		return redisSubscriber{}
 	case Streams:
@@ -73,6 +79,8 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 
 func (g *gopush) publisherCodec(t *Target, expire int) publisherCodec {
 	switch g.protocol {
+	case Pusher:
+		return &pusherPublisher{host: t.Admin, pusherSigner: newPusherSigner()}
 	case Redis:
 		return redisPublisher{}
 	case Streams:

@@ -147,7 +147,7 @@ type push struct {
 func (c *Config) allSubjects() []subject {
 	all := []subject{&baseline{program: c.Baseline}, redis(), redisStreams(), nats(), mosquitto(), nchan()}
 	all = append(all, centrifugeServer{}, centrifugeServer{Presence}, centrifugeServer{Joins})
-	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, Joins, Devices, Redis, Streams} {
+	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, Joins, Devices, Pusher, Redis, Streams} {
 		all = append(all, &gopush{binary: c.Binary, protocol: p})
 	}
 	for _, p := range []Protocol{TCP, WebSocket, Centrifuge, Redis, Streams} {
@@ -157,7 +157,7 @@ func (c *Config) allSubjects() []subject {
 		all = append(all, &cluster{binary: c.Binary, protocol: p, nodes: c.nodeCount()})
 		all = append(all, &cluster{binary: c.Binary, protocol: p, nodes: c.nodeCount(), pushToNonOwner: true})
 	}
-	for _, p := range []Protocol{TCP, WebSocket, Centrifuge, Presence, Joins, Redis} {
+	for _, p := range []Protocol{TCP, WebSocket, Centrifuge, Presence, Joins, Pusher, Redis} {
 		all = append(all, &cluster{binary: c.Binary, protocol: p, nodes: c.nodeCount(), allOwnKeys: true})
 	}
 	return all
