@@ -2,7 +2,6 @@ package occupancy_test
 
 import (
 	"testing"
-	"time"
 
 	"gopush/internal/feature/occupancy"
 )
