@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -27,11 +28,12 @@ func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet
 }
 
 // takePushes moves pushes from the channel's queue to w until the batch b is full. If b is full
-// already, it moves nothing. The remaining pushes wait for the next batch.
+// already, it moves nothing. The remaining pushes wait for the next batch. A message of a
+// stream is never in one batch with other pushes to its key.
 func (w *keyBatch) takePushes(b *batch) {
 	x := w.channel.extra
 	n := 0
-	for n < len(x.queue) && b.bytes < maxBatchBytes {
+	for n < len(x.queue) && b.bytes < maxBatchBytes && (n == 0 || !x.queue[0].isOfStream() && !x.queue[n].isOfStream()) {
 		b.bytes += x.queue[n].push.Size()
 		n++
 	}
@@ -75,6 +77,10 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 			w.requeue(w.pushes[i:])
 			break
 		}
+		if err == nil && w.awaitsLastStored(p) {
+			touched |= p.call.from
+			break
+		}
 		if p.push.Expire > 0 || w.channel.receivers() > 0 {
 			newest = max(newest, p.id)
 		}
@@ -87,7 +93,7 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 			p.fail(err)
 			touched |= p.call.from
 		case p.push.Expire > 0:
-			b.add(p, prev, h.clock.currentOwner(), h.cfg.MaxStored(p.push.Key))
+			b.add(p, cmp.Or(p.push.After, prev), h.clock.currentOwner(), h.cfg.MaxStored(p.push.Key))
 			remaining, prev = append(remaining, p), p.id
 			if p.push.Trim != (message.Trim{}) {
 				h.onRemove(p.push.Key)

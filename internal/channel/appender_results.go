@@ -127,7 +127,7 @@ func (w *keyBatch) mustRepeat(p *pendingPush, err error, sawDuplicate bool) (aga
 	case isOwnedError(err) && mayRepeat:
 		w.channel.state |= notClaimed
 		return true, false
-	case errors.Is(err, store.ErrOrder):
+	case errors.Is(err, store.ErrOrder) && p.push.After == 0:
 		return mayRepeat || sawDuplicate, !sawDuplicate
 	}
 	return false, false
@@ -175,6 +175,10 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 // it is not used if the outcome is unknown.
 func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 	mayBeStored := isUnknown(err)
+	if errors.Is(err, store.ErrOrder) && p.push.After != 0 {
+		err = message.ErrStreamChanged
+		c.state |= needsSync
+	}
 	if errors.Is(err, store.ErrOrder) {
 		// If an earlier message of the append has failed, the store has refused this one only for
 		// that reason.

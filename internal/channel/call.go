@@ -9,7 +9,7 @@ import (
 
 // A call tracks the pushes that were passed together to Hub.Start or Hub.Publish.
 type call struct {
-	stats *Stats
+	stats *Stats // nil if the receipts are not counted
 	// from identifies the event loop that called Hub.Start; it is a set with only that loop's Sink.
 	// When a push completes after Start has returned, the hub calls Sink.Flush to wake the loop, so
 	// that the loop can handle the receipts. For Hub.Publish, the set is empty.
@@ -76,6 +76,9 @@ func (c *call) completeOne() {
 }
 
 func (c *call) countReceipts() {
+	if c.stats == nil {
+		return
+	}
 	for i := range c.receipts {
 		c.stats.count(&c.receipts[i])
 	}

@@ -225,6 +225,11 @@
 // returns the key's last stored ID, so that waiting at the end of a busy stream needs no read of
 // the store.
 //
+// # Streams
+//
+// A request to change a stream is a push, too. The hub passes it to [Streams], which answers it or
+// makes a message of it (stream.go).
+//
 // # Keys of other nodes
 //
 // Before a client subscribes, this node must receive the key's messages, whichever node they are

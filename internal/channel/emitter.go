@@ -36,6 +36,8 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
 	if m.Stored() {
 		c.lastStored = max(c.lastStored, m.ID)
+		kind := m.Meta.StreamKind()
+		c.setStream(kind == message.StreamBegin || kind == message.StreamNext)
 	}
 	if m.ID <= c.highWater {
 		e.stats.Late.Add(1)
@@ -54,6 +56,10 @@ func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, em
 // must already have its ID. The caller holds the bucket's lock.
 func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	if p.failIfSkipped() {
+		return 0
+	}
+	if c.state&isStream != 0 {
+		p.fail(message.ErrStream)
 		return 0
 	}
 	if p.isForPatternsOnly || c.receivers() == 0 {

@@ -48,7 +48,7 @@ func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
 	return message.KeyInfo{
 		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length,
-		First: info.First, Added: info.Added, Since: info.Since, Exists: info.Exists,
+		First: info.First, Added: info.Added, Since: info.Since, Exists: info.Exists, IsStream: info.IsStream,
 	}
 }
 

@@ -91,7 +91,11 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	defer cancel()
 	at.bucket.mu.Lock()
 	needsClaim, needsOnlyIDs := at.channel.needsClaim() || h.clock.needsClaimToResolve(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
+	mustConfirmStream := at.channel.mustConfirmStream()
 	at.bucket.mu.Unlock()
+	if mustConfirmStream {
+		l.confirmStream(ctx, h, at)
+	}
 	if needsOnlyIDs {
 		return l.reserveIDs(ctx, h, at)
 	}
@@ -187,6 +191,7 @@ func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, 
 	}
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
+	at.channel.setStream(info.IsStream)
 	return l.noteLastStored(h, at.channel, info.Last)
 }
 

@@ -52,6 +52,7 @@ func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *
 	}
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
+	at.channel.setStream(info.IsStream)
 	if at.channel.state&outcomeUnknown == 0 {
 		l.noteLastStored(h, at.channel, info.Last)
 	}

@@ -56,6 +56,7 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 		return false, err
 	}
 	at.bucket.mu.Lock()
+	c.setStream(info.IsStream)
 	from := c.readPosition()
 	at.bucket.mu.Unlock()
 	for first := true; ; first = false {

@@ -31,6 +31,7 @@ type pendingPush struct {
 	arrived   time.Time        // when the push was added to the channel's queue
 	id        int64            // message ID; 0 until it is assigned
 	wakeAfter time.Duration    // the time until the message's deadline, or 0 if it has none
+	stream    *streamRequest   // nil unless Streams.Prepare has made the push
 	// isForPatternsOnly means that the message goes only to clients that subscribe to a pattern
 	// that matches the key. It is set only for a message that needs no storing and got its ID while
 	// the key itself had no subscribers. Such an ID ignores the key's other IDs, and may be out of
@@ -53,8 +54,13 @@ type pendingPush struct {
 // Publish first waits until the queues of the sinks have room (AwaitRoom), and then takes at most
 // about twice store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
 func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+	return h.publish(&h.Stats, pushes)
+}
+
+// publish is like Publish, and counts the receipts in stats unless that is nil.
+func (h *Hub) publish(stats *Stats, pushes []message.Push) []message.Receipt {
 	h.AwaitRoom()
-	c := newCall(&h.Stats, len(pushes), 0, nil)
+	c := newCall(stats, len(pushes), 0, nil)
 	h.Flush(h.startPushes(c, pushes))
 	if !c.finishStarting() {
 		c.finished.Wait()
@@ -93,7 +99,12 @@ func (h *Hub) startPushes(c *call, pushes []message.Push) (posted SinkSet) {
 	}
 	for i := range pushes {
 		p := &c.pending[i]
-		*p = pendingPush{call: c, push: &pushes[i], receipt: &c.receipts[i], previous: lastOfKey[pushes[i].Key]}
+		*p = pendingPush{call: c, push: &pushes[i], receipt: &c.receipts[i]}
+		if p.push.Meta.StreamKind() == message.StreamRequest {
+			posted |= h.startStreamRequest(p)
+			continue
+		}
+		p.previous = lastOfKey[p.push.Key]
 		posted |= h.startPush(p)
 		if lastOfKey != nil {
 			lastOfKey[p.push.Key] = p
@@ -115,7 +126,7 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 		p.fail(err)
 		return 0
 	}
-	p.dropsMeta = p.push.Meta != nil && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
+	p.dropsMeta = p.push.Meta != nil && !p.isOfStream() && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
 	hash := h.table.hash(p.push.Key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
@@ -126,7 +137,7 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	now := h.clock.now()
 	b.pushCounts.count(hash, p.push.Key, now)
 	c := b.find(hash, p.push.Key)
-	isImmediate := p.push.Expire == 0 && !h.clock.isLimitStale(now)
+	isImmediate := p.push.Expire == 0 && !h.clock.isLimitStale(now) && (c == nil || c.state&isStream == 0)
 	switch {
 	case isImmediate && needsNoChannel(c) && h.clock.assignWithoutSubscribers(b, p, now):
 		touched = h.emitter.emitToPatterns(p)
@@ -158,12 +169,19 @@ func (p *pendingPush) failIfSkipped() bool {
 
 func (p *pendingPush) fail(err error) {
 	p.receipt.Err = err
-	p.call.completeOne()
+	p.complete()
 }
 
 func (p *pendingPush) acknowledge(id int64, stored bool, subscribers int) {
 	*p.receipt = message.Receipt{ID: id, Stored: stored, Subscribers: subscribers}
-	p.call.completeOne()
+	p.complete()
+}
+
+// complete is called when the receipt of p has been written.
+func (p *pendingPush) complete() {
+	if p.stream == nil || p.stream.finish(p) {
+		p.call.completeOne()
+	}
 }
 
 func (p *pendingPush) isStored() bool { return p.push.Expire > 0 }

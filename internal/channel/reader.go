@@ -166,6 +166,7 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 		if err != nil {
 			return 0, 0, 0, err
 		}
+		h.noteInfo(key, info)
 		upTo, last, known := r.cachedBounds(h, key, info.Last)
 		if !known && r.awaitUnclaimed(ctx, h, key) {
 			continue

@@ -49,6 +49,7 @@ func (s *Stats) count(r *message.Receipt) {
 	switch {
 	case r.Duplicate:
 		s.Duplicates.Add(1)
+	case r.Answer != "" && !r.Stored: // a request that has not changed its stream
 	case r.Err == nil:
 		s.Pushed.Add(1)
 		if r.Stored {

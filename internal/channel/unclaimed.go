@@ -31,10 +31,10 @@ func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 }
 
 // needsClaim reports whether this node must be registered as the key's owner before it assigns an
-// ID to p. That is so if p does not ask for its message to be stored, if p asks for an explicit ID,
-// or if p was put back in the queue for another attempt.
+// ID to p. That is so if p does not ask for its message to be stored, if p asks for an explicit ID
+// or predecessor, or if p was put back in the queue for another attempt.
 func (p *pendingPush) needsClaim() bool {
-	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.requeues > 0
+	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.push.After != 0 || p.requeues > 0
 }
 
 // finishUnclaimed updates the channel with the outcome of w, an append that the node made without

@@ -33,7 +33,7 @@ func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
 	dst = strconv.AppendInt(dst, int64(m.GID), 10)
 	if prev {
 		dst = append(dst, `,"prev":`...)
-		dst = strconv.AppendInt(dst, m.Prev, 10)
+		dst = strconv.AppendInt(dst, m.VisiblePrev(), 10)
 	}
 	if !asString {
 		dst = m.Meta.AppendMembers(dst)

@@ -65,6 +65,9 @@ type Push struct {
 	// WakeAfter is the time within which users must acknowledge the message, or they are woken. With
 	// 0, the key's namespace decides. See also NoWake.
 	WakeAfter time.Duration
+	// After, if it is not 0, is the ID that the key's last stored message must have. Otherwise the push
+	// fails with ErrStreamChanged. The links between nodes do not carry this field.
+	After int64
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.
@@ -88,6 +91,8 @@ type Receipt struct {
 	Duplicate   bool
 	Subscribers int   // number of connections that the message was posted to
 	Err         error // nil, or one of the errors below, wrapped
+	// Answer is the answer to a StreamRequest, which only package streams can decode.
+	Answer string
 }
 
 // KeyInfo is a snapshot of the state of a key.
@@ -100,7 +105,8 @@ type KeyInfo struct {
 	Since       int64 // the store may have lost messages up to this ID without a trace
 	// Exists means that a message was stored or a consumer group was created since the key was last
 	// deleted.
-	Exists bool
+	Exists   bool
+	IsStream bool // the key is a stream; see StreamMark
 }
 
 // Errors of pushes and reads that callers may need to distinguish.

@@ -27,6 +27,9 @@
 // has more than the setting max_stored_per_key or [Entry.MaxStored] allows. The store removes
 // expired data by itself.
 //
+// A key is either ordinary or a stream ([Info.IsStream]). The messages of a stream have a
+// [message.StreamMark], and expire at [message.Never]. They leave the store only together.
+//
 // # Interfaces
 //
 // Every store implements [Backend], which includes [Store], [IDLimits], [Groups], [Tokens] and

@@ -31,8 +31,13 @@ type Entry struct {
 }
 
 // Limit returns the number of messages that the key may have after e, given the store's
-// max_stored_per_key. 0 means no limit.
-func (e *Entry) Limit(maxStoredPerKey int) int { return max(cmp.Or(e.MaxStored, maxStoredPerKey), 0) }
+// max_stored_per_key. 0 means no limit. A stream has none.
+func (e *Entry) Limit(maxStoredPerKey int) int {
+	if e.Meta.StreamKind() != message.NoStream {
+		return 0
+	}
+	return max(cmp.Or(e.MaxStored, maxStoredPerKey), 0)
+}
 
 // AnyPrev may be the Prev of a key's first entry in a call of Append, if the store implements
 // Epochs. The entry then follows the key's last message, whichever that is, provided that its ID is
@@ -62,6 +67,8 @@ type Info struct {
 	// Exists reports whether a message was stored, or a group was created, since the key was last
 	// deleted as a whole.
 	Exists bool
+	// IsStream reports whether the key exists, and began with an entry of the kind message.StreamBegin.
+	IsStream bool
 }
 
 // Errors of a store. A store may wrap them. ErrUnavailable and ErrUnknown are the errors of package
@@ -111,6 +118,7 @@ type Store interface {
 	//   - nil: the entry is stored.
 	//   - *DuplicateError: an entry with the same idempotency key was stored before.
 	//   - *OwnedError: the entry's Owner may not write to the key; see [Epochs].
+	//   - The error of [Entry.CheckStream]: the entry does not fit the kind of its key.
 	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or ID is not
 	//     above that ID.
 	//   - ErrUnavailable: the entry was not stored.
@@ -130,6 +138,9 @@ type Store interface {
 	// before the check of Prev, so a duplicate is reported even after an entry that was refused. It
 	// also applies if the original message has expired or was trimmed or deleted, even together with
 	// its whole key.
+	//
+	// The entries of one key are all ordinary, or all of one stream. An entry of the kind
+	// message.StreamEnd is the last of them. In its commit, the store deletes the key as a whole.
 	//
 	// If ctx ends, Append abandons writes that have not started. It may block beyond the deadline
 	// while a write is in progress, for example on a disk that hangs. A store that does not
@@ -158,12 +169,13 @@ type Store interface {
 
 	// Delete removes the messages of key that have the given IDs, and returns how many it removed.
 	// If no ID is given, it deletes the key as a whole: all messages and groups are removed, and
-	// Info.Exists becomes false. In both cases Info.Last stays unchanged.
+	// Info.Exists becomes false. In both cases Info.Last stays unchanged. A stream can only be deleted
+	// as a whole: with IDs, the error is message.ErrStream.
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
 	// Trim removes the oldest messages of key until at most keep are left and none has an ID below
 	// minID. A negative keep allows any number, unlike in message.Trim, where it removes all messages.
-	// Trim returns how many messages it removed.
+	// Trim returns how many messages it removed. For a stream, the error is message.ErrStream.
 	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 
 	// DeleteKeys deletes each key as a whole, as Delete does, and returns how many of the keys

@@ -24,10 +24,12 @@ const (
 	// featureLease means that the node disconnects its clients when it has been frozen or cut off,
 	// and answers the requests of Links.Visit.
 	featureLease = "lease"
+	// featureStreams means that the node answers requests for streams, and keeps streams whole.
+	featureStreams = "streams"
 )
 
 func features() []string {
-	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease}
+	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease, featureStreams}
 }
 
 // HoldsLease reports whether the node disconnects its clients when it has been frozen or cut off.

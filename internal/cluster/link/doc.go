@@ -116,6 +116,7 @@
 //	receipts CALL FROM (MID STORED SUBSCRIBERS)…
 //	    Results of the pushes FROM, FROM+1, … of a call. Calls and pushes count from 0.
 //	    STORED is 0, 1, or 2 for a duplicate. A failed push has -CODE text instead of MID.
+//	    A request for a stream has =ANSWER instead of MID (feature "streams").
 //	followed KEY RELEASED
 //	    All messages above RELEASED will be sent. Older ones are in the store, or were unstored.
 //	refused KEY -CODE text

@@ -31,7 +31,7 @@ type errorCode struct {
 }
 
 // errorCodes returns all error codes of the protocol.
-func errorCodes() [13]errorCode {
+func errorCodes() [15]errorCode {
 	return [...]errorCode{
 		{"UNAVAILABLE", message.ErrUnavailable},
 		{"UNKNOWN", message.ErrUnknown},
@@ -45,6 +45,8 @@ func errorCodes() [13]errorCode {
 		{"WRONGNODE", message.ErrWrongNode},
 		{"SUBSCRIBERS", channel.ErrTooManySubscribers},
 		{"PATTERNS", channel.ErrTooManyPatterns},
+		{"STREAM", message.ErrStream},
+		{"OLDNODES", message.ErrOldNodes},
 		{"ERR", nil},
 	}
 }

@@ -93,7 +93,11 @@ func appendReceipt(b []byte, r *message.Receipt) []byte {
 		b = resp.AppendBulk(b, encodeError(r.Err))
 		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)
 	}
-	b = appendInt(b, r.ID)
+	if r.Answer != "" {
+		b = resp.AppendBulk(b, answerPrefix+r.Answer)
+	} else {
+		b = appendInt(b, r.ID)
+	}
 	stored := int64(notStored)
 	switch {
 	case r.Duplicate:

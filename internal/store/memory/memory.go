@@ -88,6 +88,7 @@ type record struct {
 	since       int64
 	hasOwnLimit bool              // the last entry had a MaxStored, so Config.MaxStoredPerKey does not apply
 	exists      bool              // see store.Info; table.setExists changes it
+	isStream    bool              // see store.Info
 	groups      map[string]*group // by name
 	lastUsed    time.Time         // time of the last append or the last use of a group
 }
@@ -188,7 +189,8 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	if chainErr != nil {
 		return chainErr
 	}
-	if err := s.checkSpace(); err != nil {
+	kind := e.Meta.StreamKind()
+	if err := s.checkSpace(); err != nil && kind != message.StreamEnd {
 		return err
 	}
 	r := s.table.byKey[e.Key]
@@ -198,6 +200,9 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 		if e.Prev != store.AnyPrev && e.Prev <= s.highestRemovedID {
 			r.last = e.Prev
 		}
+	}
+	if err := e.CheckStream(r.exists, r.isStream); err != nil {
+		return err
 	}
 	if e.Prev != store.AnyPrev && e.Prev != r.last || e.ID <= r.last {
 		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder)
@@ -214,7 +219,8 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	r.added++
 	s.table.setExists(r, true)
 	r.lastUsed = now // the ID may be far in the past, so it cannot serve as the time
-	r.hasOwnLimit = e.MaxStored != 0
+	r.isStream = kind != message.NoStream
+	r.hasOwnLimit = e.MaxStored != 0 || r.isStream
 	if limit := e.Limit(s.cfg.MaxStoredPerKey); limit > 0 {
 		r.limitTo(limit, now)
 	}
@@ -222,6 +228,9 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 		r.limitTo(max(e.Trim.Keep, 0), now)
 	}
 	r.dropBelow(e.Trim.MinID)
+	if kind == message.StreamEnd {
+		s.deleteKey(r)
+	}
 	s.bytes += int64(r.bytes - before)
 	return nil
 }
@@ -291,7 +300,7 @@ func (s *Store) info(key string) store.Info {
 }
 
 func (r *record) info() store.Info {
-	info := store.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists}
+	info := store.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists, IsStream: r.isStream}
 	if len(r.messages) > 0 {
 		info.First = r.messages[0].ID
 	}
@@ -300,15 +309,19 @@ func (r *record) info() store.Info {
 
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
-	return s.remove(ctx, key, func(r *record) {
-		if len(ids) == 0 {
-			r.dropAll()
-			s.table.setExists(r, false)
-			r.groups = nil
-			return
-		}
+	if len(ids) == 0 {
+		return s.remove(ctx, key, true, s.deleteKey)
+	}
+	return s.remove(ctx, key, false, func(r *record) {
 		r.dropIf(func(m *message.Message) bool { return slices.Contains(ids, m.ID) })
 	})
+}
+
+// deleteKey deletes the key of r as a whole.
+func (s *Store) deleteKey(r *record) {
+	r.dropAll()
+	s.table.setExists(r, false)
+	r.groups, r.isStream = nil, false
 }
 
 // DeleteKeys implements store.Store.
@@ -328,7 +341,7 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err
 
 // Trim implements store.Store.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
-	return s.remove(ctx, key, func(r *record) {
+	return s.remove(ctx, key, false, func(r *record) {
 		r.dropBelow(minID)
 		if keep >= 0 {
 			r.dropOldest(keep)
@@ -337,8 +350,8 @@ func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (in
 }
 
 // remove calls f with the record of key after dropping what is expired, and returns how many
-// messages f removed.
-func (s *Store) remove(ctx context.Context, key string, f func(*record)) (int, error) {
+// messages f removed. It refuses a stream, unless f deletes the key as a whole.
+func (s *Store) remove(ctx context.Context, key string, isWhole bool, f func(*record)) (int, error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, err
 	}
@@ -346,6 +359,9 @@ func (s *Store) remove(ctx context.Context, key string, f func(*record)) (int, e
 	r := s.table.byKey[key]
 	if r == nil {
 		return 0, nil
+	}
+	if r.isStream && !isWhole {
+		return 0, message.ErrStream
 	}
 	bytes := r.bytes
 	r.dropExpired(s.cfg.Now())

@@ -35,16 +35,18 @@ func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, item
 // one result for each entry that it has handled. Every batch writes the items, because an earlier
 // batch may have failed.
 func (s *Store) appendBatch(ctx context.Context, entries []store.Entry, items []store.Item) []error {
-	n, size := 0, 0
+	n, size, needsSpace := 0, 0, false
 	for n < min(len(entries), maxBatchEntries) && (n == 0 || size < maxBatchBytes) {
 		size += len(entries[n].Key) + entries[n].Size() + maxMessageHeader
 		if len(entries[n].IdemKey) > 0 {
 			size += len(entries[n].Key) + idemEntryBytes
 		}
+		// A full store must still be able to delete streams.
+		needsSpace = needsSpace || entries[n].Meta.StreamKind() != message.StreamEnd
 		n++
 	}
 	results := make([]error, n)
-	err := s.doInline(ctx, &op{entries: n, bytes: size, needsSpace: true, apply: func(c *commit) (err error) {
+	err := s.doInline(ctx, &op{entries: n, bytes: size, needsSpace: needsSpace, apply: func(c *commit) (err error) {
 		for i := range items {
 			w := newItemWrite(&items[i])
 			if err := c.putItem(w.name, w.itemValue, nil); err != nil {
@@ -101,6 +103,9 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	if err != nil {
 		return nil, err
 	}
+	if err := e.CheckStream(r.exists == 1, r.isStream); err != nil {
+		return err, nil
+	}
 	if e.Prev != r.last || e.ID <= r.last {
 		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder), nil
 	}
@@ -108,6 +113,9 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 		if err := c.in.upgradeFormat(&s.cfg, metaFormat); err != nil {
 			return nil, err
 		}
+	}
+	if e.Meta.StreamKind() == message.StreamEnd {
+		return nil, c.endStream(r, e.ID)
 	}
 	limit := e.Limit(int(s.maxStored.Load()))
 	if err := c.enforceLimit(r, messageLimit(int64(limit), int64(e.Trim.Keep))); err != nil {
@@ -119,7 +127,8 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	r.last = e.ID
 	r.count++
 	r.added++
-	r.exists, r.hasOwnLimit = 1, e.MaxStored != 0
+	r.isStream = e.Meta.StreamKind() != message.NoStream
+	r.exists, r.hasOwnLimit = 1, e.MaxStored != 0 || r.isStream
 	// A record is kept for 30 days after the time that its last message ID encodes. A caller may
 	// choose an old ID, which would make the record expire too early, so in that case the time of
 	// the append is recorded too.
@@ -133,6 +142,18 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 		return nil, err
 	}
 	return nil, c.dropBelow(r, e)
+}
+
+// endStream deletes the stream of r as a whole, and makes id its last ID.
+func (c *commit) endStream(r *record, id int64) error {
+	for r.count > 0 {
+		if _, err := c.dropOldest(r); err != nil {
+			return err
+		}
+	}
+	r.last = id
+	r.added++
+	return c.markKeyDeleted(r.key)
 }
 
 // messageLimit returns how many messages a key may hold: the lower of its limit, maxStored,

@@ -158,10 +158,10 @@ func (g *group) scanPending(r pebbledb.Reader, from, to int64, f func(id int64, 
 // their delivery.
 var errGroupMoved = errors.New("the group moved")
 
-// isRefusal reports whether err is a regular refusal of a group command, as opposed to a read
+// isRefusal reports whether err is a regular refusal of a command, as opposed to a read
 // error.
 func isRefusal(err error) bool {
-	for _, refusal := range []error{message.ErrNoKey, message.ErrNoGroup, message.ErrGroupExists, message.ErrTooManyGroups, errGroupMoved} {
+	for _, refusal := range []error{message.ErrNoKey, message.ErrNoGroup, message.ErrGroupExists, message.ErrTooManyGroups, message.ErrStream, errGroupMoved} {
 		if errors.Is(err, refusal) {
 			return true
 		}

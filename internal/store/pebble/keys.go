@@ -135,6 +135,9 @@ type record struct {
 	// hasOwnLimit means that the key's last entry had a MaxStored, so the sweeper must not apply the
 	// store's limit. It is stored as one more varint, which older versions of gopush ignore.
 	hasOwnLimit bool
+	// isStream is store.Info.IsStream. It implies hasOwnLimit, and is stored as another value of that
+	// varint.
+	isStream bool
 
 	// The remaining fields are not stored.
 	oldest  []messageMeta // cache of the oldest stored messages
@@ -148,9 +151,15 @@ type messageMeta struct{ id, expires, size int64 }
 // maxRecordBytes is the maximum size of an encoded record.
 const maxRecordBytes = 9*binary.MaxVarintLen64 + 1
 
+// streamFlag is the last byte of the record of a stream. It is the varint 2.
+const streamFlag = 4
+
 func (r *record) encode(b []byte) []byte {
 	b = appendVarints(b, r.first, r.last, r.count, r.added, r.since, r.earliest, r.exists, r.groups, r.lastUsed)
-	if r.hasOwnLimit {
+	switch {
+	case r.isStream:
+		b = append(b, streamFlag)
+	case r.hasOwnLimit:
 		b = binary.AppendVarint(b, 1)
 	}
 	return b
@@ -165,7 +174,7 @@ func (r *record) decode(b []byte) error {
 	}
 	if err == nil {
 		b, err = readVarints(b, &r.exists, &r.groups, &r.lastUsed)
-		r.hasOwnLimit = len(b) > 0
+		r.hasOwnLimit, r.isStream = len(b) > 0, len(b) > 0 && b[0] == streamFlag
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
+
+	"gopush/internal/message"
 )
 
 const (
@@ -26,8 +28,8 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 		})
 	}
 	n := 0
-	err := s.do(ctx, &op{entries: len(ids), apply: func(c *commit) error {
-		r, err := c.record(key)
+	err := s.doRefusable(ctx, &op{entries: len(ids), apply: func(c *commit) error {
+		r, err := c.ordinaryRecord(key)
 		if err != nil {
 			return err
 		}
@@ -87,7 +89,24 @@ func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 // Trim implements store.Store. Removing many messages takes several commits, and appends may
 // happen between them.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
-	return s.removeInSteps(ctx, func(c *commit) (int, bool, error) { return c.trim(key, keep, minID) })
+	return s.removeInSteps(ctx, func(c *commit) (int, bool, error) { return c.trimOrdinary(key, keep, minID) })
+}
+
+// trimOrdinary is like trim, but refuses a stream.
+func (c *commit) trimOrdinary(key string, keep int, minID int64) (unexpired int, more bool, err error) {
+	if _, err := c.ordinaryRecord(key); err != nil {
+		return 0, false, err
+	}
+	return c.trim(key, keep, minID)
+}
+
+// ordinaryRecord returns the record of key, or message.ErrStream if the key is a stream.
+func (c *commit) ordinaryRecord(key string) (*record, error) {
+	r, err := c.record(key)
+	if err == nil && r.isStream {
+		return nil, message.ErrStream
+	}
+	return r, err
 }
 
 // removeInSteps calls the given function in successive commits, until the function reports that
@@ -95,7 +114,7 @@ func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (in
 func (s *Store) removeInSteps(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
 	for total := 0; ; {
 		n, more := 0, false
-		err := s.do(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
+		err := s.doRefusable(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
 			n, more, err = remove(c)
 			return err
 		}})
@@ -114,7 +133,7 @@ func (c *commit) markKeyDeleted(key string) error {
 	if err != nil || r.exists == 0 {
 		return err
 	}
-	r.exists = 0
+	r.exists, r.isStream = 0, false
 	c.markChanged(r)
 	return c.destroyGroups(r)
 }

@@ -194,7 +194,8 @@ func (r *record) isObsolete(now time.Time) bool {
 func (c *commit) sweep(all []keyRemoval) error {
 	for _, d := range all {
 		if d.keep > 0 {
-			if _, _, err := c.trim(d.key, int(d.keep), 0); err != nil {
+			// The key may have become a stream since the scan.
+			if _, _, err := c.trimOrdinary(d.key, int(d.keep), 0); err != nil && !isRefusal(err) {
 				return err
 			}
 			continue

@@ -10,10 +10,10 @@ import (
 	"gopush/internal/store/pg"
 )
 
-// These statements call append_v1. The last column exists only so that appendWithItemsSQL can call
+// These statements call append_v2. The last column exists only so that appendWithItemsSQL can call
 // write_items_v1 if any entry was stored. Its value is ignored.
 const (
-	fromAppend = ` FROM gopush.append_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14,
+	fromAppend = ` FROM gopush.append_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14,
 		$15, $16, $17, $18, $19, $20, $21, $22)`
 	appendSQL          = "SELECT *, NULL" + fromAppend
 	appendWithItemsSQL = `SELECT *, CASE WHEN 0 < ANY (stored)
@@ -31,7 +31,7 @@ func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, item
 }
 
 // append runs sql, which is appendSQL or appendWithItemsSQL, and returns one error for each entry.
-// extra holds the values of the parameters that follow those of append_v1.
+// extra holds the values of the parameters that follow those of append_v2.
 func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, extra ...any) []error {
 	if len(entries) == 0 {
 		return nil
@@ -51,16 +51,20 @@ func (s *Store) append(ctx context.Context, entries []store.Entry, sql string, e
 	return results
 }
 
-// appendReply holds the OUT parameters of append_v1. They are documented in sql/13-append.sql.
+// appendReply holds the OUT parameters of append_v2. They are documented in
+// sql/revised/51-append.sql.
 type appendReply struct {
 	stored                        []int32
 	prevs, lockedOutBy, originals []int64
 }
 
+// wrongKind is the element of appendReply.stored if a key's first entry does not fit its kind.
+const wrongKind = -1
+
 // resolveKey sets the results for the entries of the call's key number k.
 func (r *appendReply) resolveKey(call *appendCall, k int, results []error) {
 	start, end := call.span(k)
-	firstRefused := start + int(r.stored[k])
+	firstRefused := start + max(int(r.stored[k]), 0)
 	if firstRefused > start {
 		call.entry(start).Prev = r.prevs[k]
 	}
@@ -74,6 +78,8 @@ func (r *appendReply) resolveKey(call *appendCall, k int, results []error) {
 			*result = &store.DuplicateError{ID: r.originals[i]}
 		case hasTwin && twin < firstRefused:
 			*result = &store.DuplicateError{ID: call.entry(twin).ID}
+		case i == start && r.stored[k] == wrongKind:
+			*result = e.StreamError()
 		default:
 			*result = fmt.Errorf("append %d after %d to %q: %w", e.ID, e.Prev, e.Key, store.ErrOrder)
 		}

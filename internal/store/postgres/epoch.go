@@ -87,7 +87,7 @@ func (s *Store) claimDistinct(ctx context.Context, claims []store.Claim) []store
 		results = append(results, result)
 		return err
 	}
-	err := s.db.Write(ctx, scan, "SELECT * FROM gopush.claim_keys_v1($1, $2, $3, $4, $5)",
+	err := s.db.Write(ctx, scan, "SELECT * FROM gopush.claim_keys_v2($1, $2, $3, $4, $5)",
 		column(claims, func(c store.Claim) []byte { return []byte(c.Key) }),
 		column(claims, func(c store.Claim) []byte { return []byte(c.Owner.Name) }),
 		column(claims, func(c store.Claim) int64 { return c.Owner.Epoch }),

@@ -14,10 +14,10 @@ import (
 // maxKeyBytes is the length of the longest key.
 const maxKeyBytes = 255
 
-// scanInfo scans a row that ends with the columns of info_v1. The arguments in before are the
+// scanInfo scans a row that ends with the columns of info_v2. The arguments in before are the
 // destinations for any columns that precede them.
 func scanInfo(rows pgx.Rows, before ...any) (info store.Info, err error) {
-	err = rows.Scan(append(before, &info.First, &info.Last, &info.Length, &info.Added, &info.Since, &info.Exists)...)
+	err = rows.Scan(append(before, &info.First, &info.Last, &info.Length, &info.Added, &info.Since, &info.Exists, &info.IsStream)...)
 	return info, err
 }
 
@@ -35,7 +35,7 @@ func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[sto
 		results = append(results, store.Result[store.Info]{Value: info})
 		return err
 	}
-	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.info_v1($1, $2)", toBytes(keys), s.now())
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.info_v2($1, $2)", toBytes(keys), s.now())
 	if err == nil && len(results) != len(keys) {
 		err = errNoMeta
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"gopush/internal/message"
 	"gopush/internal/store/pg"
 )
 
@@ -12,7 +13,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (removed i
 	if len(ids) == 0 {
 		err = s.db.Write(ctx, pg.Into(&removed), "SELECT removed FROM gopush.delete_keys_v1($1, $2)", [][]byte{[]byte(key)}, s.now())
 	} else {
-		err = s.db.Write(ctx, pg.Into(&removed), "SELECT gopush.delete_messages_v1($1, $2, $3)", []byte(key), ids, s.now())
+		err = s.removeUnlessStream(ctx, &removed, "gopush.delete_messages_v1($1, $3, $2)", key, ids)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("delete from %q: %w", key, err)
@@ -34,8 +35,19 @@ func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (re
 	if keep < 0 {
 		limit = noLimit
 	}
-	if err := s.db.Write(ctx, pg.Into(&removed), "SELECT gopush.trim_v1($1, $2, $3, $4)", []byte(key), limit, minID, s.now()); err != nil {
+	if err := s.removeUnlessStream(ctx, &removed, "gopush.trim_v1($1, $3, $4, $2)", key, limit, minID); err != nil {
 		return 0, fmt.Errorf("trim %q: %w", key, err)
 	}
 	return removed, nil
+}
+
+// removeUnlessStream stores the result of an SQL call in removed, or returns message.ErrStream if key
+// is a stream. The parameters of the call are the key, the time, and then args.
+func (s *Store) removeUnlessStream(ctx context.Context, removed *int, call, key string, args ...any) error {
+	sql := "SELECT CASE WHEN gopush.lock_stream_v1($1, $2) THEN -1 ELSE " + call + " END"
+	err := s.db.Write(ctx, pg.Into(removed), sql, append([]any{[]byte(key), s.now()}, args...)...)
+	if err == nil && *removed < 0 {
+		return message.ErrStream
+	}
+	return err
 }

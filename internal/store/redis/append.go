@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -75,7 +76,7 @@ func (p *part) applyPreviousResult(err error, entries []store.Entry, results []e
 	p.followsRefused = true
 	result := errors.Join(store.ErrOrder, errors.New("one before it was not stored"))
 	hasIdemKey := func(i int) bool { return len(entries[i].IdemKey) > 0 }
-	if d := (*store.DuplicateError)(nil); !errors.As(err, &d) && !errors.Is(err, store.ErrOrder) {
+	if d := (*store.DuplicateError)(nil); !errors.As(err, &d) && !errors.Is(err, store.ErrOrder) && !errors.Is(err, message.ErrStream) {
 		result = fmt.Errorf("%w: one before it failed: %w", store.ErrUnavailable, err)
 		hasIdemKey = func(int) bool { return false }
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -61,7 +62,7 @@ func formatOptions(e *store.Entry) string {
 	if e.Trim.MinID > 0 {
 		b = append(b, formatStreamID(e.Trim.MinID)...)
 	}
-	if b = append(b, ' '); e.MaxStored != 0 {
+	if b = append(b, ' '); e.MaxStored != 0 || e.Meta.StreamKind() != message.NoStream {
 		b = strconv.AppendInt(b, int64(e.Limit(0)), 10)
 	}
 	b = append(b, ' ')
@@ -83,6 +84,9 @@ type appendOutcome struct {
 }
 
 const allStored = maxCallMessages
+
+// wrongKind is appendOutcome.last if the first entry does not fit the kind of its key.
+const wrongKind = -1
 
 // parseAppendOutcome parses the reply for one key.
 func parseAppendOutcome(r *rueidis.RedisMessage) appendOutcome {
@@ -113,6 +117,8 @@ func (a appendOutcome) setResults(results []error, p *part, entries []store.Entr
 		case len(a.duplicates) > 0 && a.duplicates[0] == int64(n+1):
 			results[i] = &store.DuplicateError{ID: a.duplicates[1]}
 			a.duplicates = a.duplicates[2:]
+		case n == 0 && a.last == wrongKind:
+			results[i] = e.StreamError()
 		case n >= a.stored:
 			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.ID, e.Prev, p.key, a.last, store.ErrOrder)
 		case e.Prev == store.AnyPrev:

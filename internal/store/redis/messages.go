@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -64,7 +65,7 @@ func parseInfo(reply rueidis.RedisMessage) (info store.Info, err error) {
 		return info, fmt.Errorf("info.lua replied %d values", len(values))
 	}
 	return store.Info{
-		Last: values[0], Added: values[1], Since: values[2], Exists: values[3] == 1, Length: int(values[4]), First: values[5],
+		Last: values[0], Added: values[1], Since: values[2], Exists: values[3] > 0, IsStream: values[3] == 2, Length: int(values[4]), First: values[5],
 	}, nil
 }
 
@@ -157,6 +158,9 @@ func (s *messageStore) remove(ctx context.Context, action string, sc script, key
 		return 0, fmt.Errorf("%s %q: %w", action, key, err)
 	}
 	n, err := reply.AsInt64()
+	if n < 0 {
+		return 0, message.ErrStream
+	}
 	return int(n), err
 }
 

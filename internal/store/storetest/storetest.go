@@ -35,6 +35,7 @@ func Run(t *testing.T, open Open) {
 	maps.Copy(tests, epochTests())
 	maps.Copy(tests, itemTests())
 	maps.Copy(tests, metaTests())
+	maps.Copy(tests, streamTests())
 	maps.Copy(tests, map[string]func(*testing.T, Open){
 		"append/one by one":             testAppendOneByOne,
 		"append/order":                  testAppendChecksOrder,

@@ -18,7 +18,8 @@
 --   - { -1, epoch }, if the key has another owner.
 --   - { number of entries stored, previous last message ID, ... }, followed for each duplicate by
 --     its position (from 1) and the message ID that was stored first. Once an entry is not stored,
---     no later entry is stored.
+--     no later entry is stored. The previous last message ID is -1 if the first entry does not fit
+--     the kind of the key (store.Entry.CheckStream).
 --   - An error, if the key's data cannot be used. The other keys are not affected.
 
 local KEYS, ARGV = KEYS, ARGV
@@ -33,6 +34,20 @@ local function firstMid(name)
   if not v then return end
   local m, expires = v:match('^(%d+) (%d+)$')
   if tonumber(expires) > now then return m end
+end
+
+local BEGIN, END = 1, 3 -- values of message.StreamKind
+
+-- streamKind returns the message.StreamKind in the META of an entry's options.
+local function streamKind(meta)
+  local kind = match(meta, '^%d+m\8.(.)')
+  return kind and kind:byte() or 0
+end
+
+-- fits reports whether the current key may get an entry of the given kind.
+local function fits(kind)
+  if kind == BEGIN then return not (rec and rec.exists) end
+  return (kind > 0) == (rec ~= nil and rec.whole)
 end
 
 -- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
@@ -76,9 +91,13 @@ local function trim(keep, min)
   return keep ~= 0 or min ~= ''
 end
 
--- finish saves the record after entries were stored.
-local function finish(stored, trimmed)
-  rec.exists, rec.used = true, now
+-- finish saves the record after entries were stored. kind is that of the last of them.
+local function finish(stored, trimmed, kind)
+  rec.exists, rec.whole, rec.used = true, kind > 0, now
+  if kind == END then
+    deleteKey()
+    trimmed = true
+  end
   -- S may be new, because Redis may have expired or evicted the previous one.
   if rec.sd < now + MINUTE or masters ~= '' and call('XLEN', S) == stored then rec.sd = 0 end
   if most > 0 and rec.early then
@@ -96,16 +115,20 @@ local function append(owner, from, to, k, refused)
   if epoch then return { -1, epoch } end
   load()
   local before, stored, trimmed, reply = rec and rec.last or ZERO, 0, false, nil
+  local lastKind
   for i = from, to, ENTRY do
     local idem, keep, min, limit, meta, name
     if ARGV[i + 7] ~= '' then idem, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
     if idem == '1' then name, k = KEYS[k], k + 1 end
     local first = name and firstMid(name)
+    local kind = meta and streamKind(meta) or 0
     if first then
       refused, reply = true, reply or { 0, before }
       reply[#reply + 1], reply[#reply + 2] = (i - from) / ENTRY + 1, first
+    elseif i == from and not refused and not fits(kind) then
+      refused, before = true, -1
     elseif not refused and put(i, limit, meta) then
-      stored = stored + 1
+      stored, lastKind = stored + 1, kind
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then
         call('SET', name, format('%s %d', ARGV[i], now + window), 'PX', format('%d', window + MINUTE))
@@ -114,7 +137,7 @@ local function append(owner, from, to, k, refused)
       refused = true
     end
   end
-  if stored > 0 then finish(stored, trimmed) end
+  if stored > 0 then finish(stored, trimmed, lastKind) end
   if not refused then return before end
   reply = reply or { 0, before }
   reply[1] = stored

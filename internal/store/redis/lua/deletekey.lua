@@ -6,8 +6,7 @@
 
 load()
 if not rec or not rec.exists then return 0 end
-call('DEL', S, X, G, C)
-rec.exists, rec.groups = false, 0
+deleteKey()
 removed()
 save()
 return 1

@@ -3,10 +3,10 @@
 -- KEYS: as in record.lua.
 -- ARGV: now, since.
 -- Reply: { since } if the key has no record. Otherwise { last message ID, number of messages ever
---   added, since, 1 if the key exists or else 0, length of the stream, first message ID (0: none)
---   }.
+--   added, since, kind, length of the stream, first message ID (0: none) }. The kind is 2 if the key
+--   must stay whole, 1 if it exists otherwise, and else 0.
 
 load()
 if not rec then return { began() } end
 local first = call('XRANGE', S, '-', '+', 'COUNT', 1)[1]
-return { rec.last, rec.added, rec.since, rec.exists and 1 or 0, call('XLEN', S), first and mid(first[1]) or 0 }
+return { rec.last, rec.added, rec.since, rec.whole and 2 or rec.exists and 1 or 0, call('XLEN', S), first and mid(first[1]) or 0 }

@@ -48,6 +48,9 @@ local record = {
   exists = false,
   groups = 0, -- number of groups
   early = false, -- whether X may have members
+  -- whether the key is a stream in the sense of store.Info.IsStream. X is then empty, and the text has
+  -- the value 2 in the place of "early", which older versions of gopush read as false.
+  whole = false,
   sd = 0, -- time when S and X expire in Redis
   rd = 0, -- time when R, G and C expire in Redis
 }
@@ -76,7 +79,7 @@ local function load()
   local r = record -- below, + 0 converts to a number faster than tonumber does
   r.last, r.added, r.since, r.used, r.x = last, added + 0, since, used + 0, x + 0
   r.exists, r.groups, r.early = exists == '1', groups == '0' and 0 or groups + 0, early == '1'
-  r.sd, r.rd = sd + 0, rd + 0
+  r.whole, r.sd, r.rd = early == '2' and r.exists, sd + 0, rd + 0
   sdKnown, sdText, rdKnown, rdText = r.sd, sd, r.rd, rd
   rec = r
   if r.x <= now and r.used + REMEMBER <= now then
@@ -109,7 +112,7 @@ local function make(first)
   local r = record
   r.last, r.added, r.since, r.used, r.x = ZERO, 0, from, now, 0
   r.exists, r.groups, r.early = false, 0, false
-  r.sd, r.rd = 0, 0
+  r.whole, r.sd, r.rd = false, 0, 0
   rec = r
 end
 
@@ -121,7 +124,8 @@ local function encode(r)
   local used = r.used == now and ARGV[1] or format('%d', r.used)
   local groups = r.groups == 0 and '0' or format('%d', r.groups)
   return r.last .. format(' %d ', r.added) .. r.since .. ' ' .. used .. ' ' .. xText
-    .. (r.exists and ' 1 ' or ' 0 ') .. groups .. (r.early and ' 1 ' or ' 0 ') .. sdText .. ' ' .. rdText
+    .. (r.exists and ' 1 ' or ' 0 ') .. groups .. (r.whole and ' 2 ' or r.early and ' 1 ' or ' 0 ')
+    .. sdText .. ' ' .. rdText
 end
 
 -- save writes the record and extends the TTLs of the Redis keys as needed. If the key has no

@@ -50,3 +50,9 @@ local function removed()
     rec.early = early > 0
   end
 end
+
+-- deleteKey removes all messages and groups. The caller must then call removed and save.
+local function deleteKey()
+  call('DEL', S, X, G, C)
+  rec.exists, rec.whole, rec.groups = false, false, 0
+end

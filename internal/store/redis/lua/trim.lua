@@ -3,10 +3,11 @@
 -- KEYS: as in record.lua.
 -- ARGV: now, since, the number of messages to keep (negative: no limit), the lowest stream ID to
 --   keep.
--- Reply: the number of unexpired messages that were removed.
+-- Reply: the number of unexpired messages that were removed, or -1 if the key must stay whole.
 
 load()
 if not rec or not rec.exists then return 0 end
+if rec.whole then return -1 end
 dropExpired()
 local before = call('XLEN', S)
 call('XTRIM', S, 'MINID', '=', ARGV[4])

@@ -1,0 +1,128 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// A request to change a stream travels to the key's owner like any push. There, Streams compares it
+// with the state of the stream, and turns it into a push whose Push.After names the message that
+// holds this state. If another message was stored first, the push fails with
+// message.ErrStreamChanged, and the request is examined again.
+
+// Streams answers the pushes of the kind message.StreamRequest.
+type Streams interface {
+	// Prepare returns the write that a request asks for, if it can decide that without waiting.
+	// Otherwise it returns nil, and the hub calls Serve.
+	Prepare(request *message.Push) message.StreamWrite
+	// Serve answers a request, and may block until ctx ends. It stores messages by calling "write".
+	Serve(ctx context.Context, request *message.Push, write func(message.Push) message.Receipt) message.Receipt
+}
+
+// SetStreams makes the hub pass requests for streams to s. It must be called before the first push.
+func (h *Hub) SetStreams(s Streams) { h.streams = s }
+
+var errNoStreams = errors.New("this node does not serve streams")
+
+// streamRequest connects a push that Streams.Prepare has returned with its request.
+type streamRequest struct {
+	hub     *Hub
+	request *message.Push
+	write   message.StreamWrite
+}
+
+// startStreamRequest starts p, whose push is a message.StreamRequest.
+func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
+	err := h.limits.checkPush(p.push)
+	if err == nil && h.streams == nil {
+		err = errNoStreams
+	}
+	if err != nil {
+		p.fail(err)
+		return 0
+	}
+	write := h.streams.Prepare(p.push)
+	if write == nil {
+		go h.serveStreamRequest(p, p.push)
+		return 0
+	}
+	p.stream, p.push = &streamRequest{h, p.push, write}, write.Push()
+	return h.startPush(p)
+}
+
+// finish passes the receipt of p to Streams. It reports whether the request is answered. If not, the
+// request has been started again.
+func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
+	if s.write.Finish(p.receipt); errors.Is(p.receipt.Err, message.ErrStreamChanged) {
+		go s.hub.serveStreamRequest(p, s.request)
+		return false
+	}
+	return true
+}
+
+func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
+	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
+	defer cancel()
+	*p.receipt = h.streams.Serve(ctx, request, func(push message.Push) message.Receipt {
+		// The receipt of the request is counted in h.Stats, so this push must not be counted there.
+		return h.publish(nil, []message.Push{push})[0]
+	})
+	p.call.completeOne()
+	h.Flush(p.call.from)
+}
+
+func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != message.NoStream }
+
+// awaitsLastStored reports whether p follows a message that the channel has not emitted yet. In that
+// case, it has put p back into the queue until the store is read, or has failed p. p must be the only
+// push of w.
+func (w *keyBatch) awaitsLastStored(p *pendingPush) bool {
+	if p.push.After <= w.channel.lastStored {
+		return false
+	}
+	if w.channel.state |= needsSync; p.requeues < maxRequeues {
+		w.requeue([]*pendingPush{p})
+	} else {
+		p.fail(message.ErrStreamChanged)
+	}
+	return true
+}
+
+// setStream records whether the key of c is a stream. The caller holds the bucket's lock.
+func (c *Channel) setStream(is bool) {
+	if c.state &^= isStream; is {
+		c.state |= isStream
+	}
+}
+
+// noteInfo records in the key's channel, if there is one, that the store has reported a stream.
+func (h *Hub) noteInfo(key string, info store.Info) {
+	if !info.IsStream {
+		return
+	}
+	at := h.table.lock(key)
+	defer at.bucket.mu.Unlock()
+	if at.channel != nil {
+		at.channel.setStream(true)
+	}
+}
+
+// mustConfirmStream reports whether a push to c is about to be refused only because of the bit
+// isStream. The caller holds the bucket's lock.
+func (c *Channel) mustConfirmStream() bool {
+	return c.state&isStream != 0 && c.hasWaitingPushes() && slices.ContainsFunc(c.extra.queue, func(p *pendingPush) bool { return !p.isStored() })
+}
+
+// confirmStream asks the store whether the key is still a stream, because any node may have deleted
+// it.
+func (l *loader) confirmStream(ctx context.Context, h *Hub, at location) {
+	if info, err := h.reader.info(ctx, at.channel.key); err == nil {
+		at.bucket.mu.Lock()
+		defer at.bucket.mu.Unlock()
+		at.channel.setStream(info.IsStream)
+	}
+}

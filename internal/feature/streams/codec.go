@@ -1,0 +1,132 @@
+package streams
+
+import (
+	"encoding/binary"
+	"errors"
+	"time"
+)
+
+var errMalformed = errors.New("the state of the stream cannot be read: it is damaged, or was written by a later version of gopush")
+
+// A codec writes or reads a sequence of varints and strings. Each type lists its fields once, for both
+// directions. A reader ignores what follows the fields that it knows, so later versions can add some.
+type codec struct {
+	isReading bool
+	out       []byte
+	in        string // the rest of the input; the strings that are read share its memory
+	failed    bool
+}
+
+func (c *codec) err() error {
+	if c.failed {
+		return errMalformed
+	}
+	return nil
+}
+
+func number[T ~int64 | ~int | ~uint8](c *codec, v *T) {
+	if !c.isReading {
+		c.out = binary.AppendVarint(c.out, int64(*v))
+		return
+	}
+	value, n := binary.Varint([]byte(c.in[:min(len(c.in), binary.MaxVarintLen64)]))
+	if n <= 0 {
+		c.failed = true
+		return
+	}
+	*v, c.in = T(value), c.in[n:]
+}
+
+func (c *codec) text(s *string) {
+	n := len(*s)
+	switch number(c, &n); {
+	case !c.isReading:
+		c.out = append(c.out, *s...)
+	case n < 0 || n > len(c.in):
+		c.failed = true
+	default:
+		*s, c.in = c.in[:n], c.in[n:]
+	}
+}
+
+// flags handles up to six booleans in one byte.
+func (c *codec) flags(flags ...*bool) {
+	bits := 0
+	for i, f := range flags {
+		if *f {
+			bits |= 1 << i
+		}
+	}
+	if number(c, &bits); c.isReading {
+		for i, f := range flags {
+			*f = bits&(1<<i) != 0
+		}
+	}
+}
+
+// time handles a time to the millisecond. Times up to the start of 1970 become its first millisecond.
+func (c *codec) time(t *time.Time) {
+	var milli int64
+	if !t.IsZero() {
+		milli = max(t.UnixMilli(), 1)
+	}
+	if number(c, &milli); c.isReading && milli != 0 {
+		*t = time.UnixMilli(milli)
+	}
+}
+
+// duration handles a duration to the millisecond.
+func (c *codec) duration(d *time.Duration) {
+	milli := d.Milliseconds()
+	if number(c, &milli); c.isReading {
+		*d = time.Duration(milli) * time.Millisecond
+	}
+}
+
+// length handles the length of a list, and makes the list when it is read.
+func length[T any](c *codec, list *[]T) {
+	n := len(*list)
+	switch number(c, &n); {
+	case !c.isReading || n == 0:
+	case n < 0 || n > len(c.in):
+		c.failed = true
+	default:
+		*list = make([]T, n)
+	}
+}
+
+func (s *Settings) code(c *codec) {
+	c.text(&s.ContentType)
+	c.flags(&s.HasTTL)
+	c.duration(&s.TTL)
+	c.time(&s.ExpiresAt)
+	c.duration(&s.WriterTimeout)
+}
+
+func (o *Origin) code(c *codec) {
+	if c.text(&o.Key); o.Key != "" {
+		number(c, &o.ID)
+		number(c, &o.Offset)
+		number(c, &o.SubOffset)
+	}
+}
+
+func (p *Producer) code(c *codec) {
+	if c.text(&p.ID); p.ID != "" {
+		number(c, &p.Epoch)
+		number(c, &p.Seq)
+	}
+}
+
+// code handles all fields but Tail, which follows from the message that carries the state.
+func (s *State) code(c *codec) {
+	s.Settings.code(c)
+	number(c, &s.ID)
+	number(c, &s.Ending)
+	number(c, &s.Size)
+	number(c, &s.Appends)
+	c.time(&s.Written)
+	c.duration(&s.Lifetime)
+	s.Origin.code(c)
+	c.flags(&s.IsDeleted)
+}

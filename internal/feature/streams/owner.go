@@ -1,0 +1,192 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"unicode/utf8"
+
+	"gopush/internal/message"
+)
+
+// This file answers requests on the node that owns the key. It implements channel.Streams.
+
+// snapshot is what the owner knows about a key.
+type snapshot struct {
+	record
+	condition condition
+	// last is the key's last stored ID. After the store has lost data or was restored from a backup, it
+	// is higher than the ID of the newest message.
+	last int64
+}
+
+// A write stores the message of a change.
+type write struct {
+	change
+	service *Service
+	slot    *slot // locked by Prepare; nil in Serve
+	meta    message.Meta
+	push    message.Push
+}
+
+// Prepare implements channel.Streams. It handles the usual append: its stream is in the cache, has no
+// other request in progress, and accepts the append.
+func (s *Service) Prepare(push *message.Push) message.StreamWrite {
+	q, err := decodeRequest(push)
+	if err != nil || q.op != opAppend {
+		return nil
+	}
+	slot := s.cache.tryLock(push.Key)
+	if slot == nil {
+		return nil
+	}
+	if w := s.prepareCached(slot, &q); w != nil {
+		w.slot = slot
+		return w
+	}
+	s.cache.unlock(slot)
+	return nil
+}
+
+// prepareCached returns the write for q, or nil if the state must be read from the store first. The
+// cache may be outdated, so it is never the reason to refuse a request or to call it repeated.
+func (s *Service) prepareCached(slot *slot, q *request) *write {
+	if slot.snapshot.condition != alive || isDue(slot.snapshot.expiry(), s.cfg.Now()) {
+		return nil
+	}
+	w, err := s.prepare(slot.key, &slot.snapshot, q)
+	if err != nil || w.kind == message.NoStream {
+		return nil
+	}
+	return w
+}
+
+// prepare applies q to a copy of the state. The result has a push unless its kind is NoStream.
+func (s *Service) prepare(key string, before *snapshot, q *request) (*write, error) {
+	w := &write{service: s, change: change{request: *q, limits: s.cfg.Limits(key), now: s.cfg.Now(), record: before.record}}
+	if err := w.apply(before.condition); err != nil || w.kind == message.NoStream {
+		w.record = before.record
+		return w, err
+	}
+	w.meta.Stream = message.StreamMark{Kind: w.kind, Before: w.record.Tail, State: w.record.encode(len(w.payload))}
+	w.push = newPush(key, w.payload, &w.meta)
+	w.push.Text = utf8.Valid(w.payload)
+	if w.kind != message.StreamBegin {
+		w.push.After = before.last
+	} else if offset := w.record.Tail; offset > 0 {
+		// The offsets of a fork must follow those of its source, even if the clocks of their owners differ.
+		w.push.IDs = message.IDRange{First: message.NextID(w.now, offset), Last: math.MaxInt64}
+	}
+	return w, nil
+}
+
+// Push implements message.StreamWrite.
+func (w *write) Push() *message.Push { return &w.push }
+
+// Finish implements message.StreamWrite.
+func (w *write) Finish(r *message.Receipt) {
+	w.finish(w.slot, r)
+	w.service.cache.unlock(w.slot)
+}
+
+// finish records the outcome of w in the slot, and adds the answer to the receipt.
+func (w *write) finish(slot *slot, r *message.Receipt) {
+	slot.snapshot = snapshot{}
+	if r.Err != nil {
+		return
+	}
+	w.record.setMessage(r.ID, &w.meta.Stream, len(w.payload))
+	if !w.record.IsClosed() && !w.record.IsDeleted {
+		slot.snapshot = snapshot{record: w.record, condition: alive, last: r.ID}
+	}
+	r.Answer = w.answer().encode()
+}
+
+func (w *write) answer() *answer {
+	return &answer{
+		Result:    Result{State: w.record.State, IsRepeated: w.kind == message.NoStream, Producer: w.producer},
+		isRemoved: w.kind == message.StreamEnd, token: w.record.token,
+	}
+}
+
+var errBusy = fmt.Errorf("%w: the request has waited too long for other requests to its stream", message.ErrUnavailable)
+
+// Serve implements channel.Streams.
+func (s *Service) Serve(ctx context.Context, push *message.Push, store func(message.Push) message.Receipt) message.Receipt {
+	q, err := decodeRequest(push)
+	if err == nil {
+		err = s.checkNodes()
+	}
+	if err != nil {
+		return message.Receipt{Err: err}
+	}
+	slot := s.cache.lock(ctx, push.Key)
+	if slot == nil {
+		return message.Receipt{Err: errBusy}
+	}
+	defer s.cache.unlock(slot)
+	for ctx.Err() == nil {
+		if r, again := s.attempt(ctx, slot, &q, store); !again {
+			return r
+		}
+	}
+	return message.Receipt{Err: errBusy}
+}
+
+// attempt tries once to answer q, and reports whether it must be tried again.
+func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store func(message.Push) message.Receipt) (r message.Receipt, again bool) {
+	w := s.prepareCached(slot, q)
+	if w == nil {
+		before, err := s.load(ctx, slot.key)
+		if slot.snapshot = before; err != nil {
+			if err == ErrOrdinaryKey && q.op != opCreate {
+				err = fmt.Errorf("%w: %v", ErrNotFound, err)
+			}
+			return new(answer).receipt(err), false
+		}
+		if w, err = s.prepare(slot.key, &before, q); err != nil || w.kind == message.NoStream {
+			a := w.answer()
+			a.IsRepeated = err == nil
+			return a.receipt(err), false
+		}
+	}
+	r = store(w.push)
+	w.finish(slot, &r)
+	// A request to create a stream first removes an expired stream with the same key.
+	madeRoom := r.Err == nil && q.op == opCreate && w.kind == message.StreamEnd
+	return r, madeRoom || errors.Is(r.Err, message.ErrStreamChanged)
+}
+
+// load reads the state of key from the store.
+func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
+	info, err := s.cfg.Store.Info(ctx, key)
+	switch {
+	case err != nil || !info.Exists:
+		return snapshot{}, err
+	case !info.IsStream:
+		return snapshot{}, ErrOrdinaryKey
+	}
+	r, id, err := s.newest(ctx, key, info.Last)
+	if err == nil {
+		err = s.loadTables(ctx, key, &r, id)
+	}
+	if err == ErrNotFound {
+		// The store has lost the messages, but not the key. The rest is removed like an expired stream.
+		return snapshot{condition: expired, last: info.Last}, nil
+	}
+	if err == nil {
+		// The answer may say that an append is stored, although its first attempt has had no answer.
+		err = s.awaitReplicas(ctx, key)
+	}
+	if err != nil {
+		return snapshot{}, err
+	}
+	switch at, err := s.expiry(ctx, key, &r.State); {
+	case err != nil:
+		return snapshot{}, err
+	case isDue(at, s.cfg.Now()):
+		return snapshot{r, expired, info.Last}, nil
+	}
+	return snapshot{r, alive, info.Last}, nil
+}

@@ -1,0 +1,27 @@
+package store
+
+import (
+	"fmt"
+
+	"gopush/internal/message"
+)
+
+// CheckStream returns the result of Append for an entry that does not fit the kind of its key, or nil.
+// The arguments are Info.Exists and Info.IsStream of the key.
+func (e *Entry) CheckStream(exists, isStream bool) error {
+	switch kind := e.Meta.StreamKind(); {
+	case kind == message.NoStream && isStream,
+		kind == message.StreamBegin && exists,
+		kind > message.StreamBegin && !isStream:
+		return e.StreamError()
+	}
+	return nil
+}
+
+// StreamError returns the error of CheckStream, for a store whose server has made the check.
+func (e *Entry) StreamError() error {
+	if e.Meta.StreamKind() == message.NoStream {
+		return message.ErrStream
+	}
+	return fmt.Errorf("append %d to %q: %w", e.ID, e.Key, message.ErrStreamChanged)
+}
