@@ -117,6 +117,8 @@ func (s *Service) Check(ctx context.Context, key string) (st State, next time.Ti
 	}
 	a, err := s.ask(ctx, key, &request{op: opCheck})
 	switch {
+	case errors.Is(err, message.ErrUnavailable) && s.removeFromFullStore(ctx, key):
+		return st, time.Time{}, ErrNotFound
 	case a.isRemoved:
 		s.cleanUp(ctx, key, &a)
 		return st, time.Time{}, ErrNotFound
@@ -127,4 +129,19 @@ func (s *Service) Check(ctx context.Context, key string) (st State, next time.Ti
 	}
 	expiry, err = s.expiry(ctx, key, &a.State)
 	return a.State, a.nextCheck(expiry), err
+}
+
+// removeFromFullStore removes an expired stream without its owner, and reports whether it did. A full
+// store may refuse the owner's message, and would then stay full for ever. It refuses new streams too,
+// so the key cannot be used again in the meantime. Live readers are not notified.
+func (s *Service) removeFromFullStore(ctx context.Context, key string) bool {
+	health, ok := s.cfg.Store.(store.Health)
+	if !ok || health.Healthy() == nil {
+		return false
+	}
+	if _, err := s.live(ctx, key); err != ErrNotFound {
+		return false
+	}
+	_, err := s.cfg.Store.Delete(ctx, key)
+	return err == nil
 }

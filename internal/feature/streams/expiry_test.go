@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/streams"
+	"gopush/internal/message"
 )
 
 func TestReadsAndWritesRenewTheTTL(t *testing.T) {
@@ -57,5 +58,22 @@ func TestSilentWriterAbandonsItsStreamWhichThenExpires(t *testing.T) {
 	f.advance(23 * time.Hour)
 	_, _, err := f.Check(f.ctx, "s")
 	f.wantError("check", err, streams.ErrNotFound)
+	f.wantNoKeys()
+}
+
+func TestFullStoreStillLosesItsExpiredStreams(t *testing.T) {
+	f := newFixture(t)
+	f.limits.Lifetime = 24 * time.Hour
+	c := plainStream()
+	c.WriterTimeout = time.Hour
+	f.create("s", c, nil)
+	f.store.isFull.Store(true)
+	f.advance(time.Hour)
+	_, _, err := f.Check(f.ctx, "s")
+	f.wantError("check of the abandoned stream", err, message.ErrUnavailable)
+	f.state("s", nil)
+	f.advance(23 * time.Hour)
+	_, _, err = f.Check(f.ctx, "s")
+	f.wantError("check of the expired stream", err, streams.ErrNotFound)
 	f.wantNoKeys()
 }

@@ -3,6 +3,7 @@ package streams_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,14 +28,25 @@ type fixture struct {
 	old    []string
 }
 
-// lossyStore can lose the answer to an append.
+// lossyStore can be full, or lose the answer to an append. It has no epochs, so only
+// compare-and-append keeps two owners apart.
 type lossyStore struct {
-	*memory.Store
-	losesAnswer atomic.Bool
+	store.Backend
+	losesAnswer, isFull atomic.Bool
+}
+
+func (s *lossyStore) Healthy() error {
+	if s.isFull.Load() {
+		return store.ErrUnavailable
+	}
+	return nil
 }
 
 func (s *lossyStore) Append(ctx context.Context, entries []store.Entry) []error {
-	results := s.Store.Append(ctx, entries)
+	if err := s.Healthy(); err != nil {
+		return slices.Repeat([]error{err}, len(entries))
+	}
+	results := s.Backend.Append(ctx, entries)
 	if s.losesAnswer.Swap(false) {
 		results[0] = store.ErrUnknown
 	}
@@ -43,7 +55,7 @@ func (s *lossyStore) Append(ctx context.Context, entries []store.Entry) []error 
 
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, ctx: t.Context(), ahead: new(atomic.Int64)}
-	f.store = &lossyStore{Store: memory.New(memory.Config{MaxStoredPerKey: 10, Now: f.now})}
+	f.store = &lossyStore{Backend: memory.New(memory.Config{MaxStoredPerKey: 10, Now: f.now})}
 	return f.start()
 }
 

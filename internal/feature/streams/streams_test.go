@@ -3,6 +3,8 @@ package streams_test
 import (
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,7 +83,7 @@ func TestStreamsAndOrdinaryKeysStayApart(t *testing.T) {
 	f.push("s", time.Hour, message.ErrStream)
 	f.push("s", 0, message.ErrStream)
 	other := f.otherNode()
-	other.push("s", time.Hour, message.ErrStream) // This node appends without a claim.
+	other.push("s", time.Hour, message.ErrStream)
 	f.append("s", text("b"), nil)
 	f.wantContent("s", "ab")
 
@@ -90,6 +92,35 @@ func TestStreamsAndOrdinaryKeysStayApart(t *testing.T) {
 	f.push("s", 0, nil)
 	f.append("s", text("c"), streams.ErrNotFound)
 	f.push("s", time.Hour, nil)
+}
+
+func TestHistoryOfTheKeyHasNoControlMessages(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	first := f.append("s", text("a"), nil).Tail
+	f.create("fork1", forkOf("s", 0, 0), nil)
+	f.create("fork2", forkOf("s", 0, 0), nil)
+	second := f.append("s", text("b"), nil).Tail
+	f.append("s", streams.Append{Close: true}, nil)
+	for _, c := range []struct {
+		reverse         bool
+		limit, maxBytes int
+		want            []int64 // Prev and ID of each message
+	}{
+		{false, 0, 0, []int64{0, first, first, second}},
+		{false, 2, 0, []int64{0, first, first, second}},
+		{false, 0, 1, []int64{0, first}},
+		{true, 1, 0, []int64{first, second}},
+	} {
+		found, err := f.hub.Range(f.ctx, "s", 0, math.MaxInt64, c.reverse, c.limit, c.maxBytes)
+		var got []int64
+		for _, m := range found {
+			got = append(got, m.Prev, m.ID)
+		}
+		if err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("%+v: got %v, %v", c, got, err)
+		}
+	}
 }
 
 func TestOffsetOfAnEarlierStreamIsRefused(t *testing.T) {
@@ -176,7 +207,7 @@ func TestTwoOwnersStoreEachAppendOnceAndInOrder(t *testing.T) {
 				_, err := nodes[i%2].Append(f.ctx, "s", numbered(fmt.Sprintln(i/2, seq), fmt.Sprint(i/2), 0, seq))
 				if err == nil {
 					seq++
-				} else if !errors.Is(err, message.ErrUnavailable) { // The nodes take the key from each other.
+				} else if !errors.Is(err, message.ErrUnavailable) { // One node can keep the other from appending.
 					t.Error(err)
 					return
 				}

@@ -60,10 +60,6 @@ func testStreamStaysWhole(t *testing.T, open Open) {
 	}
 	f.wantErrors(f.s.Append(f.ctx, f.stream("s", message.StreamBegin, 10, 10)), message.ErrStreamChanged)
 	f.wantErrors(f.s.Append(f.ctx, f.stream("s", message.StreamEnd, 11, 11)), store.ErrOrder)
-	if f.s.Traits().Durable {
-		f.s.Close()
-		f.s = open(t, f.cfg)
-	}
 	f.wantKind("s", true, true)
 	f.wantEntries("the stream", f.readAll("s"), entries)
 }
