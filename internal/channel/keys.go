@@ -52,11 +52,6 @@ func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
 	}
 }
 
-// Range returns stored, unexpired messages of key, as Store.Range does.
-func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
-}
-
 // Delete removes the stored messages of key that have the given IDs, as Store.Delete does. If no
 // IDs are given, it deletes the whole key.
 func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {

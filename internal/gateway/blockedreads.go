@@ -342,10 +342,11 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 	clear(br.found)
 }
 
-// storedAfter appends to dst the messages that are stored and have an ID above messageID.
+// storedAfter appends to dst the messages that are stored and have an ID above messageID. It
+// skips the control messages of streams.
 func storedAfter(dst, messages []*message.Message, messageID int64) []*message.Message {
 	for _, m := range messages {
-		if m.Stored() && m.ID > messageID {
+		if m.Stored() && m.ID > messageID && !m.IsControl() {
 			dst = append(dst, m)
 		}
 	}

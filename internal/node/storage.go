@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/admin"
 	"gopush/internal/admin/health"
+	"gopush/internal/channel"
 	"gopush/internal/cluster/serving"
 	"gopush/internal/config"
 	"gopush/internal/store"
@@ -55,8 +56,10 @@ func (s *storage) setLimits(cfg *config.Config) {
 
 // batcher returns the store if it reads messages in batches, and otherwise nil.
 func (s *storage) batcher() store.MessageBatcher {
-	b, _ := s.store.(store.MessageBatcher)
-	return b
+	if b, ok := s.store.(store.MessageBatcher); ok {
+		return channel.WithoutControl(b)
+	}
+	return nil
 }
 
 // writeBackup writes a backup of the store to w.

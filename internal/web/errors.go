@@ -93,6 +93,8 @@ func toError(err error) *Error {
 		p.Header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrTooLarge):
 		p.Status, p.Code = http.StatusRequestEntityTooLarge, "too_large"
+	case errors.Is(err, message.ErrStream):
+		p.Status, p.Code = http.StatusConflict, "is_stream"
 	case errors.Is(err, message.ErrSkipped):
 		p.Status, p.Code = http.StatusConflict, "skipped"
 		p.Message = "an earlier message of this call to the same key failed; send both again"

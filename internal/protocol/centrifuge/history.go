@@ -100,7 +100,7 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *HistoryRequest, f fo
 		return nil, false, cmp.Or(err, errHistoryNotShort)
 	}
 	_, to, _ := r.bounds(last)
-	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to })
+	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to || m.IsControl() })
 	if r.Reverse {
 		slices.Reverse(messages)
 	}

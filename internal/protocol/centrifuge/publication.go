@@ -64,7 +64,9 @@ func (f format) publication(m *message.Message) Publication {
 
 func (f format) publications(messages []message.Message) (all []Publication) {
 	for i := range messages {
-		all = append(all, f.publication(&messages[i]))
+		if m := &messages[i]; !m.IsControl() {
+			all = append(all, f.publication(m))
+		}
 	}
 	return all
 }

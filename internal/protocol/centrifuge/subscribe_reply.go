@@ -80,6 +80,9 @@ func (f format) appendSubscribePush(dst []byte, j *gateway.Join, r *subscribeRes
 	r.Publications = nil
 	dst = f.appendReply(dst, &reply{Push: &push{Channel: j.Key, Subscribe: r}})
 	for i := range j.Missed {
+		if j.Missed[i].IsControl() {
+			continue
+		}
 		if dst = f.Append(dst, j.Key, &j.Missed[i]); f == frameJSON {
 			dst = append(dst, '\n')
 		}

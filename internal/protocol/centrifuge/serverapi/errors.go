@@ -64,7 +64,8 @@ func toCommandError(err error) *commandError {
 		return e
 	}
 	switch {
-	case errors.Is(err, message.ErrKey), errors.Is(err, message.ErrIdemKey), errors.Is(err, message.ErrTooLarge), errors.Is(err, message.ErrUser):
+	case errors.Is(err, message.ErrKey), errors.Is(err, message.ErrIdemKey), errors.Is(err, message.ErrTooLarge), errors.Is(err, message.ErrUser),
+		errors.Is(err, message.ErrStream):
 		return newError(codeBadRequest, "%v", err)
 	case errors.Is(err, presence.ErrTooMany):
 		return newError(codeLimit, "%v; GET /v1/keys/KEY/presence lists them in pages", err)

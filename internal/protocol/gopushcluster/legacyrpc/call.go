@@ -73,7 +73,7 @@ func outcomeOf(err error) string {
 
 // isCallerError reports whether err is the caller's fault rather than a failure of the node.
 func isCallerError(err error) bool {
-	callerErrors := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrIDTooLow, message.ErrIDAhead}
+	callerErrors := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrIDTooLow, message.ErrIDAhead, message.ErrStream}
 	return slices.ContainsFunc(callerErrors, func(callerErr error) bool { return errors.Is(err, callerErr) })
 }
 

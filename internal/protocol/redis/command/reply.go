@@ -115,6 +115,8 @@ func errorText(err error) string {
 		return "ERR The ID specified in XADD is equal or smaller than the target stream top item"
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):
 		return "NOPERM this user has no permissions to access one of the keys used as arguments"
+	case errors.Is(err, message.ErrStream):
+		return "WRONGTYPE " + message.ErrStream.Error()
 	// A full Redis uses the same code.
 	case errors.Is(err, quota.ErrReserve):
 		return "OOM the rest of the store is reserved for backends, try again later"
