@@ -94,6 +94,8 @@ func pushError(err error) error {
 		return ErrTooLarge
 	case errors.Is(err, message.ErrKey):
 		return ErrInvalid
+	case errors.Is(err, message.ErrStream):
+		return Explained{ErrInvalid, message.ErrStream}
 	case errors.Is(err, message.ErrWrongNode):
 		return ErrNotAvailable
 	}

@@ -20,12 +20,26 @@ type Excluding interface {
 	Excludes(s Session, except uint64) bool
 }
 
-func hasExcept(m *message.Message) bool { return m.Meta != nil && m.Meta.Except != 0 }
+// StreamReading is a Protocol whose clients read streams. The clients of all other protocols are left
+// out of control messages (message.Message.IsControl), and their protocol must skip those in
+// Join.Missed.
+type StreamReading interface {
+	Protocol
+	WantsControlMessages()
+}
+
+func hasExcept(m *message.Message) bool {
+	return m.Meta != nil && (m.Meta.Except != 0 || m.IsControl())
+}
 
 // isExcluded reports whether m must not be sent to c.
 func isExcluded(l *loop, c *conn, m *message.Message) bool {
 	if !hasExcept(m) {
 		return false
+	}
+	if m.IsControl() {
+		_, wantsControl := l.protocolOf(c).(StreamReading)
+		return !wantsControl
 	}
 	p, ok := l.protocolOf(c).(Excluding)
 	return ok && p.Excludes(Session{l, c}, m.Meta.Except)

@@ -16,6 +16,7 @@ type Meta struct {
 	// Except names a client that does not get the message, by a number that the client's protocol
 	// has given it. It is 0 if all subscribers get the message. Nodes before 0.4.0 ignore it.
 	Except uint64
+	Stream StreamMark // zero unless the key is a stream
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -38,6 +39,10 @@ const (
 	metaTagName  = 5 // followed by metaTagValue
 	metaTagValue = 6
 	metaExcept   = 7 // 8 bytes, big-endian
+	// metaStream holds the StreamKind in one byte, and then StreamMark.Before as a varint. It is always
+	// the first field, so the scripts of stores find the kind in the third byte of the encoding.
+	metaStream      = 8
+	metaStreamState = 9
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -47,6 +52,12 @@ var ErrMeta = errors.New("malformed metadata of a message")
 func (m *Meta) Encode(dst []byte) []byte {
 	if m == nil {
 		return dst
+	}
+	if s := &m.Stream; s.Kind != NoStream {
+		var buf [1 + binary.MaxVarintLen64]byte
+		dst = slices.Grow(dst, len(s.State)+2*len(buf))
+		dst = appendMetaField(dst, metaStream, string(binary.AppendUvarint(append(buf[:0], byte(s.Kind)), uint64(s.Before))))
+		dst = appendMetaField(dst, metaStreamState, s.State)
 	}
 	if s := m.Sender; s != nil {
 		dst = appendMetaField(dst, metaUser, s.User)
@@ -79,7 +90,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 	if len(encoded) == 0 {
 		return nil, nil
 	}
-	var values [metaExcept + 1]string // the latest value of each kind
+	var values [metaStreamState + 1]string // the latest value of each kind
 	m, text := new(Meta), string(encoded)
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
@@ -94,6 +105,12 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 		switch kind {
 		case metaUser:
 			m.Sender = new(Sender)
+		case metaStream:
+			before, n := binary.Uvarint(encoded[min(at-int(size)+1, at):at])
+			if n <= 0 || values[kind][0] == byte(NoStream) {
+				return nil, ErrMeta
+			}
+			m.Stream.Kind, m.Stream.Before = StreamKind(values[kind][0]), int64(before)
 		case metaTagValue:
 			if m.Tags == nil {
 				m.Tags = map[string]string{}
@@ -105,6 +122,9 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 			}
 			m.Except = binary.BigEndian.Uint64(encoded[at-8:])
 		}
+	}
+	if m.Stream.Kind != NoStream {
+		m.Stream.State = values[metaStreamState]
 	}
 	if m.Sender != nil {
 		*m.Sender = Sender{values[metaUser], values[metaClient], values[metaInfo], values[metaKeyInfo]}
@@ -142,7 +162,7 @@ func (m *Meta) size() (n int) {
 	for name, value := range m.Tags {
 		n += len(name) + len(value) + metaTagOverhead
 	}
-	return n
+	return n + len(m.Stream.State)
 }
 
 // Size returns the number of bytes with which m counts towards limits: its payload and its Meta.

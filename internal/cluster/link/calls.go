@@ -154,7 +154,7 @@ func (d *dialledConn) publish(pushes []message.Push, done func([]message.Receipt
 		if p := &pushes[i]; len(p.Payload) > limit || len(p.Key)+len(p.IdemKey) > frameSlackBytes/2 {
 			return wrapError(message.ErrTooLarge, "%v: %d bytes, node %s takes %d", message.ErrTooLarge, len(p.Payload), d.link.name, limit)
 		}
-		if err := cmp.Or(pushes[i].Meta.Check(), d.checkWakeAfter(&pushes[i])); err != nil {
+		if err := cmp.Or(pushes[i].Meta.Check(), d.checkWakeAfter(&pushes[i]), d.checkStream(&pushes[i])); err != nil {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func parseReceipt(r *message.Receipt, args [][]byte) bool {
 		return true
 	}
 	var stored, subscribers int64
-	ok := parseNumbers(args, &r.ID, &stored, &subscribers)
+	ok := parseIDOrAnswer(r, args[0]) && parseNumbers(args[1:], &stored, &subscribers)
 	r.Stored, r.Duplicate, r.Subscribers = stored != notStored, stored == storedBefore, int(subscribers)
 	return ok
 }

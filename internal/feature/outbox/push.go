@@ -109,7 +109,8 @@ func (r *Relay) reject(row *row, reason string) {
 
 // isPermanent reports whether a push would get err again unless the settings change.
 func isPermanent(err error) bool {
-	return errors.Is(err, message.ErrKey) || errors.Is(err, message.ErrTooLarge) || errors.Is(err, message.ErrWakeAfter)
+	return errors.Is(err, message.ErrKey) || errors.Is(err, message.ErrTooLarge) || errors.Is(err, message.ErrWakeAfter) ||
+		errors.Is(err, message.ErrStream)
 }
 
 func (r *Relay) newPush(row *row) message.Push {
