@@ -37,6 +37,7 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/roster"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
@@ -79,6 +80,7 @@ type Node struct {
 	gateway       *gateway.Gateway
 	users         *users.Service
 	presence      *presence.Presence
+	rosters       *roster.Service
 	receipts      *receipts.Service
 	wake          *wake.Service
 	webPush       *webpush.Service

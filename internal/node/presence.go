@@ -25,6 +25,6 @@ func (n *Node) openPresence(occupancy presence.Occupancy) {
 
 // openRosters connects the gateway's rosters to those of the other nodes.
 func (n *Node) openRosters() {
-	rosters := roster.New(roster.Config{Nodes: n.peers(), Table: n.gateway.Rosters(), Subscribers: n.hub})
-	n.tasks = append(n.tasks, rosters.Run)
+	n.rosters = roster.New(roster.Config{Nodes: n.peers(), Table: n.gateway.Rosters(), Subscribers: n.hub})
+	n.tasks = append(n.tasks, n.rosters.Run)
 }
