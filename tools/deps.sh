@@ -130,6 +130,7 @@ tests)
 	modules test/clients/node "ioredis, node-redis and other libraries for backends"
 	modules test/clients/centrifuge "centrifuge-js"
 	modules test/clients/cent "cent.js"
+	modules test/clients/pusher "pusher-js, laravel-echo and pusher"
 	modules test/clients/tutorial "the libraries of the tutorial and the recipes"
 	modules test/clients/axe "axe-core, which checks the console"
 	fromCondaForge "the Helm chart" kubernetes-helm helm
