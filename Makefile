@@ -183,7 +183,7 @@ bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers w
 bench-render: bin/peers ## Write the tables and plots of docs/internals/benchmarks.md from bench/results
 	bin/peers render
 
-peers-deps: bin/floor bin/nats-server bin/centrifuge ## Install the servers that bench-peers compares with a node
+peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
 	@sh tools/deps.sh peers
 
 bin:
@@ -194,6 +194,15 @@ bin/nats-server: tools/go.mod
 
 bin/centrifuge: FORCE
 	CGO_ENABLED=0 $(GO) -C tools build -o ../bin/centrifuge ./centrifuge
+
+bin/durable-streams-reference: tools/durablestreams/package-lock.json | bin
+	npm ci --prefix tools/durablestreams --ignore-scripts --no-audit --no-fund --silent
+	ln -sf ../tools/durablestreams/serve.js $@
+	touch $@
+
+bin/durable-streams-caddy:
+	GOBIN=$(CURDIR)/bin CGO_ENABLED=0 $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
+	mv bin/caddy $@
 
 bin/peers: FORCE
 	$(GO) -C tools build -o ../bin/peers ./peers
