@@ -34,6 +34,8 @@ type batchItem struct {
 	// IdemKey is the message's idempotency key. If it is absent, one is derived from the request's
 	// Idempotency-Key header.
 	IdemKey *string `json:"idempotency_key"`
+	// Tags are labels that subscribers see.
+	Tags map[string]string `json:"tags"`
 
 	err error // the error from parsing this item
 }
@@ -192,7 +194,10 @@ func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys [
 	if m.WakeAfter != nil {
 		p.WakeAfter = wakeAfter(*m.WakeAfter)
 	}
-	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr)
+	if len(m.Tags) > 0 {
+		p.Meta = &message.Meta{Tags: m.Tags}
+	}
+	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr, p.Meta.Check())
 }
 
 var errEmptyKey = fmt.Errorf("%w: it is empty", message.ErrKey)

@@ -14,7 +14,7 @@ func (l *listener) pathHint(path string) string {
 		}
 	}
 	for i := range min(len(parts), maxSegments) {
-		rt, _ := l.findPath(splitPath("/" + strings.Join(parts[i:], "/")))
+		rt := l.findPath(splitPath("/" + strings.Join(parts[i:], "/")))
 		switch {
 		case rt == nil:
 		case i == 0:

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"net/http"
 	"net/url"
@@ -23,6 +24,9 @@ type listener struct {
 	routes    []*pathEntry
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
+
+	signedRoutes []*signedRoute
+	dates        dateCache // for the responses that event loops send
 
 	// limits how many pages of stored messages requests hold in memory; see the type history
 	pageBudget *fair.Budget
@@ -57,12 +61,12 @@ func describePublicListener(cfg *Config) string {
 type pathEntry struct {
 	pattern  string   // such as "/v1/keys/{key}/messages"; also the label in metrics
 	segments []string // the segments of pattern
-	wildcard int      // index of the "{…}" wildcard in segments, or -1 if there is none
 	access   accessLevel
 	methods  methodHandlers
 	rights   map[string]string // the right that an API key needs, by HTTP method; see rightFor
 	// isStream means that clients subscribe at this path, so the gateway takes over the connection.
 	isStream              bool
+	isSigned              bool         // see Route.Signed
 	acceptsCentrifugoKeys bool         // see Route.CentrifugoKeys
 	handler               http.Handler // listener.serve, wrapped with metrics
 }
@@ -95,9 +99,7 @@ func (l *listener) handle(pattern string, g accessLevel, m methodHandlers) *path
 		maps.Copy(rt.methods, m)
 		return rt
 	}
-	parts := strings.Split(pattern[1:], "/")
-	name := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, "{") })
-	rt := &pathEntry{pattern: pattern, segments: parts, wildcard: name, access: g, methods: m, rights: map[string]string{}}
+	rt := &pathEntry{pattern: pattern, segments: strings.Split(pattern[1:], "/"), access: g, methods: m, rights: map[string]string{}}
 	rt.handler = l.cfg.Metrics.instrument(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.serve(rt, w, r)
 	}))
@@ -129,13 +131,14 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// section 6.1.
 		w.Header().Set("Connection", "close")
 	}
-	rt, value := l.findPath(splitPath(r.URL.EscapedPath()))
+	segments := splitPath(r.URL.EscapedPath())
+	rt := l.findPath(segments)
 	if rt == nil {
 		serveAndDiscardBody(l.notFound, w, r)
 		return
 	}
-	if rt.wildcard >= 0 {
-		r.SetPathValue(strings.Trim(rt.segments[rt.wildcard], "{}"), value)
+	for name, value := range rt.pathValues(segments) {
+		r.SetPathValue(name, value)
 	}
 	if r.Pattern = rt.pattern; rt.isStream {
 		rt.handler.ServeHTTP(w, r)
@@ -144,14 +147,14 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serveAndDiscardBody(rt.handler, w, r)
 }
 
-// findPath returns the route for a path, or nil, and the value of the route's wildcard.
-func (l *listener) findPath(segments []string) (found *pathEntry, value string) {
+// findPath returns the route for a path, or nil.
+func (l *listener) findPath(segments []string) (found *pathEntry) {
 	for _, rt := range l.routes {
-		if v, ok := rt.match(segments); ok && (found == nil || len(rt.segments) > len(found.segments)) {
-			found, value = rt, v
+		if rt.matches(segments) && (found == nil || len(rt.segments) > len(found.segments)) {
+			found = rt
 		}
 	}
-	return found, value
+	return found
 }
 
 // splitPath returns the decoded segments of path, or nil if the path is invalid.
@@ -171,27 +174,57 @@ func splitPath(path string) []string {
 	return segments
 }
 
-// match reports whether rt matches segments, and returns the value of its wildcard. The wildcard
-// {key} may span several segments, because many proxies decode %2F to a slash.
-func (rt *pathEntry) match(segments []string) (value string, ok bool) {
+// matches reports whether a path with the given segments belongs to rt. A wildcard matches one
+// segment that is not empty.
+func (rt *pathEntry) matches(segments []string) bool {
 	extra := len(segments) - len(rt.segments)
-	if rt.wildcard < 0 {
-		return "", slices.Equal(segments, rt.segments)
+	if extra < 0 || extra > 0 && !slices.Contains(rt.segments, keyWildcard) {
+		return false
 	}
-	if extra < 0 || extra > 0 && rt.segments[rt.wildcard] != "{key}" {
-		return "", false
+	for part, sent := range rt.align(segments) {
+		switch {
+		case len(sent) > 1 && slices.ContainsFunc(sent, isDotOrEmpty):
+			return false
+		case isWildcard(part) && sent[0] == "", !isWildcard(part) && sent[0] != part:
+			return false
+		}
 	}
-	suffixStart := rt.wildcard + 1 + extra
-	if !slices.Equal(segments[:rt.wildcard], rt.segments[:rt.wildcard]) || !slices.Equal(segments[suffixStart:], rt.segments[rt.wildcard+1:]) {
-		return "", false
-	}
-	values := segments[rt.wildcard:suffixStart]
-	if extra > 0 && slices.ContainsFunc(values, isDotOrEmpty) {
-		return "", false
-	}
-	value = strings.Join(values, "/")
-	return value, value != ""
+	return true
 }
+
+// pathValues returns the name and the value of each wildcard, for a path that matches rt.
+func (rt *pathEntry) pathValues(segments []string) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for part, sent := range rt.align(segments) {
+			if isWildcard(part) && !yield(strings.Trim(part, "{}"), strings.Join(sent, "/")) {
+				return
+			}
+		}
+	}
+}
+
+// keyWildcard may span several segments, because many proxies decode %2F to a slash.
+const keyWildcard = "{key}"
+
+// align returns each segment of the pattern of rt with the segments of a path that stand in its
+// place. The path must not be shorter than the pattern.
+func (rt *pathEntry) align(segments []string) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		rest := segments
+		for _, part := range rt.segments {
+			n := 1
+			if part == keyWildcard {
+				n += len(segments) - len(rt.segments)
+			}
+			if !yield(part, rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+func isWildcard(part string) bool { return strings.HasPrefix(part, "{") }
 
 // isDotOrEmpty reports whether a path segment is "", "." or "..", which path normalization would
 // remove or resolve. A key that spans several segments must not contain such a segment, because the
@@ -213,6 +246,8 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 	}
 	if h, ok := rt.methods[r.Method]; !ok {
 		l.sendError(w, r, methodNotAllowed(rt.methods))
+	} else if rt.isSigned {
+		h.ServeHTTP(w, r) // The handler reserves the memory for the body after checking the signature.
 	} else if release, err := l.cfg.BodyBudget.reserve(r, c.address(), l.cfg.Settings().maxBatchBytes()); err != nil {
 		l.sendError(w, r, err)
 	} else {

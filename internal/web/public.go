@@ -11,8 +11,11 @@ import (
 	"gopush/internal/wire/http1"
 )
 
+// PublicHandler serves a public listener.
+type PublicHandler struct{ *listener }
+
 // Public returns the handler for a public listener, which serves clients and browsers.
-func Public(cfg Config) http.Handler {
+func Public(cfg Config) *PublicHandler {
 	l := newListener(cfg, publicHint)
 	l.public = true
 	v1 := legacyAPI{l, legacyVersion{keyParam: "k", protocolParam: "p", idParam: "m", callbackParam: "cb"}}
@@ -26,6 +29,10 @@ func Public(cfg Config) http.Handler {
 	l.handle("/time/get", openAccess, old.get(old.getTime))
 	l.handleStream("/sub", methodHandlers{http.MethodGet: l.cfg.Subscribe})
 	for _, stream := range cfg.Streams {
+		if stream.Signed != nil {
+			l.addRoute(stream)
+			continue
+		}
 		if stream.JSON != nil {
 			l.addPublicRoute(stream)
 			continue
@@ -34,7 +41,7 @@ func Public(cfg Config) http.Handler {
 		method, path, _ := strings.Cut(stream.Pattern, " ")
 		l.handleStream(path, methodHandlers{method: h, http.MethodOptions: h})
 	}
-	return l
+	return &PublicHandler{l}
 }
 
 // getServer returns one address at which a client can subscribe with the requested protocol.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/http"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -39,7 +41,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err != nil {
 		return nil, nil, err
 	}
-	q, err := ParseQuery(r, "expire", "wake_after")
+	q, err := ParseQuery(r, "expire", "wake_after", "tag*")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -60,6 +62,9 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 			return nil, nil, err
 		}
 	}
+	if push.Meta, err = parseTags(q["tag"]); err != nil {
+		return nil, nil, err
+	}
 	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
 	}
@@ -77,6 +82,23 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	}
 	push.Payload, push.Text = payload, isKnownText(payload, contentType)
 	return []message.Push{push}, nil, err
+}
+
+// parseTags converts the values of the query parameter "tag", each NAME:VALUE. The result is nil if
+// there are none.
+func parseTags(values []string) (*message.Meta, error) {
+	if len(values) == 0 {
+		return nil, nil
+	}
+	meta := &message.Meta{Tags: map[string]string{}}
+	for _, text := range values {
+		name, value, ok := strings.Cut(text, ":")
+		if _, isRepeated := meta.Tags[name]; !ok || isRepeated || !utf8.ValidString(text) {
+			return nil, BadParameter("tag is NAME:VALUE in UTF-8, such as event:created, and each name may occur once")
+		}
+		meta.Tags[name] = value
+	}
+	return meta, meta.Check()
 }
 
 // parsePushInLoop is like readPush, for a request that the gateway's event loop has read without

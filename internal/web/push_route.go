@@ -114,7 +114,6 @@ func (p *pushRoute) match(path []byte) (key []byte, ok bool) {
 type AdminHandler struct {
 	*listener
 	pushRoutes []*pushRoute
-	dates      dateCache
 	lastHost   atomic.Pointer[string] // caches the last Host header, which usually repeats
 }
 
@@ -142,7 +141,10 @@ func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Requ
 func (h *AdminHandler) handleInLoop(c caller, r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	startedAt := time.Now()
 	p, key := h.findPushRoute(r.Path)
-	if p == nil || h.checkAccess(c, p.access) != nil {
+	if p == nil {
+		return h.handleSignedInLoop(r)
+	}
+	if h.checkAccess(c, p.access) != nil {
 		return nil, nil
 	}
 	pushes := p.parseInLoop(key, r)

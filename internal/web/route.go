@@ -10,8 +10,8 @@ import (
 // through Config.Routes. The listener checks the caller's access, counts the request in the
 // metrics, and sends errors in the format of the v1 API.
 type Route struct {
-	// Pattern is a method and a path, such as "GET /v1/keys/{key}/groups". The path may have one
-	// wildcard, whose value is available through PathValue. Several routes may share a path.
+	// Pattern is a method and a path, such as "GET /v1/keys/{key}/groups". The values of the
+	// wildcards are available through PathValue. Several routes may share a path.
 	Pattern string
 
 	// Right is the right that the caller's API key needs. The default is auth.Admin, so that a new
@@ -35,10 +35,20 @@ type Route struct {
 	// Serve is used instead of JSON by a route that writes its own response, such as a stream. It
 	// may return an error only if it has written nothing. See also AccessCheck and CallerOf.
 	Serve func(w http.ResponseWriter, r *http.Request) error
+
+	// Signed is used instead of JSON by a route whose requests carry a signature in place of an API
+	// key. It checks the signature before the body is read, and must not block. Such a route may also
+	// be one of Config.Streams, and uses no other field but Pattern.
+	Signed func(r *SignedRequest) (SignedHandler, error)
 }
 
-// addRoute adds a route that needs an API key.
+// addRoute adds a route that needs an API key or a signature.
 func (l *listener) addRoute(rt Route) {
+	method, path, _ := strings.Cut(rt.Pattern, " ")
+	if rt.Signed != nil {
+		l.addSignedRoute(method, path, rt.Signed)
+		return
+	}
 	var h http.Handler
 	if rt.Serve != nil {
 		h = l.withErrorResponse(l.withCaller(rt.Serve))
@@ -49,7 +59,6 @@ func (l *listener) addRoute(rt Route) {
 		}
 		h = l.jsonHandler(handle)
 	}
-	method, path, _ := strings.Cut(rt.Pattern, " ")
 	entry := l.handle(path, apiKeyAccess, methodHandlers{method: h})
 	entry.rights[method], entry.acceptsCentrifugoKeys = rt.Right, rt.CentrifugoKeys
 }

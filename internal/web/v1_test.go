@@ -391,7 +391,7 @@ func TestMessagesOfFieldsAreObjects(t *testing.T) {
 		{"/msg/get?key=k1&mid=" + first, `{"data":{"msgs":["{\"msg\":\"*1\\r\\n\",\"mid\":` + second + `,\"gid\":0}"],"pmsgs":[]},"msg":"ok","ret":0}`},
 		{"/msg/get?key=k1&mid=0", `{"data":{"msgs":["{\"msg\":\"{\\\"b\\\":\\\"<1>\\\",\\\"a\\\":\\\"` + "\ufffd" + `\\\"}\",\"mid\":` + first + `,\"gid\":0}","{\"msg\":\"*1\\r\\n\",\"mid\":` + second + `,\"gid\":0}"],"pmsgs":[]},"msg":"ok","ret":0}`},
 	} {
-		h := web.Public(n.Config)
+		var h http.Handler = web.Public(n.Config)
 		if strings.HasPrefix(tt.target, "/v1") {
 			h = loopback.admin(n.Config)
 		}

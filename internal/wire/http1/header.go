@@ -48,7 +48,7 @@ func (h *headerParser) parseHeader(line []byte) bool {
 	case "content-type":
 		return setOnce(&h.ContentType, value)
 	case "accept", "accept-encoding", "accept-language", "user-agent", "sec-fetch-mode",
-		"traceparent", "tracestate", "baggage", "x-request-id":
+		"traceparent", "tracestate", "baggage", "x-request-id", "x-pusher-library":
 		return true // These headers are allowed but ignored.
 	case "x-forwarded-for", "x-forwarded-proto", "x-real-ip":
 		h.Forwarded = true

@@ -1,0 +1,179 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"gopush/internal/access/auditlog"
+	"gopush/internal/base/trust"
+	"gopush/internal/message"
+	"gopush/internal/wire/http1"
+)
+
+// A signed route needs no API key, because each request carries a signature that the route checks.
+// Public and admin listeners can both serve it. Like a pushRoute, it has a fast path:
+//
+//	net/http ───┬─> Route.Signed ─> SignedHandler ─> Action ─> pushes ─> response
+//	event loop ─┘   (no body yet)   (the body)
+
+// SignedRequest is a request to a signed route, without its body.
+type SignedRequest struct {
+	Method      string
+	Path, Query string // exactly as they were sent, without the question mark
+
+	entry    *pathEntry
+	segments []string
+}
+
+// PathValue returns the decoded value of a wildcard in the route's pattern, or "" if the pattern
+// has no such wildcard.
+func (r *SignedRequest) PathValue(name string) string {
+	for wildcard, value := range r.entry.pathValues(r.segments) {
+		if wildcard == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// A SignedHandler checks the body of a request whose signature is valid, and returns what the
+// request asks for. It must not block or retain body. It must have no effect, because it may be
+// called twice for one request.
+type SignedHandler func(body []byte) (Action, error)
+
+// Action is what a signed request asks for.
+type Action struct {
+	Pushes []message.Push // if one of them fails, the request fails
+	// Respond is called after the pushes. It may block, and returns the value to send as JSON. If it
+	// is nil, the response is an empty object, and an event loop can serve the request.
+	Respond func(ctx context.Context) (any, error)
+	// Audit, if not nil, is written to the audit log after Respond has succeeded. The listener adds
+	// the caller's address.
+	Audit *auditlog.Action
+}
+
+// signedRoute is a signed route with the method POST, which an event loop may be able to serve.
+type signedRoute struct {
+	entry   *pathEntry
+	verify  func(*SignedRequest) (SignedHandler, error)
+	metrics loopMetrics
+}
+
+func (l *listener) addSignedRoute(method, path string, verify func(*SignedRequest) (SignedHandler, error)) {
+	entry := l.handle(path, openAccess, methodHandlers{method: l.jsonHandler(func(w http.ResponseWriter, r *http.Request) (any, error) {
+		sent := r.URL.EscapedPath()
+		handle, err := verify(&SignedRequest{r.Method, sent, r.URL.RawQuery, l.byPattern[path], splitPath(sent)})
+		if err != nil {
+			return nil, err
+		}
+		markAuthenticated(r)
+		return l.serveSigned(w, r, handle)
+	})})
+	if entry.isSigned = true; method == http.MethodPost {
+		l.signedRoutes = append(l.signedRoutes, &signedRoute{entry, verify, l.cfg.Metrics.loopMetricsFor(path)})
+	}
+}
+
+// serveSigned serves a request whose signature is valid. Only such a request gets memory for its
+// body, so that untrusted clients cannot use up the budget.
+func (l *listener) serveSigned(w http.ResponseWriter, r *http.Request, handle SignedHandler) (any, error) {
+	if err := checkNoEncoding(r); err != nil {
+		return nil, err
+	}
+	from, limit := l.identifyCaller(r), l.cfg.Settings().maxBatchBytes()
+	if r.Method == http.MethodGet {
+		limit = 0
+	}
+	release, err := l.cfg.BodyBudget.reserve(r, from.address(), limit)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	body, err := readBody(w, r, "the limit for this request", limit)
+	if err != nil {
+		return nil, err
+	}
+	action, err := handle(body)
+	if err != nil {
+		return nil, err
+	}
+	return l.perform(r.Context(), action, from.peer)
+}
+
+// perform applies an action of the caller at the given address, and returns the response.
+func (l *listener) perform(ctx context.Context, a Action, address string) (any, error) {
+	if len(a.Pushes) > 0 {
+		if err := firstFailure(a.Pushes, l.cfg.Keys.Publish(ctx, a.Pushes)); err != nil {
+			return nil, err
+		}
+	}
+	if a.Respond == nil {
+		return struct{}{}, nil
+	}
+	response, err := a.Respond(ctx)
+	if err == nil && a.Audit != nil {
+		a.Audit.Address = address
+		if a.Audit.Log(l.cfg.Log); l.cfg.RecordAction != nil {
+			l.cfg.RecordAction(*a.Audit)
+		}
+	}
+	return response, err
+}
+
+// firstFailure returns the error of the first push that has failed, or nil. If other pushes have
+// succeeded, the error says so.
+func firstFailure(pushes []message.Push, receipts []message.Receipt) error {
+	hasFailed := func(r message.Receipt) bool { return r.Err != nil }
+	first := slices.IndexFunc(receipts, hasFailed)
+	if first < 0 {
+		return nil
+	}
+	err := receipts[first].Err
+	applied := len(slices.DeleteFunc(slices.Clone(receipts), hasFailed))
+	p := *toError(err)
+	if applied == 0 || p.Status == http.StatusInternalServerError {
+		return err
+	}
+	p.Message = fmt.Sprintf("%d of %d messages were sent, but the one to %q has failed: %v", applied, len(receipts), pushes[first].Key, err)
+	return &p
+}
+
+// SignedPushes is like AdminHandler.Pushes, but serves only the signed routes.
+func (l *listener) SignedPushes(trust.Caller, string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
+	return l.handleSignedInLoop
+}
+
+// handleSignedInLoop leaves every request that does more than push to net/http, including the
+// requests that are refused.
+func (l *listener) handleSignedInLoop(r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Receipt, last bool) []byte) {
+	startedAt, path := time.Now(), string(r.Path)
+	segments := splitPath(path)
+	at := slices.IndexFunc(l.signedRoutes, func(rt *signedRoute) bool { return rt.entry.matches(segments) })
+	if at < 0 {
+		return nil, nil
+	}
+	rt := l.signedRoutes[at]
+	handle, err := rt.verify(&SignedRequest{http.MethodPost, path, string(r.Query), rt.entry, segments})
+	if err != nil {
+		return nil, nil
+	}
+	action, err := handle(r.Body)
+	if err != nil || action.Respond != nil {
+		return nil, nil
+	}
+	pushes := action.Pushes
+	return pushes, func(dst []byte, receipts []message.Receipt, last bool) []byte {
+		start, now := len(dst), time.Now()
+		head := responseHeader{status: http.StatusOK, contentType: v1ContentType}
+		if err := firstFailure(pushes, receipts); err != nil {
+			dst, head = l.appendError(dst, rt.entry.pattern, err)
+		} else {
+			dst = append(dst, "{}"...)
+		}
+		rt.metrics.observe(head.status, now.Sub(startedAt))
+		return head.insertBeforeBody(dst, start, l.dates.format(now), last)
+	}
+}
