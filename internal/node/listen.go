@@ -64,7 +64,9 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 		return web.Ops(cfg)
 	}
 	cfg.Streams = n.publicStreams(ln)
-	return n.storage.withLease(web.Public(cfg))
+	public := web.Public(cfg)
+	n.servePusherTriggers(ln, public)
+	return n.storage.withLease(ln.WithWebSockets(public))
 }
 
 func (n *Node) webConfig() web.Config {

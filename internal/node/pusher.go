@@ -1,11 +1,17 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"time"
 
+	"gopush/internal/access/quota"
 	"gopush/internal/config"
+	"gopush/internal/feature/occupancy"
+	"gopush/internal/gateway"
+	"gopush/internal/protocol/httppush"
 	"gopush/internal/protocol/pusher"
+	"gopush/internal/web"
 )
 
 // newPusherApps returns the table of the apps in cfg.
@@ -39,3 +45,61 @@ func (s *settings) pusherApps() *pusher.Apps { return s.apps.Load() }
 
 // isAppUser reports whether user belongs to a Pusher app.
 func (s *settings) isAppUser(user string) bool { return s.pusherApps().OwnsUser(user) }
+
+// pusherRoutes returns the routes of Pusher's HTTP API.
+func (n *Node) pusherRoutes() []web.Route {
+	api := &pusher.API{Apps: n.settings.pusherApps, Settings: n.settings.web.Load, Keys: n.keys, Rosters: n.rosters, Users: n.users, Now: time.Now}
+	return api.Routes()
+}
+
+// servePusherTriggers lets the event loops of a public listener handle the triggers of Pusher's
+// API, as they do on admin listeners. Other requests go to net/http at once.
+func (n *Node) servePusherTriggers(ln *gateway.Listener, public *web.PublicHandler) {
+	pushes := &httppush.Protocol{
+		Pushers: public.SignedPushes, Requests: &n.gateway.Stats.PushRequests,
+		Idle: time.Duration(n.settings.config().HTTPIdleTimeout),
+	}
+	ln.Serve(gateway.Service{Protocol: pushes, Requests: true, Match: func(first []byte) gateway.Match {
+		if !bytes.HasPrefix(first, []byte("POST /apps/")) {
+			return gateway.No
+		}
+		return pushes.Match(first)
+	}})
+}
+
+// openPusherWebhooks creates the sender of the Pusher apps' webhooks. Call it after openEvents and
+// openPresence.
+func (n *Node) openPusherWebhooks() *pusher.Webhooks {
+	webhooks := pusher.NewWebhooks(pusher.WebhookConfig{
+		Apps: n.settings.pusherApps, Nodes: n.peers(), Items: n.storage.store, Rosters: n.rosters, Admit: n.admitWebhookEvent,
+		Timeout: 2 * time.Duration(n.settings.config().StoreTimeout), UserAgent: "gopush/" + Version, Log: partLogger(n.log, "pusher"),
+	})
+	webhooks.Register(n.metrics)
+	n.drain.onDisconnecting = combineDrainHooks(n.drain.onDisconnecting, webhooks.BeginDrain)
+	n.tasks = append(n.tasks, webhooks.Run)
+	return webhooks
+}
+
+// combineDrainHooks returns a function that calls both functions. The first one may be nil.
+func combineDrainHooks(first, second func(time.Duration) func()) func(time.Duration) func() {
+	if first == nil {
+		return second
+	}
+	return func(wait time.Duration) func() {
+		endFirst, endSecond := first(wait), second(wait)
+		return func() {
+			endFirst()
+			endSecond()
+		}
+	}
+}
+
+// admitWebhookEvent implements pusher.WebhookConfig.Admit.
+func (n *Node) admitWebhookEvent(by occupancy.Client, key string, bytes int) error {
+	owner := quota.Owner{User: by.User, Address: by.Address}
+	if err := n.quota.Check(owner, quota.Events); err != nil {
+		return err
+	}
+	n.quota.Charge(owner, quota.Timed(quota.Events, key, bytes, pusher.WebhookLifetime))
+	return nil
+}

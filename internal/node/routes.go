@@ -14,13 +14,13 @@ import (
 func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
-	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.receipts.Routes(), n.webPush.Routes(), n.serverAPI.Routes())
+	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.receipts.Routes(), n.webPush.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }
 
 // publicStreams returns the routes of the public listener ln for subscriptions that begin with a
-// request to net/http, and for presence, receipts and Web Push.
+// request to net/http, and for presence, receipts, Web Push and Pusher's API.
 func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 	events, socket := n.sseConfig(ln), ln.WebSocket(centrifugePath)
 	routes := []web.Route{
@@ -35,7 +35,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		n.presence.PublicRoute(n.checkRead(auth.Presence)),
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 	}
-	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient))
+	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient), n.pusherRoutes())
 }
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {
