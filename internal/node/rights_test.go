@@ -15,7 +15,7 @@ import (
 // These tables record who may use each route. The columns are the methods of methodColumns, and
 // each cell names the callers that pass the access check:
 //
-//	open   every caller, even without an API key
+//	open   every caller, even without an API key; the route itself may need a signature
 //	any    every API key
 //	read   API keys with the right read or admin
 //	push   API keys with the right push or admin
@@ -33,6 +33,13 @@ const (
 /admin/push                 (push)   (push)   push     (push)   (push)
 /api                        (admin)  (admin)  any      (admin)  (admin)
 /api/{method}               (admin)  (admin)  any      (admin)  (admin)
+/apps/{app}/batch_events    (open)   (open)   open     (open)   (open)
+/apps/{app}/channels        open     (open)   (open)   (open)   (open)
+/apps/{app}/channels/{channel} open  (open)   (open)   (open)   (open)
+/apps/{app}/channels/{channel}/users open (open) (open) (open)  (open)
+/apps/{app}/events          (open)   (open)   open     (open)   (open)
+/apps/{app}/users/{user}/terminate_connections (open) (open) open (open) (open)
+/users/{user}/terminate_connections (open) (open) open (open)   (open)
 /v1/audit                   read     (read)   (admin)  (admin)  (admin)
 /v1/backup                  admin    (admin)  (admin)  (admin)  (admin)
 /v1/cluster                 read     (read)   (admin)  (admin)  (admin)

@@ -79,13 +79,17 @@ func (a *API) findApp(id, appKey string) (*App, error) {
 		if app := a.Apps().ByAppKey(appKey); app != nil {
 			return app, nil
 		}
-		return nil, badSignature(fmt.Errorf("auth_key is %.64q, and no app has this key", appKey))
+		return nil, unknownApp("key", appKey)
 	}
 	if app := a.Apps().ByID(id); app != nil {
 		return app, nil
 	}
-	text := fmt.Sprintf("no app has the ID %.64q; the backend's app ID must be the id of an app in the node's setting pusher", id)
-	return nil, &web.Error{Status: http.StatusNotFound, Code: "unknown_app", Message: text}
+	return nil, unknownApp("id", id)
+}
+
+func unknownApp(field, value string) error {
+	text := fmt.Sprintf("no app has the %s %.64q; compare the backend's settings with the node's setting [[pusher]]", field, value)
+	return &web.Error{Status: http.StatusNotFound, Code: "unknown_app", Message: text}
 }
 
 func badSignature(cause error) error {
@@ -112,7 +116,7 @@ func (a *API) terminate(c *apiCall) (web.Action, error) {
 	}
 	// 4009 means "unauthorized", after which Pusher's libraries do not reconnect.
 	which := users.Selection{User: c.app.UserOf(id), Code: gateway.CloseCode{Code: 4009, Text: "the backend has terminated the connection"}}
-	audit := &auditlog.Action{Name: "disconnect user", By: "Pusher app " + c.app.ID, User: which.User}
+	audit := &auditlog.Action{Name: "disconnect a user", By: "Pusher app " + c.app.ID, User: which.User}
 	return web.Action{Audit: audit, Respond: func(ctx context.Context) (any, error) {
 		closed, err := a.Users.Disconnect(ctx, which)
 		// The libraries look only at the status, so an incomplete result must be an error.
