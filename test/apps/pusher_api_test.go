@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -111,7 +112,7 @@ func TestPusherAPIErrorsNameTheCause(t *testing.T) {
 	}
 	other.expect(n, "{}", "POST /events", plainTrigger)
 	b.expect(n, "{}", "POST /events", `{"name":"e","channel":"c","data":"2"}`)
-	if got := witness.ReadMessage(); !strings.Contains(got, `"msg":2`) {
+	if got := witness.ReadMessage(); !strings.Contains(got, `"msg":"2"`) {
 		t.Errorf("the first message of the channel is %s, want the only valid event", got)
 	}
 }
@@ -209,7 +210,7 @@ func TestOtherProtocolsCannotEnterPusherApps(t *testing.T) {
 		for _, key := range []string{"pusher:1:private-a", "pusher:1:presence-a", "pusher:1:#server-to-user-7"} {
 			expectAccess(n, key, "", false)
 			expectAccess(n, key, signUserJWT(t, "server-to-user-7"), false)
-			expectAccess(n, key, n.RegisterToken(key, ""), true)
+			expectAccess(n, key, n.RegisterToken(url.PathEscape(key), ""), true)
 		}
 		c := testkit.ConnectRawCentrifuge(t, n, signUserJWT(t, "pusher:2:7"))
 		if code := c.Ask("publish", `"channel":"pusher:1:public","data":1`); code != 103 {
