@@ -46,6 +46,7 @@ import (
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/centrifuge/serverapi"
 	"gopush/internal/protocol/gopushcluster/legacyrpc"
+	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/redis"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/web"
@@ -90,6 +91,7 @@ type Node struct {
 	redis         *command.Server
 	redisProtocol *redis.Protocol // connects the command server n.redis to the gateway
 	centrifuge    *centrifuge.Protocol
+	pusherHooks   *pusher.Webhooks
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
 	serverAPI     *serverapi.API
@@ -174,6 +176,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.redis.SetClients(n.redisProtocol)
 	n.openRPC(cfg)
 	n.openCentrifuge()
+	n.pusherHooks = n.openPusherWebhooks()
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()
