@@ -26,6 +26,17 @@ type Namespace struct {
 	SlowConsumers      *string `example:"close" oneof:"close,drop,latest" help:"Policy for connections that read too slowly, as in the slow_consumers setting."`
 	ClientPublishRate  *int    `example:"10" min:"0" max:"1000000" help:"Maximum number of messages per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
 	ClientPublishBytes *Bytes  `example:"64KiB" min:"0" max:"1GiB" help:"Maximum number of bytes per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
+
+	StreamExpire        *Duration `example:"30d" min:"0s" max:"36500d" help:"Time after its last write at which a stream is deleted, unless its writer has chosen an expiry. The default is 7d. With 0s, it is kept for ever."`
+	StreamMaxBytes      *Bytes    `example:"1MiB" min:"1KiB" max:"4GiB" help:"Maximum size of a stream. Further appends are refused. The default is 64MiB."`
+	StreamWriterTimeout *Duration `example:"30s" min:"0s" max:"30d" help:"Time without an append after which a stream is closed as abandoned, unless its writer has chosen another time. With 0s, the default, a stream stays open."`
+	StreamStop          *bool     `example:"true" help:"Allow the clients that may read a stream to stop it, so that the next append of its writer is refused."`
+	StreamPollTimeout   *Duration `example:"20s" min:"1s" max:"10m" help:"How long a long poll of a stream waits for data. The default is 20s."`
+}
+
+// defaultStreams returns the settings of the streams for which no namespace sets them.
+func defaultStreams() namespace.Streams {
+	return namespace.Streams{Expire: 7 * 24 * time.Hour, MaxBytes: 64 << 20, PollTimeout: 20 * time.Second}
 }
 
 // Namespaces is the value of the setting namespace. In the file, each element is a [[namespace]]
@@ -36,7 +47,9 @@ type Namespaces []Namespace
 // settings "rules" and "slow_consumers", and from the defaults that a namespace can override. The
 // namespaces in builtIn are added, and override those of c that have the same prefix.
 func (c *Config) NamespaceTable(builtIn ...namespace.Namespace) *namespace.Table {
-	defaults := namespace.Defaults{Expire: time.Duration(c.DefaultExpire), PublishRate: c.ClientPublishRate, PublishBytes: int(c.ClientPublishBytes)}
+	defaults := namespace.Defaults{
+		Expire: time.Duration(c.DefaultExpire), PublishRate: c.ClientPublishRate, PublishBytes: int(c.ClientPublishBytes), Streams: defaultStreams(),
+	}
 	return namespace.New(defaults, append(c.AllNamespaces(), builtIn...)...)
 }
 
@@ -70,6 +83,12 @@ func (n *Namespace) convert() namespace.Namespace {
 		SlowConsumers: convertIfSet(n.SlowConsumers, parseSlowPolicy),
 		PublishRate:   n.ClientPublishRate,
 		PublishBytes:  convertIfSet(n.ClientPublishBytes, func(b Bytes) int { return int(b) }),
+
+		StreamExpire:        (*time.Duration)(n.StreamExpire),
+		StreamMaxBytes:      (*int64)(n.StreamMaxBytes),
+		StreamWriterTimeout: (*time.Duration)(n.StreamWriterTimeout),
+		StreamStop:          n.StreamStop,
+		StreamPollTimeout:   (*time.Duration)(n.StreamPollTimeout),
 	}
 }
 

@@ -28,6 +28,12 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 		if wakeAfter := time.Duration(valueOrZero(n.WakeAfter)); wakeAfter > 0 && wakeAfter < time.Second {
 			add(label+": wake_after", "must be 1s or more, or 0s to wake nobody")
 		}
+		if expire := time.Duration(valueOrZero(n.StreamExpire)); expire > 0 && expire < time.Second {
+			add(label+": stream_expire", "must be 1s or more, or 0s for streams that are kept for ever")
+		}
+		if timeout := time.Duration(valueOrZero(n.StreamWriterTimeout)); timeout > 0 && timeout < time.Second {
+			add(label+": stream_writer_timeout", "must be 1s or more, or 0s for streams that stay open")
+		}
 	}
 }
 

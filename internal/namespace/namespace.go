@@ -36,6 +36,10 @@ type Namespace struct {
 
 	SlowConsumers             *SlowPolicy
 	PublishRate, PublishBytes *int
+
+	StreamExpire, StreamWriterTimeout, StreamPollTimeout *time.Duration
+	StreamMaxBytes                                       *int64
+	StreamStop                                           *bool
 }
 
 // Class is a class of clients that may perform an action on a key.

@@ -34,6 +34,21 @@ type Policy struct {
 
 	SlowConsumers SlowPolicy
 	PublishLimits PublishLimits
+
+	Streams Streams
+}
+
+// Streams holds the settings for the keys that are streams.
+type Streams struct {
+	// Expire is the time after its last write at which a stream is deleted, unless its writer has
+	// chosen an expiry. 0 means never.
+	Expire time.Duration
+	// WriterTimeout is the time without an append after which a stream is closed, unless its writer
+	// has chosen another time. 0 means never.
+	WriterTimeout time.Duration
+	PollTimeout   time.Duration // how long a long poll waits for data
+	MaxBytes      int64
+	AllowsStop    bool // the clients that may read a stream may also stop it
 }
 
 // Access says which clients may perform each action on a key.
@@ -80,6 +95,11 @@ func (p *Policy) apply(n *Namespace) {
 	override(&p.SlowConsumers, n.SlowConsumers)
 	override(&p.PublishLimits.Rate, n.PublishRate)
 	override(&p.PublishLimits.Bytes, n.PublishBytes)
+	override(&p.Streams.Expire, n.StreamExpire)
+	override(&p.Streams.WriterTimeout, n.StreamWriterTimeout)
+	override(&p.Streams.PollTimeout, n.StreamPollTimeout)
+	override(&p.Streams.MaxBytes, n.StreamMaxBytes)
+	override(&p.Streams.AllowsStop, n.StreamStop)
 	if n.PublishRate != nil || n.PublishBytes != nil {
 		p.PublishLimits.From = origin
 	}

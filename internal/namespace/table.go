@@ -11,6 +11,7 @@ import (
 type Defaults struct {
 	Expire                    time.Duration
 	PublishRate, PublishBytes int
+	Streams                   Streams
 }
 
 // Table holds the policies of all keys. It never changes, so it is safe for concurrent use. A nil
@@ -35,6 +36,7 @@ type entry struct {
 func New(defaults Defaults, namespaces ...Namespace) *Table {
 	t := &Table{entries: []entry{{policy: Policy{
 		Expire: defaults.Expire, PublishLimits: PublishLimits{Rate: defaults.PublishRate, Bytes: defaults.PublishBytes},
+		Streams: defaults.Streams,
 	}}}}
 	byPrefix := func(a, b Namespace) int { return strings.Compare(a.Prefix, b.Prefix) }
 	for _, n := range slices.SortedStableFunc(slices.Values(namespaces), byPrefix) {

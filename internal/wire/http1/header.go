@@ -47,6 +47,16 @@ func (h *headerParser) parseHeader(line []byte) bool {
 		return setOnce(&h.IdemKey, value)
 	case "content-type":
 		return setOnce(&h.ContentType, value)
+	case "stream-seq":
+		return setOnce(&h.Stream.Seq, value)
+	case "stream-closed":
+		return setOnce(&h.Stream.Closed, value)
+	case "producer-id":
+		return setOnce(&h.Stream.ProducerID, value)
+	case "producer-epoch":
+		return setOnce(&h.Stream.ProducerEpoch, value)
+	case "producer-seq":
+		return setOnce(&h.Stream.ProducerSeq, value)
 	case "accept", "accept-encoding", "accept-language", "user-agent", "sec-fetch-mode",
 		"traceparent", "tracestate", "baggage", "x-request-id", "x-pusher-library":
 		return true // These headers are allowed but ignored.

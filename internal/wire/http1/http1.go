@@ -24,6 +24,13 @@ type Request struct {
 	ContentType   []byte // not decoded; empty if absent
 	Forwarded     bool   // the request has a header that a proxy adds
 	Body          []byte
+	Stream        StreamHeaders
+}
+
+// StreamHeaders holds the headers of an append to a stream. Each is empty if it is absent.
+type StreamHeaders struct {
+	Seq, Closed                            []byte // Stream-Seq and Stream-Closed
+	ProducerID, ProducerEpoch, ProducerSeq []byte
 }
 
 // Limits holds the maximum sizes, in bytes, that Parse accepts.

@@ -1,0 +1,129 @@
+// Package durablestreams serves streams at /v1/stream/KEY, in the HTTP protocol Durable Streams.
+// docs/reference/streams.md describes it. Package streams keeps the streams and enforces their rules.
+//
+//	PUT, POST, DELETE ─> net/http ─────> write.go ─┬─> package streams
+//	simple POST ───────> event loop ───> loop.go ──┘
+//	GET, HEAD ─────────> net/http ─────> read.go ─┬─> a page of stored data
+//	                                              └─> live.go: waits in an event loop
+//
+// A live reader is an ordinary subscriber of the stream's key. So the gateway catches it up, limits
+// its memory, and disconnects it when its access ends.
+package durablestreams
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/base/fair"
+	"gopush/internal/feature/streams"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+const (
+	pathPrefix = "/v1/stream/"
+	path       = pathPrefix + "{key}"
+
+	// workTimeout limits how long a request waits for the store and for other nodes.
+	workTimeout = 30 * time.Second
+)
+
+// Config holds the parts of the node that a Server needs. All fields are required.
+type Config struct {
+	Streams  *streams.Service
+	Gateway  *gateway.Gateway
+	Settings func() *web.Settings
+	// Admit returns the verified credential of the client that sent r to a public listener, or an error
+	// if that client may not subscribe to key. It may block.
+	Admit    func(r *http.Request, key string) (message.VerifiedToken, error)
+	Removals *message.Removals
+	Now      func() time.Time
+}
+
+// Server serves the streams on all listeners of a node. It is safe for concurrent use.
+type Server struct {
+	cfg   Config
+	pages *fair.Budget // limits the bytes of the pages that are being read or sent
+}
+
+// New returns a Server.
+func New(cfg Config) *Server { return &Server{cfg: cfg, pages: fair.NewBudget(pagesBytes)} }
+
+// request is a request for one stream.
+type request struct {
+	*http.Request
+	w        http.ResponseWriter
+	listener *gateway.Listener
+	key      string
+	// ctx has a timeout. A write continues if its caller disconnects.
+	ctx context.Context
+
+	// The following fields are set on public listeners.
+	isPublic bool
+	pass     message.VerifiedToken
+	removals uint64 // the count of Config.Removals before the client was admitted
+}
+
+// AdminRoutes returns the routes of the admin listener ln. Reading reveals payloads, so it needs the
+// admin right, as deleting does.
+func (s *Server) AdminRoutes(ln *gateway.Listener) []web.Route {
+	return []web.Route{
+		{Pattern: "PUT " + path, Right: auth.Push, Serve: s.handler(ln, s.create)},
+		{Pattern: "POST " + path, Right: auth.Push, Serve: s.handler(ln, s.append)},
+		{Pattern: "DELETE " + path, Serve: s.handler(ln, s.delete)},
+		{Pattern: "GET " + path, Serve: s.handler(ln, s.read)},
+		{Pattern: "HEAD " + path, Serve: s.handler(ln, s.describe)},
+	}
+}
+
+// PublicRoutes returns the routes of the public listener ln.
+func (s *Server) PublicRoutes(ln *gateway.Listener) []web.Route {
+	return []web.Route{
+		{Pattern: "GET " + path, Serve: s.handler(ln, s.forReaders(s.read))},
+		{Pattern: "HEAD " + path, Serve: s.handler(ln, s.forReaders(s.describe))},
+		{Pattern: "POST " + path, Serve: s.handler(ln, s.stopForReader)},
+	}
+}
+
+// handler returns the function of a route, which prepares a request and passes it to serve.
+func (s *Server) handler(ln *gateway.Listener, serve func(*request) error) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		setCommonHeaders(w.Header())
+		// A subscription keeps the key, which must not keep the rest of the request line alive.
+		key := strings.Clone(r.PathValue("key"))
+		if err := message.CheckKey(key, s.cfg.Settings().MaxKeyBytes); err != nil {
+			return err
+		}
+		ctx := r.Context()
+		if r.Method != http.MethodGet {
+			ctx = context.WithoutCancel(ctx)
+		}
+		ctx, cancel := context.WithTimeout(ctx, workTimeout)
+		defer cancel()
+		return serve(&request{Request: r, w: w, listener: ln, key: key, ctx: ctx})
+	}
+}
+
+// forReaders wraps serve so that it gets only the requests of clients that may subscribe to the key.
+// Other clients do not learn whether the stream exists.
+func (s *Server) forReaders(serve func(*request) error) func(*request) error {
+	return func(r *request) (err error) {
+		if err := s.cfg.Gateway.CheckOrigin(r.Request); err != nil {
+			return err
+		}
+		r.isPublic, r.removals = true, s.cfg.Removals.Count()
+		if r.pass, err = s.cfg.Admit(r.Request, r.key); err != nil {
+			return err
+		}
+		return serve(r)
+	}
+}
+
+// wasRemoved reports whether the client of r may have lost its access since it was admitted.
+func (s *Server) wasRemoved(r *request) bool {
+	return r.isPublic && s.cfg.Removals.Since(r.removals, r.pass.User(), r.key)
+}

@@ -1,0 +1,196 @@
+package durablestreams
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"gopush/internal/base/fair"
+	"gopush/internal/feature/streams"
+)
+
+const (
+	// pageBytes limits the stored data in one response, unless a single append is larger.
+	pageBytes = 1 << 20
+	// pagesBytes limits the memory of the reads from one address. Further reads wait.
+	pagesBytes = 128 << 20
+	// pageTimeout is the time within which a client must read a page.
+	pageTimeout = time.Minute
+)
+
+// describe serves HEAD.
+func (s *Server) describe(r *request) error {
+	st, err := s.cfg.Streams.State(r.ctx, r.key)
+	if err != nil {
+		return toResponse(err)
+	}
+	h := r.w.Header()
+	h.Set("Content-Type", st.ContentType)
+	setEnd(h, st.Tail, st.Ending)
+	if st.HasTTL {
+		h.Set(headerTTL, formatInt(int64(st.TTL/time.Second)))
+	} else if at := fixedExpiry(&st); !at.IsZero() {
+		h.Set(headerExpiresAt, at.UTC().Format("2006-01-02T15:04:05.000Z"))
+	}
+	if st.WriterTimeout > 0 {
+		h.Set(headerWriterTimeout, formatInt(int64(st.WriterTimeout/time.Second)))
+	}
+	return nil
+}
+
+// fixedExpiry returns when a stream without a TTL expires unless it is written to, or zero for never.
+func fixedExpiry(st *streams.State) time.Time {
+	if st.ExpiresAt.IsZero() && st.Lifetime > 0 {
+		return st.Written.Add(st.Lifetime)
+	}
+	return st.ExpiresAt
+}
+
+// read serves GET. Every read begins with a page from the store, which also checks the offset and
+// renews the TTL.
+func (s *Server) read(r *request) error {
+	q, err := parseQuery(r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	if isForScript(r.Request) {
+		return errScript
+	}
+	memory, err := s.reserve(r)
+	if err != nil {
+		return err
+	}
+	defer memory.shrink(0)
+	page, err := s.cfg.Streams.Read(r.ctx, r.key, q.offset, pageBytes)
+	switch {
+	case err != nil:
+		return toResponse(err)
+	case s.wasRemoved(r):
+		return errRemoved
+	}
+	body := joinChunks(page.IsJSON(), page.Chunks)
+	isEmpty := len(page.Chunks) == 0
+	page.Chunks = nil
+	memory.shrink(int64(len(body)))
+	switch {
+	case q.live == liveSSE && isEmpty:
+		return s.sendEvents(r, q, &page, nil)
+	case q.live == liveSSE:
+		return s.sendEvents(r, q, &page, body)
+	case q.live == liveLongPoll && isEmpty && !page.IsClosed():
+		return s.longPoll(r, q, &page)
+	}
+	s.sendPage(r, q, &page, body, isEmpty)
+	return nil
+}
+
+// A reservation is the memory that a read has taken from Server.pages.
+type reservation struct {
+	budget *fair.Budget
+	from   fair.Address
+	bytes  int64
+}
+
+// reserve waits until there is memory for the largest possible page and for its encoding.
+func (s *Server) reserve(r *request) (reservation, error) {
+	size := min(2*int64(max(pageBytes, s.cfg.Settings().MaxMessageBytes)), pagesBytes)
+	m := reservation{s.pages, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), size}
+	if s.pages.Acquire(r.ctx, m.from, size) != nil {
+		return m, errBusy
+	}
+	return m, nil
+}
+
+// shrink gives back all memory above the given number of bytes.
+func (m *reservation) shrink(bytes int64) {
+	if bytes < m.bytes {
+		m.budget.Release(m.from, m.bytes-bytes)
+		m.bytes = bytes
+	}
+}
+
+// joinChunks returns the data of consecutive chunks. That of a JSON stream is one array.
+func joinChunks(isJSON bool, chunks []streams.Chunk) []byte {
+	size := len("[]")
+	for i := range chunks {
+		size += len(chunks[i].Payload) + len(",")
+	}
+	body := make([]byte, 0, size)
+	if !isJSON {
+		for i := range chunks {
+			body = append(body, chunks[i].Payload...)
+		}
+		return body
+	}
+	body = append(body, '[')
+	for i := range chunks {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = append(body, jsonValues(chunks[i].Payload)...)
+	}
+	return append(body, ']')
+}
+
+// position tells a reader where it is after some data.
+type position struct {
+	offset     int64
+	isUpToDate bool
+	ending     streams.Ending // Open unless the reader is at the end of a closed stream
+}
+
+func positionAfter(page *streams.Page) position {
+	if page.Next < page.Tail {
+		return position{offset: page.Next}
+	}
+	return position{page.Next, true, page.Ending}
+}
+
+// setHeaders sets the headers of a read. A cursor of 0 is not sent.
+func (p position) setHeaders(h headerSetter, cursor int64) {
+	if setEnd(h, p.offset, p.ending); p.isUpToDate {
+		h.Set(headerUpToDate, "true")
+	}
+	if cursor != 0 && p.ending == streams.Open {
+		h.Set(headerCursor, formatInt(cursor))
+	}
+}
+
+// entityTag returns the ETag of a response that begins at the offset "from" of a stream. It changes
+// with every header that describes the end.
+func (p position) entityTag(streamID, from int64) string {
+	return fmt.Sprintf(`"%x:%x:%x:%t:%d"`, streamID, from, p.offset, p.isUpToDate, p.ending)
+}
+
+// sendPage answers a read that does not have to wait.
+func (s *Server) sendPage(r *request, q query, page *streams.Page, body []byte, isEmpty bool) {
+	h, at, cursor := r.w.Header(), positionAfter(page), int64(0)
+	if q.live != "" {
+		cursor = nextCursor(q.cursor, s.cfg.Now())
+	}
+	if at.setHeaders(h, cursor); q.live != "" && isEmpty {
+		r.w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	if q.offset != streams.AtTail {
+		tag := at.entityTag(page.ID, q.offset)
+		h.Set("ETag", tag)
+		// A browser may keep the page, but must ask again, because its access may have ended.
+		h.Set("Cache-Control", "private, no-cache")
+		if strings.Contains(r.Header.Get("If-None-Match"), tag) {
+			r.w.WriteHeader(http.StatusNotModified)
+			return
+		}
+	}
+	h.Set("Content-Type", page.ContentType)
+	h.Set("Content-Length", strconv.Itoa(len(body)))
+	writePage(r.w, body)
+}
+
+func writePage(w http.ResponseWriter, body []byte) {
+	// If no deadline can be set, the server's own applies.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTimeout))
+	w.Write(body)
+}

@@ -1,0 +1,3 @@
+// Package streams tests Durable Streams: the protocol's conformance suite, live readers, the writer
+// timeout, stopping, access and limits.
+package streams
