@@ -15,6 +15,7 @@
 //	node     pushing, the commands, start and stop, durability and backups
 //	postgres PostgreSQL as the store and the registry, and the outbox
 //	redis    Redis commands, libraries and tools
+//	streams  Durable Streams: the conformance suite, live readers, access and limits
 //
 // The folder proof checks the guarantees under injected faults, and runner prints the results of
 // "make test".

@@ -45,6 +45,7 @@ import (
 	"gopush/internal/gateway/records"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/centrifuge/serverapi"
+	"gopush/internal/protocol/durablestreams"
 	"gopush/internal/protocol/gopushcluster/legacyrpc"
 	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/redis"
@@ -85,6 +86,7 @@ type Node struct {
 	receipts      *receipts.Service
 	wake          *wake.Service
 	webPush       *webpush.Service
+	streams       *durablestreams.Server
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
@@ -160,6 +162,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.openEvents(cfg)
 	n.openWake(cfg)
+	n.openStreams(cfg)
 	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {

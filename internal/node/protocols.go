@@ -7,6 +7,7 @@ import (
 	"gopush/internal/base/trust"
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
+	"gopush/internal/protocol/durablestreams"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/gopushcluster/legacyrpc"
 	"gopush/internal/protocol/httppush"
@@ -40,7 +41,7 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 // authorizes them.
 func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 	pushes := &httppush.Protocol{
-		Pushers: admin.Pushes, Requests: &n.gateway.Stats.PushRequests,
+		Pushers: admin.PushesWith(durablestreams.LoopRoute()), Requests: &n.gateway.Stats.PushRequests,
 		Idle: time.Duration(n.settings.config().HTTPIdleTimeout),
 	}
 	ln.Serve(gateway.Service{Protocol: pushes, Match: pushes.Match, Requests: true})

@@ -62,6 +62,7 @@ const (
 /v1/stats                   read     (read)   (admin)  (admin)  (admin)
 /v1/stats/live              read     (read)   (admin)  (admin)  (admin)
 /v1/status                  read     (read)   (admin)  (admin)  (admin)
+/v1/stream/{key}            admin    admin    push     push     admin
 /v1/sub/{key}               admin    (admin)  (admin)  (admin)  (admin)
 /v1/users/online            read     (read)   read     (admin)  admin
 /v1/users/{user}            read     (read)   (admin)  (admin)  admin

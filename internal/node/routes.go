@@ -15,6 +15,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
 	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.receipts.Routes(), n.webPush.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
+	routes = append(routes, n.streams.AdminRoutes(ln)...)
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }
@@ -35,7 +36,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		n.presence.PublicRoute(n.checkRead(auth.Presence)),
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 	}
-	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient), n.pusherRoutes())
+	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {
