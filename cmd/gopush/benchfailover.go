@@ -13,9 +13,9 @@ import (
 )
 
 type benchFailoverCmd struct {
-	Registry       []string        `default:"static" enum:"static,zookeeper,etcd" help:"Registries to measure, one after the other: static, zookeeper, etcd. ZooKeeper and etcd must be installed."`
+	Registry       []string        `default:"store" enum:"store,static,zookeeper,etcd" help:"Registries to measure, one after the other: store, static, zookeeper, etcd. ZooKeeper and etcd must be installed."`
 	End            []string        `default:"kill,term" enum:"kill,term" help:"Signals with which to stop the node, one after the other: kill (SIGKILL), term (SIGTERM)."`
-	SessionTimeout config.Duration `default:"6s" help:"Time without contact after which the other nodes take over a node's keys."`
+	SessionTimeout config.Duration `default:"6s" help:"Time without contact after which the registry removes a node."`
 	Nodes          int             `default:"3" help:"Number of nodes in the cluster."`
 	Connections    int             `short:"n" default:"5000" help:"Number of subscribers, each with its own key. All subscribers connect to the node that will be stopped, which owns their keys."`
 	Publishers     int             `short:"p" default:"16" help:"Number of publishers. All of them push to a node that keeps running."`
@@ -26,10 +26,10 @@ type benchFailoverCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*benchFailoverCmd) Help() string {
-	return `Starts a cluster with its own redis-server. All clients connect to one node, which owns all of their keys. Publishers continuously push stored messages to these keys through another node, and wait for the acknowledgement of each push. Then the clients' node is stopped. The command reports four times, each counted from the signal: until all clients have resumed on other nodes, until every publisher has had a push acknowledged again, until every key has had a push acknowledged again, and until every client has received all messages. Every message is counted at every client.
+	return `Starts a cluster with its own redis-server. All clients connect to one node, which owns all of their keys. Publishers continuously push stored messages to these keys through another node, and wait for the acknowledgement of each push. Then the clients' node is stopped. The command reports four times, each counted from the signal: until all clients have resumed on other nodes, until every publisher has had a push acknowledged again, until every key has had a push acknowledged again, and until every client has received all messages. It also counts the pushes that were refused, and those with an unknown outcome, which the stopped node had already received. Every message is counted at every client.
 
     gopush bench failover
-    gopush bench failover --registry static,zookeeper,etcd --session-timeout 4s
+    gopush bench failover --registry store,static,zookeeper,etcd --session-timeout 4s
     gopush bench failover -n 500 --end term
 `
 }

@@ -17,9 +17,11 @@ func failoverSection() section {
 			cost("pushed_s", "The first push succeeds (s)", 2),
 			cost("caught_up_s", "All clients have caught up (s)", 2),
 			cost("refused", "Pushes refused", 0),
+			cost("unknown", "Pushes with an unknown outcome", 0),
 		},
 		workloads: []workload{{"cluster-failover", "5,000 clients", "failover -n 5000 --session-timeout 6s", []subject{
-			ending("term", "static", "SIGTERM, static list of nodes"),
+			ending("term", "store", "SIGTERM, registry in the store"),
+			ending("kill", "store", "SIGKILL, registry in the store"),
 			ending("kill", "static", "SIGKILL, static list of nodes"),
 			ending("kill", "zookeeper", "SIGKILL, ZooKeeper"),
 			ending("kill", "etcd", "SIGKILL, etcd"),

@@ -9,7 +9,7 @@ import (
 // FailoverConfig configures Failover.
 type FailoverConfig struct {
 	Config
-	Registries  []string      // registries to measure in turn: "static", "zookeeper" and "etcd"
+	Registries  []string      // registries to measure in turn: "store", "static", "zookeeper", "etcd"
 	StopMethods []string      // ways to stop the node, measured in turn: "kill" and "term"
 	Connections int           // clients on the node to stop, each with a key that this node owns
 	Publishers  int           // publishers on another node, each with one push in flight
@@ -28,7 +28,7 @@ type FailoverReport struct {
 
 // FailoverRun is one run of Failover. All times are measured from the signal that stops the node.
 type FailoverRun struct {
-	Subject string  `json:"subject"`   // for example "kill, static"
+	Subject string  `json:"subject"`   // for example "kill, store"
 	Resumed float64 `json:"resumed_s"` // seconds until all clients were subscribed on other nodes
 	// seconds until every publisher got an acknowledgement for a push begun after the signal
 	Pushed float64 `json:"pushed_s"`

@@ -6,10 +6,12 @@ import (
 )
 
 // startRegistry starts a registry for a cluster and returns the value for cluster.registry. For
-// "static" it starts nothing and returns "".
+// "store" and "static" it starts nothing, and for "static" it returns "".
 func startRegistry(ctx context.Context, kind string) (setting string, stop func(), err error) {
 	var p *peer
 	switch kind {
+	case "store":
+		return kind, func() {}, nil
 	case "static":
 		return "", func() {}, nil
 	case "zookeeper":
@@ -17,7 +19,7 @@ func startRegistry(ctx context.Context, kind string) (setting string, stop func(
 	case "etcd":
 		p = etcd()
 	default:
-		return "", nil, fmt.Errorf("registry %q: want static, zookeeper or etcd", kind)
+		return "", nil, fmt.Errorf("registry %q: want store, static, zookeeper or etcd", kind)
 	}
 	server, err := p.start(ctx, serverOptions{})
 	if err != nil {
