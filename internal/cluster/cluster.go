@@ -72,6 +72,7 @@ type localNode struct {
 	beat         time.Duration // the heartbeat interval of the links
 	storeTimeout time.Duration
 	maxPushWait  time.Duration // how long a push may wait for an owner
+	started      time.Time
 	stats        *Stats
 	log          *slog.Logger
 }
@@ -86,7 +87,7 @@ func New(cfg Config) *Cluster {
 	c.localNode = &localNode{
 		name: cfg.Self().Name, stats: &c.Stats, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		beat: cmp.Or(cfg.Links.Beat, time.Second), storeTimeout: cmp.Or(cfg.StoreTimeout, 2*time.Second),
-		maxPushWait: cmp.Or(cfg.SessionTimeout, 6*time.Second) + time.Second,
+		maxPushWait: cmp.Or(cfg.SessionTimeout, 6*time.Second) + time.Second, started: time.Now(),
 	}
 	c.topology = newTopology(c.localNode, cfg.Registry, c.moveKeys)
 	c.peers = &Peers{localNode: c.localNode, view: &c.view, list: c.list, processes: cfg.Processes, handlers: map[string]peers.Handler{}}
@@ -103,6 +104,7 @@ func (c *Cluster) Serve(hub *channel.Hub) *link.Links {
 	relays, patterns := newRelays(c.localNode, hub, &c.view), &patterns{log: c.log, view: &c.view, subscribers: map[string]int{}}
 	c.Keys = &Keys{Hub: hub, topology: c.topology, relays: relays, patterns: patterns, peers: c.peers, refusal: &c.refusal, disableRelay: c.cfg.DisableRelay}
 	c.Keys.waiting.added = make(chan struct{}, 1)
+	c.peers.Handle(topicUnsettled, c.Keys.answerUnsettled)
 	c.Gateway = &Gateway{Keys: c.Keys, now: c.cfg.Now, cometKeysChanged: make(chan struct{}, 1)}
 	cfg := c.cfg.Links
 	cfg.Keys, cfg.Handler, cfg.Self, cfg.Log = &localKeys{Hub: hub, cluster: c}, &linkHandler{c, relays, patterns}, c.hello, c.log

@@ -121,6 +121,9 @@ func (p *ownerBatch) complete(receipts []message.Receipt) channel.SinkSet {
 
 // unreachableError returns the error for pushes that were not sent to their owner.
 func (p *ownerBatch) unreachableError() error {
+	if p.owner == "" {
+		return errNoNodes
+	}
 	l := p.view.links[p.owner]
 	if l == nil {
 		return fmt.Errorf("%w: no link with node %q", message.ErrUnreachable, p.owner)

@@ -19,13 +19,15 @@ import (
 // has left. If a link breaks after a push was sent, the push is repeated if it is stored and has an
 // idempotency key. Otherwise it fails with message.ErrUnknown.
 func (k *Keys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+	started := time.Now()
 	k.topology.awaitRoutable(ctx)
 	if k.isLocal(pushes) {
 		return k.Hub.Publish(ctx, pushes)
 	}
 	k.Hub.AwaitRoom()
 	result := make(chan []message.Receipt, 1)
-	receipts, posted := k.startPushes(&pushCall{caller: message.CallerOf(ctx), done: func(r []message.Receipt) { result <- r }}, pushes)
+	c := &pushCall{caller: message.CallerOf(ctx), started: started, done: func(r []message.Receipt) { result <- r }}
+	receipts, posted := k.startPushes(c, pushes)
 	k.Hub.Flush(posted)
 	if receipts != nil {
 		return receipts
@@ -44,7 +46,7 @@ func (k *Keys) StartFor(caller message.Caller, from channel.SinkID, pushes []mes
 	if k.isLocal(pushes) {
 		return k.Hub.Start(from, pushes, done)
 	}
-	return k.startPushes(&pushCall{caller: caller, from: from, flush: 1 << from, done: done}, pushes)
+	return k.startPushes(&pushCall{caller: caller, from: from, flush: 1 << from, started: time.Now(), done: done}, pushes)
 }
 
 // isLocal reports whether all pushes can go straight to the hub.
@@ -64,7 +66,7 @@ func (k *Keys) startPushes(c *pushCall, pushes []message.Push) ([]message.Receip
 	if err := k.refusalError(); err != nil {
 		return failedReceipts(len(pushes), err), 0
 	}
-	c.number, c.started, c.receipts = k.calls.Add(1), time.Now(), make([]message.Receipt, len(pushes))
+	c.number, c.receipts = k.calls.Add(1), make([]message.Receipt, len(pushes))
 	v := k.topology.view.Load()
 	parts := (&ownerBatch{pushCall: c, pushes: pushes}).splitByOwner(v)
 	c.remaining.Store(int32(len(parts)) + 1)

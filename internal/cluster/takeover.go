@@ -38,6 +38,7 @@ const (
 const (
 	unstableBeats  = 60 // a node is unstable if it has crashed twice within this time
 	probationBeats = 10 // how long an unstable node must run before it joins
+	evidenceBeats  = 3  // the time within which a running process is seen to write to the store
 )
 
 // takeovers decides which of the registered nodes have crashed.
@@ -48,19 +49,29 @@ type takeovers struct {
 	changed   chan struct{} // signals that the state of a link has changed; capacity 1
 
 	mu      sync.Mutex
-	crashes map[string]crash // the last crash of each node, by name
+	crashes map[string]crash // the last takeover from each node, by name
+	// endings has the nodes whose processes have seemed to end, by name. Unlike crashes, it also has
+	// those that were left to the registry.
+	endings map[string]ending
+}
+
+// ending describes the last process of a node that has seemed to end.
+type ending struct {
+	instance   string
+	at, before time.Time // when the ends of this process and of the previous one were noticed
 }
 
 // crash describes the last time that this node concluded that another one had crashed.
 type crash struct {
-	node       Node
-	instance   string    // the process that was thought to have ended
-	at, before time.Time // when this crash and the previous one were noticed
-	isCurrent  bool      // the node's keys are still taken over
+	node      Node
+	instance  string // the process that was thought to have ended
+	at        time.Time
+	isCurrent bool // the node's keys are still taken over
 }
 
 func newTakeovers(t *topology, p *Peers) *takeovers {
 	o := &takeovers{localNode: t.localNode, topology: t, processes: p.processes, changed: make(chan struct{}, 1), crashes: map[string]crash{}}
+	o.endings = map[string]ending{}
 	p.Handle(topicEnded, o.answerEnded)
 	p.Handle(topicUnstable, o.answerUnstable)
 	return o
@@ -76,7 +87,8 @@ func (o *takeovers) run(ctx context.Context) {
 			if n.Self || l == nil || l.AcceptsPushes() {
 				continue
 			}
-			if instance, ok := o.suspects(l); ok && o.othersAgree(ctx, n.Name) {
+			o.noteEnding(l)
+			if instance, ok := o.suspects(l); ok && !o.mayBeIsolated(l, instance) && o.othersAgree(ctx, n.Name) {
 				o.record(n, instance)
 			} else if l.DownFor() < o.beat {
 				pause = o.beat / 50
@@ -99,6 +111,19 @@ func (o *takeovers) suspects(l *link.Link) (instance string, ok bool) {
 		return "", false
 	}
 	return instance, !slices.ContainsFunc(o.links.AcceptedHellos(), func(h link.Hello) bool { return h.Instance == instance })
+}
+
+// mayBeIsolated reports whether this node has lost several nodes and all its links at once, and has
+// not ruled out that it is the one that is cut off. The peer of l must then have stopped writing to
+// the store, too.
+func (o *takeovers) mayBeIsolated(l *link.Link, instance string) bool {
+	v := o.topology.view.Load()
+	if len(v.links)-len(v.crashed) < 2 || o.topology.countLinksUp() > 0 {
+		return false
+	}
+	down := l.DownFor()
+	return down < evidenceBeats*o.beat || o.processes != nil &&
+		slices.ContainsFunc(o.processes.ActiveSince(time.Now().Add(-down)), func(p Process) bool { return p.Instance == instance })
 }
 
 func (o *takeovers) isCutOff() bool { return o.processes != nil && o.processes.Err() != nil }
@@ -140,8 +165,20 @@ func (o *takeovers) answerEnded(_ context.Context, name string) ([]string, error
 
 // answerUnstable is the handler of topicUnstable.
 func (o *takeovers) answerUnstable(_ context.Context, name string) ([]string, error) {
-	c := o.lastCrash(name)
-	return answerYesIf(o.topology.Joined() && c.at.Sub(c.before) < unstableBeats*o.beat && time.Since(c.at) < unstableBeats*o.beat)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	e, isKnown := o.endings[name]
+	return answerYesIf(isKnown && e.at.Sub(e.before) < unstableBeats*o.beat)
+}
+
+// noteEnding records the end of the peer's process, if it has newly ended.
+func (o *takeovers) noteEnding(l *link.Link) {
+	instance, hasEnded := l.Ended()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if last := o.endings[l.Name()]; hasEnded && last.instance != instance {
+		o.endings[l.Name()] = ending{instance, time.Now(), last.at}
+	}
 }
 
 func answerYesIf(cond bool) ([]string, error) {
@@ -162,7 +199,7 @@ func (o *takeovers) record(n Node, instance string) {
 	o.stats.Takeovers.Add(1)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.crashes[n.Name] = crash{node: n, instance: instance, at: time.Now(), before: o.crashes[n.Name].at, isCurrent: true}
+	o.crashes[n.Name] = crash{node: n, instance: instance, at: time.Now(), isCurrent: true}
 }
 
 // current returns the sorted names of the nodes whose keys are taken over.
@@ -186,6 +223,7 @@ func (o *takeovers) review() {
 		c.isCurrent = c.isCurrent && !o.isOver(v, c)
 		o.crashes[name] = c
 	}
+	maps.DeleteFunc(o.endings, func(_ string, e ending) bool { return time.Since(e.at) > unstableBeats*o.beat })
 	maps.DeleteFunc(o.crashes, func(name string, c crash) bool {
 		return v.links[name] == nil && time.Since(c.at) > unstableBeats*o.beat
 	})

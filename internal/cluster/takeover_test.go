@@ -49,6 +49,23 @@ func TestCrashedNodeLosesItsKeysAtOnce(t *testing.T) {
 	})
 }
 
+func TestLastNodeTakesOverFromAllOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, _, nodes := startThreeNodes(t)
+		keys := ownedKeys(nodes)
+		synctest.Wait()
+		nodes[1].kill()
+		nodes[2].kill()
+		synctest.Wait()
+		for _, key := range keys {
+			if err := nodes[0].push(t, key, "1", time.Minute).Err; err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
 func (n *node) ringChanges() int64 { return n.Cluster.Stats.RingChanges.Load() }
 
 func TestCrashIsLeftToRegistryNextToCometProcesses(t *testing.T) {
@@ -105,15 +122,17 @@ func (f *firewall) set(nodes []*node, routes [][2]int, rejects bool) {
 	}
 }
 
-// writingProcesses is a cluster.Processes in which a write of any process is seen after two seconds.
-type writingProcesses struct{ all atomic.Pointer[[]cluster.Process] }
+// writingProcesses is a cluster.Processes in which a write of any process is seen after half a second.
+type writingProcesses struct {
+	all atomic.Pointer[[]cluster.Process]
+}
 
 func (*writingProcesses) Others(context.Context) ([]cluster.Process, bool) { return nil, true }
 func (*writingProcesses) Active() []cluster.Process                        { return nil }
 func (*writingProcesses) Err() error                                       { return nil }
 
 func (w *writingProcesses) ActiveSince(t time.Time) []cluster.Process {
-	if time.Since(t) < 2*time.Second {
+	if time.Since(t) < time.Second/2 {
 		return nil
 	}
 	return *w.all.Load()
@@ -146,6 +165,7 @@ func TestHalfConnectedNodeDoesNotMoveKeysBackAndForth(t *testing.T) {
 				waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 				synctest.Wait()
 				before, key := nodes[0].ringChanges(), ownedKeys(nodes)[2]
+				ownBefore := nodes[2].ringChanges()
 				for range 5 {
 					f.set(nodes, test.routes, true)
 					time.Sleep(4 * time.Second)
@@ -158,6 +178,9 @@ func TestHalfConnectedNodeDoesNotMoveKeysBackAndForth(t *testing.T) {
 				if got := nodes[0].ringChanges() - before; got != test.changes {
 					t.Errorf("the ring changed %d times, want %d", got, test.changes)
 				}
+				if got := nodes[2].ringChanges() - ownBefore; got != 0 {
+					t.Errorf("the ring of the half-connected node changed %d times", got)
+				}
 			})
 		})
 	}
@@ -165,19 +188,27 @@ func TestHalfConnectedNodeDoesNotMoveKeysBackAndForth(t *testing.T) {
 
 func TestNodeThatKeepsCrashingWaitsBeforeItJoins(t *testing.T) {
 	t.Parallel()
+	t.Run("with takeovers", func(t *testing.T) { testProbation(t, nil) })
+	t.Run("next to an older version", func(t *testing.T) {
+		testProbation(t, []cluster.Node{{Name: "comet", Weight: 1, Admin: []string{"comet:1"}, Legacy: true}})
+	})
+}
+
+func testProbation(t *testing.T, others []cluster.Node) {
 	synctest.Test(t, func(t *testing.T) {
 		b, store, nodes := startThreeNodes(t)
 		key := ownedKeys(nodes)[2]
+		b.change(func() { b.nodes = append(b.nodes, others...) })
+		synctest.Wait()
 		restart := func() (waited time.Duration) {
 			nodes[2].kill()
-			waitFor(t, "the key has moved", func() bool { return nodes[0].Owns(key) || nodes[1].Owns(key) })
-			time.Sleep(heartbeat)
+			time.Sleep(2 * heartbeat)
 			nodes[2].registry.remove()
 			began := time.Now()
 			nodes[2] = b.start(t, store, "n3", nil)
 			waited = time.Since(began)
-			waitFor(t, "the key has returned", func() bool { return allLinked(nodes) && !nodes[0].Owns(key) && !nodes[1].Owns(key) })
-			synctest.Wait()
+			waitFor(t, "the key has returned", func() bool { return nodes[2].Owns(key) && !nodes[0].Owns(key) && !nodes[1].Owns(key) })
+			time.Sleep(heartbeat)
 			return waited
 		}
 		const probation = 10 * heartbeat

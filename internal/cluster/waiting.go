@@ -121,7 +121,7 @@ func (w *waitingPushes) takeArrived(queue []*ownerBatch, stop bool) []*ownerBatc
 func (k *Keys) wait(p *ownerBatch) error {
 	l := p.view.links[p.owner]
 	switch {
-	case p.view.ring == nil:
+	case p.view.ring == nil && time.Since(k.topology.started) > k.topology.maxPushWait:
 		return errNoNodes
 	// The registry would have removed a dead node by now, so the owner is alive and cut off from
 	// this node. Waiting would only tie up the connections of the backends.
@@ -139,8 +139,12 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	var refresh pace.Throttle
 	for ctx.Err() == nil {
 		queue = k.waiting.takeArrived(queue, false)
-		before := len(queue)
-		switch queue = k.releaseWaiting(queue, false); {
+		v, before := k.topology.view.Load(), len(queue)
+		if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
+			k.awaitSettled(ctx, v)
+			queue = k.waiting.takeArrived(queue, false)
+		}
+		switch queue = k.releaseWaiting(v, queue, false); {
 		case len(queue) == 0:
 			queue = nil
 			select {
@@ -154,13 +158,13 @@ func (k *Keys) runWaiting(ctx context.Context) {
 			sleep.For(ctx, waitingPollInterval)
 		}
 	}
-	k.releaseWaiting(k.waiting.takeArrived(queue, true), true)
+	k.releaseWaiting(k.topology.view.Load(), k.waiting.takeArrived(queue, true), true)
 }
 
 // releaseWaiting starts the batches whose owners can be reached, and fails those that may not wait
 // any longer. It returns the others.
-func (k *Keys) releaseWaiting(queue []*ownerBatch, isStopping bool) []*ownerBatch {
-	v, now := k.topology.view.Load(), time.Now()
+func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch, isStopping bool) []*ownerBatch {
+	now := time.Now()
 	// An owner that returns during this pass must not get a later push before an earlier one.
 	unreachable := map[string]bool{}
 	var posted channel.SinkSet

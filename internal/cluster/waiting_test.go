@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store/memory"
 )
 
 // maxPushWait is the default session timeout plus one second.
@@ -197,6 +198,38 @@ func TestFailedRepeatKeepsUnknownOutcome(t *testing.T) {
 		err := (<-nodes[0].startPush(storedPush(ownedKeys(nodes)[2], "1", "a")))[0].Err
 		if !errors.Is(err, message.ErrUnknown) || errors.Is(err, message.ErrUnavailable) {
 			t.Errorf("the push returned %v, want an unknown outcome", err)
+		}
+	})
+}
+
+func TestWaitingUnstoredPushReachesNodeThatNoticesLater(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes, keys, _ := startWithCutOwner(t)
+		nodes[1].subscribe(t, keys[2])
+		result := nodes[0].startPush(message.Push{Key: keys[2], Payload: []byte("1")})
+		nodes[1].registry.setReporting(false)
+		nodes[2].registry.remove()
+		time.Sleep(heartbeat / 4)
+		if len(result) > 0 {
+			t.Error("the push has not waited for the node with the outdated ring")
+		}
+		nodes[1].registry.setReporting(true)
+		nodes[1].wantPayloads(t, keys[2], "1")
+	})
+}
+
+func TestPushWaitsUntilStartingNodeKnowsTheRing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := new(fakeRegistry)
+		n := b.startWithoutJoin(t, b.network.listen(), sharedStore{memory.New(memory.Config{})}, "n1", nil)
+		result := n.startPush(storedPush("k", "1", ""))
+		if err := n.Join(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := (<-result)[0].Err; err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -31,6 +31,7 @@ type Cluster struct {
 	// config is a configuration file that sets cluster.secret, so that a test can reload the
 	// secret. If config is empty, the members get the secret from a flag.
 	config  string
+	direct  bool     // see ClusterConfig.Direct
 	Flags   []string // flags for all members
 	Members []*Member
 }
@@ -57,6 +58,9 @@ type ClusterConfig struct {
 	Registry func(c *Cluster) string
 	Flags    []string // flags for all nodes; a member's own flags override them
 	Idle     bool     // if true, NewCluster does not start the nodes
+	// Direct makes the nodes advertise their own addresses instead of those of their proxies. A
+	// proxy hides a crash, because it still accepts connections. A static registry ignores Direct.
+	Direct bool
 	// Config is a configuration file that sets cluster.secret. If Config is empty, the nodes get
 	// the secret from a flag.
 	Config string
@@ -73,7 +77,7 @@ func FaultFreeConfig() ClusterConfig {
 // NewCluster starts a cluster and returns when all of its nodes know each other.
 func NewCluster(t *testing.T, cfg ClusterConfig) *Cluster {
 	t.Helper()
-	c := &Cluster{T: t, Postgres: cfg.Postgres, config: cfg.Config, Flags: cfg.Flags}
+	c := &Cluster{T: t, Postgres: cfg.Postgres, config: cfg.Config, direct: cfg.Direct, Flags: cfg.Flags}
 	if c.Postgres == nil {
 		c.Store = StartStore(t)
 	}
@@ -133,9 +137,13 @@ func (m *Member) Launch() (ready func() error) {
 	if m.data == "" {
 		m.data = m.Cluster.T.TempDir()
 	}
+	advertised := m.Proxy.Addr()
+	if m.Cluster.direct {
+		advertised = m.Addrs[1]
+	}
 	flags := slices.Concat([]string{
 		"--first-packet-timeout", (2 * WaitTimeout).String(),
-		"--node", m.Name, "--public", m.Addrs[0], "--admin", m.Addrs[1], "--ops", m.Addrs[2], "--advertise-admin", m.Proxy.Addr(),
+		"--node", m.Name, "--public", m.Addrs[0], "--admin", m.Addrs[1], "--ops", m.Addrs[2], "--advertise-admin", advertised,
 		"--data", m.data,
 		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
 		"--max-stored-per-key", "100000",

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/message"
 	"gopush/internal/web"
 )
 
@@ -69,7 +70,7 @@ func (a *API) runFirst(r *http.Request, commands []command) []reply {
 	if err := caller.CheckRight(m.right); err != nil {
 		return []reply{{Error: newError(codeDenied, "%v", err)}}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), commandTimeout)
+	ctx, cancel := context.WithTimeout(message.WithoutCancel(r.Context()), commandTimeout)
 	defer cancel()
 	if m.run == nil {
 		return a.publishLeading(ctx, commands)
