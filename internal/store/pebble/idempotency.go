@@ -23,6 +23,16 @@ type generation struct {
 	number uint32
 	began  int64 // start of the generation, in Unix ms
 	window int64 // lifetime of each idempotency key, in ms
+	// hasDigests means that a copy has stored records without a key; see store.IdemRecord. It is
+	// stored as one more varint, which older versions of gopush ignore.
+	hasDigests bool
+}
+
+func (g *generation) encode() []byte {
+	if g.hasDigests {
+		return appendVarints(nil, g.began, g.window, 1)
+	}
+	return appendVarints(nil, g.began, g.window)
 }
 
 // idemEntryBytes is the approximate size of the entry for an idempotency key, not counting the key
@@ -88,9 +98,10 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, err := readVarints(value, &g.began, &g.window); err != nil {
+		if value, err = readVarints(value, &g.began, &g.window); err != nil {
 			return nil, err
 		}
+		g.hasDigests = len(value) > 0
 		all = append(all, g)
 	}
 	return all, iter.Error()
@@ -104,7 +115,11 @@ func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Mil
 func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err error) {
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
-		value, err := c.lookup(c.generations[i].name(key, hash))
+		g := &c.generations[i]
+		value, err := c.lookup(g.name(key, hash))
+		if value == nil && err == nil && g.hasDigests {
+			value, err = c.lookup(g.name("", store.IdemDigest(key, hash)))
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -146,7 +161,7 @@ func (c *commit) currentGeneration(window int64) (*generation, error) {
 	}
 	c.generations = append(slices.Clip(c.generations), g)
 	c.generationsChanged = true
-	return &c.generations[n], c.put(g.prefix(), appendVarints(nil, g.began, g.window))
+	return &c.generations[n], c.put(g.prefix(), g.encode())
 }
 
 // dropGenerations removes the expired generations.

@@ -66,6 +66,15 @@ const memTablesPerJournal = 4
 // openInstance opens or creates the database in cfg.Dir. The caller must hold the directory's lock
 // and pass it in.
 func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
+	in, err := loadInstance(cfg, lock)
+	if err == nil {
+		in.startServing()
+	}
+	return in, err
+}
+
+// loadInstance is like openInstance, but leaves the fence in its opening phase.
+func loadInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, restoreMarker)); err == nil {
 		return nil, fmt.Errorf("open the store in %s: a restore into it did not end: empty it, and restore again", cfg.Dir)
 	}
@@ -89,7 +98,6 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 		in.close()
 		return nil, fmt.Errorf("open the store in %s: %w", cfg.Dir, err)
 	}
-	in.startServing()
 	return in, nil
 }
 

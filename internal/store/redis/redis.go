@@ -70,6 +70,8 @@ type Store struct {
 	pool      *pool
 	announcer *announce.Announcer
 	stop      context.CancelFunc // stops the monitor and the announcer
+
+	digestsUntil int64 // see digests.go; set by Open
 }
 
 var (
@@ -109,7 +111,10 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := newStore(&cfg, p)
-	if err := s.monitor.checkServer(context.Background()); err != nil {
+	if err = s.monitor.checkServer(context.Background()); err == nil {
+		s.digestsUntil, err = s.messageStore.readDigestsUntil(context.Background())
+	}
+	if err != nil {
 		p.Close()
 		return nil, err
 	}
