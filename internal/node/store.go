@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/cluster/link"
@@ -22,6 +23,15 @@ import (
 // storeDriver describes how to open the configured store.
 type storeDriver struct {
 	open func() (store.Backend, error)
+
+	// openSource and openTarget open the store for gopush copy-store. They are nil if the store
+	// keeps no data after its node has stopped.
+	openSource func() (store.Source, error)
+	openTarget func() (store.Target, error)
+	// description names the store and its place.
+	description string
+	// howToEmpty tells the operator how to get an empty target.
+	howToEmpty string
 
 	// server describes the store if it is another process, for which a starting node waits.
 	// Otherwise it is nil. It must be set if the store implements store.Server.
@@ -55,12 +65,17 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 	switch cfg.Store {
 	case "memory":
 		return storeDriver{
-			open:     func() (store.Backend, error) { return openMemory(cfg, f.now()), nil },
-			noBackup: "this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble",
+			open:        func() (store.Backend, error) { return openMemory(cfg, f.now()), nil },
+			description: "the memory of a node",
+			noBackup:    "this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble",
 		}
 	case "redis":
 		return storeDriver{
-			open: func() (store.Backend, error) { return openRedis(cfg, f.now(), log) },
+			open:        func() (store.Backend, error) { return openRedis(cfg, f.now(), log) },
+			openSource:  func() (store.Source, error) { return withRedisConfig(cfg, f.now(), log, redis.OpenSource) },
+			openTarget:  func() (store.Target, error) { return withRedisConfig(cfg, f.now(), log, redis.OpenTarget) },
+			description: fmt.Sprintf("Redis at %s, prefix %s", strings.Join(cfg.RedisAddress, ", "), cfg.RedisPrefix),
+			howToEmpty:  "set another redis.prefix, or delete the Redis keys that begin with " + cfg.RedisPrefix,
 			server: &storeServer{
 				name: "redis", addresses: cfg.RedisAddress, namespace: "redis.prefix",
 				addHint:            func(ctx context.Context, err error) error { return addRedisHint(ctx, err, cfg.RedisAddress) },
@@ -73,6 +88,14 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 	case "postgres":
 		return storeDriver{
 			open: func() (store.Backend, error) { return openPostgres(cfg, f.now(), log) },
+			openSource: func() (store.Source, error) {
+				return postgres.OpenSource(postgres.Config{DB: cfg.Postgres(), Log: log})
+			},
+			openTarget: func() (store.Target, error) {
+				return postgres.OpenTarget(postgres.Config{DB: cfg.Postgres(), Log: log})
+			},
+			description: fmt.Sprintf("PostgreSQL at %s, schema %s", strings.Join(pg.Addresses(string(cfg.PostgresURL)), ", "), cfg.PostgresSchema),
+			howToEmpty:  "set another postgres.schema, or drop the schema " + cfg.PostgresSchema + " if you need neither its data nor its outbox",
 			server: &storeServer{
 				name: "postgres", addresses: pg.Addresses(string(cfg.PostgresURL)), namespace: "postgres.schema",
 				addHint:            func(_ context.Context, err error) error { return pg.AddHint(err) },
@@ -83,7 +106,13 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 			lossCauses: "a failover or restore of PostgreSQL, a dropped schema, or a call of declare_loss",
 		}
 	}
-	return storeDriver{open: func() (store.Backend, error) { return openPebble(cfg, f, log) }}
+	return storeDriver{
+		open:        func() (store.Backend, error) { return openPebble(cfg, f, log) },
+		openSource:  func() (store.Source, error) { return pebble.OpenSource(pebble.Config{Dir: cfg.Data, Log: log}) },
+		openTarget:  func() (store.Target, error) { return pebble.OpenTarget(pebble.Config{Dir: cfg.Data, Log: log}) },
+		description: "the embedded store in " + cfg.Data,
+		howToEmpty:  "name a new folder with the setting data, or move " + cfg.Data + " away",
+	}
 }
 
 // The stores implement these optional interfaces.
@@ -129,6 +158,15 @@ func describeProcess(cfg *config.Config, bound Addrs) store.Process {
 }
 
 func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (store.Backend, error) {
+	s, err := withRedisConfig(cfg, now, log, redis.Open)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// withRedisConfig calls open with the settings of the Redis store.
+func withRedisConfig[S any](cfg *config.Config, now func() time.Time, log *slog.Logger, open func(redis.Config) (S, error)) (none S, err error) {
 	rc := redis.Config{
 		Addresses: cfg.RedisAddress, SentinelMaster: cfg.RedisSentinelMaster,
 		Username: cfg.RedisUsername, Password: string(cfg.RedisPassword),
@@ -138,16 +176,11 @@ func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (stor
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), Now: now, Log: log,
 	}
 	if cfg.RedisTLS {
-		var err error
 		if rc.TLS, err = (clientTLSFiles{cfg.RedisTLSCA, cfg.RedisTLSCert, cfg.RedisTLSKey}).config(); err != nil {
-			return nil, fmt.Errorf("redis.tls_ca: %w", err)
+			return none, fmt.Errorf("redis.tls_ca: %w", err)
 		}
 	}
-	s, err := redis.Open(rc)
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
+	return open(rc)
 }
 
 func openPostgres(cfg *config.Config, now func() time.Time, log *slog.Logger) (store.Backend, error) {

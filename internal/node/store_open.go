@@ -82,6 +82,9 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := checkNoUnfinishedCopy(ctx, o.store); err != nil {
+		return err
+	}
 	if s, ok := o.store.(store.Server); ok { // a node that cannot write to the store cannot own keys
 		if err := s.CheckWrites(ctx); err != nil {
 			return err

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/config"
+	"gopush/internal/node"
+	"gopush/internal/store/transfer"
+)
+
+type copyStoreCmd struct {
+	From string `required:"" placeholder:"FILE" help:"Configuration file that names the store to read."`
+	To   string `required:"" placeholder:"FILE" help:"Configuration file that names the store to write. The store must be empty."`
+
+	from, to config.Config
+}
+
+// Help returns the text that is printed after the command's description.
+func (*copyStoreCmd) Help() string {
+	return `Copies between any two of the embedded store, Redis and PostgreSQL, and then compares the copy with the source. The source is not changed. Afterwards, clients resume where they left off. If the command is interrupted, run it again; until it has succeeded, no node starts on the new store.
+
+Only the two files are read. GOPUSH_ variables are ignored, because they would apply to both stores. A file needs only the settings of its store.
+
+    gopush copy-store --from old.toml --to new.toml
+    gopush serve --config new.toml
+`
+}
+
+// AfterApply reads the two files. It is called by kong.
+func (c *copyStoreCmd) AfterApply() (err error) {
+	if c.from, err = loadStoreConfig("--from", c.From); err != nil {
+		return err
+	}
+	c.to, err = loadStoreConfig("--to", c.To)
+	return err
+}
+
+func loadStoreConfig(flag, file string) (config.Config, error) {
+	if strings.TrimSpace(file) == "" {
+		return config.Config{}, fmt.Errorf("%s needs the name of a configuration file", flag)
+	}
+	cfg, err := config.Load([]string{"--config=" + file}, nil)
+	if err != nil {
+		return cfg, fmt.Errorf("%s (only the file is read, and no GOPUSH_ variable): %v", flag, err)
+	}
+	return cfg, nil
+}
+
+func isSameFile(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}
+
+// Run makes the copy.
+func (c *copyStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
+	if c.from.Store == "pebble" && c.to.Store == "pebble" && isSameFile(c.from.Data, c.to.Data) {
+		return fmt.Errorf("the source and the target are the same store, the folder %s", c.from.Data)
+	}
+	ctx, stop := cancelOnHangup(ctx)
+	defer stop()
+	fmt.Fprintf(app.Stderr, "from %s\nto   %s\n", node.DescribeStore(&c.from), node.DescribeStore(&c.to))
+	progress := &copyProgress{out: app.Stderr, status: newStatusLine(app.Stderr)}
+	began := time.Now()
+	result, err := node.CopyStore(ctx, &c.from, &c.to, newLogger(app.Stderr, "text", slog.LevelWarn), progress.show)
+	progress.status.clear()
+	if c.to.Store == "pebble" && progress.hasBegun {
+		err = errors.Join(err, chownToDirOwner(c.to.Data))
+	}
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted; run the command again to make the copy")
+	}
+	if err != nil {
+		return err
+	}
+	if result.OverLimit > 0 {
+		fmt.Fprintf(app.Stderr, "gopush: warning: the limits in %s allow fewer messages than are stored for %s; all were copied, but the next push to such a key removes its oldest messages\n",
+			c.To, formatCount(result.OverLimit, "key"))
+	}
+	return printCopyResult(app.Stdout, result, time.Since(began))
+}
+
+func printCopyResult(w io.Writer, result transfer.Result, took time.Duration) error {
+	text := fmt.Sprintf("copied and compared in %.1f s:\n", took.Seconds())
+	if result.WasComplete {
+		text = "the target already has a complete copy:\n"
+	}
+	for kind, n := range result.Counts {
+		text += fmt.Sprintf("%12d %v\n", n, transfer.Kind(kind))
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+// logInterval is the time between two lines of progress if the output is no terminal.
+const logInterval = 5 * time.Second
+
+// copyProgress prints a line for each phase of a copy, and shows how far the phase has come.
+type copyProgress struct {
+	out    io.Writer
+	status *statusLine
+
+	hasBegun      bool
+	began, logged time.Time // when the phase began, and when the last line was printed
+	copied        int64     // the number of all objects that were copied
+}
+
+func (p *copyProgress) show(phase transfer.Phase, counts transfer.Counts) {
+	var done int64
+	for _, n := range counts {
+		done += n
+	}
+	if p.hasBegun = true; done == 0 {
+		p.status.clear()
+		fmt.Fprintln(p.out, [...]string{transfer.Clearing: "removing an unfinished copy", transfer.Copying: "copying", transfer.Comparing: "comparing"}[phase])
+		p.began, p.logged = time.Now(), time.Now()
+		return
+	}
+	text := fmt.Sprintf("%d keys, %d messages, %d other records, %.0f a second", counts[transfer.Keys], counts[transfer.Messages],
+		done-counts[transfer.Keys]-counts[transfer.Messages], float64(done)/max(time.Since(p.began).Seconds(), 1e-3))
+	if phase == transfer.Copying {
+		p.copied = done
+	} else if p.copied > 0 {
+		text += fmt.Sprintf(", %d %%", 100*done/p.copied)
+	}
+	if p.status.show("%s", text); p.status.out == nil && time.Since(p.logged) >= logInterval {
+		fmt.Fprintln(p.out, text)
+		p.logged = time.Now()
+	}
+}
