@@ -267,7 +267,7 @@ func (k *keyReader) export(b *store.Batcher, r *record) error {
 	if err != nil {
 		return fmt.Errorf("groups of %q: %w", r.key, err)
 	}
-	info := store.Info{Last: r.last, Added: r.added, Since: r.since, Exists: r.exists == 1}
+	info := store.Info{Last: r.last, Added: r.added, Since: r.since, Exists: r.exists == 1, IsStream: r.isStream}
 	if err := b.AddKey(r.key, info, groups, pending); err != nil || r.count == 0 {
 		return err
 	}

@@ -164,7 +164,7 @@ func (c *commit) importedRecord(part *store.KeyPart) (*record, error) {
 	}
 	r := &record{
 		key: part.Key, last: part.Info.Last, added: part.Info.Added, since: part.Info.Since, earliest: never,
-		groups: int64(len(part.Groups)), lastUsed: c.now.UnixMilli(),
+		groups: int64(len(part.Groups)), lastUsed: c.now.UnixMilli(), isStream: part.Info.IsStream,
 		// The source does not say whether the key has a limit of its own. The next append does.
 		hasOwnLimit: true,
 	}

@@ -189,8 +189,8 @@ func (s *source) readKeyPage(ctx context.Context, after string) (page []*exporte
 		if err := row.Scan(&key, &k.id, &k.info.Last, &k.info.Added, &k.info.Since, &k.info.Exists, &newestMeta); err != nil {
 			return err
 		}
-		_, err := message.DecodeMeta(newestMeta)
-		k.key = string(key)
+		meta, err := message.DecodeMeta(newestMeta)
+		k.key, k.info.IsStream = string(key), meta.StreamKind() != message.NoStream
 		page = append(page, &k)
 		return err
 	}, exportKeysSQL, append([]byte{}, after...), exportPageKeys)

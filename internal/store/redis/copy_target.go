@@ -99,7 +99,7 @@ func (t *target) importCall(parts []store.KeyPart) scriptCall {
 	for i := range parts {
 		p := &parts[i]
 		call.names = t.keyspace.appendNames(call.names, p.Key)
-		call.args = append(call.args, "key", formatID(p.Info.Last), formatInt(p.Info.Added), formatID(p.Info.Since), formatBool(p.Info.Exists), "0")
+		call.args = append(call.args, "key", formatID(p.Info.Last), formatInt(p.Info.Added), formatID(p.Info.Since), formatBool(p.Info.Exists), formatBool(p.Info.IsStream))
 		for _, g := range p.Groups {
 			call.args = append(call.args, "group", g.Name, formatID(g.Last), formatInt(g.Read), strconv.Itoa(len(g.Consumers)))
 			for _, c := range g.Consumers {

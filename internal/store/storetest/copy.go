@@ -127,6 +127,7 @@ func (f *fixture) fillForCopy() {
 		long, large, f.chain("k", 0, 6, time.Hour), f.chainWithMeta("meta"), f.chain("}odd {key}*", 0, 1, time.Hour),
 		f.chain("deleted", 0, 1, time.Hour), f.chain("expired", 0, 1, time.Second),
 		{f.idemEntry("a", "idem", 0, -1), f.idemEntry("b", "idem", 1, 0)},
+		{f.streamPart(0, message.StreamBegin), f.streamPart(1, message.StreamNext)},
 	} {
 		f.mustAppend(entries...)
 	}
@@ -174,6 +175,16 @@ func (f *fixture) mustDelete(key string, ids ...int64) {
 	f.wantError("Delete", err, nil)
 }
 
+// streamPart returns message n of the key "stream".
+func (f *fixture) streamPart(n int, kind message.StreamKind) store.Entry {
+	e := f.entry("stream", n, n-1, 0)
+	e.Expires, e.Meta = message.Never, &message.Meta{Stream: message.StreamMark{Kind: kind, Before: e.Prev, State: fmt.Sprint("state ", n)}}
+	if kind == message.StreamBegin {
+		e.Payload = nil
+	}
+	return e
+}
+
 // limitedEntry returns message n of key, which leaves the key at most limit messages.
 func (f *fixture) limitedEntry(key string, n, limit int) store.Entry {
 	e := f.entry(key, n, n-1, 3*time.Hour)
@@ -188,7 +199,8 @@ func (f *fixture) writeAfterCopy() {
 	f.wantResults([]store.Entry{f.idemEntry("b", "idem", 2, 1)}, "1")
 	f.wantResults([]store.Entry{f.idemEntry("c", "idem", 2, 1), f.idemEntry("a", "k", 7, 6)}, "", "")
 	f.wantResults([]store.Entry{f.entry("deleted", 2, -1, time.Hour)}, "order")
-	f.mustAppend(f.entry("deleted", 2, 1, time.Hour), f.limitedEntry("long", longKey, longKey-10))
+	f.wantErrors(f.s.Append(f.ctx, []store.Entry{f.entry("stream", 2, 1, time.Hour)}), message.ErrStream)
+	f.mustAppend(f.entry("deleted", 2, 1, time.Hour), f.limitedEntry("long", longKey, longKey-10), f.streamPart(2, message.StreamNext))
 	f.wantDelivered("h", "idle", 0, 7)
 	n, err := f.s.Ack(f.ctx, "long", "g", idOf(5), idOf(longKey-1))
 	f.wantCount("Ack", n, err, 2)

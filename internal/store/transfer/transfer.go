@@ -304,7 +304,7 @@ type lengthCounter struct {
 func (l *lengthCounter) add(b *store.Batch) {
 	for i := range b.Keys {
 		part := &b.Keys[i]
-		if l.limit == nil {
+		if l.limit == nil || part.Info.IsStream {
 			continue
 		}
 		if !part.IsContinued {
