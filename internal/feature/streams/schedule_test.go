@@ -1,0 +1,67 @@
+package streams_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/streams"
+	"gopush/internal/message"
+	"gopush/internal/peers"
+	"gopush/internal/store/memory"
+)
+
+type checkFunc func(key string) (streams.State, time.Time, error)
+
+func (f checkFunc) Check(_ context.Context, key string) (streams.State, time.Time, error) {
+	return f(key)
+}
+
+// One stream can never be checked, one was never created, and the first attempt to report the third
+// one fails. The third is then checked again every minute.
+func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		items := memory.New(memory.Config{MaxStoredPerKey: 1, Now: time.Now})
+		defer items.Close()
+		var attempts []events.Event
+		s := streams.NewScheduler(streams.SchedulerConfig{
+			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Second, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			AppendEvents: func(_ context.Context, e ...events.Event) error {
+				if attempts = append(attempts, e...); len(attempts) == 1 {
+					return message.ErrUnknown
+				}
+				return nil
+			},
+		})
+		due := time.Now().Add(10 * time.Second)
+		for _, key := range []string{"broken", "missing", "silent"} {
+			if err := s.Add(t.Context(), key, due); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		s.Run(ctx, checkFunc(func(key string) (streams.State, time.Time, error) {
+			switch {
+			case time.Now().Before(due):
+				t.Errorf("%s was checked before it was due", key)
+			case key == "broken":
+				return streams.State{}, time.Time{}, errors.New("the owner is unreachable")
+			case key == "missing":
+				return streams.State{}, time.Time{}, streams.ErrNotFound
+			}
+			return streams.State{ID: 4, Ending: streams.Abandoned}, time.Now().Add(time.Minute), nil
+		}))
+		if len(attempts) != 2 || attempts[0].ID != attempts[1].ID {
+			t.Errorf("got the events %+v, want one that fails and its repetition", attempts)
+		}
+		if n, err := items.CountItems(t.Context(), "streams:due"); n != 2 || err != nil {
+			t.Errorf("%d entries are left (%v), want those of the two streams that exist", n, err)
+		}
+	})
+}
