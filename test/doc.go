@@ -14,6 +14,7 @@
 //	limits   invalid input, slow and hostile clients, and overload
 //	node     pushing, the commands, start and stop, durability and backups
 //	postgres PostgreSQL as the store and the registry, and the outbox
+//	pusher   Pusher's protocol, frame by frame
 //	redis    Redis commands, libraries and tools
 //	streams  Durable Streams: the conformance suite, live readers, access and limits
 //

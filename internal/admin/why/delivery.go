@@ -242,7 +242,7 @@ func minBytesSent(r *records.Record, messages []Message) (sum int) {
 // minSizeOn returns a lower bound for the size of m on the connection r.
 func (m *Message) minSizeOn(r *records.Record) int {
 	// assume compression, because browsers negotiate it on WebSocket connections
-	if r.Protocol == "websocket" || r.Protocol == "centrifuge" {
+	if r.Protocol == "websocket" || r.Protocol == "centrifuge" || r.Protocol == "pusher" {
 		return m.CompressedBytes
 	}
 	return m.Bytes

@@ -114,6 +114,8 @@ func protocolName(protocol string) string {
 		return "Redis"
 	case "centrifuge":
 		return "Centrifuge"
+	case "pusher":
+		return "Pusher"
 	case "stream":
 		return "HTTP stream"
 	case "http":
