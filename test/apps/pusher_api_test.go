@@ -213,7 +213,7 @@ func TestOtherProtocolsCannotEnterPusherApps(t *testing.T) {
 			expectAccess(n, key, n.RegisterToken(url.PathEscape(key), ""), true)
 		}
 		c := testkit.ConnectRawCentrifuge(t, n, signUserJWT(t, "pusher:2:7"))
-		if code := c.Ask("publish", `"channel":"pusher:1:public","data":1`); code != 103 {
+		if code := c.Ask("publish", `{"channel":"pusher:1:public","data":1}`); code != 103 {
 			t.Errorf("a client that publishes to an app's key gets the code %d, want 103", code)
 		}
 		if got := n.CentrifugeConnectReply(signUserJWT(t, "pusher:1:7")); strings.Contains(got, `"connect"`) {
