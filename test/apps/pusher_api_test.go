@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
 )
 
 const plainTrigger = `{"name":"e","channel":"c","data":"1"}`
@@ -173,6 +174,19 @@ func TestPusherLifetimesApplyToEveryPush(t *testing.T) {
 	testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push"), `{"messages":[{"key":"pusher:1:c","payload":2,"tags":{"event":"two"}},{"key":"pusher:1:c","payload":3}]}`)
 	if got := s.await("one") + s.await("two") + s.await("message"); got != "123" {
 		t.Errorf("the events have the data %s, want 123", got)
+	}
+}
+
+func TestPusherGetsTheEventsOfTheOutbox(t *testing.T) {
+	t.Parallel()
+	b, db := newAppBackend(t, "1"), server.SharedPostgres(t).NewDatabase()
+	n := testkit.StartNode(t, "--pusher", b.settings(""), "--store", "postgres", "--postgres.url", db.URL(), "--postgres.outbox")
+	s := b.connect(n)
+	s.subscribe("orders", "")
+	db.WaitFor("SELECT to_regclass('gopush.outbox') IS NOT NULL")
+	db.Exec(testkit.DocsBlock(t, "docs/reference/pusher.md", "sql"))
+	if got, stored := s.await("created"), n.StoredMessages("pusher:1:orders"); got != `{"id":42}` || len(stored) > 0 {
+		t.Errorf("the client got %s and the store has %v, want the row's payload and nothing", got, stored)
 	}
 }
 
