@@ -196,7 +196,9 @@ const minPusherSecret = 12
 // pusherWarnings warns about weak or mistyped secrets, and about settings that have no effect.
 func (c *Config) pusherWarnings() (found Mistakes) {
 	for _, a := range c.Pusher {
-		add := func(field, text string) { found = append(found, Mistake{Setting: a.label() + ": " + field, Text: text}) }
+		add := func(field, text string) {
+			found = append(found, Mistake{Setting: a.label() + ": " + field, Text: text})
+		}
 		secret := string(valueOrZero(a.Secret))
 		if problem := diagnoseSecret(secret); problem != "" {
 			add("secret", problem+", unless it belongs to the secret")
