@@ -242,3 +242,17 @@ func TestOtherProtocolsCannotEnterPusherApps(t *testing.T) {
 		t.Error("the connect hook can name an app's user")
 	}
 }
+
+func TestDrainKeepsTheConnectionsOfPusherBackends(t *testing.T) {
+	t.Parallel()
+	b := newAppBackend(t, "1")
+	n := testkit.StartNode(t, "--pusher", b.settings(""))
+	conn := n.DialPublic()
+	const format = "POST /apps/1/events?%s HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s"
+	request := fmt.Sprintf(format, b.query("POST", "/apps/1/events", plainTrigger), len(plainTrigger), plainTrigger)
+	_, before := conn.RoundTrip(request)
+	n.DrainAndWait()
+	if _, after := conn.RoundTrip(request); before != "{}" || after != "{}" {
+		t.Errorf("a trigger gets %s before the drain and %s after it, want {}", before, after)
+	}
+}
