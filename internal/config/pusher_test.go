@@ -48,8 +48,8 @@ func TestPusherMistakesAreExplained(t *testing.T) {
 		pusherTOML + "old_secret = ['a long secret']":            "must be text in quotes",
 		strings.Replace(pusherTOML, `"1"`, `"1:2"`, 1):           "1 to 64 letters",
 		strings.Replace(pusherTOML, "[[pusher]]", "[pusher]", 1): "two pairs of brackets",
-		second:                           "use the app key",
-		"[[pusher]]\nid = 1\nkey = 'k'":  "set secret or secret_file",
+		second:                              "use the app key",
+		"[[pusher]]\nid = 1\nkey = 'k'":     "set secret or secret_file",
 		"pusher = '{secret=a long secret}'": "a list of Pusher apps in JSON",
 	} {
 		if _, err := loadNamespaces(t, file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "a long secret") {

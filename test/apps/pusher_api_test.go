@@ -69,7 +69,9 @@ func TestPusherAPIErrorsNameTheCause(t *testing.T) {
 	n := testkit.StartNode(t, "--pusher", b.settings(""), "--pusher", other.settings(""), "--max-message-bytes", "1000")
 	witness := n.Subscribe("pusher:1:c")
 	const events = "/apps/1/events"
-	post := func(target string) testkit.Response { return testkit.DoHTTP(t, "POST", n.PublicURL(target), plainTrigger) }
+	post := func(target string) testkit.Response {
+		return testkit.DoHTTP(t, "POST", n.PublicURL(target), plainTrigger)
+	}
 	signed := func(by appBackend, path string, parameters ...string) string {
 		return "?" + by.query("POST", path, plainTrigger, parameters...)
 	}
