@@ -24,7 +24,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run chat inbox build install docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run chat inbox answer build install docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -39,6 +39,10 @@ chat: build ## Start the example chat, with its own node (needs Node.js)
 inbox: build ## Start the example inbox, with its own node (needs Node.js)
 	@sh tools/deps.sh examples >/dev/null
 	@exec node examples/inbox/server.js
+
+answer: build ## Start the example of AI answers, with its own node (needs Node.js)
+	@sh tools/deps.sh examples >/dev/null
+	@exec node examples/answer/server.js
 
 build: ## Build bin/gopush as a static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/gopush ./cmd/gopush

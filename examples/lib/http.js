@@ -7,7 +7,7 @@ import { extname } from "node:path";
 
 /** @typedef {import("node:http").IncomingMessage} Request */
 /** @typedef {import("node:http").ServerResponse} Response */
-/** @typedef {(request: Request, response: Response) => Promise<unknown>} Route returns the JSON to send */
+/** @typedef {(request: Request, response: Response) => Promise<unknown>} Route returns the JSON to send, or ends the response */
 
 /** HttpError is an error whose status and message are sent to the browser. */
 export class HttpError extends Error {
@@ -91,7 +91,7 @@ export async function serve(directory, routes) {
     const path = (request.url ?? "/").split("?")[0];
     const route = routes[`${request.method} ${path}`];
     try {
-      await (route ? route(request, response).then((body) => send(200, body ?? {})) : sendFile(directory, path, response));
+      await (route ? route(request, response).then((body) => response.writableEnded || send(200, body ?? {})) : sendFile(directory, path, response));
     } catch (error) {
       if (error instanceof HttpError) {
         send(error.status, { error: error.message });

@@ -25,7 +25,7 @@ func startExample(t *testing.T, name string, variables ...string) string {
 	cmd := exec.Command(node, filepath.Join("../../examples", name, "server.js"))
 	cmd.Env = append(append(os.Environ(), "PORT="+port, "TMPDIR="+t.TempDir(), "EXAMPLE_GOPUSH="+testkit.BinaryPath()), variables...)
 	testkit.SetProcessGroup(cmd)
-	testkit.StartProcess(t, cmd).Expect("The " + name + " is at http://" + addr)
+	testkit.StartProcess(t, cmd).AwaitSubstring(" is at http://" + addr)
 	return "http://" + addr
 }
 

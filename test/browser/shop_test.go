@@ -22,9 +22,14 @@ gopush() { "$SHOP_BINARY" "$@"; }
 npm() {
 	[ "$1" = install ] || return 0
 	shift
-	mkdir -p node_modules
-	for name; do ls -d "$SHOP_MODULES/$name" >/dev/null; ln -s "$SHOP_MODULES/$name" node_modules; done
+	for name; do
+		name=${name%@[0-9]*}
+		ls -d "$SHOP_MODULES/$name" >/dev/null
+		mkdir -p "$(dirname "node_modules/$name")"
+		ln -s "$SHOP_MODULES/$name" "node_modules/$name"
+	done
 }
+npx() { program=$1; shift; "$SHOP_MODULES/.bin/$program" "$@"; }
 `
 
 // shop is the app of the tutorial, built from the code blocks of the manual on free ports.

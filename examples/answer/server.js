@@ -1,0 +1,123 @@
+// The web server of the example. It keeps no state: each answer is a stream, and so is the list of
+// a chat's questions. Pages read both directly from the node.
+
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
+import { startGopush } from "../lib/gopush.js";
+import { HttpError, readJSON, serve } from "../lib/http.js";
+
+// A real application takes the user from the session, and checks that the chat belongs to the user.
+const user = "ada";
+
+/**
+ * Returns the key for the ID of a chat or an answer.
+ * @param {"chat" | "answer"} kind
+ * @param {unknown} id
+ */
+function keyOf(kind, id) {
+  if (typeof id !== "string" || !/^[\w-]{1,64}$/.test(id)) {
+    throw new HttpError(400, `The ID of the ${kind} is not valid.`);
+  }
+  return `${kind}:${id}`;
+}
+
+/**
+ * Returns a parameter of a request's query.
+ * @param {import("../lib/http.js").Request} request
+ * @param {string} name
+ */
+const parameter = (request, name) => new URLSearchParams(request.url?.split("?")[1]).get(name);
+
+/** @param {string} key */
+const writeUrl = (key) => `http://${gopush.settings.adminAddress}/v1/stream/${key}`;
+
+/**
+ * Returns the URL at which a page reads a stream, with a token for only that key.
+ * @param {string} key
+ */
+async function readUrl(key) {
+  const token = await gopush.signToken(user, { channel: key });
+  return `http://${gopush.settings.publicAddress}/v1/stream/${key}?token=${token}`;
+}
+
+/**
+ * Creates a JSON stream (PUT), or appends a value to it (POST).
+ * @param {"PUT" | "POST"} method
+ * @param {string} key
+ * @param {unknown} [value]
+ */
+async function write(method, key, value) {
+  const response = await fetch(writeUrl(key), {
+    method,
+    headers: { Authorization: `Bearer ${gopush.settings.apiKey}`, "Content-Type": "application/json" },
+    body: JSON.stringify(value),
+  });
+  if (!response.ok) {
+    throw new Error(`gopush: ${method} ${key}: ${await response.text()}`);
+  }
+}
+
+// The answers are written by a process of their own, so that you can kill it and see what happens.
+// The next question then starts a new process.
+function startWriter() {
+  const child = fork(new URL("writer.js", import.meta.url));
+  return { child, ready: once(child, "message") };
+}
+let writer = startWriter();
+
+const script = buildSync({
+  entryPoints: [fileURLToPath(new URL("public/main.js", import.meta.url))],
+  bundle: true,
+  format: "esm",
+  minify: true,
+  write: false,
+}).outputFiles[0].text;
+
+/** @type {Record<string, import("../lib/http.js").Route>} */
+const routes = {
+  "GET /bundle.js": async (_, response) => response.writeHead(200, { "Content-Type": "text/javascript" }).end(script),
+
+  "GET /api/model": async () => ({ model: process.env.MODEL_URL ? process.env.MODEL_NAME : null }),
+
+  "POST /api/chat": async (request) => {
+    const key = keyOf("chat", (await readJSON(request)).chat);
+    await write("PUT", key);
+    return { streamUrl: await readUrl(key) };
+  },
+
+  // The AI SDK's transport calls the next two routes, and then reads the stream at streamUrl.
+  "POST /api/answer": async (request) => {
+    const { id, chat, question, messages } = await readJSON(request);
+    if (typeof question !== "string" || question.trim() === "" || question.length > 2000) {
+      throw new HttpError(400, "Write a question of 1 to 2,000 characters.");
+    }
+    const key = keyOf("answer", id);
+    const chatKey = keyOf("chat", chat);
+    if (!writer.child.connected) writer = startWriter();
+    const { child, ready } = writer;
+    await ready;
+    await write("PUT", key);
+    await write("POST", chatKey, { id, question });
+    child.send({ writeUrl: writeUrl(key), apiKey: gopush.settings.apiKey, messages }, (error) => error && console.error(error));
+    return { streamUrl: await readUrl(key) };
+  },
+
+  "GET /api/answer": async (request) => ({ streamUrl: await readUrl(keyOf("answer", parameter(request, "id"))) }),
+
+  "POST /api/kill": async (request) => {
+    await readJSON(request);
+    await writer.ready;
+    writer.child.kill("SIGKILL");
+  },
+};
+
+if (process.env.MODEL_URL && !process.env.MODEL_NAME) {
+  console.error("MODEL_URL is set, so also set MODEL_NAME to the name of a model.");
+  process.exit(2);
+}
+const gopush = await startGopush(new URL("gopush.toml", import.meta.url), {});
+const port = await serve(new URL("public/", import.meta.url), routes);
+console.log(`The answer page is at http://127.0.0.1:${port}`);
+console.log(`The console of its node is at http://${gopush.settings.adminAddress}`);

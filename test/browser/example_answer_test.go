@@ -1,0 +1,198 @@
+package browser
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+)
+
+// mockModel is an OpenAI-compatible API. It answers with "1 2 3 " and so on, until the test ends
+// the answer or the caller leaves.
+type mockModel struct {
+	t        *testing.T
+	url      string
+	requests chan *modelRequest
+}
+
+// modelRequest is a request to a mockModel.
+type modelRequest struct {
+	t     *testing.T
+	body  string
+	end   chan struct{} // is closed by finish
+	ended chan struct{} // is closed when the response has ended
+	text  string        // the whole answer; may be read when ended is closed
+}
+
+func newMockModel(t *testing.T) *mockModel {
+	m := &mockModel{t: t, requests: make(chan *modelRequest, 16)}
+	m.url = serveHandler(t, m)
+	return m
+}
+
+func (m *mockModel) variables() []string {
+	return []string{"MODEL_URL=" + m.url + "/v1", "MODEL_NAME=counter"}
+}
+
+func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	request := &modelRequest{t: m.t, body: string(body), end: make(chan struct{}), ended: make(chan struct{})}
+	defer close(request.ended)
+	m.requests <- request
+	w.Header().Set("Content-Type", "text/event-stream")
+	words := time.Tick(100 * time.Millisecond)
+	for n := 1; ; n++ {
+		request.text += fmt.Sprint(n, " ")
+		fmt.Fprintf(w, `data: {"choices":[{"delta":{"content":"%d "}}]}`+"\n\n", n)
+		w.(http.Flusher).Flush()
+		select {
+		case <-words:
+		case <-r.Context().Done():
+			return
+		case <-request.end:
+			fmt.Fprint(w, `data: {"choices":[{"delta":{},"finish_reason":"stop"}]}`+"\n\ndata: [DONE]\n\n")
+			return
+		}
+	}
+}
+
+// next returns the next request to the model.
+func (m *mockModel) next() *modelRequest {
+	m.t.Helper()
+	if !pollBrowser(func() bool { return len(m.requests) > 0 }) {
+		m.t.Fatal("the backend has not asked the model")
+	}
+	return <-m.requests
+}
+
+// finish ends the answer, and returns its text.
+func (r *modelRequest) finish() string {
+	close(r.end)
+	<-r.ended
+	return r.text
+}
+
+// expectCancelled waits until the backend has closed the request.
+func (r *modelRequest) expectCancelled() {
+	r.t.Helper()
+	select {
+	case <-r.ended:
+	case <-time.After(browserTimeout):
+		r.t.Fatal("the backend has not cancelled its request to the model")
+	}
+}
+
+func (p *tab) ask(question string) {
+	p.t.Helper()
+	p.await(`document.body.classList.contains("ready")`)
+	p.fill("#question", question)
+	p.click("Send")
+}
+
+func TestAnswerExample(t *testing.T) {
+	const answer, note = "li:last-child .answer", "li:last-child .note"
+	const stopped, died = "You stopped this answer.", "The backend has died, so this answer is incomplete."
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		model := newMockModel(t)
+		p := b.browse(t, startExample(t, "answer", model.variables()...))
+		p.awaitText("#model", "Answers come from counter")
+
+		p.ask("<b>Count</b>")
+		request := model.next()
+		p.awaitText(answer, "1 2 3 ")
+		second := b.browse(t, p.evaluate("location.href"))
+		p.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
+		p.awaitText(answer, "1 2 3 ")
+		second.awaitText(answer, "1 2 3 ")
+		text := request.finish()
+		for _, p := range []*tab{p, second} {
+			p.awaitList("li.complete .answer", text)
+			p.awaitList(".question", "<b>Count</b>")
+		}
+
+		p.ask("Count again")
+		request = model.next()
+		if !strings.Contains(request.body, text) || !strings.Contains(request.body, "Count again") {
+			t.Errorf("the model got %s, want the first answer and the second question", request.body)
+		}
+		second.awaitText("li.streaming .answer", "1 2 3 ")
+		second.click("Stop")
+		p.awaitText(note, stopped)
+		second.awaitText(note, stopped)
+		request.expectCancelled()
+
+		second.ask("Count until you die")
+		p.awaitText("li.streaming .answer", "1 2 3 ")
+		p.click("Kill the backend")
+		p.awaitText(note, died)
+		second.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
+		second.awaitList(".note", "", stopped, died)
+		second.awaitList(answer, p.evaluate(`document.querySelector("`+answer+`").textContent`))
+	})
+}
+
+func TestAnswerExampleSaysThatItsTextIsFixed(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		p := b.newTab(t)
+		p.resize(1000, 720)
+		p.navigate(startExample(t, "answer", "MODEL_URL="))
+		p.awaitText("#model", "every answer is a fixed text")
+		p.ask("What happens if I press Stop?")
+		p.awaitText(".answer", "This is a fixed text, and no model has read your question.")
+		if !*screenshots {
+			return
+		}
+		p.click("Stop")
+		p.awaitText(".note", "stopped")
+		p.ask("And if the backend dies?")
+		p.awaitText("li.streaming .answer", "word by word")
+		p.click("Kill the backend")
+		p.awaitText("li:last-child .note", "died")
+		p.ask("Does the answer survive a reload?")
+		p.awaitText("li.streaming .answer", "waits for the next word")
+		p.saveScreenshot("examples/answer/screenshot.png")
+	})
+}
+
+func TestAnswerRecipe(t *testing.T) {
+	const page = "docs/recipes/answer.md"
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s, model := newShop(t), newMockModel(t)
+		s.env = append(s.env, model.variables()...)
+		s.save(page, "toml gopush.toml", "js answer.mjs", "js page.mjs", "html public/ask.html", "html public/answer.html")
+		s.startNode(tutorialPage)
+		s.startBackend(page)
+		p := s.signIn(b, "ada")
+		ask := func() *modelRequest {
+			p.navigate(s.url + "/ask.html")
+			p.fill("[name=question]", "Count")
+			p.click("Ask")
+			p.awaitText("#answer", "1 2 3 ")
+			return model.next()
+		}
+
+		request := ask()
+		p.navigate(p.evaluate("location.href"))
+		p.awaitText("#answer", "1 2 3 ")
+		s.network.Cut()
+		text := request.finish()
+		s.network.Release()
+		p.awaitList("#state", "complete")
+		p.awaitList("#answer", text)
+
+		request = ask()
+		p.click("Stop")
+		p.awaitList("#state", "stopped")
+		request.expectCancelled()
+
+		name := p.evaluate(`location.search.slice("?key=".length)`)
+		token := s.signIn(b, "ben").evaluate(`fetch("/token").then(r => r.json()).then(r => r.token)`)
+		if got := testkit.DoHTTP(t, "GET", s.node.PublicURL("/v1/stream/"+name+"?token="+token), ""); got.Status != http.StatusForbidden {
+			t.Errorf("another user who reads the answer gets %v, want the status 403", got)
+		}
+	})
+}
