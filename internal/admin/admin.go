@@ -27,6 +27,7 @@ import (
 	"gopush/internal/access/auditlog"
 	"gopush/internal/channel"
 	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/streams"
 	"gopush/internal/feature/wake"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
@@ -46,6 +47,7 @@ type Config struct {
 	Records  *records.Store // nil if records_keep = 0
 	Receipts *receipts.Service
 	Wake     *wake.Service
+	Streams  *streams.Service
 	Journal  *auditlog.Journal
 	Drain    Drain
 	Monitor  Monitor

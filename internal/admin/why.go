@@ -63,8 +63,10 @@ type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
 	More     bool      `json:"more,omitempty"` // older messages exist
-	// Note says why the key stores no messages, if its namespace is set up that way.
+	// Note describes a stream, or says why the key stores no messages if its namespace is set up that way.
 	Note string `json:"note,omitempty"`
+	// Stream is set if the key is a stream: open, finished, stopped, abandoned or gone.
+	Stream string `json:"stream,omitempty"`
 	// refused attempts to subscribe; set only if the key has no messages
 	Refusals []Event  `json:"refusals,omitempty"`
 	Missing  []string `json:"missing"`
@@ -162,6 +164,11 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 		}
 	}
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
+	if f.IsStream {
+		if list.Stream, list.Note, err = e.describeStream(ctx, key); err != nil {
+			return list, err
+		}
+	}
 	for i, found := range f.ExplainAll() {
 		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Receipt: string(found.State), Text: found.Text})
 	}

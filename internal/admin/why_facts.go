@@ -32,7 +32,9 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 		return nil, err
 	}
 	policy, maxStored := e.cfg.Settings().policyOf(key)
-	f.Policy, f.Last, f.Full = policy, info.Last, info.Stored >= maxStored
+	if f.Last, f.IsStream = info.Last, info.IsStream; !f.IsStream {
+		f.Policy, f.Full = policy, info.Stored >= maxStored
+	}
 	f.CompleteAfter = info.Since
 	found, missing, err := e.records.find(ctx, recordQuery{Key: key, Limit: maxRecords, Reads: true})
 	if err != nil {

@@ -38,6 +38,7 @@ import (
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
+	"gopush/internal/feature/streams"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
@@ -86,6 +87,7 @@ type Node struct {
 	receipts      *receipts.Service
 	wake          *wake.Service
 	webPush       *webpush.Service
+	streamService *streams.Service
 	streams       *durablestreams.Server
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0

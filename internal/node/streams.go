@@ -18,6 +18,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 	scheduler := n.newStreamScheduler(cfg)
 	sc.Schedule = scheduler.Add
 	service := streams.New(sc)
+	n.streamService = service
 	n.hub.SetStreams(service)
 	n.tasks = append(n.tasks, func(ctx context.Context) { scheduler.Run(ctx, service) })
 	n.streams = durablestreams.New(durablestreams.Config{

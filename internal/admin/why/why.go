@@ -45,10 +45,13 @@ type Facts struct {
 	// Stored holds stored messages of the key, oldest first. For a call of Explain, it must include
 	// the first stored message whose ID is at least the requested ID, if there is one, and the
 	// messages that follow that message.
-	Stored  []Message
-	Last    int64 // ID of the last message ever stored, or 0
-	Full    bool  // the key has as many messages as its limit allows
-	Policy  Policy
+	Stored []Message
+	Last   int64 // ID of the last message ever stored, or 0
+	Full   bool  // the key has as many messages as its limit allows
+	Policy Policy
+	// IsStream means that the key is a stream, to which Policy and the limit of messages do not apply.
+	IsStream bool
+
 	Records []records.Record
 	Reads   []records.Read // reads of the key's history, oldest first
 	// CompleteAfter is the ID up to which the store may have lost messages without a trace.

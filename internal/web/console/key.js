@@ -52,20 +52,20 @@ export async function key({name, query, signal, show}) {
     for (const li of list.children) li.firstChild.setAttribute("aria-current", String(li.dataset.id === id));
     drawFoot(`gopush why ${quoted(name)} ${id}${forUser}`);
     const explained = await maybe(get("/v1/why", {key: name, id, user}, signal));
-    if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(id), connections));
+    if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(id), connections, Boolean(why.stream)));
   };
   refill(list, messages.map(m => {
     const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
     return h("li", {"data-id": m.id}, h("button", {type: "button", onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
-      h("span", {class: "text"}, senderOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
+      h("span", {class: "text"}, senderOf(payloads.get(m.id)), eventOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
   }));
   const wanted = query.get("id") ?? messages[0]?.id;
   if (wanted) tell(wanted);
   else answer.hidden = true;
 
-  const facts = [info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
+  const facts = [why.stream ? `Stream (${why.stream})` : "", info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
   return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}${forUser}`, body: [
-    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
+    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show, Boolean(why.stream))), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
       isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null)),
     me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
     h("div", {class: "split"},
@@ -159,13 +159,19 @@ function stateTable({receipts, more_receipts: more}) {
 
 const senderOf = m => m?.sender?.user ? [h("bdi", {class: "sender", title: m.sender.user}, nameOf(m.sender.user) ?? m.sender.user), " "] : null;
 
+/**
+ * Returns the name of a message's event, which Pusher's clients bind to, or null.
+ * @param {{tags?: Record<string, string>} | undefined} m
+ */
+const eventOf = m => m?.tags?.event ? [h("code", {class: "event"}, h("bdi", {}, m.tags.event)), " "] : null;
+
 // metaOf returns the rows that describe the sender and the tags of a message.
 function metaOf({sender, tags = {}}) {
   return [sender ? [h("dt", {}, "Sender"), h("dd", {}, userLink(sender.user), sender.client ? h("span", {class: "muted"}, ` · client ${sender.client}`) : null, sender.info === undefined ? null : [" · ", h("code", {}, JSON.stringify(sender.info))])] : null,
     Object.keys(tags).length ? [h("dt", {}, "Tags"), h("dd", {}, Object.entries(tags).map(([tag, value], i) => [i ? ", " : "", h("code", {}, `${apart(tag)}: ${apart(value)}`)]))] : null];
 }
 
-function actions(name, show) {
+function actions(name, show, isStream) {
   const path = (more = "") => keyPath(name, more);
   // The numbers are those of this moment, not of when the page was opened.
   const fresh = then => async () => then(await get(path()));
@@ -180,7 +186,7 @@ function actions(name, show) {
     will: [`${many(stored, "message")} will be deleted permanently.`, "Clients that have not read them get a gap notice.", subscribers === 1 ? "1 connection stays open." : `${count(subscribers)} connections stay open.`],
     done: ({deleted}) => again(`Deleted ${many(deleted, "message")} of ${apart(name)}.`)}));
   const button = (text, onclick) => h("button", {type: "button", class: "act", disabled: !me.admin, onclick}, text);
-  return [me.admin ? h("a", {class: "button act", href: link("try", "", {key: name})}, "Watch or push") : button("Watch or push"), button("Disconnect…", kick), button("Revoke tokens…", revoke), button("Delete messages…", purge)];
+  return [me.admin ? h("a", {class: "button act", href: link("try", "", {key: name})}, "Watch or push") : button("Watch or push"), button("Disconnect…", kick), button("Revoke tokens…", revoke), isStream ? null : button("Delete messages…", purge)];
 }
 
 // text returns a payload as it was pushed.
@@ -199,8 +205,8 @@ function preview(m) {
 
 const links = keys => keys.map((k, i) => [i ? ", " : "", h("a", {class: "mono", href: link("key", k)}, k)]);
 
-function explain(id, why, message, connections) {
-  const facts = h("dl", {class: "payload"}, message ? [h("dt", {}, "Payload"), h("dd", {}, long(text(message))), metaOf(message), h("dt", {}, "Stored until"), h("dd", {}, message.expires ? when(Date.parse(message.expires)) : "it is trimmed")] : null,
+function explain(id, why, message, connections, isStream) {
+  const facts = h("dl", {class: "payload"}, message ? [h("dt", {}, "Payload"), h("dd", {}, long(text(message))), metaOf(message), h("dt", {}, "Stored until"), h("dd", {}, message.expires ? when(Date.parse(message.expires)) : isStream ? "the stream expires" : "it is trimmed")] : null,
     h("dt", {}, "ID"), h("dd", {}, h("code", {}, id)));
   if (why.error) return [h("h2", {}, "Not known"), h("p", {class: "because"}, why.error.message), facts];
   const [, title, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(why.text) ?? ["", why.text, ""];
