@@ -1,0 +1,94 @@
+package pusher
+
+import (
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+func TestOnlyUserGetsOwnChannel(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	c := connect(t, n, "")
+	c.request("#server-to-user-7", "")
+	c.expectRefusal("#server-to-user-7", "signed in as this user")
+	c.send("pusher:signin", map[string]string{"auth": appKey + ":00", "user_data": `{"id":"7"}`})
+	c.expectError("4009", "invalid signature")
+	for data, cause := range map[string]string{`{"id":7}`: "wrong type", `{}`: "1 to 128"} {
+		c.requestSignIn(data)
+		c.expectError("4009", cause)
+	}
+
+	c.signIn(`{"id":"7","user_info":{"name":"Ada"}}`)
+	c.requestSignIn(`{"id":"8"}`)
+	c.expectError("4009", "another user")
+	c.request("#server-to-user-8", "")
+	c.expectRefusal("#server-to-user-8", "signed in as this user")
+	c.subscribe("#server-to-user-7")
+	push(n, "#server-to-user-7", "1")
+	c.expectEvents("#server-to-user-7", "1")
+
+	if status := callUserRoute(n, "GET", "7", ""); !strings.Contains(status, `"online":true`) || !strings.Contains(status, `"protocol":"pusher"`) {
+		t.Errorf("the status of the user is %s", status)
+	}
+	callUserRoute(n, "DELETE", "7", "/connections")
+	c.expectClose(4009)
+}
+
+func TestWatchlist(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	watcher, friend := connect(t, n, ""), connect(t, n, "")
+	expect := func(state string) {
+		t.Helper()
+		watcher.expect("pusher_internal:watchlist_events", "", `{"events":[{"name":"`+state+`","user_ids":["8"]}]}`)
+	}
+	watcher.signIn(`{"id":"7","watchlist":["8"]}`)
+	expect("offline")
+	friend.signIn(`{"id":"8","watchlist":` + mustJSON(testkit.NumberRange(100, 200)) + `}`)
+	friend.expectError("4302", "first 100")
+	expect("online")
+	friend.drop()
+	expect("offline")
+}
+
+func TestBanCoversConnectionsOpenedBeforeIt(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	signedIn, member, waiting := connect(t, n, ""), connect(t, n, ""), connect(t, n, "")
+	signedIn.signIn(`{"id":"7"}`)
+	member.join("presence-a", `{"user_id":7}`)
+	callUserRoute(n, "DELETE", "7", "/tokens")
+	signedIn.expectClose(4009)
+	member.expectClose(4009)
+
+	waiting.request("presence-a", `{"user_id":7}`)
+	waiting.expectRefusal("presence-a", "banned")
+	waiting.requestSignIn(`{"id":"7"}`)
+	waiting.expectClose(4009)
+
+	// A ban is exact to the second.
+	testkit.Eventually(t, "a new connection can sign in", func() bool {
+		c := connect(t, n, "")
+		defer c.drop()
+		c.requestSignIn(`{"id":"7"}`)
+		return c.next().Event == "pusher:signin_success"
+	})
+}
+
+func TestBackendCannotSubscribeClientToOtherKeys(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	anonymous, user := connect(t, n, ""), connect(t, n, "")
+	user.signIn(`{"id":"7"}`)
+	for _, name := range []string{"", appPrefix + "7"} {
+		testkit.DoHTTP(t, "POST", n.AdminURL("/api/subscribe"), mustJSON(map[string]string{"user": name, "channel": "k"}))
+	}
+	n.ExpectInfo("k", 0, 0)
+	anonymous.sync()
+
+	user.subscribe("a")
+	testkit.DoHTTP(t, "POST", n.AdminURL("/api/unsubscribe"), mustJSON(map[string]string{"user": appPrefix + "7", "channel": appPrefix + "a"}))
+	user.expectRefusal("a", "the backend has ended")
+}
