@@ -89,17 +89,8 @@ func useTemporaryDevice(s gateway.Session, j *gateway.Join, device Device, polic
 	}
 }
 
-// lossWindow is how long after a loss of the store's data the devices without a position are told of
-// a gap.
-const lossWindow = time.Hour
-
-// StartOfDevice returns the position at which a temporary device without a saved position starts in
-// key. The result "mayHaveLost" reports whether the store has recently lost its data, so that the
-// device may not be new. StartOfDevice may block.
-func (sv *Service) StartOfDevice(ctx context.Context, key string) (position int64, mayHaveLost bool, err error) {
-	position, err = sv.cfg.KeyPosition(ctx, key)
-	// A store that was created before this node started may simply be new.
-	loss := sv.cfg.PositionAfterLoss()
-	mayHaveLost = loss > sv.startPosition && time.Since(message.IDTime(loss)) < lossWindow
-	return max(position, sv.earliestPosition()), mayHaveLost, err
+// StartOfDevice returns the position at which a new temporary device starts in key. It may block.
+func (sv *Service) StartOfDevice(ctx context.Context, key string) (int64, error) {
+	position, err := sv.cfg.KeyPosition(ctx, key)
+	return max(position, sv.earliestPosition()), err
 }

@@ -21,9 +21,11 @@ func (n *Node) openReceipts(cfg *config.Config) {
 	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
 		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
 	}
-	rc.StartOfDevice = func(ctx context.Context, key string) (int64, bool, error) {
+	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
 	}
+	loss := watchForLoss(n.storage.store)
+	rc.HasRecentLoss = func() bool { return loss != nil && loss.hasRecentLoss() }
 	rc.Removals = &n.access.removals
 	rc.Detach = func(ctx context.Context, key, user string) error {
 		return n.gateway.StopAcknowledging(ctx, key, user) // n.gateway is opened later

@@ -1,7 +1,9 @@
 package pusher
 
 import (
+	"crypto/md5"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -133,7 +135,9 @@ func TestDeviceIsToldWhenStoreLosesData(t *testing.T) {
 	c.subscribe("a")
 	c.drop()
 	push(n, "a", "1")
+	redis.Kill()
 	redis.Wipe()
+	redis.MustRestart()
 	testkit.Eventually(t, "the node stores messages again", func() bool {
 		_, err := n.TryPushID("other", "1", "60")
 		return err == nil
@@ -268,4 +272,41 @@ func TestPongCancelsWakeUp(t *testing.T) {
 	case <-time.After(testkit.WaitTimeout):
 		t.Fatal("nobody is woken")
 	}
+}
+
+// triggerForOthers sends the event "e" through the signed API to everybody but one socket.
+func triggerForOthers(n *testkit.Node, channel, data, socketID string) {
+	n.T.Helper()
+	const path = "/apps/1/events"
+	body := mustJSON(map[string]string{"name": "e", "channel": channel, "data": data, "socket_id": socketID})
+	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x", appKey, time.Now().Unix(), md5.Sum([]byte(body)))
+	query += "&auth_signature=" + signText(appSecret, "POST\n"+path+"\n"+query)
+	if got := testkit.DoHTTP(n.T, "POST", n.PublicURL(path+"?"+query), body, "Content-Type", "application/json"); got.Status != http.StatusOK {
+		n.T.Fatalf("trigger: %d %s", got.Status, got.Body)
+	}
+}
+
+func TestReplayLeavesOutOwnEvents(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, resumeForAnHour, "resume_from_id = true")
+	withPath, withIDs := connect(t, n, "/s/page"), connect(t, n, "")
+	withPath.subscribe("a")
+	withPath.drop()
+	start := withIDs.subscribe("a")
+	triggerForOthers(n, "a", "from path", withPath.socketID)
+	triggerForOthers(n, "a", "from IDs", withIDs.socketID)
+	push(n, "a", "1")
+	withIDs.expectEvents("a", "from path", "1")
+
+	c := connect(t, n, "/s/page")
+	if c.socketID == withPath.socketID {
+		t.Errorf("the socket ID %s is used again", c.socketID)
+	}
+	c.subscribe("a")
+	c.expectEvents("a", "from IDs", "1")
+
+	c = connect(t, n, "")
+	c.send("gopush:resume", map[string]any{"ids": map[string]string{"a": start.ID}, "sockets": []string{withIDs.socketID}})
+	c.subscribe("a")
+	c.expectEvents("a", "from path", "1")
 }

@@ -29,7 +29,7 @@ func TestOnlyUserGetsOwnChannel(t *testing.T) {
 	push(n, "#server-to-user-7", "1")
 	c.expectEvents("#server-to-user-7", "1")
 
-	if status := callUserRoute(n, "GET", "7", ""); !strings.Contains(status, `"online":true`) || !strings.Contains(status, `"protocol":"pusher"`) {
+	if status := callUserRoute(n, "GET", "7", ""); !strings.Contains(status, `"online":true`) || !strings.Contains(status, `"speaks":"pusher"`) {
 		t.Errorf("the status of the user is %s", status)
 	}
 	callUserRoute(n, "DELETE", "7", "/connections")

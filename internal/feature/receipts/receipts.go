@@ -60,9 +60,10 @@ type Config struct {
 	// HighWater returns an upper bound for the IDs of the messages of key that this node has
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
-	// StartOfDevice returns the first position of a temporary device in key, and reports whether the
-	// store may have lost an earlier one. It may be nil if there are no temporary devices.
-	StartOfDevice func(ctx context.Context, key string) (position int64, mayHaveLost bool, err error)
+	// StartOfDevice returns the first position of a temporary device in key. HasRecentLoss reports
+	// whether the store has recently lost its data. Both may be nil if there are no temporary devices.
+	StartOfDevice func(ctx context.Context, key string) (int64, error)
+	HasRecentLoss func() bool
 	// Quota decides whether a user or token may add a position.
 	Quota Quota
 	// RemoveWebPush removes the Web Push subscriptions that user has for key, or all those of key if

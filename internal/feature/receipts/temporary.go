@@ -50,7 +50,7 @@ func (s *Service) temporaryPosition(ctx context.Context, at slot) (int64, error)
 // createTemporary saves the first position of a temporary device, and returns it. The position must
 // be durable before the client is told that it has subscribed, or a crash would leave a silent gap.
 func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
-	start, mayHaveLost, err := s.cfg.StartOfDevice(ctx, at.key)
+	start, err := s.cfg.StartOfDevice(ctx, at.key)
 	if err != nil {
 		return 0, fmt.Errorf("read the last ID: %w", err)
 	}
@@ -65,7 +65,7 @@ func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
 	if item, _, err = s.cfg.Store.CreateItem(ctx, item); err != nil {
 		return 0, fmt.Errorf("save a position: %w", err)
 	}
-	if s.stats.registered.Add(1); mayHaveLost {
+	if s.stats.registered.Add(1); s.cfg.HasRecentLoss() {
 		return item.Version, message.ErrPositionLost
 	}
 	return item.Version, nil

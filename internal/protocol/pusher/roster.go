@@ -38,9 +38,9 @@ func parseInfo(value json.RawMessage) (string, error) {
 }
 
 // memberOf returns the member that signed channel_data describes. Without channel_data, the member
-// is the user who has signed in.
-func (c *client) memberOf(s gateway.Session, channelData text) (*gateway.Member, error) {
-	if identity := s.Identity(); channelData == "" && identity.User != "" {
+// is the connection's identity.
+func (c *client) memberOf(identity message.Identity, channelData text) (*gateway.Member, error) {
+	if channelData == "" && identity.User != "" {
 		return &gateway.Member{User: identity.User, Info: identity.Info}, nil
 	}
 	if channelData == "" {

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -24,19 +25,24 @@ type refusal struct {
 	kind   string
 	status int
 	cause  string
+	reason error // the reason that "gopush why" gives; nil if it has no specific one
 }
 
 func invalid(err error) *refusal {
-	return &refusal{"InvalidRequest", http.StatusBadRequest, err.Error()}
+	return &refusal{"InvalidRequest", http.StatusBadRequest, err.Error(), auth.ErrMalformed}
 }
 
 func unauthorized(err error) *refusal {
-	return &refusal{"AuthError", http.StatusUnauthorized, err.Error()}
+	r := &refusal{kind: "AuthError", status: http.StatusUnauthorized, cause: err.Error()}
+	if errors.Is(err, errSignature) || errors.Is(err, errAppKey) {
+		r.reason = auth.ErrSignature
+	}
+	return r
 }
 
-func forbidden(cause string) *refusal { return &refusal{"AuthError", http.StatusForbidden, cause} }
+func forbidden(cause string) *refusal { return &refusal{"AuthError", http.StatusForbidden, cause, nil} }
 
-func overLimit(cause string) *refusal { return &refusal{"LimitReached", http.StatusForbidden, cause} }
+func overLimit(cause string) *refusal { return &refusal{"LimitReached", http.StatusForbidden, cause, nil} }
 
 // appendRefusal reports a refused subscription twice: as Pusher does, and as an event of the channel.
 // Only the second form reaches the error handler of Laravel Echo.
@@ -76,7 +82,7 @@ func (p *Protocol) startSubscription(s gateway.Session, c *client, r *subscribeR
 	}
 	member, refused := p.authorize(s, c, r)
 	if refused != nil {
-		s.ReportRefusal([]string{key}, r.Auth, gateway.TokenRefused, auth.ErrNotAllowed)
+		s.ReportRefusal([]string{key}, r.Auth, gateway.TokenRefused, cmp.Or(refused.reason, message.ErrToken))
 		return refused
 	}
 	if s.Subscribes(key, gateway.Live) {
@@ -108,12 +114,12 @@ func (p *Protocol) authorize(s gateway.Session, c *client, r *subscribeRequest) 
 	if kind != presenceChannel {
 		return nil, nil
 	}
-	member, err := c.memberOf(s, text(channelData))
+	member, err := c.memberOf(s.Identity(), text(channelData))
 	if err != nil {
 		return nil, invalid(err)
 	}
 	if p.cfg.Clients.IsBanned(member.User, c.issuedAt()) {
-		return nil, forbidden("the user has been banned since this connection opened")
+		return nil, &refusal{"AuthError", http.StatusForbidden, "the user has been banned since this connection opened", auth.ErrRevoked}
 	}
 	return member, nil
 }
