@@ -24,8 +24,7 @@ func (n *Node) openReceipts(cfg *config.Config) {
 	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
 	}
-	loss := watchForLoss(n.storage.store)
-	rc.HasRecentLoss = func() bool { return loss != nil && loss.hasRecentLoss() }
+	rc.HasRecentLoss = func() bool { return n.storage.losses != nil && n.storage.losses.hasRecentLoss() }
 	rc.Removals = &n.access.removals
 	rc.Detach = func(ctx context.Context, key, user string) error {
 		return n.gateway.StopAcknowledging(ctx, key, user) // n.gateway is opened later

@@ -42,7 +42,9 @@ func unauthorized(err error) *refusal {
 
 func forbidden(cause string) *refusal { return &refusal{"AuthError", http.StatusForbidden, cause, nil} }
 
-func overLimit(cause string) *refusal { return &refusal{"LimitReached", http.StatusForbidden, cause, nil} }
+func overLimit(cause string) *refusal {
+	return &refusal{"LimitReached", http.StatusForbidden, cause, nil}
+}
 
 // appendRefusal reports a refused subscription twice: as Pusher does, and as an event of the channel.
 // Only the second form reaches the error handler of Laravel Echo.
