@@ -82,13 +82,16 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := checkNoUnfinishedCopy(ctx, o.store); err != nil {
-		return err
-	}
-	if s, ok := o.store.(store.Server); ok { // a node that cannot write to the store cannot own keys
+	s, isShared := o.store.(store.Server)
+	if isShared { // a node that cannot write to the store cannot own keys
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}
+	}
+	if err := checkNoUnfinishedCopy(ctx, o.store); err != nil {
+		return err
+	}
+	if isShared {
 		o.process.Address = replaceWildcard(o.process.Address, o.store)
 		if err := s.Enter(ctx, o.process); err != nil {
 			return err
