@@ -22,6 +22,7 @@ type benchCmd struct {
 	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys in any store, with a simulated network delay."`
 	Resume    benchResumeCmd    `cmd:"" help:"Reconnect many clients at once, each with missed messages."`
 	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store, and measure whether the node slows down as the store grows."`
+	Copy      benchCopyCmd      `cmd:"" help:"Fill the embedded store, and measure gopush copy-store to PostgreSQL."`
 	Postgres  benchPostgresCmd  `cmd:"" help:"Fill a store in PostgreSQL, and measure pushes, a long transaction, resumes and expiry."`
 	Outbox    benchOutboxCmd    `cmd:"" help:"Push from SQL, and compare the commits with plain INSERTs."`
 	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
@@ -62,6 +63,7 @@ CPU is the user and system time of the measured server, including the time for h
     gopush bench failover --registry static,etcd
     gopush bench connect --protocol presence --subject gopush,centrifuge
     gopush bench grow
+    gopush bench copy
     gopush bench keys --store postgres --delay 1ms --in-flight 512
     gopush bench outbox
     gopush bench connect --server 127.0.0.1:6969 --admin 127.0.0.1:6970 --ops 127.0.0.1:6971 --pid $(pidof gopush)
