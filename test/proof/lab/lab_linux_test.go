@@ -308,3 +308,30 @@ func namespaceExists(inode uint64) bool {
 	}
 	return false
 }
+
+func TestResetPortRefusesConnectionsUntilHealed(t *testing.T) {
+	t.Parallel()
+	const port = 6970
+	l, hosts := newLab(t, "n1", "n2")
+	listener, err := hosts[1].Listen(port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	dial := func() error {
+		c, err := hosts[0].DialContext(t.Context(), "tcp", hosts[1].Addr(port))
+		if err == nil {
+			c.Close()
+		}
+		return err
+	}
+	heal := inject(t, l.Fault("reset", lab.OneWay(hosts[:1], hosts[1:], lab.Rule{ResetPort: port})...))
+	if err := dial(); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("dialling the port returned %v, want %v", err, syscall.ECONNREFUSED)
+	}
+	connect(t, hosts[0], hosts[1]) // Other ports still work.
+	heal()
+	if err := dial(); err != nil {
+		t.Errorf("dialling the port after the fault returned %v", err)
+	}
+}
