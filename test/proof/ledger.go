@@ -33,8 +33,9 @@ type faultRecord struct {
 
 // keyLog records the pushes to one key.
 type keyLog struct {
-	index int
-	name  string
+	index   int
+	name    string
+	channel string // the name of the key for Pusher clients; "" if it is not a key of the Pusher app
 	// removesMessages means that messages of the key are removed or expire during the run. A
 	// subscriber may miss them, but must then get a gap notice.
 	removesMessages bool
@@ -141,6 +142,9 @@ func (k *keyLog) addPush(seed uint64, padding int) *push {
 	defer k.mu.Unlock()
 	p := &push{number: len(k.pushes)}
 	p.text = payloadOf(seed, k.index, p.number) + strings.Repeat("x", padding)
+	if k.channel != "" {
+		p.text = p.text[:min(len(p.text), maxEventBytes)]
+	}
 	k.pushes = append(k.pushes, p)
 	return p
 }

@@ -44,6 +44,7 @@ func takeoverCases() (all []testCase) {
 	for _, store := range []string{"Redis", "postgres"} {
 		start := func(t *testing.T, binary, dir string) (proof.Config, error) {
 			setup := network.Setup{Binary: binary, Dir: dir, Registry: network.Store, Postgres: store == "postgres"}
+			setup.Flags = []string{"--log-level", "info"} // The log then explains each change of the ring.
 			if setup.Postgres {
 				server.NeedPostgres(t)
 			}

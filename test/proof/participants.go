@@ -68,6 +68,9 @@ func (r *run) addSubscribers() {
 		}
 	}
 	r.addColdKeySubscribers()
+	if r.cfg.Pusher {
+		r.addChannels()
+	}
 	r.randomSubscribers = len(r.subscribers)
 	r.prepareScenarios()
 }
@@ -109,6 +112,9 @@ func (r *run) runPushers(ctx context.Context) {
 	}
 	for i := 0; r.cfg.Topology.OutboxURL != "" && i < r.cfg.Load.Pushers; i++ {
 		p := r.newOutboxPusher(len(pushProtocols())*r.cfg.Load.Pushers + i)
+		all.Go(func() { p.run(ctx) })
+	}
+	for _, p := range r.newChannelPushers((len(pushProtocols()) + 1) * r.cfg.Load.Pushers) {
 		all.Go(func() { p.run(ctx) })
 	}
 	for i := 0; r.cfg.WakeUps && i < wakePushers; i++ {

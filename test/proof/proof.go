@@ -37,6 +37,10 @@ type Config struct {
 	Scenarios []Scenario
 	// WakeUps turns events on, adds pushes with wake_after to the load, and checks their wake-ups.
 	WakeUps bool
+	// Pusher adds a Pusher app with resume, and clients and pushers for its channels.
+	Pusher bool
+	// Streams adds writers and readers of Durable Streams.
+	Streams bool
 	// Access makes the run end the access of users, and look for nodes that withhold messages. It may
 	// be nil.
 	Access *Access

@@ -36,6 +36,8 @@ type testCase struct {
 	brief bool
 	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
 	losesMessages bool
+	// restores means that the faults replace the store with an earlier backup.
+	restores bool
 	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
 	scenarioInterval time.Duration
 
@@ -62,7 +64,7 @@ func startRedisAsRegistry(_ *testing.T, binary, dir string) (proof.Config, error
 func testCases() []testCase {
 	return slices.Concat([]testCase{
 		{name: "one node", start: startSingleNode},
-		{name: "restores from backups", start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+		{name: "restores from backups", restores: true, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewSingleNode(binary, dir)
 			if err == nil {
 				topology.Name = "one node, embedded store, restored from backups"
@@ -134,6 +136,11 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 		cfg.Duration /= 2
 	}
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
+	// Older nodes know neither Pusher nor streams, and neither survives a loss of stored data.
+	losesData := tc.losesMessages || tc.restores || cfg.Topology.LossReason != ""
+	if cfg.Access == nil && !losesData && isAtLeast(t, cfg.Topology, 4) {
+		cfg.Pusher, cfg.Streams = true, true
+	}
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
 	if cfg.Access == nil {
 		cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))

@@ -91,26 +91,37 @@ func pushGopushCluster(ctx context.Context, p *pusher, n *Node, key *keyLog, m *
 
 // post sends a push.
 func (p *pusher) post(ctx context.Context, target string, m *push) (status int, body []byte, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, strings.NewReader(m.payload()))
-	if err != nil {
-		return 0, nil, err
-	}
-	// Prevent retries by the transport. The pusher retries and counts the attempts.
-	req.GetBody = nil
+	header := http.Header{}
 	if m.idempotencyKey != "" {
-		req.Header.Set("Idempotency-Key", m.idempotencyKey)
+		header.Set("Idempotency-Key", m.idempotencyKey)
 	}
 	if key := p.r.cfg.Topology.APIKey; key != "" {
-		req.Header.Set("Authorization", "Bearer "+key)
+		header.Set("Authorization", "Bearer "+key)
 	}
-	resp, err := p.http.Do(req)
-	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
-		return 0, nil, unsentError{err.Error()}
-	}
+	resp, body, err := exchange(ctx, p.http, http.MethodPost, target, header, m.payload())
 	if err != nil {
 		return 0, nil, err
 	}
+	return resp.StatusCode, body, nil
+}
+
+// exchange sends a request once, and returns the response with its body. It returns an unsentError
+// if it cannot connect.
+func exchange(ctx context.Context, client *http.Client, method, target string, header http.Header, body string) (*http.Response, []byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	// Prevent retries by the transport. The caller retries and counts the attempts.
+	req.GetBody, req.Header = nil, header.Clone()
+	resp, err := client.Do(req)
+	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
+		return nil, nil, unsentError{err.Error()}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	defer resp.Body.Close()
-	body, err = io.ReadAll(resp.Body)
-	return resp.StatusCode, body, err
+	answer, err := io.ReadAll(resp.Body)
+	return resp, answer, err
 }

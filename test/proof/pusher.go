@@ -38,6 +38,11 @@ type pushProtocol struct {
 	unstoredOnly bool // all messages are unstored
 	storedOnly   bool // all messages are stored
 	idempotent   bool // the protocol supports idempotency keys
+	// hasFixedLifetime means that the pusher cannot choose the lifetime of a message.
+	hasFixedLifetime bool
+	// sendsOnce means that a push is not repeated after an unknown outcome, so that a payload
+	// identifies one message.
+	sendsOnce bool
 	// push makes one attempt and returns the message ID, or 0 if the protocol does not return IDs.
 	// A refusedError, unsentError or unexpectedError means that nothing was stored. After other
 	// errors, the outcome is unknown.
@@ -165,7 +170,7 @@ func (p *pusher) pushWithRetries(ctx context.Context, m *push) {
 
 // shouldRetry reports whether to retry a push whose outcome is unknown.
 func (p *pusher) shouldRetry(m *push) bool {
-	return m.idempotencyKey != "" || m.stored && p.rng.IntN(2) == 0
+	return m.idempotencyKey != "" || m.stored && !p.protocol.sendsOnce && p.rng.IntN(2) == 0
 }
 
 // chooseLifetime returns the lifetime of the next message in seconds, or 0 for an unstored message.
@@ -173,7 +178,7 @@ func (p *pusher) chooseLifetime(key *keyLog) int {
 	switch {
 	case p.protocol.unstoredOnly, !p.protocol.storedOnly && p.rng.IntN(5) == 0:
 		return 0
-	case key.removesMessages && p.rng.IntN(2) == 0:
+	case key.removesMessages && !p.protocol.hasFixedLifetime && p.rng.IntN(2) == 0:
 		return 1 + p.rng.IntN(2)
 	}
 	return 86400

@@ -38,6 +38,9 @@ const (
 	LateWebPush Violation = "Web Push without access"
 	// a running node neither sends acknowledged messages to a client nor disconnects the client
 	Withheld Violation = "withheld"
+	// a request to a stream got another final answer than the protocol prescribes
+	WrongAnswer Violation = "wrong answer"
+	NotClosed   Violation = "not closed" // a stream could not be closed, or its end cannot be read
 	// keys changed their owners more often than one fault can justify
 	Unstable Violation = "unstable owners"
 	// Vanished means that an unacknowledged message was read from the store and later disappeared,

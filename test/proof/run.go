@@ -19,8 +19,10 @@ type run struct {
 	http        *http.Client
 	loadDone    chan struct{} // closed when the load has ended
 
-	wake   wakeLoad    // empty without cfg.WakeUps
-	access *accessLoad // nil without cfg.Access
+	wake     wakeLoad    // empty without cfg.WakeUps
+	access   *accessLoad // nil without cfg.Access
+	channels []*keyLog   // the keys of the Pusher app; empty without cfg.Pusher
+	streams  *streamLoad // nil without cfg.Streams
 
 	// randomSubscribers is the number of subscribers at the start of the list that connect and
 	// disconnect at random. Scenarios control the remaining subscribers.
@@ -56,9 +58,12 @@ func (r *run) newClient() *http.Client {
 
 func (r *run) run(ctx context.Context) (report *Report, err error) {
 	defer func() { err = errors.Join(err, r.cfg.Topology.stop()) }()
-	if r.cfg.WakeUps {
-		for _, n := range r.cfg.Topology.Nodes {
+	for _, n := range r.cfg.Topology.Nodes {
+		if r.cfg.WakeUps {
 			n.setenv("GOPUSH_EVENTS=true")
+		}
+		if r.cfg.Pusher {
+			n.setenv("GOPUSH_PUSHER=" + appSetting)
 		}
 	}
 	r.addSubscribers()
@@ -73,6 +78,10 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	wait := r.startSubscribers(ctx)
 	defer wait()
 	defer cancel()
+	if r.cfg.Streams {
+		r.streams = r.startStreams(ctx)
+		defer r.streams.close()
+	}
 	if err := r.runLoad(ctx); err != nil {
 		return nil, err
 	}
@@ -83,6 +92,9 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if r.streams != nil {
+		r.streams.settle(ctx)
 	}
 	cancel()
 	wait()

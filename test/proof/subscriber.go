@@ -33,7 +33,7 @@ type subscriber struct {
 	rate        int                       // connection speed in bytes per second; 0 means no limit
 	stall       *stall                    // lets a scenario pause the subscriber; may be nil
 	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
-	lastEventID string                    // position of an EventSource
+	lastEventID string                    // position of an EventSource or of a Pusher client
 
 	mu          sync.Mutex
 	events      []event
@@ -60,6 +60,8 @@ type subscriberProtocol struct {
 	// noticesOnly means that the client starts with new messages, keeps its position by itself, and
 	// can learn of a gap only from a gap notice.
 	noticesOnly bool
+	// mayRepeat means that a new connection may deliver the last messages of earlier ones again.
+	mayRepeat bool
 }
 
 // readsStore reports whether the protocol reads messages from the store instead of receiving them

@@ -86,8 +86,15 @@ func (w *totals) formatRefused() string {
 func (s *Summary) Tables() string {
 	var all totals
 	rows, faults, withCentrifuge := map[string]*totals{}, map[string]bool{}, 0
+	withPusher, withStreams := &totals{}, &totals{}
 	for _, r := range s.Reports {
 		all.add(r)
+		if r.Pushes[triggerName] > 0 {
+			withPusher.add(r)
+		}
+		if r.Pushes[appendName] > 0 {
+			withStreams.add(r)
+		}
 		rows[r.Topology] = cmp.Or(rows[r.Topology], &totals{})
 		rows[r.Topology].add(r)
 		for kind := range r.Faults {
@@ -104,6 +111,8 @@ func (s *Summary) Tables() string {
 		fmt.Fprintf(&b, "%d of these runs had no Centrifuge clients, EventSource clients or scenarios.\n",
 			all.runs-withCentrifuge)
 	}
+	fmt.Fprintf(&b, "Pusher clients took part in %d runs (%.0f minutes), and writers and readers of streams in %d runs (%.0f minutes).\n",
+		withPusher.runs, withPusher.seconds/60, withStreams.runs, withStreams.seconds/60)
 	if all.endings > 0 {
 		fmt.Fprintf(&b, "The runs named \"end of access\" banned, removed or erased %d users, %d of them during a fault.\n", all.endings, all.endingsInFaults)
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"gopush/internal/base/sleep"
@@ -16,7 +17,7 @@ import (
 func (r *run) runTrimmer(ctx context.Context) {
 	rng := r.newRNG("trimmer", 0)
 	var trimmedKeys []*keyLog
-	for _, k := range r.loadKeys() {
+	for _, k := range slices.Concat(r.loadKeys(), r.channels) {
 		if k.removesMessages {
 			trimmedKeys = append(trimmedKeys, k)
 		}

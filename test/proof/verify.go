@@ -22,6 +22,11 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 	if r.access != nil {
 		r.access.checkAccess(report, histories)
 	}
+	if r.streams != nil {
+		for _, s := range r.streams.streams {
+			checkStream(s, r.cfg.Topology, report)
+		}
+	}
 	report.Checks["keys against the store"] = len(r.pushedKeys())
 	for i, key := range r.ledger.keys {
 		c := newKeyChecker(r, report, key, histories[i])

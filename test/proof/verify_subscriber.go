@@ -9,6 +9,9 @@ import (
 
 // checkSubscriber checks what one subscriber got.
 func (c *keyChecker) checkSubscriber(sub *subscriber) {
+	if c.key.channel != "" {
+		c.addMissingIDs(sub)
+	}
 	if sub.protocol.usesConsumerGroup {
 		c.checkConsumerGroup(sub)
 	} else {
@@ -36,6 +39,9 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 		if e.kind == eventOpened && !sub.protocol.resumes && !sub.protocol.noticesOnly {
 			// IDs are compared only within one connection, because the node of the new connection
 			// may lag behind the node of the previous connection.
+			last = event{}
+		}
+		if e.kind == eventOpened && sub.protocol.mayRepeat {
 			last = event{}
 		}
 		if e.kind == eventStateLoaded {
