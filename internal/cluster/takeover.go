@@ -250,7 +250,7 @@ func (a *admission) isOnProbation(ctx context.Context, beats int) bool {
 	if beats >= probationBeats {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.beat/4)
+	ctx, cancel := context.WithTimeout(ctx, a.beat)
 	defer cancel()
 	isUnstable := a.peers.anyAnswers(ctx, topicUnstable)
 	if isUnstable && a.probationLog.Allow(probationBeats*a.beat) {
