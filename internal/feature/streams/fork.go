@@ -25,20 +25,20 @@ const (
 	maxDepth = 64
 	// maxCreationTime is far above the time for which a request to create a fork can be on its way.
 	maxCreationTime = 5 * time.Minute
-	tokenRandomBits = 20
+	nonceRandomBits = 20
 )
 
 // forkRef is an entry in the list of a source.
 type forkRef struct {
 	key string
-	// token is the time at which the entry was made, in Unix milliseconds, followed by random bits. The
+	// nonce is the time at which the entry was made, in Unix milliseconds, followed by random bits. The
 	// fork has it too, because its key may be used again.
-	token int64
+	nonce int64
 }
 
 func (f *forkRef) code(c *codec) {
 	c.text(&f.key)
-	number(c, &f.token)
+	number(c, &f.nonce)
 }
 
 func isNotFound(err error) bool { return errors.Is(err, ErrNotFound) }
@@ -54,12 +54,12 @@ func (s *Service) createFork(ctx context.Context, key string, c Create) (Result,
 	if err != nil {
 		return Result{}, err
 	}
-	q.fork = forkRef{key, s.cfg.Now().UnixMilli()<<tokenRandomBits | rand.Int64N(1<<tokenRandomBits)}
+	q.fork = forkRef{key, s.cfg.Now().UnixMilli()<<nonceRandomBits | rand.Int64N(1<<nonceRandomBits)}
 	if err := s.addFork(ctx, q); err != nil {
 		return Result{}, err
 	}
 	a, err := s.create(ctx, key, q)
-	if a.token != q.fork.token && (err == nil || a.refusal > 0) {
+	if a.nonce != q.fork.nonce && (err == nil || a.refusal > 0) {
 		s.removeFork(ctx, q.origin.Key, q.fork)
 	}
 	return a.Result, err
@@ -179,7 +179,7 @@ func (s *Service) cleanUp(ctx context.Context, key string, a *answer) {
 		// If this fails, the stream still goes with its last fork, or is checked when it expires.
 		_ = s.cfg.Schedule(ctx, key, s.cfg.Now().Add(deletedCheckInterval))
 	case a.Origin.Key != "":
-		s.removeFork(ctx, a.Origin.Key, forkRef{key, a.token})
+		s.removeFork(ctx, a.Origin.Key, forkRef{key, a.nonce})
 	}
 }
 
@@ -190,11 +190,11 @@ func (s *Service) pruneForks(ctx context.Context, key string, r *record, id int6
 		return err
 	}
 	for _, f := range r.forks {
-		if s.cfg.Now().Sub(time.UnixMilli(f.token>>tokenRandomBits)) < maxCreationTime {
+		if s.cfg.Now().Sub(time.UnixMilli(f.nonce>>nonceRandomBits)) < maxCreationTime {
 			continue
 		}
 		switch fork, _, err := s.head(ctx, f.key); {
-		case isNotFound(err) || err == nil && fork.token != f.token:
+		case isNotFound(err) || err == nil && fork.nonce != f.nonce:
 			s.removeFork(ctx, key, f)
 		case err != nil:
 			return err

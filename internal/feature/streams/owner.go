@@ -106,7 +106,7 @@ func (w *write) finish(slot *slot, r *message.Receipt) {
 func (w *write) answer() *answer {
 	return &answer{
 		Result:    Result{State: w.record.State, IsRepeated: w.kind == message.NoStream, Producer: w.producer},
-		isRemoved: w.kind == message.StreamEnd, token: w.record.token,
+		isRemoved: w.kind == message.StreamEnd, nonce: w.record.nonce,
 	}
 }
 

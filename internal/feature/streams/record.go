@@ -18,7 +18,7 @@ type record struct {
 	seq            string   // the last Append.Seq
 	writer         Producer // the producer that has appended last
 	closedByWriter bool     // the last append of that producer has closed the stream
-	token          int64    // identifies a fork in the list of its source
+	nonce          int64    // identifies a fork in the list of its source
 	depth          int      // the number of streams from which a fork inherits
 	hasForks       bool
 
@@ -59,7 +59,7 @@ func (r *record) code(c *codec) {
 	c.text(&r.seq)
 	r.writer.code(c)
 	c.flags(&r.closedByWriter, &r.hasForks)
-	number(c, &r.token)
+	number(c, &r.nonce)
 	number(c, &r.depth)
 	number(c, &r.sinceTables)
 	if number(c, &r.tablesAt); r.tablesAt != 0 {

@@ -79,7 +79,7 @@ type answer struct {
 	refusal   int    // 1 plus the index of the error in refusals, or 0
 	text      string // the text of that error
 	isRemoved bool   // the request has removed the stream's data
-	token     int64  // record.token
+	nonce     int64  // record.nonce
 }
 
 func (a *answer) code(c *codec) {
@@ -89,7 +89,7 @@ func (a *answer) code(c *codec) {
 	a.State.code(c)
 	number(c, &a.Tail)
 	a.Producer.code(c)
-	number(c, &a.token)
+	number(c, &a.nonce)
 }
 
 // refusals returns the errors that an answer can have. New ones must be added at the end.

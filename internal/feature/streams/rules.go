@@ -90,7 +90,7 @@ func (c *change) create() error {
 	}
 	c.record = record{
 		State: State{Settings: c.settings, Lifetime: c.lifetime, Origin: c.origin, Tail: c.origin.Offset},
-		token: c.fork.token, depth: c.depth,
+		nonce: c.fork.nonce, depth: c.depth,
 	}
 	return c.write(message.StreamBegin)
 }
