@@ -142,7 +142,8 @@ func (f *fixture) fillForCopy() {
 	f.putToken("unknown", 1, time.Hour)
 	items := []store.Item{
 		newItem("", 0), newItem("a", 7), f.expiringItem("b", time.Hour), f.expiringItem("expired", time.Second),
-		newItem(strings.Repeat("long name", 200), 1), {Set: copiedSets[1], Name: "\x00"},
+		newItem(strings.Repeat("long name", 200), 1),
+		{Set: copiedSets[1], Name: "\x00"},
 	}
 	for i := range 300 {
 		items = append(items, store.Item{Set: "large set", Name: fmt.Sprint(i), Value: []byte{byte(i)}})
