@@ -155,7 +155,7 @@ func TestKilledCopyIsRefusedByNodesAndCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t)
 	from, to := newStore(t, "pebble"), newStoreFile(t, append(testkit.PostgresFlags(db), "--max-stored-per-key", "5")...)
-	n := from.start(t)
+	n := from.start(t, "--auth", "token")
 	for i := range 5 {
 		n.PushBatch(fmt.Sprint("filler", i), 1000)
 	}
