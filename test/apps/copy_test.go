@@ -156,11 +156,13 @@ func TestKilledCopyIsRefusedByNodesAndCanBeRepeated(t *testing.T) {
 	db := server.SharedPostgres(t)
 	from, to := newStore(t, "pebble"), newStoreFile(t, append(testkit.PostgresFlags(db), "--max-stored-per-key", "5")...)
 	n := from.start(t, "--auth", "token")
+	n.RegisterToken("guarded", "")
+	stopNode(n)
+	n = from.start(t)
 	for i := range 5 {
 		n.PushBatch(fmt.Sprint("filler", i), 1000)
 	}
 	ids := n.PushNumbered("k", 3, "")
-	n.RegisterToken("guarded", "")
 	stopNode(n)
 
 	// The tokens are copied after the first batch of messages, and wait for a lock of this test.
