@@ -39,7 +39,9 @@ type Config struct {
 	Settings func() *web.Settings
 	// Admit returns the verified credential of the client that sent r to a public listener, or an error
 	// if that client may not subscribe to key. It may block.
-	Admit    func(r *http.Request, key string) (message.VerifiedToken, error)
+	Admit func(r *http.Request, key string) (message.VerifiedToken, error)
+	// OnRead is told that a client gets the stored appends with the IDs from first to last.
+	OnRead   func(r *http.Request, user, key string, first, last int64)
 	Removals *message.Removals
 	Now      func() time.Time
 }
@@ -100,7 +102,7 @@ func (s *Server) handler(ln *gateway.Listener, serve func(*request) error) func(
 		}
 		ctx := r.Context()
 		if r.Method != http.MethodGet {
-			ctx = context.WithoutCancel(ctx)
+			ctx = message.WithoutCancel(ctx)
 		}
 		ctx, cancel := context.WithTimeout(ctx, workTimeout)
 		defer cancel()

@@ -72,6 +72,9 @@ func (s *Server) read(r *request) error {
 	}
 	body := joinChunks(page.IsJSON(), page.Chunks)
 	isEmpty := len(page.Chunks) == 0
+	if r.isPublic && !isEmpty {
+		s.cfg.OnRead(r.Request, r.pass.User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
+	}
 	page.Chunks = nil
 	memory.shrink(int64(len(body)))
 	switch {
