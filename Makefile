@@ -83,6 +83,10 @@ GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 SERVERS := ./test/cluster ./test/browser ./test/postgres ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
 	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps ./test/deploy ./test/streams ./test/streamstore ./test/pusher
 
+# The conformance suite of Durable Streams checks expiry times to within half a second, so no other
+# package runs beside it.
+ALONE := ./test/streams
+
 # These packages begin first, so that the end of a run does not wait for one of them.
 LONGEST := ./internal/cluster/instore ./internal/cluster/zookeeper ./internal/store/postgres ./internal/store/pebble \
 	./internal/gateway ./internal/cluster/etcd ./internal/store/redis
@@ -105,7 +109,8 @@ test-all race: export TESTENV := all
 # per core run at once.
 test-all: RUN_FLAGS := -left-out bin/left-out
 test-all: bin test deps others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
-	$(RUN) $(GOTEST) -p 3 -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
+	$(RUN) $(GOTEST) -p 3 -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(filter-out $(ALONE),$(SERVERS)) $(FULL)
+	$(RUN) $(GOTEST) -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(ALONE)
 	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
 
 others:
