@@ -4,13 +4,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 )
 
 func TestWhyKnowsTheStateAndTheLateReadersOfAStream(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t)
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `{"prefix":"","subscribe":"users"}`)
 	s := create(t, n, "answer")
 	s.append("1")
 	s.append("2", "Stream-Closed", "true")
@@ -18,7 +19,8 @@ func TestWhyKnowsTheStateAndTheLateReadersOfAStream(t *testing.T) {
 	expect(t, why(), http.StatusOK, `"stream":"finished"`)
 	expect(t, why(), http.StatusOK, `"outcome":"waiting"`)
 
-	expect(t, s.public("GET", "?offset=-1"), http.StatusOK, "[1,2]")
+	token := testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour)
+	expect(t, s.public("GET", "?offset=-1&token="+token), http.StatusOK, "[1,2]")
 	testkit.Eventually(t, "no append waits for its reader", func() bool {
 		body := why().Body
 		return strings.Count(body, `"outcome"`) == 2 && !strings.Contains(body, `"outcome":"waiting"`)
