@@ -138,10 +138,8 @@ func TestDeviceIsToldWhenStoreLosesData(t *testing.T) {
 	redis.Kill()
 	redis.Wipe()
 	redis.MustRestart()
-	testkit.Eventually(t, "the node stores messages again", func() bool {
-		_, err := n.TryPushID("other", "1", "60")
-		return err == nil
-	})
+	// The node learns of the loss at its next health check.
+	testkit.Eventually(t, "the node has noticed the loss", func() bool { return n.MetricValue("gopush_store_lost_data") == 1 })
 	c = connect(t, n, "/s/page")
 	c.subscribe("a")
 	c.expect("pusher:gap", "a", "{}")
