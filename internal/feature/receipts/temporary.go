@@ -48,7 +48,7 @@ func (s *Service) temporaryPosition(ctx context.Context, at slot) (int64, error)
 }
 
 // createTemporary saves the first position of a temporary device, and returns it. The position must
-// be durable before the client is told that it has subscribed, or a crash would leave a silent gap.
+// be durable before the subscription is confirmed, or a crash would leave a silent gap.
 func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
 	start, err := s.cfg.StartOfDevice(ctx, at.key)
 	if err != nil {

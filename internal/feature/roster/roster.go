@@ -8,7 +8,7 @@
 //
 // A node asks the others only for the rosters that its own clients listen to, so all other rosters
 // cause no traffic. The answers carry the present state of the changed entries instead of a log. So
-// a node that falls behind needs no more than the rosters themselves, and after any failure it
+// a node that misses changes needs no more than the rosters themselves, and after any failure it
 // simply asks for everything again. The entries of a node are removed when the node leaves the
 // cluster. Neither the store nor the owner of a key plays a part.
 package roster

@@ -40,7 +40,7 @@ type Config struct {
 	// Admit returns the verified credential of the client that sent r to a public listener, or an error
 	// if that client may not subscribe to key. It may block.
 	Admit func(r *http.Request, key string) (message.VerifiedToken, error)
-	// OnRead is told that a client gets the stored appends with the IDs from first to last.
+	// OnRead is called when a client reads the stored appends with the IDs from first to last.
 	OnRead   func(r *http.Request, user, key string, first, last int64)
 	Removals *message.Removals
 	Now      func() time.Time

@@ -29,7 +29,7 @@ import (
 //	client events, cache misses, counts ─> buffer ──────┘
 
 const (
-	// webhookGrace is how long a channel must be empty, or a member absent, before the backend is told.
+	// webhookGrace is how long a channel must be empty, or a member absent, before that is reported.
 	webhookGrace = 3 * time.Second
 	// WebhookLifetime is how long an event stays in the store at most.
 	WebhookLifetime = 15 * time.Minute
