@@ -182,18 +182,13 @@ func (u *rueidisClient) expect(messages <-chan rueidis.PubSubMessage, key, text 
 	}
 }
 
-// add pushes a stored message and returns its ID. rueidis retries only reads by itself, so add
-// retries if the connection has ended.
-func (u *rueidisClient) add(key string, msg any) (id string) {
+// add pushes a stored message and returns its ID.
+func (u *rueidisClient) add(key string, msg any) string {
 	u.t.Helper()
-	testkit.Eventually(u.t, "XADD "+key, func() (ok bool) {
-		var err error
-		id, err = u.Do(u.ctx, u.B().Xadd().Key(key).Id("*").FieldValue().FieldValue("msg", fmt.Sprint(msg)).Build()).ToString()
-		if _, refused := rueidis.IsRedisErr(err); refused {
-			u.t.Fatalf("XADD: %v", err)
-		}
-		return err == nil
-	})
+	id, err := u.Do(u.ctx, u.B().Xadd().Key(key).Id("*").FieldValue().FieldValue("msg", fmt.Sprint(msg)).Build()).ToString()
+	if err != nil {
+		u.t.Fatalf("XADD: %v", err)
+	}
 	return id
 }
 
@@ -418,6 +413,10 @@ func (u *rueidisClient) checkReconnect() {
 }
 
 func (u *rueidisClient) checkGroupAfterRestart() {
+	// A rueidis client picks one of its connections at random, and it notices that a restart has
+	// closed a connection only when a command fails on it. So a new client is used after each
+	// restart, including that of the previous check.
+	u.Client = u.backend("")
 	u.expectReply(u, "XGROUP CREATE cursor g 0 MKSTREAM", "OK")
 	sent, _ := u.addAll("cursor", 10)
 	var seen []string
@@ -435,6 +434,7 @@ func (u *rueidisClient) checkGroupAfterRestart() {
 	u.expectReply(u, "XACK cursor g "+strings.Join(seen[:4], " "), "4")
 	seen = seen[:4]
 	u.target.restart()
+	u.Client = u.backend("")
 	more, _ := u.addAll("cursor", 10)
 	// Messages that were delivered but not acknowledged are delivered again. They come as pending
 	// messages or, if the server has forgotten the delivery, as new ones.
