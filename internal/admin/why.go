@@ -63,7 +63,8 @@ type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
 	More     bool      `json:"more,omitempty"` // older messages exist
-	// Note describes a stream, or says why the key stores no messages if its namespace is set up that way.
+	// Note describes a stream, or says why the key stores no messages if its namespace is set up
+	// that way.
 	Note string `json:"note,omitempty"`
 	// Stream is set if the key is a stream: open, finished, stopped, abandoned or gone.
 	Stream string `json:"stream,omitempty"`

@@ -101,8 +101,9 @@ const (
 	// appendingUnclaimed means that this node is appending to the key without having registered as
 	// the key's owner; see unclaimed.go.
 	appendingUnclaimed
-	// isStream means that the key was a stream when the channel last learned of it. The store refuses
-	// ordinary messages for a stream, but it does not see unstored ones, so the channel refuses those.
+	// isStream means that the key was a stream when the channel last learned of it. The store
+	// refuses ordinary messages for a stream, but it does not see unstored ones, so the channel
+	// refuses those.
 	isStream
 )
 

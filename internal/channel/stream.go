@@ -54,8 +54,8 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 	return h.startPush(p)
 }
 
-// finish passes the receipt of p to Streams. It reports whether the request is answered. If not, the
-// request has been started again.
+// finish passes the receipt of p to Streams. It reports whether the request is answered. If not,
+// the request has been started again.
 func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
 	if s.write.Finish(p.receipt); errors.Is(p.receipt.Err, message.ErrStreamChanged) {
 		go s.hub.serveStreamRequest(p, s.request)
@@ -77,9 +77,9 @@ func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 
 func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != message.NoStream }
 
-// awaitsLastStored reports whether p follows a message that the channel has not emitted yet. In that
-// case, it has put p back into the queue until the store is read, or has failed p. p must be the only
-// push of w.
+// awaitsLastStored reports whether p follows a message that the channel has not emitted yet. In
+// that case, it has put p back into the queue until the store is read, or has failed p. p must be
+// the only push of w.
 func (w *keyBatch) awaitsLastStored(p *pendingPush) bool {
 	if p.push.After <= w.channel.lastStored {
 		return false

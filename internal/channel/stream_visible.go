@@ -8,10 +8,11 @@ import (
 	"gopush/internal/store"
 )
 
-// The control messages of a stream are not a part of its key's history. The reads in this file leave
-// them out.
+// The control messages of a stream are not a part of its key's history. The reads in this file
+// leave them out.
 
-// withoutControl removes the control messages from the slice, and lets Prev of the others skip them.
+// withoutControl removes the control messages from the slice, and lets Prev of the others skip
+// them.
 func withoutControl(messages []message.Message) []message.Message {
 	if !slices.ContainsFunc(messages, func(m message.Message) bool { return m.Meta.StreamKind() != message.NoStream }) {
 		return messages

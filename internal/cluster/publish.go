@@ -40,8 +40,8 @@ func (k *Keys) Start(from channel.SinkID, pushes []message.Push, done func([]mes
 	return k.StartFor(nil, from, pushes, done)
 }
 
-// StartFor is like Start, but stops waiting for an owner when the caller has left. The caller may be
-// nil, and is not used after the receipts have been passed on.
+// StartFor is like Start, but stops waiting for an owner when the caller has left. The caller may
+// be nil, and is not used after the receipts have been passed on.
 func (k *Keys) StartFor(caller message.Caller, from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if k.isLocal(pushes) {
 		return k.Hub.Start(from, pushes, done)

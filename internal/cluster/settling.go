@@ -14,8 +14,8 @@ import (
 // pushes would be started at the very moment when the keys move, and so most of their unstored
 // messages would be lost. They therefore wait a little longer, until all nodes have settled.
 
-// topicUnsettled is the inquiry whether a node has yet to follow its keys in the ring that the query
-// describes. The answer is empty if it has settled.
+// topicUnsettled is the inquiry whether a node has yet to follow its keys in the ring that the
+// query describes. The answer is empty if it has settled.
 const topicUnsettled = "unsettled"
 
 // describeRing returns a text that is equal for views in which all keys have the same owners.
@@ -53,8 +53,8 @@ func (k *Keys) answerUnsettled(_ context.Context, ring string) ([]string, error)
 	return answerYesIf(!k.isSettled(ring))
 }
 
-// isSettled reports whether this node has the given ring, and receives all relayed keys whose owners
-// it can reach.
+// isSettled reports whether this node has the given ring, and receives all relayed keys whose
+// owners it can reach.
 func (k *Keys) isSettled(ring string) bool {
 	if !k.topology.mu.TryLock() { // The keys are being moved.
 		return false

@@ -12,7 +12,8 @@ import (
 
 // The registry notices a crash only after the session timeout. The links notice it at once, because
 // the kernel resets the connections of a process that has ended and refuses new ones. If all nodes
-// that can be reached find that, they take the crashed node's keys without waiting for the registry.
+// that can be reached find that, they take the crashed node's keys without waiting for the
+// registry.
 //
 //	owns keys ── reset and refused, all agree ──> crashed ── the registry removes it ──> gone
 //	    ^                                            │
@@ -22,15 +23,16 @@ import (
 // guess is wrong. Nothing protects presence or bans in that way, so a crashed node only loses its
 // keys, and stays a member for all other purposes.
 //
-// Two rules keep keys from moving back and forth. A process that was wrongly thought to have crashed
-// is never suspected again. And a node that crashes repeatedly must run for a while before it joins.
+// Two rules keep keys from moving back and forth. A process that was wrongly thought to have
+// crashed is never suspected again. And a node that crashes repeatedly must run for a while before
+// it joins.
 
 const (
 	// topicEnded is the inquiry whether the node that the query names has crashed. The answer is
 	// empty unless the asked node agrees.
 	topicEnded = "ended"
-	// topicUnstable is the inquiry whether the node that the query names has crashed repeatedly. The
-	// answer is empty if it has not.
+	// topicUnstable is the inquiry whether the node that the query names has crashed repeatedly.
+	// The answer is empty if it has not.
 	topicUnstable = "unstable"
 )
 
@@ -50,8 +52,8 @@ type takeovers struct {
 
 	mu      sync.Mutex
 	crashes map[string]crash // the last takeover from each node, by name
-	// endings has the nodes whose processes have seemed to end, by name. Unlike crashes, it also has
-	// those that were left to the registry.
+	// endings has the nodes whose processes have seemed to end, by name. Unlike crashes, it also
+	// has those that were left to the registry.
 	endings map[string]ending
 }
 
@@ -244,8 +246,8 @@ func (o *takeovers) isOver(v *view, c crash) bool {
 	})
 }
 
-// isOnProbation reports whether this node must wait longer before it joins, because another node has
-// seen it crash repeatedly. It has already waited for the given number of heartbeat intervals.
+// isOnProbation reports whether this node must wait longer before it joins, because another node
+// has seen it crash repeatedly. It has already waited for the given number of heartbeat intervals.
 func (a *admission) isOnProbation(ctx context.Context, beats int) bool {
 	if beats >= probationBeats {
 		return false

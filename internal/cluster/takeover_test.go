@@ -122,7 +122,8 @@ func (f *firewall) set(nodes []*node, routes [][2]int, rejects bool) {
 	}
 }
 
-// writingProcesses is a cluster.Processes in which a write of any process is seen after half a second.
+// writingProcesses is a cluster.Processes in which a write of any process is seen after half a
+// second.
 type writingProcesses struct {
 	all atomic.Pointer[[]cluster.Process]
 }

@@ -36,8 +36,8 @@ func (t *topology) handleRegistryReport(ctx context.Context, nodes []Node) {
 	t.updateView()
 }
 
-// closeSilentLinks closes the silent links to the nodes that are not among the given ones. The pushes
-// on such a link must return before their keys move, or later pushes would overtake them.
+// closeSilentLinks closes the silent links to the nodes that are not among the given ones. The
+// pushes on such a link must return before their keys move, or later pushes would overtake them.
 func (t *topology) closeSilentLinks(ctx context.Context, nodes []Node) {
 	ctx, cancel := context.WithTimeout(ctx, t.beat)
 	defer cancel()

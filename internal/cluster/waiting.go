@@ -33,8 +33,8 @@ const (
 	waitingPushOverhead = 512
 	// waitingPollInterval is the pause between two checks of the waiting pushes.
 	waitingPollInterval = 20 * time.Millisecond
-	// waitingRefreshInterval is how often the registry is read while pushes wait. The usual interval
-	// would use up the second by which their time exceeds the session timeout.
+	// waitingRefreshInterval is how often the registry is read while pushes wait. The usual
+	// interval would use up the second by which their time exceeds the session timeout.
 	waitingRefreshInterval = 250 * time.Millisecond
 )
 

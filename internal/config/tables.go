@@ -17,9 +17,9 @@ import (
 	"gopush/internal/base/charset"
 )
 
-// tableKind describes a setting whose value is a list of tables. In the file, each table begins with
-// [[NAME]]. A flag or an environment variable has the list as JSON. A table is a struct whose fields
-// are pointers, which are nil if they are not set.
+// tableKind describes a setting whose value is a list of tables. In the file, each table begins
+// with [[NAME]]. A flag or an environment variable has the list as JSON. A table is a struct whose
+// fields are pointers, which are nil if they are not set.
 type tableKind struct {
 	name    string       // of the setting
 	noun    string       // what one table is, such as "namespace"

@@ -62,8 +62,8 @@ type pingedConn struct {
 	pongs         uint32                // number of pongs so far
 	isQueued      bool                  // the connection is in devices.ready or devices.paused
 	pauseEnd      time.Duration         // counted from loop.start
-	// isEager means that the client has a temporary device. It is pinged without a pause, and has at
-	// most one unanswered ping.
+	// isEager means that the client has a temporary device. It is pinged without a pause, and has
+	// at most one unanswered ping.
 	isEager   bool
 	renewedAt uint32 // when Session.RenewPositions last saved the positions, in loop.seconds
 }

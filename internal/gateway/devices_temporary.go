@@ -17,8 +17,8 @@ import (
 const (
 	// lastPongTimeout is how long a drain waits for the last pong of a client.
 	lastPongTimeout = 2 * time.Second
-	// positionRenewal is how often the positions of a connected temporary device are saved again, so
-	// that they do not expire in a key without messages.
+	// positionRenewal is how often the positions of a connected temporary device are saved again,
+	// so that they do not expire in a key without messages.
 	positionRenewal = time.Hour
 )
 

@@ -184,8 +184,8 @@ func (dr *drainer) disconnectSome(l *loop, quota int, retry time.Duration, done 
 }
 
 // mustDisconnect reports whether a drain must disconnect c. That applies to open connections of
-// public listeners, except those on which a backend sends signed pushes, and to any other connection
-// with a subscription or blocking read.
+// public listeners, except those on which a backend sends signed pushes, and to any other
+// connection with a subscription or blocking read.
 func (dr *drainer) mustDisconnect(c *conn) bool {
 	p := c.requestState()
 	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public && c.flags&mayHandOver == 0 || c.hasSubscriptions())

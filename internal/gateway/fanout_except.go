@@ -11,8 +11,8 @@ import (
 // checks its subscribers only if it has such a message, and encodes the remaining messages again
 // for the client that is left out.
 
-// Excluding is a Protocol whose clients can be left out of a message. The clients of other protocols
-// get all messages. The protocol itself must skip the excluded messages in Join.Missed.
+// Excluding is a Protocol whose clients can be left out of a message. The clients of other
+// protocols get all messages. The protocol itself must skip the excluded messages in Join.Missed.
 type Excluding interface {
 	Protocol
 	// Excludes reports whether except, which is not 0, names the client. It is called for each
@@ -20,8 +20,8 @@ type Excluding interface {
 	Excludes(s Session, except uint64) bool
 }
 
-// StreamReading is a Protocol whose clients read streams. The clients of all other protocols are left
-// out of control messages (message.Message.IsControl), and their protocol must skip those in
+// StreamReading is a Protocol whose clients read streams. The clients of all other protocols are
+// left out of control messages (message.Message.IsControl), and their protocol must skip those in
 // Join.Missed.
 type StreamReading interface {
 	Protocol

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// A roster counts connections in the whole cluster, and tells its listeners when the result changes.
-// Unlike a room, which a namespace turns on and which knows each connection, a roster is asked for
-// by a protocol and holds only sums. Its changes are never dropped, so a client can keep a list.
+// A roster counts connections in the whole cluster, and tells its listeners when the result
+// changes. Unlike a room, which a namespace turns on and which knows each connection, a roster is
+// asked for by a protocol and holds only sums. Its changes are never dropped, so a client can keep
+// a list.
 //
 //	Join, WatchUsers ─> rosters (each loop) ─> Rosters (the node) <─> RosterPeers <─> other nodes
 //	                       ^─── numbered changes ──┘  (rosters_table.go)
@@ -128,7 +129,8 @@ func (rs *rosters) afterSync(l *loop, c *conn, names []RosterName, f func(*loop)
 		table.hold(names, -1)
 	}, effortPerResult}
 	queue := func() { l.post(func(l *loop) { l.jobs.QueueResult(from, result) }) }
-	// If too many clients wait, this one continues at once, and gets the missing entries as changes.
+	// If too many clients wait, this one continues at once, and gets the missing entries as
+	// changes.
 	if table.peers == nil || !l.g.askers.Run(func(ctx context.Context) { table.peers.Sync(ctx); queue() }) {
 		queue()
 	}
@@ -197,7 +199,8 @@ func (s Session) MemberOf(key string) (Member, bool) {
 }
 
 // Members returns the present value of Join.Members for the client's subscription to key, or nil if
-// the client is no member. The client is then sent only the later changes, so it must get this list.
+// the client is no member. The client is then sent only the later changes, so it must get this
+// list.
 func (s Session) Members(key string) []Member {
 	if _, ok := s.MemberOf(key); !ok {
 		return nil

@@ -12,8 +12,8 @@ const (
 	maxPromptCount = 100
 	countInterval  = 5 * time.Second
 
-	// maxPendingChanges is how many changes may wait in a feed before it keeps only the last change of
-	// each user. A listener may then be told of a state that it already knows.
+	// maxPendingChanges is how many changes may wait in a feed before it keeps only the last change
+	// of each user. A listener may then be told of a state that it already knows.
 	maxPendingChanges = 1024
 )
 
@@ -26,15 +26,16 @@ type numberedChange struct {
 // rosterFeed sends the changes of one roster to the listeners in one loop. Changes that arrive
 // during a pass over the listeners are sent together in the next pass.
 type rosterFeed struct {
-	// listeners holds, by connection index, the number of the last change that each listener already
-	// knew when it started to listen.
+	// listeners holds, by connection index, the number of the last change that each listener
+	// already knew when it started to listen.
 	listeners map[uint32]uint64
 	pending   []numberedChange
 	kept      int  // the length of the field "pending" after its last compaction
 	isRunning bool // a pass is in progress, or the pause after it
 }
 
-// listen makes c a listener of the named roster, and returns the state from which its changes start.
+// listen makes c a listener of the named roster, and returns the state from which its changes
+// start.
 func (rs *rosters) listen(l *loop, c *conn, name RosterName) rosterState {
 	feed := rs.feeds[name]
 	state := l.g.rosters.listen(name, l, feed == nil)
@@ -108,8 +109,8 @@ func (feed *rosterFeed) schedule(l *loop) {
 	l.poll.wake() // The caller may be a publisher, and not the loop's own goroutine.
 }
 
-// startPass takes the next changes from the feed. If there is nothing to send, it stops the feed and
-// returns nil.
+// startPass takes the next changes from the feed. If there is nothing to send, it stops the feed
+// and returns nil.
 func (feed *rosterFeed) startPass() *rosterPass {
 	if len(feed.pending) == 0 || len(feed.listeners) == 0 {
 		feed.pending, feed.kept, feed.isRunning = nil, 0, false

@@ -11,12 +11,14 @@ import (
 // under the lock of the Rosters, so they must not block or call the Rosters.
 type RosterPeers interface {
 	// Follow is called when this node starts or stops needing the other nodes' entries of a roster.
-	// After a start, the entries must be passed to Rosters.SetRemote, beginning with complete lists.
+	// After a start, the entries must be passed to Rosters.SetRemote, beginning with complete
+	// lists.
 	Follow(name RosterName, isNeeded bool)
 	// Changed is called when this node's entry for a user has changed; see Rosters.Local.
 	Changed(name RosterName, user string)
-	// Sync returns when Rosters.SetRemote has got everything that the other nodes knew of the needed
-	// rosters at the time of the call. It waits only briefly for a node that does not answer.
+	// Sync returns when Rosters.SetRemote has got everything that the other nodes knew of the
+	// needed rosters at the time of the call. It waits only briefly for a node that does not
+	// answer.
 	Sync(ctx context.Context)
 }
 
@@ -28,8 +30,8 @@ type RosterEntry struct {
 	Count int
 }
 
-// Rosters holds the rosters of a node. It is safe for concurrent use. A roster exists while the node
-// has connections in it, or needs its changes. So the connections limit the size of the table.
+// Rosters holds the rosters of a node. It is safe for concurrent use. A roster exists while the
+// node has connections in it, or needs its changes. So the connections limit the size of the table.
 type Rosters struct {
 	peers RosterPeers // nil without a cluster; set before the gateway runs
 
@@ -235,8 +237,8 @@ func (t *Rosters) isHeld(name RosterName) bool {
 	return r != nil && r.holds > 0
 }
 
-// listen returns the state of a roster for a new listener in the loop l. If that is the loop's first
-// listener, the later changes are posted to l.
+// listen returns the state of a roster for a new listener in the loop l. If that is the loop's
+// first listener, the later changes are posted to l.
 func (t *Rosters) listen(name RosterName, l *loop, isFirst bool) rosterState {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -73,8 +73,8 @@ func applyRosterLines(t *rapid.T, output string) map[string]bool {
 	return known
 }
 
-// In this model test, members come and go on this node and on another one, while changes wait in the
-// loop. Each line must change the client's list, and the list must be right in the end.
+// In this model test, members come and go on this node and on another one, while changes wait in
+// the loop. Each line must change the client's list, and the list must be right in the end.
 func TestMembersFollowFromTheListAndItsChanges(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {

@@ -14,11 +14,11 @@ type watchlist struct {
 // sizeOfWatch is the approximate memory, in bytes, that a node needs to watch one user.
 const sizeOfWatch = 512
 
-// WatchUsers makes the connection's user visible to watchers until the connection closes. The client
-// is sent a RosterChange with the present state of each of the given users, and then one whenever a
-// user's first visible connection in the cluster opens or the last one closes. The protocol must be
-// a RosterProtocol, and must limit the number of users. A later call replaces the list. WatchUsers
-// does nothing for an anonymous client.
+// WatchUsers makes the connection's user visible to watchers until the connection closes. The
+// client is sent a RosterChange with the present state of each of the given users, and then one
+// whenever a user's first visible connection in the cluster opens or the last one closes. The
+// protocol must be a RosterProtocol, and must limit the number of users. A later call replaces the
+// list. WatchUsers does nothing for an anonymous client.
 func (s Session) WatchUsers(users []string) {
 	if user := s.User(); user != "" && !s.c.isClosing() {
 		s.l.rosters.watch(s.l, s.c, user, users)

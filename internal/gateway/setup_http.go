@@ -131,7 +131,8 @@ type WebSocket interface {
 	MaxMessage(limits *Limits) int
 }
 
-// webSocketRoute is a WebSocket protocol, with its URL path or a function that recognizes its paths.
+// webSocketRoute is a WebSocket protocol, with its URL path or a function that recognizes its
+// paths.
 type webSocketRoute struct {
 	path     string
 	match    func(path string) bool

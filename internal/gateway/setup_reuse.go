@@ -12,7 +12,8 @@ import (
 
 // AllowHandOver lets the protocol of a connection that came from net/http set Step.HandOver. It
 // reports whether that is possible. It is not if a proxy has forwarded the request, because the
-// connection has the address of that request's client, and the next request may be another client's.
+// connection has the address of that request's client, and the next request may be another
+// client's.
 func (s Session) AllowHandOver() bool {
 	if s.l.peers.IsForwarded(s.c) {
 		return false

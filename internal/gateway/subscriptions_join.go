@@ -46,14 +46,14 @@ type Join struct {
 	Unlisted    bool   // the client is left out of the key's presence
 	Unannounced bool   // the client's join and leave are not sent to anybody
 
-	// Member makes the client a member of the key's roster, and sends it the other members' joins and
-	// leaves. The protocol must be a RosterProtocol; see rosters.go.
+	// Member makes the client a member of the key's roster, and sends it the other members' joins
+	// and leaves. The protocol must be a RosterProtocol; see rosters.go.
 	Member *Member
 	// MaxMembers refuses a Member whose user is new if the key has this many users. The reason is
 	// SubscriberLimit with ErrTooManyMembers. 0 means no limit.
 	MaxMembers int
-	// Counted makes the subscription count in the key's CountRoster, and sends the client that count
-	// after the answer and when it changes. The protocol must be a RosterProtocol.
+	// Counted makes the subscription count in the key's CountRoster, and sends the client that
+	// count after the answer and when it changes. The protocol must be a RosterProtocol.
 	Counted  bool
 	Observer SubscriptionObserver // is notified when the subscription starts and stops; may be nil
 
@@ -87,8 +87,8 @@ type Join struct {
 	From   int64         // the client is sent all messages with IDs above this one
 
 	Restored bool // After is the saved position of Device
-	// With Member, and unless Again is set, Members holds the key's users on all nodes, including the
-	// client's own, in no particular order. The client is then sent each change of this list.
+	// With Member, and unless Again is set, Members holds the key's users on all nodes, including
+	// the client's own, in no particular order. The client is then sent each change of this list.
 	Members []Member
 
 	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer

@@ -65,8 +65,8 @@ type Push struct {
 	// WakeAfter is the time within which users must acknowledge the message, or they are woken. With
 	// 0, the key's namespace decides. See also NoWake.
 	WakeAfter time.Duration
-	// After, if it is not 0, is the ID that the key's last stored message must have. Otherwise the push
-	// fails with ErrStreamChanged. The links between nodes do not carry this field.
+	// After, if it is not 0, is the ID that the key's last stored message must have. Otherwise the
+	// push fails with ErrStreamChanged. The links between nodes do not carry this field.
 	After int64
 }
 

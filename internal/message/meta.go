@@ -39,8 +39,9 @@ const (
 	metaTagName  = 5 // followed by metaTagValue
 	metaTagValue = 6
 	metaExcept   = 7 // 8 bytes, big-endian
-	// metaStream holds the StreamKind in one byte, and then StreamMark.Before as a varint. It is always
-	// the first field, so the scripts of stores find the kind in the third byte of the encoding.
+	// metaStream holds the StreamKind in one byte, and then StreamMark.Before as a varint. It is
+	// always the first field, so the scripts of stores find the kind in the third byte of the
+	// encoding.
 	metaStream      = 8
 	metaStreamState = 9
 )

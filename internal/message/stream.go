@@ -48,18 +48,18 @@ func (m *Message) VisiblePrev() int64 {
 // StreamWrite is a message of a stream that is about to be stored; see channel.Streams.
 type StreamWrite interface {
 	Push() *Push
-	// Finish is called once with the receipt of the push, and turns it into the receipt of the request.
-	// It is called with locks held, so it must neither block nor call the hub.
+	// Finish is called once with the receipt of the push, and turns it into the receipt of the
+	// request. It is called with locks held, so it must neither block nor call the hub.
 	Finish(*Receipt)
 }
 
 // Errors that keep streams and ordinary keys apart.
 var (
-	// ErrStream means that a push, a trim or the deletion of a message was refused, because it would
-	// damage a stream.
+	// ErrStream means that a push, a trim or the deletion of a message was refused, because it
+	// would damage a stream.
 	ErrStream = errors.New("the key is a stream, which can only be appended to at /v1/stream/ or deleted as a whole")
-	// ErrStreamChanged means that a message of a stream was not stored, because the key is not in the
-	// state from which the message was made.
+	// ErrStreamChanged means that a message of a stream was not stored, because the key is not in
+	// the state from which the message was made.
 	ErrStreamChanged = errors.New("the stream has changed")
 	// ErrOldNodes means that streams cannot be written, because a node of the cluster would not
 	// protect them.

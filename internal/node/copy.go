@@ -11,8 +11,8 @@ import (
 	"gopush/internal/store/transfer"
 )
 
-// CopyStore copies all data from the store of one configuration to the store of another. No node may
-// use either store.
+// CopyStore copies all data from the store of one configuration to the store of another. No node
+// may use either store.
 func CopyStore(ctx context.Context, from, to *config.Config, log *slog.Logger, progress func(transfer.Phase, transfer.Counts)) (result transfer.Result, err error) {
 	var none faults
 	fromDriver, toDriver := newStoreDriver(from, none, log), newStoreDriver(to, none, log)

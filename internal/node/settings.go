@@ -60,7 +60,8 @@ func (s *settings) useWithNamespaces(cfg *config.Config, namespaces *namespace.T
 // newNamespaces builds the table of namespaces from cfg. The table determines which policy applies
 // to each key.
 func newNamespaces(cfg *config.Config) *namespace.Table {
-	// The namespaces of cfg are repeated, so that they override those of an app with the same prefix.
+	// The namespaces of cfg are repeated, so that they override those of an app with the same
+	// prefix.
 	return cfg.NamespaceTable(slices.Concat(newPusherApps(cfg).Namespaces(), cfg.AllNamespaces(), eventNamespaces(cfg))...)
 }
 

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Source is a store that is opened to be copied. It changes nothing, and does not even remove expired
-// data. Package transfer makes the copy. The methods are not called concurrently.
+// Source is a store that is opened to be copied. It changes nothing, and does not even remove
+// expired data. Package transfer makes the copy. The methods are not called concurrently.
 type Source interface {
 	// Status describes the store as a whole.
 	Status(ctx context.Context) (Status, error)
@@ -42,8 +42,8 @@ type Target interface {
 	SetBounds(ctx context.Context, b Bounds) error
 }
 
-// CopyMarkSet is the set of the item that marks an unfinished copy. The item's name is empty. A node
-// must not use a store that has this item.
+// CopyMarkSet is the set of the item that marks an unfinished copy. The item's name is empty. A
+// node must not use a store that has this item.
 const CopyMarkSet = "store:copying"
 
 // Status describes a [Source] as a whole.
@@ -71,8 +71,8 @@ type Batch struct {
 	Items    []Item
 }
 
-// KeyPart holds data of one key. A key that does not fit into a batch is continued by the first part
-// of the next batch.
+// KeyPart holds data of one key. A key that does not fit into a batch is continued by the first
+// part of the next batch.
 type KeyPart struct {
 	Key string
 	// Info is the key's record. First and Length are zero, because they follow from the messages.

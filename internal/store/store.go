@@ -67,7 +67,8 @@ type Info struct {
 	// Exists reports whether a message was stored, or a group was created, since the key was last
 	// deleted as a whole.
 	Exists bool
-	// IsStream reports whether the key exists, and began with an entry of the kind message.StreamBegin.
+	// IsStream reports whether the key exists, and began with an entry of the kind
+	// message.StreamBegin.
 	IsStream bool
 }
 
@@ -169,8 +170,8 @@ type Store interface {
 
 	// Delete removes the messages of key that have the given IDs, and returns how many it removed.
 	// If no ID is given, it deletes the key as a whole: all messages and groups are removed, and
-	// Info.Exists becomes false. In both cases Info.Last stays unchanged. A stream can only be deleted
-	// as a whole: with IDs, the error is message.ErrStream.
+	// Info.Exists becomes false. In both cases Info.Last stays unchanged. A stream can only be
+	// deleted as a whole: with IDs, the error is message.ErrStream.
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
 	// Trim removes the oldest messages of key until at most keep are left and none has an ID below

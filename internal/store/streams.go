@@ -6,8 +6,8 @@ import (
 	"gopush/internal/message"
 )
 
-// CheckStream returns the result of Append for an entry that does not fit the kind of its key, or nil.
-// The arguments are Info.Exists and Info.IsStream of the key.
+// CheckStream returns the result of Append for an entry that does not fit the kind of its key, or
+// nil. The arguments are Info.Exists and Info.IsStream of the key.
 func (e *Entry) CheckStream(exists, isStream bool) error {
 	switch kind := e.Meta.StreamKind(); {
 	case kind == message.NoStream && isStream,

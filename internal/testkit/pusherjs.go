@@ -12,7 +12,8 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// PusherFolder holds the scenarios for Pusher's JavaScript libraries, relative to a package of tests.
+// PusherFolder holds the scenarios for Pusher's JavaScript libraries, relative to a package of
+// tests.
 const PusherFolder = "../clients/pusher/"
 
 // PusherScenarios returns the names of the scenarios in which no node fails.

@@ -18,8 +18,8 @@ import (
 type LoopRoute struct {
 	Path string // the path of the Route, which must end with {key}
 
-	// Parse converts a request to a push, and returns the function that answers it. If that function
-	// is nil, the Route gets the request. Parse must not retain r or block.
+	// Parse converts a request to a push, and returns the function that answers it. If that
+	// function is nil, the Route gets the request. Parse must not retain r or block.
 	Parse func(key string, r *http1.Request) (message.Push, LoopAnswer)
 }
 

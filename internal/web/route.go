@@ -37,8 +37,8 @@ type Route struct {
 	Serve func(w http.ResponseWriter, r *http.Request) error
 
 	// Signed is used instead of JSON by a route whose requests carry a signature in place of an API
-	// key. It checks the signature before the body is read, and must not block. Such a route may also
-	// be one of Config.Streams, and uses no other field but Pattern.
+	// key. It checks the signature before the body is read, and must not block. Such a route may
+	// also be one of Config.Streams, and uses no other field but Pattern.
 	Signed func(r *SignedRequest) (SignedHandler, error)
 }
 

@@ -47,8 +47,8 @@ type SignedHandler func(body []byte) (Action, error)
 // Action is what a signed request asks for.
 type Action struct {
 	Pushes []message.Push // if one of them fails, the request fails
-	// Respond is called after the pushes. It may block, and returns the value to send as JSON. If it
-	// is nil, the response is an empty object, and an event loop can serve the request.
+	// Respond is called after the pushes. It may block, and returns the value to send as JSON. If
+	// it is nil, the response is an empty object, and an event loop can serve the request.
 	Respond func(ctx context.Context) (any, error)
 	// Audit, if not nil, is written to the audit log after Respond has succeeded. The listener adds
 	// the caller's address.

@@ -36,8 +36,8 @@ func (b appBackend) sign(text string) string {
 	return fmt.Sprintf("%x", mac.Sum(nil))
 }
 
-// query returns a signed query without escapes. Each of the parameters is NAME=VALUE, and replaces a
-// default with that name.
+// query returns a signed query without escapes. Each of the parameters is NAME=VALUE, and replaces
+// a default with that name.
 func (b appBackend) query(method, path, body string, parameters ...string) string {
 	defaults := []string{"auth_key=" + b.key, fmt.Sprint("auth_timestamp=", time.Now().Unix()), "auth_version=1.0"}
 	if body != "" {

@@ -23,7 +23,8 @@ import (
 // removes no node, and a push waits as long as the test wants.
 const endlessSession = "10m"
 
-// failover is a cluster of three nodes, one of which is about to fail. That node is also the leader.
+// failover is a cluster of three nodes, one of which is about to fail. That node is also the
+// leader.
 type failover struct {
 	*testkit.Cluster
 	t             *testing.T
@@ -104,7 +105,8 @@ func (f *failover) post(ctx context.Context, path, body string, header ...string
 	return err
 }
 
-// pushPaths returns a function for each way of pushing the message 1 to a key. None of them retries.
+// pushPaths returns a function for each way of pushing the message 1 to a key. None of them
+// retries.
 func (f *failover) pushPaths() map[string]func(ctx context.Context, key string) error {
 	return map[string]func(context.Context, string) error{
 		"HTTP": func(ctx context.Context, key string) error { return f.post(ctx, "/v1/push/"+key, "1") },
@@ -144,7 +146,8 @@ func (f *failover) askRedis(ctx context.Context, args ...string) error {
 	return err
 }
 
-// publishAsClient connects a Centrifuge client, and publishes to the keys with the IDs 2, 3 and so on.
+// publishAsClient connects a Centrifuge client, and publishes to the keys with the IDs 2, 3 and so
+// on.
 func (f *failover) publishAsClient(ctx context.Context, keys ...string) (*websocket.Conn, error) {
 	conn, _, err := websocket.Dial(ctx, "ws://"+f.entry.Public[0]+"/connection/websocket", nil)
 	if err != nil {
@@ -246,7 +249,8 @@ func TestPushesWaitForFrozenNode(t *testing.T) {
 		f.awaitMetric(waiting, 0)
 	}
 
-	// A waiting push delays neither a later push of its connection, nor its answer if answers have IDs.
+	// A waiting push delays neither a later push of its connection, nor its answer if answers have
+	// IDs.
 	check, key, other := f.pushOnAllPaths(), f.takeKey(), f.roomsOf(f.entry, 1)[0]
 	subscriber, pipeline := f.entry.Subscribe(other), testkit.Dial(t, f.entry.Admin[0])
 	pipeline.Send(testkit.EncodeCommand("PUBLISH", key, "1") + testkit.EncodeCommand("PUBLISH", other, "1"))

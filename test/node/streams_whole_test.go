@@ -31,8 +31,8 @@ func expectStream(n *testkit.Node, path, want string) {
 	}
 }
 
-// After the crash, the node knows nothing about the key. With a shared store, the first push then takes
-// the path on which only the store can refuse it.
+// After the crash, the node knows nothing about the key. With a shared store, the first push then
+// takes the path on which only the store can refuse it.
 func TestStreamStaysWholeAcrossACrash(t *testing.T) {
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
 		flags := append(store, "--max-stored-per-key", "2", "--store-timeout", testkit.WaitTimeout.String())

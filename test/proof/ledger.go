@@ -26,8 +26,8 @@ type faultRecord struct {
 	kind, name string
 	// times of injection and healing; the latter is 0 while the fault is active
 	from, to time.Duration
-	// ringChanges is the largest number of times that the ring of one node changed during the fault.
-	// It is set only if maxRingChanges, which is the limit of the fault's kind, is not 0.
+	// ringChanges is the largest number of times that the ring of one node changed during the
+	// fault. It is set only if maxRingChanges, which is the limit of the fault's kind, is not 0.
 	ringChanges, maxRingChanges int
 }
 

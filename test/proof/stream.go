@@ -34,7 +34,8 @@ type streamLog struct {
 	name        string
 	contentType string
 
-	// Each of the following fields and elements belongs to one goroutine until the load has stopped.
+	// Each of the following fields and elements belongs to one goroutine until the load has
+	// stopped.
 	appends [producersPerStream][]*streamAppend
 	closed  bool // a node has acknowledged the close
 	readers []*streamReader

@@ -46,7 +46,8 @@ func (l *streamLoad) newReader(s *streamLog, mode readMode) *streamReader {
 // protocol returns the name of the reader's protocol in reports.
 func (r *streamReader) protocol() string { return strings.TrimSpace("stream " + string(r.mode)) }
 
-// run reads until the stream or ctx ends, or until a node gives an answer that clients do not retry.
+// run reads until the stream or ctx ends, or until a node gives an answer that clients do not
+// retry.
 func (r *streamReader) run(ctx context.Context) {
 	for !r.ended && ctx.Err() == nil {
 		r.lastErr = r.read(ctx)

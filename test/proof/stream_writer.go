@@ -156,8 +156,9 @@ func (p *producer) post(ctx context.Context, a *streamAppend, want ...int) bool 
 	return p.request(ctx, http.MethodPost, header, a.body(p.stream.contentType), a, want...)
 }
 
-// request sends a request to random nodes until one gives a final answer, and counts the attempts in
-// a. It reports whether the answer has one of the wanted statuses. Any other answer is a finding.
+// request sends a request to random nodes until one gives a final answer, and counts the attempts
+// in a. It reports whether the answer has one of the wanted statuses. Any other answer is a
+// finding.
 func (p *producer) request(ctx context.Context, method string, header http.Header, body string, a *streamAppend, want ...int) bool {
 	header.Set("Content-Type", p.stream.contentType)
 	if key := p.r.cfg.Topology.APIKey; key != "" {

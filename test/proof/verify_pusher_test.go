@@ -7,8 +7,8 @@ import (
 
 func TestOnlyPusherClientWithPathMayGetRepeats(t *testing.T) {
 	t.Parallel()
-	// Each digit is the delivery of that message without its ID, "o" is a new connection, and "g" is
-	// a gap event.
+	// Each digit is the delivery of that message without its ID, "o" is a new connection, and "g"
+	// is a gap event.
 	for _, test := range []struct {
 		events                string
 		withPath, withSnippet Violation

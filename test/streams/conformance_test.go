@@ -21,8 +21,8 @@ const (
 	suiteTests = 332 // the tests that the suite runs by default
 )
 
-// conformanceFlags allows the origin of the suite's preflight request. Several tests wait for a long
-// poll to time out.
+// conformanceFlags allows the origin of the suite's preflight request. Several tests wait for a
+// long poll to time out.
 var conformanceFlags = []string{"--admin-origins", "https://example.com", "--namespace", `{"prefix":"","stream_poll_timeout":"2s"}`}
 
 func TestConformance(t *testing.T) {

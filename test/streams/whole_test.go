@@ -12,8 +12,8 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// The stream exceeds max_stored_per_key and one page, and its namespace skips old messages of ordinary
-// keys.
+// The stream exceeds max_stored_per_key and one page, and its namespace skips old messages of
+// ordinary keys.
 func TestLateReadersGetTheWholeStream(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-stored-per-key", "3", "--namespace", `{"prefix":"cache:","recovery":"cache"}`)

@@ -4,7 +4,8 @@ import "gopush/internal/message"
 
 // Apps tells which keys belong to apps, such as those of Pusher's protocol. An app admits
 // its own clients with its own signatures, so Access decides only about the clients of other
-// protocols. These cannot publish to an app's keys, and cannot be its users; see JWTConfig.IsAppUser.
+// protocols. These cannot publish to an app's keys, and cannot be its users; see
+// JWTConfig.IsAppUser.
 type Apps interface {
 	// OwnsKey reports whether key belongs to an app, and whether the app's own clients need a
 	// signature to read it. It must not block or allocate.

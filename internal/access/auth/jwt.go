@@ -46,8 +46,8 @@ type JWTConfig struct {
 	// revoked. It must not block, and may be nil. It also applies to the registered tokens of a
 	// Tokens that accepts these JWTs.
 	Revoked func(user string, issuedAt int64) bool
-	// IsAppUser reports whether user belongs to an app. A token that names such a user is refused with
-	// ErrAppUser. It may be nil, and applies to registered tokens as Revoked does.
+	// IsAppUser reports whether user belongs to an app. A token that names such a user is refused
+	// with ErrAppUser. It may be nil, and applies to registered tokens as Revoked does.
 	IsAppUser func(user string) bool
 }
 

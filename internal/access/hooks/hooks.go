@@ -100,8 +100,8 @@ type Client struct {
 	// Removals makes Connect and Subscribe fail if the user is removed from a key while the backend
 	// grants it. It may be nil, and must be set before the first call.
 	Removals *message.Removals
-	// IsAppUser reports whether a user belongs to an app, so that Connect must not return that user.
-	// It may be nil, and must be set before the first call.
+	// IsAppUser reports whether a user belongs to an app, so that Connect must not return that
+	// user. It may be nil, and must be set before the first call.
 	IsAppUser func(user string) bool
 
 	settings atomic.Pointer[Settings]

@@ -49,7 +49,8 @@ type Facts struct {
 	Last   int64 // ID of the last message ever stored, or 0
 	Full   bool  // the key has as many messages as its limit allows
 	Policy Policy
-	// IsStream means that the key is a stream, to which Policy and the limit of messages do not apply.
+	// IsStream means that the key is a stream, to which Policy and the limit of messages do not
+	// apply.
 	IsStream bool
 
 	Records []records.Record

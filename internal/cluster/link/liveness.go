@@ -9,8 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrBroken means that a push was sent, and that the link broke before its receipt arrived. It wraps
-// message.ErrUnknown.
+// ErrBroken means that a push was sent, and that the link broke before its receipt arrived. It
+// wraps message.ErrUnknown.
 var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
 
 // liveness is what a Link knows about the peer's process. It is guarded by Link.mu.

@@ -61,7 +61,8 @@ type Config struct {
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
 	// StartOfDevice returns the first position of a temporary device in key. HasRecentLoss reports
-	// whether the store has recently lost its data. Both may be nil if there are no temporary devices.
+	// whether the store has recently lost its data. Both may be nil if there are no temporary
+	// devices.
 	StartOfDevice func(ctx context.Context, key string) (int64, error)
 	HasRecentLoss func() bool
 	// Quota decides whether a user or token may add a position.

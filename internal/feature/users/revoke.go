@@ -119,8 +119,9 @@ func (s *Service) closeRevoked(ctx context.Context, r revocation, closesAll bool
 	if err != nil {
 		return closed, err
 	}
-	// A client can be a member of a key as the user without being that user. The backend has allowed
-	// that for one connection, so the permission counts as issued when the connection opened.
+	// A client can be a member of a key as the user without being that user. The backend has
+	// allowed that for one connection, so the permission counts as issued when the connection
+	// opened.
 	err = s.gateway.VisitMember(ctx, r.User, func(c gateway.Session) {
 		if closesAll || r.includes(c.OpenedAt().Unix()) {
 			c.CloseForGood(gateway.CloseCode{})

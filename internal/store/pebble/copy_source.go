@@ -31,8 +31,8 @@ type source struct {
 	lock     *pebbledb.Lock
 }
 
-// OpenSource opens the store in cfg.Dir to be copied. It changes none of the store's data, and fails
-// if a node has the store open.
+// OpenSource opens the store in cfg.Dir to be copied. It changes none of the store's data, and
+// fails if a node has the store open.
 func OpenSource(cfg Config) (store.Source, error) {
 	cfg.setDefaults()
 	if desc, err := pebbledb.Peek(cfg.Dir, cfg.FS); err != nil {
@@ -112,7 +112,8 @@ func (s *source) readJournals(disk *fence) error {
 	return nil
 }
 
-// readJournal adds the writes of a journal to s.journals, and reports whether it found the end mark.
+// readJournal adds the writes of a journal to s.journals, and reports whether it found the end
+// mark.
 func (s *source) readJournal(disk vfs.FS, number uint64) (end bool, err error) {
 	file, err := disk.Open(disk.PathJoin(s.dir, journalName(number)))
 	if err != nil {

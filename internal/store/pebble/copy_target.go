@@ -11,8 +11,8 @@ import (
 	"gopush/internal/store"
 )
 
-// target is a store that receives a copy. Its writes bypass the journal, because an interrupted copy
-// begins anew. The instance never serves, so its writes do not block after a disk failure.
+// target is a store that receives a copy. Its writes bypass the journal, because an interrupted
+// copy begins anew. The instance never serves, so its writes do not block after a disk failure.
 type target struct {
 	exporter
 	cfg  Config

@@ -135,8 +135,8 @@ type record struct {
 	// hasOwnLimit means that the key's last entry had a MaxStored, so the sweeper must not apply the
 	// store's limit. It is stored as one more varint, which older versions of gopush ignore.
 	hasOwnLimit bool
-	// isStream is store.Info.IsStream. It implies hasOwnLimit, and is stored as another value of that
-	// varint.
+	// isStream is store.Info.IsStream. It implies hasOwnLimit, and is stored as another value of
+	// that varint.
 	isStream bool
 
 	// The remaining fields are not stored.

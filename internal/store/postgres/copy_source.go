@@ -49,7 +49,8 @@ const (
 
 const (
 	exportPageKeys = 1000
-	// copyTimeout replaces the default timeout, because a statement may read or delete a whole table.
+	// copyTimeout replaces the default timeout, because a statement may read or delete a whole
+	// table.
 	copyTimeout = 7 * 24 * time.Hour
 )
 
@@ -70,8 +71,8 @@ func OpenSource(cfg Config) (store.Source, error) {
 	return s, nil
 }
 
-// check returns an error if the schema has no store of a known format, or may have lost data that no
-// node has declared as lost. A copy would hide such a loss from clients.
+// check returns an error if the schema has no store of a known format, or may have lost data that
+// no node has declared as lost. A copy would hide such a loss from clients.
 func (s *source) check(ctx context.Context) error {
 	var installed int
 	err := s.db.Read(ctx, pg.Into(&installed), "SELECT format FROM gopush.formats WHERE part = $1", Part().Name)

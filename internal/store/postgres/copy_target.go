@@ -66,7 +66,8 @@ const (
 type target struct {
 	source
 	store *Store
-	// latest is the latest expiry among the imported messages of the current key, in Unix milliseconds.
+	// latest is the latest expiry among the imported messages of the current key, in Unix
+	// milliseconds.
 	latest int64
 }
 
@@ -181,8 +182,8 @@ func (t *target) keyStatements(parts []store.KeyPart) []pg.Statement {
 	}
 }
 
-// groupStatements returns the statements that store the groups, consumers and pending entries of the
-// parts.
+// groupStatements returns the statements that store the groups, consumers and pending entries of
+// the parts.
 func groupStatements(parts []store.KeyPart) []pg.Statement {
 	groups, consumers, pending := newRows(2, 2), newRows(3, 1), newRows(3, 3)
 	for _, part := range parts {

@@ -41,8 +41,8 @@ func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (re
 	return removed, nil
 }
 
-// removeUnlessStream stores the result of an SQL call in removed, or returns message.ErrStream if key
-// is a stream. The parameters of the call are the key, the time, and then args.
+// removeUnlessStream stores the result of an SQL call in removed, or returns message.ErrStream if
+// key is a stream. The parameters of the call are the key, the time, and then args.
 func (s *Store) removeUnlessStream(ctx context.Context, removed *int, call, key string, args ...any) error {
 	sql := "SELECT CASE WHEN gopush.lock_stream_v1($1, $2) THEN -1 ELSE " + call + " END"
 	err := s.db.Write(ctx, pg.Into(removed), sql, append([]any{[]byte(key), s.now()}, args...)...)

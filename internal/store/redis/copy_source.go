@@ -39,8 +39,8 @@ const (
 type source struct {
 	database
 	store *Store
-	// evictedUpTo is an upper bound for the IDs of messages that Redis has evicted since a node last
-	// looked, or 0.
+	// evictedUpTo is an upper bound for the IDs of messages that Redis has evicted since a node
+	// last looked, or 0.
 	evictedUpTo int64
 }
 
@@ -119,8 +119,8 @@ func (s *source) readBounds(ctx context.Context) (b store.Bounds, err error) {
 	return store.Bounds{Since: max(history.created, evicted), IDLimit: max(data.knownLimit.Load(), evicted)}, nil
 }
 
-// hasNewEvictions makes the same test as setformat.lua. The argument "saved" has the states that the
-// nodes have reported.
+// hasNewEvictions makes the same test as setformat.lua. The argument "saved" has the states that
+// the nodes have reported.
 func hasNewEvictions(masters masterStates, saved string) bool {
 	return masters.anyMaster(func(m *masterState) bool {
 		_, rest, isKnown := strings.Cut(saved, m.runID+"=")
@@ -176,8 +176,9 @@ func (s *source) readNodes(ctx context.Context) (nodes []string, err error) {
 	return nodes, nil
 }
 
-// scanNames calls visit with pages of the Redis keys that hold the data of keys and sets. SCAN repeats
-// some of its latest results if Redis shrinks its table meanwhile, and scanNames leaves those out.
+// scanNames calls visit with pages of the Redis keys that hold the data of keys and sets. SCAN
+// repeats some of its latest results if Redis shrinks its table meanwhile, and scanNames leaves
+// those out.
 func (s *source) scanNames(ctx context.Context, visit func(names []string) error) error {
 	servers, err := s.redis.pool.listMasters(ctx)
 	if err != nil {

@@ -29,8 +29,8 @@ func OpenTarget(cfg Config) (store.Target, error) {
 	if strings.ContainsAny(cfg.Prefix, "{}") {
 		return nil, fmt.Errorf("prefix %q: leave the braces out", cfg.Prefix)
 	}
-	// The store would report the change that SetBounds makes as a loss of data. The comparison of the
-	// copy finds a real loss.
+	// The store would report the change that SetBounds makes as a loss of data. The comparison of
+	// the copy finds a real loss.
 	cfg.Log = nil
 	s, err := openForCopy(cfg, func(ctx context.Context, m *monitor) error { return m.checkServer(ctx) })
 	if err != nil {

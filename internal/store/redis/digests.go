@@ -13,9 +13,9 @@ import (
 )
 
 // A copy from PostgreSQL has only the digests of idempotency keys (store.IdemDigest). In a Redis
-// Cluster, a digest is not in the slot of its key, so append.lua cannot read it. Until the last digest
-// has expired, Append therefore looks the digests up first, and stores those that it finds as ordinary
-// idempotency keys. Digests never change, so the two steps need not be atomic.
+// Cluster, a digest is not in the slot of its key, so append.lua cannot read it. Until the last
+// digest has expired, Append therefore looks the digests up first, and stores those that it finds
+// as ordinary idempotency keys. Digests never change, so the two steps need not be atomic.
 
 var importIdemScript = newWriter("importidem")
 
@@ -62,8 +62,8 @@ func (d database) resolveDigests(ctx context.Context, entries []store.Entry) err
 	return d.putIdemKeys(ctx, found)
 }
 
-// readIdemKeys completes each record with the value of the Redis key at the same index. It returns the
-// records that have an unexpired value.
+// readIdemKeys completes each record with the value of the Redis key at the same index. It returns
+// the records that have an unexpired value.
 func (d database) readIdemKeys(ctx context.Context, names []string, records []store.IdemRecord) (found []store.IdemRecord, err error) {
 	for i, result := range d.doEach(ctx, names, func(b rueidis.Builder, name string) rueidis.Completed { return b.Get().Key(name).Build() }) {
 		text, err := result.ToString()

@@ -23,9 +23,10 @@ type Copyable struct {
 	OpenTarget func(Config) (store.Target, error)
 }
 
-// RunCopy tests a round trip: it copies all kinds of data from a store of the first kind to one of the
-// second kind, and from there to a new store of the first kind. The first copy is interrupted once.
-// All three stores must then give the same answers through the contract, also to further writes.
+// RunCopy tests a round trip: it copies all kinds of data from a store of the first kind to one of
+// the second kind, and from there to a new store of the first kind. The first copy is interrupted
+// once. All three stores must then give the same answers through the contract, also to further
+// writes.
 func RunCopy(t *testing.T, first, second Copyable) {
 	original := newFixture(t, first.Open, 0)
 	original.fillForCopy()
@@ -109,8 +110,8 @@ var (
 	copiedSets = []string{testSet, "}odd\x00\xff", "large set"}
 )
 
-// fillForCopy stores every kind of data. Add the data of a new part of the contract here, and read it
-// in describeData.
+// fillForCopy stores every kind of data. Add the data of a new part of the contract here, and read
+// it in describeData.
 func (f *fixture) fillForCopy() {
 	long := f.chain("long", 0, longKey-1, 3*time.Hour)
 	for i := range long {
@@ -207,8 +208,8 @@ func (f *fixture) writeAfterCopy() {
 	f.wantCount("Ack", n, err, 2)
 }
 
-// wantEveryFieldUsed fails if a record has a field that fillForCopy never sets. A copy could lose such
-// a field unnoticed.
+// wantEveryFieldUsed fails if a record has a field that fillForCopy never sets. A copy could lose
+// such a field unnoticed.
 func (f *fixture) wantEveryFieldUsed() {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[store.Info]()) {
 		if !slices.ContainsFunc(copiedKeys, func(key string) bool { return !reflect.ValueOf(f.info(key)).FieldByIndex(field.Index).IsZero() }) {

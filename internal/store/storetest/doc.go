@@ -46,8 +46,8 @@
 // RunModel and RunAgreement apply random operations. After a failure they print the shortest
 // sequence that fails, and the flag that repeats it. Use -rapid.checks=1000 for a longer search.
 //
-// RunCopy tests a store as the source and the target of gopush copy-store. Package transfer calls it
-// for pairs of stores.
+// RunCopy tests a store as the source and the target of gopush copy-store. Package transfer calls
+// it for pairs of stores.
 //
 // # What the tests need from the store
 //

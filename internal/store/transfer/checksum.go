@@ -67,8 +67,8 @@ func (c *checksum) emptyCopy() *checksum {
 	return &checksum{seed: c.seed, began: c.began, sums: map[period]total{}}
 }
 
-// periodStart returns the start of the period that contains a time. The periods last a second during
-// the first hour, and a minute during the first week. One more period has all later times.
+// periodStart returns the start of the period that contains a time. The periods last a second
+// during the first hour, and a minute during the first week. One more period has all later times.
 func (c *checksum) periodStart(t time.Time) int64 {
 	const minute, hour, week = 60, 3600, 7 * 24 * 3600
 	switch after := t.Unix() - c.began; {
@@ -141,7 +141,8 @@ func (c *checksum) addPart(part *store.KeyPart) {
 	}
 }
 
-// compare returns an error that wraps ErrDiffers, unless c and source have the same unexpired objects.
+// compare returns an error that wraps ErrDiffers, unless c and source have the same unexpired
+// objects.
 func (c *checksum) compare(source *checksum, now time.Time) error {
 	got, want := c.unexpired(now), source.unexpired(now)
 	for kind := range kinds {

@@ -4,8 +4,8 @@
 //	check both stores ─> mark the target ─> clear it ─> export, import ─> set the bounds of IDs
 //	                 ─> export the target, and compare ─> check both stores again ─> remove the mark
 //
-// Nodes refuse a store with the mark. A run that finds the mark begins anew, because a node may have
-// changed the source since the interrupted run.
+// Nodes refuse a store with the mark. A run that finds the mark begins anew, because a node may
+// have changed the source since the interrupted run.
 package transfer
 
 import (
@@ -57,7 +57,8 @@ type Result struct {
 	OverLimit int
 }
 
-// CheckFinished returns ErrUnfinished if s holds an unfinished copy. A node calls it when it starts.
+// CheckFinished returns ErrUnfinished if s holds an unfinished copy. A node calls it when it
+// starts.
 func CheckFinished(ctx context.Context, s store.Items) error {
 	found, err := s.GetItems(ctx, store.CopyMarkSet, []string{""})
 	if err == nil && found[0] != nil {
@@ -134,7 +135,8 @@ func idleStatus(ctx context.Context, name string, s store.Source) (store.Status,
 // isTargetFree reports whether the target is empty, or has only the data of an interrupted copy.
 func (c *copier) isTargetFree(ctx context.Context) (bool, error) {
 	if mark := c.target.Mark; mark != nil {
-		// Nodes of version 0.3.0 and earlier ignore the mark, but raise the ID limit when they start.
+		// Nodes of version 0.3.0 and earlier ignore the mark, but raise the ID limit when they
+		// start.
 		if limit, _ := strconv.ParseInt(string(mark.Value), 10, 64); c.target.IDLimit > limit {
 			return false, fmt.Errorf("%w: an older version of gopush has used it since a copy was interrupted", ErrNotEmpty)
 		}
@@ -220,7 +222,8 @@ func (c *copier) removeMark(ctx context.Context, mark store.Item, bounds store.B
 	return nil
 }
 
-// confirmEarlierCopy succeeds if the target has a complete copy of the source that no node has used.
+// confirmEarlierCopy succeeds if the target has a complete copy of the source that no node has
+// used.
 func (c *copier) confirmEarlierCopy(ctx context.Context) (Result, error) {
 	if c.target.Since != c.source.Since || c.target.IDLimit < c.source.IDLimit {
 		return Result{}, ErrNotEmpty

@@ -39,7 +39,8 @@ func (s pusherSigner) sign(text string) string {
 type pusherSubscriber struct {
 	webSocket
 	pusherSigner
-	// These fields come from the last item. The caller answers an item before it parses the next one.
+	// These fields come from the last item. The caller answers an item before it parses the next
+	// one.
 	socketID string
 	answer   []byte // the answer to a ping
 }

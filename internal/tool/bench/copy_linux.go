@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// Copy fills the embedded store of a node in steps. After each step, it stops the node, and measures
-// gopush copy-store to an empty schema in PostgreSQL. If a key does not have its messages there, Copy
-// returns the report with an error that wraps ErrFailed.
+// Copy fills the embedded store of a node in steps. After each step, it stops the node, and
+// measures gopush copy-store to an empty schema in PostgreSQL. If a key does not have its messages
+// there, Copy returns the report with an error that wraps ErrFailed.
 func Copy(ctx context.Context, cfg CopyConfig) (*CopyReport, error) {
 	dir, err := os.MkdirTemp("", "gopush-bench-")
 	if err != nil {

@@ -55,7 +55,8 @@ func (cfg *DurableConfig) run(ctx context.Context, name string, measure durableM
 	return run, err
 }
 
-// measureWriters measures the loads Appends and Answers. A run ends when the last chunk has arrived.
+// measureWriters measures the loads Appends and Answers. A run ends when the last chunk has
+// arrived.
 func (cfg *DurableConfig) measureWriters(ctx context.Context, s *durableServer) (run FigureRun, err error) {
 	readers, err := s.newLiveReaders(ctx, cfg.Streams)
 	if err != nil {
