@@ -23,6 +23,9 @@ type Namespace struct {
 	Recovery  *string   `example:"stream" oneof:"stream,cache" help:"What a subscriber gets first when it resumes: all messages that it has missed (stream, the default), or only the newest one (cache)."`
 	WakeAfter *Duration `example:"30s" min:"0s" max:"30d" help:"Time within which a user must acknowledge a stored message. Otherwise the backend gets the event message.unacknowledged, and browsers get a Web Push notification. With 0s, the default, nobody is woken."`
 
+	Deltas  *bool `example:"true" help:"Allow Centrifuge clients to ask for each message as a patch against the previous one (fossil deltas)."`
+	Filters *bool `example:"false" help:"Allow subscribers to select messages by their tags. The default is true."`
+
 	SlowConsumers      *string `example:"close" oneof:"close,drop,latest" help:"Policy for connections that read too slowly, as in the slow_consumers setting."`
 	ClientPublishRate  *int    `example:"10" min:"0" max:"1000000" help:"Maximum number of messages per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
 	ClientPublishBytes *Bytes  `example:"64KiB" min:"0" max:"1GiB" help:"Maximum number of bytes per second that one user may publish to the namespace, instead of the setting of the same name. 0 means no limit."`
@@ -83,6 +86,9 @@ func (n *Namespace) convert() namespace.Namespace {
 		SlowConsumers: convertIfSet(n.SlowConsumers, parseSlowPolicy),
 		PublishRate:   n.ClientPublishRate,
 		PublishBytes:  convertIfSet(n.ClientPublishBytes, func(b Bytes) int { return int(b) }),
+
+		Deltas:         n.Deltas,
+		RefusesFilters: convertIfSet(n.Filters, func(allows bool) bool { return !allows }),
 
 		StreamExpire:        (*time.Duration)(n.StreamExpire),
 		StreamMaxBytes:      (*int64)(n.StreamMaxBytes),

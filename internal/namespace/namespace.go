@@ -34,6 +34,8 @@ type Namespace struct {
 	Cache     *bool
 	WakeAfter *time.Duration
 
+	Deltas, RefusesFilters *bool
+
 	SlowConsumers             *SlowPolicy
 	PublishRate, PublishBytes *int
 

@@ -32,6 +32,9 @@ type Policy struct {
 	// 0 means that only pushes with their own wake_after wake anybody.
 	WakeAfter time.Duration
 
+	Deltas         bool // subscribers may ask for messages as patches against the previous one
+	RefusesFilters bool // subscribers may not select messages by their tags
+
 	SlowConsumers SlowPolicy
 	PublishLimits PublishLimits
 
@@ -92,6 +95,8 @@ func (p *Policy) apply(n *Namespace) {
 	override(&p.KeyEvents, n.KeyEvents)
 	override(&p.Cache, n.Cache)
 	override(&p.WakeAfter, n.WakeAfter)
+	override(&p.Deltas, n.Deltas)
+	override(&p.RefusesFilters, n.RefusesFilters)
 	override(&p.SlowConsumers, n.SlowConsumers)
 	override(&p.PublishLimits.Rate, n.PublishRate)
 	override(&p.PublishLimits.Bytes, n.PublishBytes)
