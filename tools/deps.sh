@@ -1,12 +1,13 @@
 #!/bin/sh
 # Prints what the tests need besides Go, and installs what is missing: with apt-get where there
 # is one, else it says what to install. "deps.sh peers" does so for the servers that a node is
-# measured beside, and "deps.sh examples", "deps.sh lint" and "deps.sh site" for the examples, the
-# linters and the website of the manual.
+# measured beside, and "deps.sh sdk", "deps.sh examples", "deps.sh lint" and "deps.sh site" for the
+# JavaScript package, the examples, the linters and the website of the manual.
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
 missing=
+sdk=$(dirname "$0")/../sdk/js
 
 # there PROGRAM: it can be run, or is a file.
 there() {
@@ -72,10 +73,29 @@ modules() {
 	clients=$(dirname "$0")/../$1
 	if [ -f "$clients/node_modules/.package-lock.json" ] && [ ! "$clients/package-lock.json" -nt "$clients/node_modules/.package-lock.json" ]; then
 		echo "found    $clients/node_modules ($2)"
+	else
+		echo "install  $clients/node_modules ($2)"
+		npm ci --prefix "$clients" --ignore-scripts --no-audit --no-fund --silent
+	fi
+	# npm copies the JavaScript package only when it installs, so the copy may be outdated.
+	copy=$clients/node_modules/gopush
+	if [ -d "$copy" ] && [ ! -L "$copy" ] && ! diff -r "$sdk/dist" "$copy/dist" >/dev/null 2>&1; then
+		rm -rf "$copy/dist"
+		cp -R "$sdk/dist" "$sdk/package.json" "$sdk/service-worker.js" "$copy"
+	fi
+}
+
+# buildSDK compiles the JavaScript package, unless its output is newer than its source.
+buildSDK() {
+	modules sdk/js "the dependencies of the JavaScript package"
+	output=$sdk/dist/browser/index.js
+	if [ -f "$output" ] && [ -z "$(find "$sdk/src" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
+		echo "found    $sdk/dist (the JavaScript package)"
 		return
 	fi
-	echo "install  $clients/node_modules ($2)"
-	npm ci --prefix "$clients" --ignore-scripts --no-audit --no-fund --silent
+	echo "build    $sdk/dist (the JavaScript package)"
+	rm -rf "$sdk/dist"
+	npm run --prefix "$sdk" --silent build >&2
 }
 
 # fromCondaForge WHY PACKAGE PROGRAM installs into bin a program that Debian lacks.
@@ -112,7 +132,7 @@ install() {
 
 case ${1:-tests} in
 peers) needServers ;;
-examples | lint | site) needJavaScript ;;
+sdk | examples | lint | site) needJavaScript ;;
 tests)
 	needServers
 	needJavaScript
@@ -121,11 +141,14 @@ tests)
 esac
 [ -z "$missing" ] || install
 case ${1:-tests} in
+sdk | examples | lint | tests) buildSDK ;;
+esac
+case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
 esac
 case ${1:-tests} in
 site) modules tools/site "VitePress" ;;
-lint) modules tools/js "ESLint and TypeScript" ;;
+lint) modules tools/js "ESLint, TypeScript and the checks of npm packages" ;;
 tests)
 	modules test/clients/node "ioredis, node-redis and other libraries for backends"
 	modules test/clients/centrifuge "centrifuge-js"

@@ -64,7 +64,7 @@ func (r *release) buildAll() error {
 			}
 		}
 	}
-	return nil
+	return r.writeNPMPackage()
 }
 
 // buildLinux builds the deb, the rpm and the container folder for a binary.

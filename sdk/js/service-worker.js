@@ -1,0 +1,35 @@
+// This service worker shows gopush's Web Push notifications. Serve it as /gopush-worker.js, or load
+// it into your own service worker with importScripts.
+
+self.addEventListener("push", (event) => {
+  // The member "msg" is missing if the message is too large for a notification.
+  const { key, id, msg } = event.data.json();
+  const { title = "New message", text = "", icon, url } = typeof msg === "string" ? { text: msg } : (msg ?? {});
+  // Safari withdraws the permission unless every push shows a notification. The tag makes the
+  // notification replace the previous one of its key.
+  const options = { body: text, icon: ownURL(icon), tag: key, renotify: true, data: { key, id, url: ownURL(url) } };
+  event.waitUntil(self.registration.showNotification(title, options));
+});
+
+self.addEventListener("notificationclick", (event) => {
+  if (!event.notification.data?.key) return; // The app's own code has shown this notification.
+  event.notification.close();
+  event.waitUntil(showPage(event.notification.data.url));
+});
+
+/** Returns the absolute URL, unless it leads to another site. Clients may have written the URL. */
+function ownURL(url) {
+  try {
+    const { origin, href } = new URL(url, self.location.origin);
+    return url && origin === self.location.origin ? href : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Focuses a page that shows the URL, or opens one. Without a URL, any page of the site will do. */
+async function showPage(url) {
+  const pages = await self.clients.matchAll({ type: "window", includeUncontrolled: true });
+  const page = pages.find((candidate) => !url || candidate.url === url);
+  await (page ? page.focus() : self.clients.openWindow(url ?? "/"));
+}

@@ -1,0 +1,244 @@
+import type { Centrifuge } from "centrifuge";
+import { Connection } from "./connection.js";
+import { GopushError } from "./error.js";
+import { followList, type FeedOptions, type List } from "./feed.js";
+import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
+import { toOffset, type Message } from "./message.js";
+import { loadDeviceName, type Options } from "./options.js";
+import { followPresence, type PresenceData } from "./presence.js";
+import { disablePush, enablePush, type PushOptions } from "./push.js";
+import { Replica } from "./replica.js";
+import { readStream, stopStream, type StreamState } from "./stream.js";
+
+/** The number of keys that the node counts in one request. */
+const maxCountedKeys = 100;
+
+export interface SubscribeOptions<T = unknown, Info = unknown> {
+  /** Is called for each message, in order. After a reconnect, the missed messages come first. */
+  onMessage?: (message: Message<T, Info>) => void;
+  /** Is called if missed messages are no longer stored. The remaining messages follow. */
+  onGap?: () => void;
+  /** Is called if messages were deleted. Without `ids`, any message may have been deleted. */
+  onDelete?: (ids?: string[]) => void;
+  /** Is called now, and whenever the state of the subscription changes. */
+  onState?: (state: State) => void;
+}
+
+export interface FollowOptions<Data, T = unknown> {
+  /** Loads the current data, at first and after a gap. If it throws, it is called again later. */
+  load: (signal: AbortSignal) => Promise<Data>;
+  /** Returns new data with the message applied. The loaded data may already contain the change. */
+  reduce: (data: Data, message: Message<T>) => Data;
+}
+
+export interface FeedData<T = unknown, Info = unknown> {
+  /** The newest messages of the key, oldest first. */
+  messages: Message<T, Info>[];
+  /** Whether `loadMore` would find older messages. */
+  hasMore: boolean;
+  /** Whether messages have expired or were deleted before this client could receive them. */
+  hasGap: boolean;
+}
+
+export interface Feed<T = unknown, Info = unknown> extends Live<State<FeedData<T, Info>>> {
+  /** Adds a page of older messages to the state. */
+  loadMore: () => void;
+}
+
+export interface InboxMessage<T = unknown, Info = unknown> extends Message<T, Info> {
+  /** Whether the user's read marker covers the message. */
+  isRead: boolean;
+}
+
+export interface InboxData<T = unknown, Info = unknown> extends FeedData<T, Info> {
+  /** The newest messages of the key, newest first. */
+  messages: InboxMessage<T, Info>[];
+  /** The number of unread messages, including those that are not loaded. */
+  unread: number;
+}
+
+export interface Inbox<T = unknown, Info = unknown> extends Live<State<InboxData<T, Info>>> {
+  /** Adds a page of older messages to the state. */
+  loadMore: () => void;
+  /** Marks all messages up to the ID as read. The default is the newest message of the state. */
+  markRead: (id?: string) => Promise<void>;
+}
+
+export interface Stream<T = unknown> extends Live<StreamState<T>> {
+  /** Stops the stream for its writer and all readers. Its namespace must set `stream_stop`. */
+  stop: () => Promise<void>;
+}
+
+/** A Client is the app's connection to gopush. Create it with `connect`. */
+export class Client {
+  readonly #options: Options;
+  readonly #scope: Scope = { isClosed: false, restarts: new Set() };
+  #current?: Connection;
+  #device?: string;
+
+  /** The state of the connection. */
+  readonly connection: Live<State> = createLive(this.#scope, (set, signal) => this.#open().watch(set, signal));
+
+  constructor(options: Options) {
+    if (typeof options?.url !== "string") throw new TypeError("gopush: the option url must be the URL of a public listener");
+    if (options.token && typeof options.token !== "function") throw new TypeError("gopush: the option token must be a function");
+    this.#options = options;
+  }
+
+  /** The name of this device, if the option `device` is set. */
+  get device(): string | undefined {
+    const { device } = this.#options;
+    return device === true ? (this.#device ??= loadDeviceName()) : device || undefined;
+  }
+
+  /** The client of the Centrifuge SDK, for what this package lacks. `reconnect` replaces it. */
+  get centrifuge(): Centrifuge {
+    return this.#open().centrifuge;
+  }
+
+  /** Passes the new messages of a key to `onMessage`, until the returned function is called. */
+  subscribe<T = unknown, Info = unknown>(key: string, options: SubscribeOptions<T, Info>): () => void {
+    let wasLive = false;
+    return createLive<State>(this.#scope, (set, signal) => {
+      let hasLostPosition = wasLive; // After `reconnect`, the subscription starts anew.
+      this.#open().listen(key, {
+        onState(state, hasGap) {
+          set(state);
+          if (state.status !== "live") return;
+          const mayHaveMissed = hasGap || hasLostPosition;
+          hasLostPosition = false;
+          wasLive = true;
+          if (mayHaveMissed) options.onGap?.();
+        },
+        onMessage: (message) => options.onMessage?.(message as Message<T, Info>),
+        onNotice: ({ deleted }) => deleted && options.onDelete?.(deleted.ids),
+      }, signal);
+    }).watch((state) => options.onState?.(state));
+  }
+
+  /** Loads data from your backend, and keeps it up to date with the messages of a key. */
+  follow<Data, T = unknown>(key: string, { load, reduce }: FollowOptions<Data, T>): Live<State<{ data: Data }>> {
+    return this.#live((set, signal) => {
+      const replica = new Replica<{ data: Data }>(async () => ({ data: await load(signal) }), (state, value) => set({ ...state, ...value }), signal);
+      this.#open().listen(key, {
+        onState: (state, hasGap) => replica.setKeyState(state, hasGap),
+        onMessage: (message) => replica.apply(({ data }) => ({ data: reduce(data, message as Message<T>) })),
+      }, signal);
+    });
+  }
+
+  /** Returns the newest messages of a key as a live list, as a chat room needs it. */
+  feed<T = unknown, Info = unknown>(key: string, options?: FeedOptions): Feed<T, Info> {
+    return this.#list(key, { ...options, hasMarker: false }, ({ messages }) => ({ messages: [...messages].reverse() }));
+  }
+
+  /** Returns the newest messages of a key and the user's unread count as a live value. */
+  inbox<T = unknown, Info = unknown>(key: string, options?: FeedOptions): Inbox<T, Info> {
+    const inbox = this.#list<InboxData<T, Info>>(key, { ...options, hasMarker: true }, ({ messages, marker }) => ({
+      messages: messages.map((message) => ({ ...message, isRead: toOffset(message.id) <= toOffset(marker!.acknowledged) })),
+      unread: marker!.unread,
+    }));
+    const markRead = async (upTo?: string) => {
+      // As an event handler, the function gets an event instead of an ID.
+      const id = typeof upTo === "string" ? upTo : inbox.state.messages?.[0]?.id;
+      if (!id) return;
+      await this.rpc("gopush.ack", { key, id });
+      this.#current?.notify({ read: { key } }); // The node notifies only the other connections.
+    };
+    return Object.assign(inbox, { markRead });
+  }
+
+  /** Returns the members of a key as a live list. Its namespace must set `presence`. */
+  presence<Info = unknown>(key: string): Live<State<PresenceData<Info>>> {
+    return this.#live((set, signal) => followPresence(this.#open(), key, set, signal));
+  }
+
+  /** Returns the content of a stream as a live value. */
+  stream<T = unknown>(key: string): Stream<T> {
+    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#options, key, set, signal));
+    return Object.assign(live as Live<StreamState<T>>, { stop: () => stopStream(this.#options, key) });
+  }
+
+  /** Publishes a message as this client. The key's namespace must allow that. */
+  async publish<T = unknown>(key: string, data: T): Promise<void> {
+    await this.#open().call(`publish to ${key}`, (centrifuge) => centrifuge.publish(key, data));
+  }
+
+  /** Calls your backend's RPC hook, and returns its answer. */
+  async rpc<Result = unknown>(method: string, data: unknown = {}): Promise<Result> {
+    return this.#open().rpc(method, data);
+  }
+
+  /** Returns the user's unread count for each key. The node counts up to 1,000 messages per key. */
+  async unreadCounts<K extends string>(keys: readonly K[]): Promise<Record<K, number>> {
+    type Count = { key: string; unread: number; error?: { code: string; message: string } };
+    const entries = [];
+    for (let i = 0; i < keys.length; i += maxCountedKeys) {
+      const { counts } = await this.rpc<{ counts: Count[] }>("gopush.unread", { keys: keys.slice(i, i + maxCountedKeys) });
+      for (const { key, unread, error } of counts) {
+        if (error) throw new GopushError(error.code === "bad_key" ? "refused" : "forbidden", `${key}: ${error.message}`, error);
+        entries.push([key, unread]);
+      }
+    }
+    return Object.fromEntries(entries);
+  }
+
+  /** Asks for the user's permission, and turns on Web Push for a key. Call it during a click. */
+  enablePush(key: string, options: PushOptions = {}): Promise<void> {
+    return enablePush(this.#options, key, options);
+  }
+
+  /** Turns off Web Push for a key in this browser. Call it before the user signs out. */
+  disablePush(key: string, options: PushOptions = {}): Promise<void> {
+    return disablePush(this.#options, key, options);
+  }
+
+  /** Starts again with a new token. All live values forget their data and load it again. */
+  reconnect(): void {
+    this.#restart(false);
+  }
+
+  /** Disconnects. All live values forget their data and fail with the code "closed". */
+  close(): void {
+    this.#restart(true);
+  }
+
+  #restart(isClosed: boolean): void {
+    const previous = this.#current;
+    this.#current = undefined;
+    this.#scope.isClosed = isClosed;
+    [...this.#scope.restarts].forEach((restart) => this.#scope.restarts.has(restart) && restart());
+    previous?.close();
+  }
+
+  /** Returns the connection, and creates it at its first use. */
+  #open(): Connection {
+    if (this.#scope.isClosed) throw closedError();
+    return (this.#current ??= new Connection(this.#options, this.device));
+  }
+
+  /** Creates a live value. `start` must add the fields of `Data` to the states that it reports. */
+  #live<Data>(start: (set: (state: State) => void, signal: AbortSignal) => void): Live<State<Data>> {
+    return createLive(this.#scope, start) as Live<State<Data>>;
+  }
+
+  #list<Data>(key: string, options: FeedOptions & { hasMarker: boolean }, toData: (list: List) => object) {
+    const { pageSize = 50, hasMarker } = options;
+    if (!Number.isInteger(pageSize) || pageSize < 1) throw new RangeError("gopush: pageSize must be a positive integer");
+    let loadMore: (() => void) | undefined;
+    const live = this.#live<Data>((set, signal) => {
+      const report = (state: State, list: List | undefined, hasGap: boolean) =>
+        set({ ...state, ...(list && { ...toData(list), hasMore: list.hasMore, hasGap }) });
+      loadMore = followList(this.#open(), { key, pageSize, hasMarker, report }, signal);
+    });
+    return Object.assign(live, { loadMore: () => loadMore?.() });
+  }
+}
+
+/**
+ * Returns a client. It connects when it is first used, so a module that also runs on a server can
+ * create it.
+ */
+export function connect(options: Options): Client {
+  return new Client(options);
+}

@@ -1,0 +1,10 @@
+export { connect } from "./client.js";
+export type { Client, Feed, FeedData, FollowOptions, Inbox, InboxData, InboxMessage, Stream, SubscribeOptions } from "./client.js";
+export { GopushError, type ErrorCode } from "./error.js";
+export type { FeedOptions } from "./feed.js";
+export type { Live, State } from "./live.js";
+export type { Member, Message } from "./message.js";
+export type { Options } from "./options.js";
+export type { PresenceData } from "./presence.js";
+export type { PushOptions } from "./push.js";
+export type { StreamData, StreamEnd, StreamState } from "./stream.js";

@@ -1,0 +1,144 @@
+import type { ClientInfo, PublicationContext, StreamPosition, SubscribedContext, Subscription } from "centrifuge";
+import type { Connection } from "./connection.js";
+import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
+import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
+import { toMember, toMessage, type Member, type Message } from "./message.js";
+
+/** A notice from the node: the read marker has moved, or messages were deleted. */
+export interface Notice {
+  read?: { key: string };
+  deleted?: { key: string; ids?: string[] };
+}
+
+export interface KeyListener {
+  /** Is called when the state changes. With the status "live", `hasGap` reports lost messages. */
+  onState(state: State, hasGap: boolean): void;
+  onMessage?(message: Message): void;
+  onNotice?(notice: Notice): void;
+  /** Is called for joins and leaves, which the node sends only if a listener has this method. */
+  onMember?(member: Member, hasJoined: boolean): void;
+}
+
+/** A Key passes the events of one subscription to its listeners. */
+export class Key {
+  readonly listeners = new Set<KeyListener>();
+  readonly #connection: Connection;
+  readonly #name: string;
+  #state: State = loading;
+  #subscription?: Subscription;
+  #hasJoins = false;
+  /** The position of the last message. It is undefined until the first subscription has begun. */
+  #position?: StreamPosition;
+  /** Counts the attempts to subscribe, so that an attempt can notice that it is outdated. */
+  #attempt = 0;
+
+  constructor(connection: Connection, name: string) {
+    this.#connection = connection;
+    this.#name = name;
+    if (connection.serverKeys.has(name)) {
+      this.#state = { status: "live" };
+      this.#position = { offset: 0, epoch: "" };
+    }
+  }
+
+  add(listener: KeyListener): void {
+    // A subscription cannot ask for joins later, so it is replaced with one that resumes from the
+    // same position. A subscription that has failed is repeated once all its listeners have left.
+    const lacksJoins = this.#subscription && listener.onMember && !this.#hasJoins;
+    if (lacksJoins || (this.#state.status === "failed" && this.listeners.size === 0)) {
+      this.unsubscribe();
+      this.#interrupt();
+    }
+    this.followConnection();
+    this.listeners.add(listener);
+    listener.onState(this.#state, false);
+  }
+
+  emit(call: (listener: KeyListener) => void): void {
+    // The copy keeps the event from a listener that another listener adds meanwhile.
+    for (const listener of [...this.listeners]) {
+      if (this.listeners.has(listener)) callSafely(() => call(listener));
+    }
+  }
+
+  /** Subscribes if the client is connected, and otherwise reports the state of the connection. */
+  followConnection(): void {
+    const { status, error } = this.#connection.state;
+    if (this.#state.status === "failed") return;
+    if (status === "live") void this.#subscribe(0);
+    else this.#interrupt(error);
+  }
+
+  /** Ends the subscription, unless the node has made it. */
+  unsubscribe(): void {
+    this.#attempt++;
+    this.#connection.centrifuge.removeSubscription(this.#subscription?.removeAllListeners().on("error", () => {}) ?? null);
+    this.#subscription = undefined;
+  }
+
+  handleSubscribed({ recovered, wasRecovering, streamPosition }: SubscribedContext): void {
+    const hasGap = !recovered && (wasRecovering || !!this.#position);
+    this.#position = streamPosition;
+    this.#setState({ status: "live" }, hasGap);
+  }
+
+  handlePublication(publication: PublicationContext): void {
+    if (this.#position && publication.offset) this.#position.offset = publication.offset;
+    const message = toMessage(publication);
+    this.emit((listener) => listener.onMessage?.(message));
+  }
+
+  handleMember(info: ClientInfo, hasJoined: boolean): void {
+    this.emit((listener) => listener.onMember?.(toMember(info), hasJoined));
+  }
+
+  handleEnd(end: { code: number; reason: string }): void {
+    this.#setState({ status: "failed", error: fromEnd(end, this.#name) }, false);
+  }
+
+  async #subscribe(failures: number): Promise<void> {
+    const { centrifuge, options, serverKeys } = this.#connection;
+    const name = this.#name;
+    const attempt = ++this.#attempt;
+    const isNeeded = () => attempt === this.#attempt && centrifuge.state === "connected" && !this.#subscription && !serverKeys.has(name);
+    // The SDK announces the node's own subscriptions just after the connection. Waiting also lets
+    // the listeners that start together decide together whether they need joins.
+    await Promise.resolve();
+    if (!isNeeded()) return;
+    let token;
+    try {
+      token = await options.keyToken?.(name);
+    } catch (error) {
+      if (!isNeeded()) return;
+      this.#interrupt(wrapError("token_failed", error));
+      setTimeout(() => isNeeded() && this.#subscribe(failures + 1), backoff(failures));
+      return;
+    }
+    if (!isNeeded()) return;
+    this.#hasJoins = [...this.listeners].some((listener) => listener.onMember);
+    this.#subscription = centrifuge.newSubscription(name, {
+      token: token ?? "",
+      getToken: token ? async () => (await options.keyToken?.(name)) ?? "" : undefined,
+      joinLeave: this.#hasJoins,
+      since: this.#position?.epoch ? this.#position : undefined,
+    });
+    this.#subscription
+      .on("subscribed", (event) => this.handleSubscribed(event))
+      .on("subscribing", () => this.#state.status === "live" && this.#interrupt(this.#connection.state.error))
+      .on("error", ({ error }) => this.#state.status !== "live" && this.#interrupt(fromCentrifuge(error, name)))
+      .on("unsubscribed", (end) => this.handleEnd(end))
+      .on("publication", (event) => this.handlePublication(event))
+      .on("join", ({ info }) => this.handleMember(info, true))
+      .on("leave", ({ info }) => this.handleMember(info, false))
+      .subscribe();
+  }
+
+  #interrupt(error?: GopushError): void {
+    this.#setState(interrupted(!!this.#position, error), false);
+  }
+
+  #setState(state: State, hasGap: boolean): void {
+    this.#state = state;
+    this.emit((listener) => listener.onState(state, hasGap));
+  }
+}

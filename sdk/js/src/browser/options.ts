@@ -1,0 +1,43 @@
+import type { Options as CentrifugeOptions } from "centrifuge";
+
+/** The options of `connect`. */
+export interface Options {
+  /** The URL of a node's public listener, or of the load balancer in front of the nodes. */
+  url: string;
+  /**
+   * Fetches a connection token from your backend, at first and whenever the token expires. Return
+   * null if the user is signed out. If the function throws, it is called again later. Without this
+   * option, the client is anonymous, or the connect hook identifies it by its cookies.
+   */
+  token?: () => Promise<string | null | undefined>;
+  /** Fetches the token for one key. Return undefined for the keys that need no such token. */
+  keyToken?: (key: string) => Promise<string | null | undefined>;
+  /**
+   * Makes the node remember which messages this device has received, so that each subscription
+   * starts with the messages that the device has missed. With true, the client creates the name of
+   * the device and keeps it in `localStorage`.
+   */
+  device?: boolean | string;
+  /** Data for the connect hook. */
+  data?: Record<string, unknown>;
+  /** Set "include" if streams or Web Push must send cookies to a node of another origin. */
+  credentials?: RequestCredentials;
+  /** Further options of the Centrifuge SDK, such as `timeout` or `websocket`. */
+  centrifuge?: Partial<Omit<CentrifugeOptions, "token" | "getToken" | "data" | "getData">>;
+}
+
+/** Returns the absolute URL of a path on the node. */
+export function resolveURL({ url }: Options, path: string): string {
+  return new URL(url.replace(/^ws(?=s?:)/, "http").replace(/\/$/, "") + path, globalThis.location?.href).href;
+}
+
+/** Returns the name of this browser, which all tabs of the origin share. */
+export function loadDeviceName(): string {
+  // crypto.randomUUID is missing on pages without HTTPS.
+  const name = crypto.getRandomValues(new Uint32Array(3)).join("-");
+  try {
+    return (localStorage["gopush.device"] ??= name);
+  } catch {
+    return name; // The storage is blocked, so the name lasts only as long as the page.
+  }
+}

@@ -1,0 +1,103 @@
+import { wrapError, type GopushError } from "./error.js";
+import { backoff, interrupted, loading, type State } from "./live.js";
+
+/** The milliseconds between two loads, which limit the requests that a busy key causes. */
+const loadInterval = 200;
+
+/**
+ * A Replica keeps a copy of a remote value up to date. It loads the value only while the key is
+ * subscribed, and applies the changes that arrive during a load to the result too. So no change is
+ * lost, but a change may be applied to a value that already contains it.
+ */
+export class Replica<Value> {
+  #value?: Value;
+  #keyState: State = loading;
+  #error?: GopushError;
+  /** Whether the value may lack changes until the next complete load. */
+  #isStale = true;
+  #next?: "complete" | "partial";
+  /** The changes since the start of the load. It is undefined while no load is in progress. */
+  #changes?: Array<(value: Value) => Value>;
+  #timer?: ReturnType<typeof setTimeout>;
+  #failures = 0;
+  readonly #load: (previous: Value | undefined, isComplete: boolean) => Promise<Value>;
+  readonly #report: (state: State, value?: Value) => void;
+  readonly #signal: AbortSignal;
+
+  constructor(
+    load: (previous: Value | undefined, isComplete: boolean) => Promise<Value>,
+    report: (state: State, value?: Value) => void,
+    signal: AbortSignal,
+  ) {
+    this.#load = load;
+    this.#report = report;
+    this.#signal = signal;
+  }
+
+  /** Records the state of the key. If the key may have missed changes, the value is loaded again. */
+  setKeyState(state: State, mayHaveMissed: boolean): void {
+    this.#keyState = state;
+    if (state.status === "live") {
+      this.#isStale ||= mayHaveMissed;
+      if (this.#isStale) this.#next = "complete";
+      this.#resume();
+    }
+    this.#publish();
+  }
+
+  /** Loads the value again. The load function may keep parts of it unless `isComplete` is set. */
+  refresh(isComplete: boolean): void {
+    this.#next = isComplete ? "complete" : (this.#next ?? "partial");
+    if (this.#timer === undefined) void this.#run();
+  }
+
+  apply(change: (value: Value) => Value): void {
+    this.#changes?.push(change);
+    if (this.#value === undefined) return;
+    try {
+      this.#value = change(this.#value);
+    } catch (error) {
+      this.#fail(error);
+      this.refresh(true);
+    }
+    this.#publish();
+  }
+
+  #resume(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    if (!this.#next || this.#changes || this.#keyState.status !== "live" || this.#signal.aborted) return;
+    const isComplete = this.#isStale || this.#next === "complete";
+    const changes: Array<(value: Value) => Value> = (this.#changes = []);
+    let delay = loadInterval;
+    this.#next = undefined;
+    try {
+      const loaded = await this.#load(this.#value, isComplete);
+      this.#value = changes.reduce<Value>((value, change) => change(value), loaded);
+      this.#isStale &&= this.#next === "complete";
+      this.#error = undefined;
+      this.#failures = 0;
+    } catch (error) {
+      if (this.#fail(error).temporary) this.#next = "complete";
+      delay = backoff(this.#failures++);
+    }
+    this.#changes = undefined;
+    this.#timer = setTimeout(() => this.#resume(), delay);
+    this.#publish();
+  }
+
+  #fail(cause: unknown): GopushError {
+    this.#isStale = true;
+    return (this.#error = wrapError("load_failed", cause));
+  }
+
+  #publish(): void {
+    const { status, error } = this.#keyState;
+    const isLive = status === "live" && !this.#isStale;
+    this.#report(isLive ? this.#keyState : interrupted(this.#value !== undefined, error ?? this.#error), this.#value);
+  }
+}
