@@ -1,0 +1,2122 @@
+openapi: 3.0.3
+info:
+  title: gopush
+  version: 0.4.0
+  description: >-
+    The HTTP API of the push server gopush. Backends and operators send their requests to an admin
+    listener. The operations with the tag "clients" belong to a public listener. Later versions
+    may add members to any response, so ignore the members that you do not know.
+  license:
+    name: Apache-2.0
+    url: https://www.apache.org/licenses/LICENSE-2.0
+servers:
+  - {url: "http://127.0.0.1:6970", description: An admin listener}
+security: [{apiKey: []}, {}]
+tags:
+  - {name: messages, description: "Push, read and delete messages"}
+  - {name: keys, description: "The tokens, members, receipts and Web Push subscriptions of a key"}
+  - {name: users, description: "Find, disconnect, ban and erase users"}
+  - {name: streams, description: The protocol Durable Streams}
+  - {name: operators, description: Monitoring and administration}
+  - {name: clients, description: "The requests of clients, to a public listener"}
+
+paths:
+  /v1/push/{key}:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    post:
+      operationId: push
+      tags: [messages]
+      summary: Push the request body as one message
+      description: >-
+        Subscribers get a payload that is valid JSON as a JSON value, whatever its content type. So
+        send text as a JSON string.
+      parameters:
+        - name: expire
+          in: query
+          description: The seconds for which the message is stored. With 0, it is not stored.
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: wake_after
+          in: query
+          description: The seconds within which users must acknowledge the message, or be woken
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: tag
+          in: query
+          description: Labels that subscribers see, each as NAME:VALUE
+          schema: {type: array, items: {type: string}}
+        - $ref: "#/components/parameters/idempotencyKey"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {nullable: true}
+          text/plain:
+            schema: {type: string}
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Pushed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/push:
+    post:
+      operationId: pushBatch
+      tags: [messages]
+      summary: Push up to 1,000 messages
+      description: The status is 200 even if some messages have failed, so check each result.
+      parameters:
+        - $ref: "#/components/parameters/idempotencyKey"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Batch"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BatchResults"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/messages:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listMessages
+      tags: [messages]
+      summary: Read stored messages
+      parameters:
+        - name: after
+          in: query
+          description: Only messages with a higher ID
+          schema: {type: string}
+        - name: before
+          in: query
+          description: Only messages with a lower ID
+          schema: {type: string}
+        - $ref: "#/components/parameters/limit"
+        - name: reverse
+          in: query
+          description: Lists the newest messages first
+          schema: {type: boolean}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MessagePage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: deleteMessages
+      tags: [messages]
+      summary: Delete the given messages, or all messages of the key
+      parameters:
+        - name: id
+          in: query
+          description: The IDs of the messages. Without it, all messages are deleted.
+          schema: {type: array, items: {type: string}}
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Deleted"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: getKey
+      tags: [keys]
+      summary: Describe a key
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyInfo"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/connections:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listKeyConnections
+      tags: [operators]
+      summary: List the open, closed and refused connections of a key
+      parameters:
+        - $ref: "#/components/parameters/onlyUser"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PastConnections"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: disconnectKey
+      tags: [keys]
+      summary: Disconnect the subscribers of a key, which may reconnect
+      parameters:
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Closed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/tokens:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    post:
+      operationId: registerToken
+      tags: [keys]
+      summary: Register a token for a key
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/TokenRequest"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RegisteredToken"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: revokeTokens
+      tags: [keys]
+      summary: Revoke the token in the body, or all tokens of the key
+      parameters:
+        - $ref: "#/components/parameters/reason"
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RevokeRequest"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Revoked"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/presence:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listMembers
+      tags: [keys]
+      summary: List the members of a key
+      parameters:
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemberPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/receipts:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listReceipts
+      tags: [keys]
+      summary: List the positions of devices and the read markers of users
+      parameters:
+        - $ref: "#/components/parameters/onlyUser"
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ReceiptPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: markRead
+      tags: [keys]
+      summary: Mark messages as read for a user
+      parameters:
+        - name: user
+          in: query
+          required: true
+          schema: {type: string}
+        - name: id
+          in: query
+          description: >-
+            The ID of the last message that was read. The default is the newest stored message.
+          schema: {type: string}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Position"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: removeReceipts
+      tags: [keys]
+      summary: Remove the positions and Web Push subscriptions of a user, or of all users
+      parameters:
+        - $ref: "#/components/parameters/onlyUser"
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RemovedReceipts"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/webpush:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listWebPush
+      tags: [keys]
+      summary: List the Web Push subscriptions of a key
+      parameters:
+        - $ref: "#/components/parameters/onlyUser"
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebPushPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: removeWebPush
+      tags: [keys]
+      summary: Remove the Web Push subscriptions of a user, the one with an ID, or all
+      parameters:
+        - $ref: "#/components/parameters/onlyUser"
+        - name: id
+          in: query
+          description: The ID of a subscription
+          schema: {type: string}
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Removed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/online:
+    post:
+      operationId: getUsersOnline
+      tags: [users]
+      summary: Ask which of up to 10,000 users are online
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/UserList"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/UserStatuses"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    get:
+      operationId: getUser
+      tags: [users]
+      summary: Ask whether a user is online, and list the user's connections
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/UserDetails"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: eraseUser
+      tags: [users]
+      summary: Revoke the tokens of a user, and erase the user's data
+      parameters:
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Erased"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}/unread:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    post:
+      operationId: getUnread
+      tags: [users]
+      summary: Count the unread messages of a user in up to 100 keys
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyList"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/UnreadCounts"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}/connections:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    delete:
+      operationId: disconnectUser
+      tags: [users]
+      summary: Disconnect a user on all nodes
+      parameters:
+        - name: client
+          in: query
+          description: Closes only the connection with this client ID
+          schema: {type: string}
+        - name: code
+          in: query
+          description: The code for Centrifuge SDKs, from 3000 to 4999
+          schema: {type: integer}
+        - name: text
+          in: query
+          description: The text that goes with the code
+          schema: {type: string}
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Closed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}/tokens:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    delete:
+      operationId: revokeUser
+      tags: [users]
+      summary: Revoke all tokens of a user, including JWTs, and disconnect the user
+      parameters:
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Closed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/stream/{key}:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    put:
+      operationId: createStream
+      tags: [streams]
+      summary: Create a stream
+      description: >-
+        The content type of the request becomes that of the stream. For an empty JSON stream, send
+        an empty array or no body.
+      parameters:
+        - name: Stream-TTL
+          in: header
+          description: Deletes the stream this many seconds after its last use
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: Stream-Expires-At
+          in: header
+          description: Deletes the stream at this time, in the format of RFC 3339
+          schema: {type: string}
+        - name: Stream-Writer-Timeout
+          in: header
+          description: Closes the stream after this many seconds without an append
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: Stream-Closed
+          in: header
+          description: Creates a stream that is already closed
+          schema: {type: boolean}
+        - name: Stream-Forked-From
+          in: header
+          description: The path of the stream whose data a fork inherits
+          schema: {type: string}
+        - name: Stream-Fork-Offset
+          in: header
+          description: The offset up to which a fork inherits
+          schema: {type: string}
+        - name: Stream-Fork-Sub-Offset
+          in: header
+          description: The bytes or JSON values that a fork also inherits of the next append
+          schema: {type: integer, format: int64}
+      requestBody:
+        content:
+          application/json:
+            schema: {nullable: true}
+          text/plain:
+            schema: {type: string}
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: The stream exists with the same settings.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        "201":
+          description: The stream was created.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: appendToStream
+      tags: [streams]
+      summary: Append to a stream, close it, or stop it
+      description: In a JSON stream, an array stands for its elements.
+      parameters:
+        - name: Stream-Closed
+          in: header
+          description: Closes the stream after the body
+          schema: {type: boolean}
+        - name: Stream-Stop
+          in: header
+          description: Stops the stream. The request must have no body.
+          schema: {type: boolean}
+        - name: Stream-Seq
+          in: header
+          description: Must be above the stream's previous value, compared as bytes
+          schema: {type: string}
+        - name: Producer-Id
+          in: header
+          description: The name of the writer, which makes the append safe to repeat
+          schema: {type: string}
+        - name: Producer-Epoch
+          in: header
+          description: A number that the writer raises when it restarts
+          schema: {type: integer, format: int64}
+        - name: Producer-Seq
+          in: header
+          description: The number of the request in its epoch, beginning with 0
+          schema: {type: integer, format: int64}
+      requestBody:
+        content:
+          application/json:
+            schema: {nullable: true}
+          text/plain:
+            schema: {type: string}
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: The append of a producer was stored.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        "204":
+          description: The request was applied, now or earlier.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    get:
+      operationId: readStream
+      tags: [streams]
+      summary: Read a stream
+      description: >-
+        Public listeners also serve this operation, to clients that may subscribe to the key.
+      parameters:
+        - name: offset
+          in: query
+          description: An earlier Stream-Next-Offset, -1 for the start, or now for the end
+          schema: {type: string}
+        - name: live
+          in: query
+          description: Waits for data
+          schema: {type: string, enum: [long-poll, sse]}
+        - name: cursor
+          in: query
+          description: The Stream-Cursor of the previous live read
+          schema: {type: string}
+      responses:
+        "200":
+          description: The data after the offset
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+            Stream-Up-To-Date: {$ref: "#/components/headers/Stream-Up-To-Date"}
+          content:
+            application/json:
+              schema: {type: array, items: {nullable: true}}
+            text/plain:
+              schema: {type: string}
+            text/event-stream:
+              schema: {type: string}
+            application/octet-stream:
+              schema: {type: string, format: binary}
+        "204":
+          description: A long poll has ended without data.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        "304":
+          description: The data has the ETag in If-None-Match.
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    head:
+      operationId: describeStream
+      tags: [streams]
+      summary: Get the content type and the end of a stream
+      responses:
+        "200":
+          description: The stream exists.
+          headers:
+            Stream-Next-Offset: {$ref: "#/components/headers/Stream-Next-Offset"}
+            Stream-Closed: {$ref: "#/components/headers/Stream-Closed"}
+            Stream-Closed-Reason: {$ref: "#/components/headers/Stream-Closed-Reason"}
+        default: {description: An error}
+    delete:
+      operationId: deleteStream
+      tags: [streams]
+      summary: Delete a stream
+      responses:
+        "204":
+          description: The stream was deleted.
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/me:
+    get:
+      operationId: getRights
+      tags: [operators]
+      summary: Get the name and the rights of the caller's API key
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Rights"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/status:
+    get:
+      operationId: getStatus
+      tags: [operators]
+      summary: Get the current problems and the state of each node
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Status"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/stats:
+    get:
+      operationId: getCharts
+      tags: [operators]
+      summary: Get time series
+      parameters:
+        - name: minutes
+          in: query
+          description: The length of the period, from 1 to 1,440
+          schema: {type: integer}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Charts"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/stats/live:
+    get:
+      operationId: followStats
+      tags: [operators]
+      summary: Follow the totals of all nodes, with one event per second
+      responses:
+        "200":
+          description: Success
+          content:
+            text/event-stream:
+              schema: {type: string}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/connections:
+    get:
+      operationId: listConnections
+      tags: [operators]
+      summary: List open connections
+      parameters:
+        - name: key
+          in: query
+          description: Only the subscribers of this key
+          schema: {type: string}
+        - $ref: "#/components/parameters/onlyUser"
+        - name: name
+          in: query
+          description: Only connections whose user_name contains this text
+          schema: {type: string}
+        - name: address
+          in: query
+          description: Only connections from this IP address or network
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Only connections to this node
+          schema: {type: string}
+        - name: speaks
+          in: query
+          description: Only connections with this protocol
+          schema: {type: string}
+        - name: show
+          in: query
+          description: Only clients that do not read fast enough
+          schema: {type: string, enum: [slow]}
+        - name: sort
+          in: query
+          schema: {type: string, enum: [pending, connected]}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ConnectionPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/connections/{id}:
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+    delete:
+      operationId: closeConnection
+      tags: [operators]
+      summary: Close one connection
+      parameters:
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Closed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys:
+    get:
+      operationId: listKeys
+      tags: [operators]
+      summary: List keys
+      parameters:
+        - name: prefix
+          in: query
+          description: Only keys that begin with this text
+          schema: {type: string}
+        - name: sort
+          in: query
+          schema: {type: string, enum: [name, rate]}
+        - name: idle
+          in: query
+          description: >-
+            With 1, a list that is sorted by rate also has the keys without recent pushes.
+          schema: {type: string}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/KeyPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/groups:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listGroups
+      tags: [operators]
+      summary: List the consumer groups of a key
+      parameters:
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GroupPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/sub/{key}:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: subscribe
+      tags: [operators]
+      summary: Follow the messages of a key, as JSON lines or Server-Sent Events
+      description: >-
+        Public listeners also serve this operation, to clients that may subscribe to the key.
+      parameters:
+        - name: after
+          in: query
+          description: The ID after which the response starts, or 0 for all stored messages
+          schema: {type: string}
+        - name: device
+          in: query
+          description: The name of the device, whose saved position the response starts after
+          schema: {type: string}
+        - name: join_leave
+          in: query
+          description: With 1, the response also has joins and leaves.
+          schema: {type: string}
+        - name: deletions
+          in: query
+          description: With 1, the response also has notices of deleted messages.
+          schema: {type: string}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+            text/event-stream:
+              schema: {type: string}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/why:
+    get:
+      operationId: explain
+      tags: [operators]
+      summary: Explain what happened to a message, or to each stored message of a key
+      parameters:
+        - name: key
+          in: query
+          required: true
+          schema: {type: string}
+        - name: id
+          in: query
+          description: The ID of the message
+          schema: {type: string}
+        - $ref: "#/components/parameters/onlyUser"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Why"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/audit:
+    get:
+      operationId: listAudit
+      tags: [operators]
+      summary: List administrative actions, newest first
+      parameters:
+        - name: key
+          in: query
+          description: Only actions on this key
+          schema: {type: string}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuditPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/drain:
+    get:
+      operationId: getDrain
+      tags: [operators]
+      summary: Get the progress of a drain
+      parameters:
+        - $ref: "#/components/parameters/node"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Drain"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: startDrain
+      tags: [operators]
+      summary: Gradually disconnect all subscribers of a node
+      parameters:
+        - $ref: "#/components/parameters/node"
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Drain"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: cancelDrain
+      tags: [operators]
+      summary: Cancel a drain
+      parameters:
+        - $ref: "#/components/parameters/node"
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Drain"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/backup:
+    get:
+      operationId: getBackup
+      tags: [operators]
+      summary: Download a backup
+      responses:
+        "200":
+          description: Success
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/cluster:
+    get:
+      operationId: getCluster
+      tags: [operators]
+      summary: List the nodes of the cluster
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Cluster"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/cluster/owner:
+    get:
+      operationId: getOwner
+      tags: [operators]
+      summary: Find the node that owns a key
+      parameters:
+        - name: key
+          in: query
+          required: true
+          schema: {type: string}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Owner"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/sub:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    get:
+      operationId: subscribeToKeys
+      tags: [clients]
+      summary: Follow the messages of up to 50 keys
+      security: [{clientToken: []}, {}]
+      parameters:
+        - name: key
+          in: query
+          required: true
+          schema: {type: array, items: {type: string}}
+        - name: after
+          in: query
+          description: >-
+            The ID after which the response starts, once for all keys or once for each key
+          schema: {type: array, items: {type: string}}
+        - name: device
+          in: query
+          description: The name of the device, whose saved position the response starts after
+          schema: {type: string}
+        - name: join_leave
+          in: query
+          description: With 1, the response also has joins and leaves.
+          schema: {type: string}
+        - name: deletions
+          in: query
+          description: With 1, the response also has notices of deleted messages.
+          schema: {type: string}
+        - name: token
+          in: query
+          description: The token, once for all keys or once for each key
+          schema: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+            text/event-stream:
+              schema: {type: string}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/ack/{key}:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: getPosition
+      tags: [clients]
+      summary: Get the read marker, or the position of a device
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/device"
+        - $ref: "#/components/parameters/token"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Position"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: acknowledge
+      tags: [clients]
+      summary: Mark messages as read, or acknowledge them for a device
+      security: [{clientToken: []}, {}]
+      parameters:
+        - name: id
+          in: query
+          required: true
+          description: The ID of the last message that the client has handled
+          schema: {type: string}
+        - $ref: "#/components/parameters/device"
+        - $ref: "#/components/parameters/token"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Position"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/unread:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    post:
+      operationId: getOwnUnread
+      tags: [clients]
+      summary: Count the client's unread messages in up to 100 keys
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/KeyList"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OwnUnreadCounts"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/presence/{key}:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listOwnMembers
+      tags: [clients]
+      summary: List the members of a key
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+        - $ref: "#/components/parameters/token"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MemberPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/webpush:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    get:
+      operationId: getWebPushKey
+      tags: [clients]
+      summary: Get the public key for Web Push
+      security: [{clientToken: []}, {}]
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/WebPushKey"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/webpush/{key}:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    parameters:
+      - $ref: "#/components/parameters/key"
+    post:
+      operationId: registerWebPush
+      tags: [clients]
+      summary: Register or renew a browser's subscription
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PushSubscription"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RegisteredWebPush"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: unregisterWebPush
+      tags: [clients]
+      summary: Remove a browser's subscription
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PushSubscription"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Removed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+components:
+  securitySchemes:
+    apiKey:
+      type: http
+      scheme: bearer
+      description: The secret of an API key. Local programs need none on a loopback listener.
+    clientToken:
+      type: http
+      scheme: bearer
+      description: A JWT, or a registered token for the key
+
+  parameters:
+    key:
+      name: key
+      in: path
+      required: true
+      description: The key that clients subscribe to
+      schema: {type: string}
+    user:
+      name: user
+      in: path
+      required: true
+      description: The ID of the user
+      schema: {type: string}
+    onlyUser:
+      name: user
+      in: query
+      description: Limits the request to this user
+      schema: {type: string}
+    limit:
+      name: limit
+      in: query
+      description: The size of a page. The default is 100.
+      schema: {type: integer, minimum: 1, maximum: 1000}
+    after:
+      name: after
+      in: query
+      description: The value of next in the previous page
+      schema: {type: string}
+    reason:
+      name: reason
+      in: query
+      description: A text of up to 1,000 bytes for the audit log
+      schema: {type: string}
+    node:
+      name: node
+      in: query
+      description: The name of a node. The default is the node that gets the request.
+      schema: {type: string}
+    device:
+      name: device
+      in: query
+      description: The name of a device. Without it, the request is about the user's read marker.
+      schema: {type: string}
+    token:
+      name: token
+      in: query
+      description: The client's token, if it is not in the header Authorization
+      schema: {type: string}
+    idempotencyKey:
+      name: Idempotency-Key
+      in: header
+      description: Makes the push safe to repeat. Use a different value for each request.
+      schema: {type: string, minLength: 1, maxLength: 255}
+
+  headers:
+    Stream-Next-Offset:
+      description: The offset at which to continue reading
+      schema: {type: string}
+    Stream-Up-To-Date:
+      description: The response reaches the current end of the stream.
+      schema: {type: boolean}
+    Stream-Closed:
+      description: The stream is closed.
+      schema: {type: boolean}
+    Stream-Closed-Reason:
+      description: It is stopped or abandoned, and absent if the writer has closed the stream.
+      schema: {type: string}
+
+  responses:
+    Refused:
+      description: The request is invalid or not allowed. Correct it instead of repeating it.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/ErrorResponse"}
+    Failed:
+      description: >-
+        The request has failed. After the status 503, nothing was done. After 504, the request may
+        or may not have been applied. Repeat both, and a push with the same idempotency key.
+      headers:
+        Retry-After:
+          description: The seconds to wait before the next attempt
+          schema: {type: integer}
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/ErrorResponse"}
+
+  schemas:
+    MessageID:
+      description: The ID of a message. Compare the two numbers in turn, and not the text.
+      type: string
+      pattern: ^\d+-\d+$
+      example: 1797964219429-7236
+    Missing:
+      description: The nodes that did not answer, and that the result therefore does not cover
+      type: array
+      items: {type: string}
+    Next:
+      description: The parameter after for the next page. It is absent on the last page.
+      type: string
+    Tags:
+      description: Labels that subscribers see
+      type: object
+      additionalProperties: {type: string}
+    ErrorResponse:
+      type: object
+      required: [error]
+      properties:
+        error: {$ref: "#/components/schemas/ErrorDetails"}
+    ErrorDetails:
+      type: object
+      required: [code, message]
+      properties:
+        code:
+          description: Identifies the error for programs, such as bad_key
+          type: string
+        message:
+          description: Says what is wrong and what to do
+          type: string
+    Pushed:
+      type: object
+      required: [id, stored, subscribers]
+      properties:
+        id: {$ref: "#/components/schemas/MessageID"}
+        stored:
+          description: The message is stored durably.
+          type: boolean
+        subscribers:
+          description: The number of connections to which the message was sent
+          type: integer
+        duplicate:
+          description: A message with this idempotency key was stored before, and id is its ID.
+          type: boolean
+        warning: {type: string}
+    Batch:
+      type: object
+      required: [messages]
+      properties:
+        messages: {type: array, items: {$ref: "#/components/schemas/BatchMessage"}}
+    BatchMessage:
+      description: It has exactly one of key and keys, and exactly one of payload, text and base64.
+      type: object
+      properties:
+        key: {type: string}
+        keys: {type: array, items: {type: string}}
+        payload:
+          description: Any JSON value
+          nullable: true
+        text:
+          description: Text. If it is valid JSON, subscribers get it as a JSON value.
+          type: string
+        base64:
+          description: Binary data
+          type: string
+          format: byte
+        expire:
+          description: The seconds for which the message is stored. With 0, it is not stored.
+          type: integer
+          format: int64
+          minimum: 0
+        wake_after:
+          description: The seconds within which users must acknowledge the message, or be woken
+          type: integer
+          format: int64
+          minimum: 0
+        idempotency_key: {type: string}
+        tags: {$ref: "#/components/schemas/Tags"}
+    BatchResults:
+      type: object
+      required: [results]
+      properties:
+        results:
+          description: One result for each message and key, in order
+          type: array
+          items: {$ref: "#/components/schemas/BatchResult"}
+    BatchResult:
+      description: It has either error, or id, stored and subscribers.
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        id: {$ref: "#/components/schemas/MessageID"}
+        stored: {type: boolean}
+        subscribers: {type: integer}
+        duplicate: {type: boolean}
+        error: {$ref: "#/components/schemas/ErrorDetails"}
+    MessagePage:
+      type: object
+      required: [messages]
+      properties:
+        messages: {type: array, items: {$ref: "#/components/schemas/Message"}}
+        next:
+          description: The parameter after for the next page, or before if the order is reversed
+          type: string
+    Message:
+      type: object
+      required: [id, type]
+      properties:
+        id: {$ref: "#/components/schemas/MessageID"}
+        type:
+          description: Says whether the data is in payload, text or base64
+          type: string
+          enum: [json, text, bytes]
+        payload: {nullable: true}
+        text: {type: string}
+        base64: {type: string, format: byte}
+        expires:
+          description: It is absent if the message is kept until it is trimmed or deleted.
+          type: string
+          format: date-time
+        sender: {$ref: "#/components/schemas/Client"}
+        tags: {$ref: "#/components/schemas/Tags"}
+    Client:
+      description: A connection that has published a message, or that is a member of a key
+      type: object
+      required: [user, client]
+      properties:
+        user:
+          description: It is empty if the client is anonymous.
+          type: string
+        client:
+          description: The ID of the connection
+          type: string
+        info:
+          description: The claim info of the connection token
+          nullable: true
+        key_info:
+          description: The claim info of the token for the key
+          nullable: true
+    Deleted:
+      type: object
+      required: [deleted]
+      properties:
+        deleted: {type: integer}
+    Removed:
+      type: object
+      required: [removed]
+      properties:
+        removed: {type: integer}
+    KeyInfo:
+      type: object
+      required: [key, subscribers, stored]
+      properties:
+        key: {type: string}
+        subscribers: {type: integer}
+        stored:
+          description: The number of stored messages
+          type: integer
+        last: {$ref: "#/components/schemas/MessageID"}
+    Closed:
+      type: object
+      required: [closed]
+      properties:
+        closed:
+          description: The number of closed connections
+          type: integer
+        missing: {$ref: "#/components/schemas/Missing"}
+    TokenRequest:
+      type: object
+      properties:
+        token:
+          description: Without it, the node generates a token. It cannot be combined with user.
+          type: string
+        user:
+          description: The user to whom the token's connections belong
+          type: string
+        lifetime:
+          description: The seconds after its last use at which the token expires
+          type: integer
+          format: int64
+          minimum: 0
+    RegisteredToken:
+      type: object
+      required: [token, expires]
+      properties:
+        token: {type: string}
+        expires:
+          description: Each use of the token postpones this time.
+          type: string
+          format: date-time
+    RevokeRequest:
+      type: object
+      required: [token]
+      properties:
+        token: {type: string}
+    Revoked:
+      type: object
+      required: [revoked, closed]
+      properties:
+        revoked:
+          description: The number of revoked tokens
+          type: integer
+        closed:
+          description: The number of closed connections
+          type: integer
+        missing: {$ref: "#/components/schemas/Missing"}
+    MemberPage:
+      type: object
+      required: [clients, num_clients, num_users]
+      properties:
+        clients: {type: array, items: {$ref: "#/components/schemas/Client"}}
+        num_clients: {type: integer}
+        num_users: {type: integer}
+        next: {$ref: "#/components/schemas/Next"}
+    Position:
+      type: object
+      required: [acknowledged, unread]
+      properties:
+        acknowledged:
+          description: The ID of the last acknowledged message, or 0-0 if there is none
+          type: string
+        unread: {type: integer}
+        more_unread:
+          description: The node has stopped counting, so there are more unread messages.
+          type: boolean
+    KeyList:
+      type: object
+      required: [keys]
+      properties:
+        keys: {type: array, items: {type: string}}
+    UnreadCounts:
+      type: object
+      required: [counts]
+      properties:
+        counts:
+          description: One count for each key, in order
+          type: array
+          items: {$ref: "#/components/schemas/UnreadCount"}
+    UnreadCount:
+      type: object
+      required: [key, acknowledged, unread]
+      properties:
+        key: {type: string}
+        acknowledged:
+          description: The ID of the last acknowledged message, or 0-0 if there is none
+          type: string
+        unread: {type: integer}
+        more_unread:
+          description: The node has stopped counting, so there are more unread messages.
+          type: boolean
+    OwnUnreadCounts:
+      type: object
+      required: [counts]
+      properties:
+        counts:
+          description: One count for each key, in order
+          type: array
+          items: {$ref: "#/components/schemas/OwnUnreadCount"}
+    OwnUnreadCount:
+      description: It has either error, or the members of UnreadCount.
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        acknowledged: {type: string}
+        unread: {type: integer}
+        more_unread: {type: boolean}
+        error: {$ref: "#/components/schemas/ErrorDetails"}
+    ReceiptPage:
+      type: object
+      required: [receipts]
+      properties:
+        receipts: {type: array, items: {$ref: "#/components/schemas/Receipt"}}
+        next: {$ref: "#/components/schemas/Next"}
+    Receipt:
+      description: The position of a device or, without device, the read marker of a user
+      type: object
+      required: [acknowledged, time, unread]
+      properties:
+        user: {type: string}
+        token:
+          description: Identifies a token without a user, but does not reveal it
+          type: string
+        device: {type: string}
+        acknowledged:
+          description: The ID of the last acknowledged message, or 0-0 if there is none
+          type: string
+        time:
+          description: When the ID was acknowledged
+          type: string
+          format: date-time
+          nullable: true
+        unread: {type: integer}
+        more_unread:
+          description: The node has stopped counting, so there are more unread messages.
+          type: boolean
+    RemovedReceipts:
+      type: object
+      required: [deleted]
+      properties:
+        deleted:
+          description: The number of positions
+          type: integer
+        deleted_webpush:
+          description: The number of Web Push subscriptions
+          type: integer
+        missing: {$ref: "#/components/schemas/Missing"}
+    WebPushPage:
+      type: object
+      required: [subscriptions]
+      properties:
+        subscriptions: {type: array, items: {$ref: "#/components/schemas/WebPushSubscription"}}
+        next: {$ref: "#/components/schemas/Next"}
+    WebPushSubscription:
+      type: object
+      required: [id, service, renewed, expires]
+      properties:
+        id: {type: string}
+        user: {type: string}
+        service:
+          description: The host of the push service
+          type: string
+        renewed: {type: string, format: date-time}
+        expires: {type: string, format: date-time}
+    WebPushKey:
+      type: object
+      required: [public_key]
+      properties:
+        public_key: {type: string}
+    PushSubscription:
+      description: The JSON of a browser's PushSubscription. To remove it, endpoint is enough.
+      type: object
+      required: [endpoint]
+      properties:
+        endpoint: {type: string}
+        expirationTime: {type: number, format: double, nullable: true}
+        keys: {$ref: "#/components/schemas/PushSubscriptionKeys"}
+    PushSubscriptionKeys:
+      type: object
+      required: [p256dh, auth]
+      properties:
+        p256dh: {type: string}
+        auth: {type: string}
+    RegisteredWebPush:
+      type: object
+      required: [id, expires]
+      properties:
+        id: {type: string}
+        expires: {type: string, format: date-time}
+    UserList:
+      type: object
+      required: [users]
+      properties:
+        users: {type: array, items: {type: string}}
+    UserStatuses:
+      type: object
+      required: [users]
+      properties:
+        users: {type: array, items: {$ref: "#/components/schemas/UserStatus"}}
+        missing: {$ref: "#/components/schemas/Missing"}
+        last_seen_error:
+          description: The store did not answer, so offline users may lack last_seen.
+          type: string
+    UserStatus:
+      type: object
+      required: [user, online, last_seen]
+      properties:
+        user: {type: string}
+        online: {type: boolean}
+        last_seen:
+          description: When the user last had a connection, or null if that is not known
+          type: string
+          format: date-time
+          nullable: true
+    UserDetails:
+      type: object
+      required: [user, online, last_seen, connections]
+      properties:
+        user: {type: string}
+        online: {type: boolean}
+        last_seen:
+          description: When the user last had a connection, or null if that is not known
+          type: string
+          format: date-time
+          nullable: true
+        connections: {type: array, items: {$ref: "#/components/schemas/Connection"}}
+        next:
+          description: The parameter after with which GET /v1/connections lists further connections
+          type: string
+        missing: {$ref: "#/components/schemas/Missing"}
+        last_seen_error:
+          description: The store did not answer, so offline users may lack last_seen.
+          type: string
+    Erased:
+      type: object
+      required: [closed, deleted]
+      properties:
+        closed:
+          description: The number of closed connections
+          type: integer
+        deleted:
+          description: The number of deleted positions
+          type: integer
+        missing: {$ref: "#/components/schemas/Missing"}
+
+    # The body of a webhook. Each event is also a message of the key $gopush:events.
+    Events:
+      type: object
+      required: [events]
+      properties:
+        events: {type: array, items: {$ref: "#/components/schemas/Event"}}
+    Event:
+      description: Later versions may add types, so ignore an event whose type you do not know.
+      oneOf:
+        - $ref: "#/components/schemas/UserEvent"
+        - $ref: "#/components/schemas/KeyEvent"
+        - $ref: "#/components/schemas/UnacknowledgedEvent"
+        - $ref: "#/components/schemas/AbandonedEvent"
+        - $ref: "#/components/schemas/LostEvent"
+      discriminator:
+        propertyName: type
+        mapping:
+          user.online: "#/components/schemas/UserEvent"
+          user.offline: "#/components/schemas/UserEvent"
+          key.occupied: "#/components/schemas/KeyEvent"
+          key.vacated: "#/components/schemas/KeyEvent"
+          message.unacknowledged: "#/components/schemas/UnacknowledgedEvent"
+          stream.abandoned: "#/components/schemas/AbandonedEvent"
+          events.lost: "#/components/schemas/LostEvent"
+    UserEvent:
+      description: A user's first connection has opened, or the last one has closed.
+      type: object
+      required: [id, type, time, user]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [user.online, user.offline]}
+        time: {type: string, format: date-time}
+        user: {type: string}
+    KeyEvent:
+      description: A key has got its first subscriber, or has lost its last one.
+      type: object
+      required: [id, type, time, key]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [key.occupied, key.vacated]}
+        time: {type: string, format: date-time}
+        key: {type: string}
+    UnacknowledgedEvent:
+      description: Users have not acknowledged a message within wake_after.
+      type: object
+      required: [id, type, time, key, message, last, users, size]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [message.unacknowledged]}
+        time: {type: string, format: date-time}
+        key: {type: string}
+        message: {$ref: "#/components/schemas/MessageID"}
+        last: {$ref: "#/components/schemas/MessageID"}
+        users:
+          description: The users to wake. It is empty if gopush knows no user in the key.
+          type: array
+          items: {type: string}
+        sender:
+          description: The user who published the message
+          type: string
+        size:
+          description: The length of the payload in bytes
+          type: integer
+        msg:
+          description: The payload, if it is UTF-8 of at most 2,048 bytes
+          nullable: true
+        preview:
+          description: The beginning of a longer payload
+          type: string
+        tags: {$ref: "#/components/schemas/Tags"}
+    AbandonedEvent:
+      description: The writer timeout has closed a stream.
+      type: object
+      required: [id, type, time, key, size, last_write]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [stream.abandoned]}
+        time: {type: string, format: date-time}
+        key: {type: string}
+        size:
+          description: The size of the stream in bytes
+          type: integer
+          format: int64
+        last_write: {type: string, format: date-time}
+    LostEvent:
+      description: The backend has missed events.
+      type: object
+      required: [id, type, time, reason]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [events.lost]}
+        time: {type: string, format: date-time}
+        reason:
+          description: It is removed, too_large, client_limit or store_loss.
+          type: string
+        after: {$ref: "#/components/schemas/MessageID"}
+        last: {$ref: "#/components/schemas/MessageID"}
+        group:
+          description: The consumer group that has missed the events
+          type: string
+
+    # docs/reference/operators.md explains the members of the following schemas.
+    Rights:
+      type: object
+      required: [rights]
+      properties:
+        name: {type: string}
+        rights:
+          description: Any of read, push and admin
+          type: array
+          items: {type: string}
+    Status:
+      type: object
+      required: [time, state, problems, nodes, needs, missing]
+      properties:
+        time: {type: string, format: date-time}
+        state: {type: string}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodeStatus"}}
+        needs: {type: array, items: {$ref: "#/components/schemas/Dependency"}}
+        space: {$ref: "#/components/schemas/Space"}
+        missing: {$ref: "#/components/schemas/Missing"}
+    Problem:
+      type: object
+      required: [code, level, node, since, text, do]
+      properties:
+        code: {type: string}
+        level: {type: string}
+        node: {type: string}
+        since: {type: string, format: date-time}
+        text: {type: string}
+        do: {type: string}
+    NodeStatus:
+      type: object
+      required: [name, address, state, version, started, connections, pushes, deliveries, p50_ms,
+        p99_ms, queued_bytes, queued_max_bytes, cpu, memory_bytes, share]
+      properties:
+        name: {type: string}
+        address: {type: string}
+        state: {type: string}
+        version: {type: string}
+        started: {type: string, format: date-time}
+        connections: {type: integer, format: int64}
+        pushes: {type: number, format: double}
+        deliveries: {type: number, format: double}
+        p50_ms: {type: number, format: double, nullable: true}
+        p99_ms: {type: number, format: double, nullable: true}
+        queued_bytes: {type: integer, format: int64}
+        queued_max_bytes: {type: integer, format: int64}
+        cpu: {type: number, format: double}
+        memory_bytes: {type: integer, format: int64}
+        share: {type: number, format: double}
+    Dependency:
+      type: object
+      required: [name, state, text]
+      properties:
+        name: {type: string}
+        state: {type: string}
+        text: {type: string}
+    Space:
+      type: object
+      required: [capacity_bytes, free_bytes, client_bytes, share_bytes, clients, keys]
+      properties:
+        capacity_bytes: {type: integer, format: int64}
+        free_bytes: {type: integer, format: int64}
+        client_bytes: {type: integer, format: int64}
+        share_bytes: {type: integer, format: int64}
+        clients: {type: array, items: {$ref: "#/components/schemas/ClientSpace"}}
+        keys: {type: array, items: {$ref: "#/components/schemas/KeySpace"}}
+    ClientSpace:
+      type: object
+      required: [bytes, kinds, at_limit]
+      properties:
+        user: {type: string}
+        token: {type: string}
+        address: {type: string}
+        bytes: {type: integer, format: int64}
+        kinds: {type: object, additionalProperties: {type: integer, format: int64}}
+        at_limit: {type: boolean}
+    KeySpace:
+      type: object
+      required: [key, bytes]
+      properties:
+        key: {type: string}
+        bytes: {type: integer, format: int64}
+    Series:
+      type: array
+      items: {type: number, format: double, nullable: true}
+    Charts:
+      type: object
+      required: [from, step, pushes, deliveries, connections, p50_ms, p99_ms, closed, missing]
+      properties:
+        from: {type: string, format: date-time}
+        step: {type: integer}
+        pushes: {$ref: "#/components/schemas/Series"}
+        deliveries: {$ref: "#/components/schemas/Series"}
+        connections: {$ref: "#/components/schemas/Series"}
+        p50_ms: {$ref: "#/components/schemas/Series"}
+        p99_ms: {$ref: "#/components/schemas/Series"}
+        closed: {type: object, additionalProperties: {type: integer, format: int64}}
+        missing: {$ref: "#/components/schemas/Missing"}
+    ConnectionPage:
+      type: object
+      required: [connections, missing]
+      properties:
+        connections: {type: array, items: {$ref: "#/components/schemas/Connection"}}
+        next: {$ref: "#/components/schemas/Next"}
+        missing: {$ref: "#/components/schemas/Missing"}
+    Connection:
+      type: object
+      required: [id, node, user, client, address, tls, connected, keys, subscriptions, queued_bytes,
+        queued_messages]
+      properties:
+        id: {type: string}
+        node: {type: string}
+        user: {type: string}
+        user_name: {type: string}
+        client: {type: string}
+        address: {type: string}
+        speaks: {type: string}
+        tls: {type: boolean}
+        connected: {type: string, format: date-time}
+        keys: {type: array, items: {type: string}}
+        subscriptions: {type: integer}
+        queued_bytes: {type: integer, format: int64}
+        queued_messages: {type: integer}
+        sent_up_to: {$ref: "#/components/schemas/MessageID"}
+    PastConnections:
+      type: object
+      required: [connections, since, missing]
+      properties:
+        connections: {type: array, items: {$ref: "#/components/schemas/PastConnection"}}
+        more: {type: boolean}
+        since: {type: string, format: date-time}
+        missing: {$ref: "#/components/schemas/Missing"}
+    PastConnection:
+      type: object
+      required: [node, user, address, speaks, connected, ended]
+      properties:
+        node: {type: string}
+        user: {type: string}
+        device: {type: string}
+        address: {type: string}
+        speaks: {type: string}
+        connected: {type: string, format: date-time}
+        ended: {type: string, format: date-time, nullable: true}
+        reason: {type: string}
+        refused: {type: integer}
+        resumed_after: {$ref: "#/components/schemas/MessageID"}
+        sent_up_to: {$ref: "#/components/schemas/MessageID"}
+        acknowledged_up_to: {$ref: "#/components/schemas/MessageID"}
+        confirmed_up_to: {$ref: "#/components/schemas/MessageID"}
+    KeyPage:
+      type: object
+      required: [keys, missing]
+      properties:
+        keys: {type: array, items: {$ref: "#/components/schemas/KeyActivity"}}
+        next: {$ref: "#/components/schemas/Next"}
+        missing: {$ref: "#/components/schemas/Missing"}
+    KeyActivity:
+      type: object
+      required: [key, subscribers, stored, pushes]
+      properties:
+        key: {type: string}
+        subscribers: {type: integer}
+        stored: {type: integer}
+        pushes: {type: number, format: double}
+        last: {$ref: "#/components/schemas/MessageID"}
+    GroupPage:
+      type: object
+      required: [groups]
+      properties:
+        groups: {type: array, items: {$ref: "#/components/schemas/ConsumerGroup"}}
+        next: {$ref: "#/components/schemas/Next"}
+    ConsumerGroup:
+      type: object
+      required: [name, waiting, pending, consumers]
+      properties:
+        name: {type: string}
+        user: {type: string}
+        read_up_to: {$ref: "#/components/schemas/MessageID"}
+        waiting: {type: integer}
+        pending: {type: integer}
+        consumers: {type: integer}
+        seen: {type: string, format: date-time}
+    Why:
+      description: An Explanation if the request has an id, and otherwise Outcomes
+      oneOf:
+        - $ref: "#/components/schemas/Explanation"
+        - $ref: "#/components/schemas/Outcomes"
+    Explanation:
+      type: object
+      required: [key, id, outcome, text, events, missing]
+      properties:
+        key: {type: string}
+        id: {$ref: "#/components/schemas/MessageID"}
+        outcome: {type: string}
+        text: {type: string}
+        do: {type: string}
+        events: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        similar: {type: array, items: {type: string}}
+        receipt: {type: string}
+        receipts: {type: array, items: {$ref: "#/components/schemas/ReceiptState"}}
+        more_receipts: {type: boolean}
+        notifications: {type: array, items: {$ref: "#/components/schemas/Notification"}}
+        more_notifications: {type: boolean}
+        missing: {$ref: "#/components/schemas/Missing"}
+    Outcomes:
+      type: object
+      required: [key, messages, missing]
+      properties:
+        key: {type: string}
+        messages: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
+        more: {type: boolean}
+        note: {type: string}
+        stream: {type: string}
+        refusals: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        missing: {$ref: "#/components/schemas/Missing"}
+    Outcome:
+      type: object
+      required: [id, outcome, text]
+      properties:
+        id: {$ref: "#/components/schemas/MessageID"}
+        outcome: {type: string}
+        receipt: {type: string}
+        text: {type: string}
+    Step:
+      type: object
+      required: [time, text]
+      properties:
+        time: {type: string, format: date-time}
+        node: {type: string}
+        text: {type: string}
+    ReceiptState:
+      type: object
+      required: [state]
+      properties:
+        user: {type: string}
+        token: {type: string}
+        device: {type: string}
+        state: {type: string}
+        time: {type: string, format: date-time}
+    Notification:
+      type: object
+      required: [state, time]
+      properties:
+        state: {type: string}
+        via: {type: string}
+        receiver: {type: string}
+        users: {type: array, items: {type: string}}
+        message: {$ref: "#/components/schemas/MessageID"}
+        time: {type: string, format: date-time}
+        status: {type: integer}
+        error: {type: string}
+    AuditPage:
+      type: object
+      required: [entries, missing]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
+        next: {$ref: "#/components/schemas/Next"}
+        missing: {$ref: "#/components/schemas/Missing"}
+    AuditEntry:
+      type: object
+      required: [id, time, node, by, action, result]
+      properties:
+        id: {type: string}
+        time: {type: string, format: date-time}
+        node: {type: string}
+        by: {type: string}
+        address: {type: string}
+        action: {type: string}
+        keys: {type: array, items: {type: string}}
+        more_keys: {type: integer}
+        user: {type: string}
+        messages: {type: array, items: {type: string}}
+        reason: {type: string}
+        result: {nullable: true}
+    Drain:
+      type: object
+      required: [node, phase, told, left, rate, seconds, connections]
+      properties:
+        node: {type: string}
+        phase: {type: string}
+        told: {type: integer, format: int64}
+        left: {type: integer}
+        rate: {type: integer}
+        seconds: {type: number, format: double}
+        connections: {type: integer}
+    Cluster:
+      type: object
+      required: [self, relay, ring_changes, registry, nodes]
+      properties:
+        self: {type: string}
+        relay: {type: boolean}
+        ring_changes: {type: integer, format: int64}
+        registry: {$ref: "#/components/schemas/Registry"}
+        nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
+    Registry:
+      type: object
+      required: [kind, healthy]
+      properties:
+        kind: {type: string}
+        healthy: {type: boolean}
+        error: {type: string}
+    ClusterNode:
+      description: The counts are absent if the node did not answer.
+      type: object
+      required: [name, weight, share, self, admin, tcp, ws]
+      properties:
+        name: {type: string}
+        weight: {type: integer}
+        share: {type: number, format: double}
+        self: {type: boolean}
+        admin: {type: array, items: {type: string}}
+        tcp: {type: array, items: {type: string}}
+        ws: {type: array, items: {type: string}}
+        connections: {type: integer, format: int64}
+        subscriptions: {type: integer, format: int64}
+        keys: {type: integer, format: int64}
+        relays: {type: integer, format: int64}
+        link: {$ref: "#/components/schemas/Link"}
+    Link:
+      type: object
+      required: [up, follows, lag_seconds]
+      properties:
+        up: {type: boolean}
+        error: {type: string}
+        follows: {type: integer, format: int64}
+        lag_seconds: {type: number, format: double}
+    Owner:
+      type: object
+      required: [key, node, self, admin, tcp, ws]
+      properties:
+        key: {type: string}
+        node: {type: string}
+        self: {type: boolean}
+        admin: {type: array, items: {type: string}}
+        tcp: {type: array, items: {type: string}}
+        ws: {type: array, items: {type: string}}
