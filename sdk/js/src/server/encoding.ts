@@ -1,0 +1,37 @@
+export function toUTF8(text: string): Uint8Array<ArrayBuffer> {
+  return new TextEncoder().encode(text);
+}
+
+export function toBase64(bytes: Uint8Array): string {
+  let binary = "";
+  // A function takes only a limited number of arguments.
+  for (let i = 0; i < bytes.length; i += 8192) {
+    binary += String.fromCharCode(...bytes.subarray(i, i + 8192));
+  }
+  return btoa(binary);
+}
+
+/** Throws if text is not base64. */
+export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+/** Returns the JSON of a value. It throws a TypeError for a value that has none. */
+export function toJSON(value: unknown): string {
+  const json: string | undefined = JSON.stringify(value);
+  if (json === undefined) {
+    throw new TypeError(`gopush: the data must be a JSON value, but its type is ${typeof value}`);
+  }
+  return json;
+}
+
+/**
+ * Returns a key, a user or an ID as text. It throws a TypeError for a missing value, because
+ * several requests would otherwise apply to all users, or to the key "undefined".
+ */
+export function required(name: string, value: unknown): string {
+  if (typeof value === "string" && value !== "") return value;
+  if (Number.isSafeInteger(value) || typeof value === "bigint") return String(value);
+  const actual = value === "" ? "empty" : String(value);
+  throw new TypeError(`gopush: the ${name} must be a string, but it is ${actual}`);
+}

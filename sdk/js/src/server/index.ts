@@ -1,0 +1,13 @@
+// The entry for backends. It uses only web APIs, so that it also runs on edge runtimes.
+
+export { type ErrorCode, GopushError } from "./errors.js";
+export { Gopush } from "./gopush.js";
+export type { AuditOptions, GopushOptions, PageOptions } from "./gopush.js";
+export type { StoredMessage, StreamOptions } from "./gopush.js";
+export type { TokenOptions } from "./jwt.js";
+export { BatchError } from "./push.js";
+export type { BatchMessage, BatchResult, PushOptions, Pushed } from "./push.js";
+export type { Schemas } from "./schemas.js";
+export type { CallOptions } from "./transport.js";
+export { type GopushEvent, WebhookError, type WebhookRequest, verifyWebhook } from "./webhook.js";
+export type { StreamEnd, StreamWriter } from "./writer.js";

@@ -1,0 +1,163 @@
+import { required, toBase64, toJSON } from "./encoding.js";
+import { GopushError, combine, isTemporary } from "./errors.js";
+import type { Schemas } from "./schemas.js";
+import { type Transport, jsonBody, parseAnswer } from "./transport.js";
+
+export interface PushOptions {
+  /**
+   * The seconds for which the message is stored. The default is that of the key's namespace. With
+   * 0, the message is not stored, and is never sent twice.
+   */
+  expire?: number | undefined;
+  /** The seconds within which users must acknowledge the message, or be woken. */
+  wakeAfter?: number | undefined;
+  /** Labels that subscribers see. */
+  tags?: Record<string, string> | undefined;
+  /**
+   * The default is a random value, which covers the retries of one call. Pass your own, such as the
+   * ID of an order, to cover repeated calls too.
+   */
+  idempotencyKey?: string | undefined;
+}
+
+export interface BatchMessage<T = unknown> extends PushOptions {
+  key: string;
+  /** A JSON value, or bytes. */
+  data: T;
+}
+
+export type Pushed = { key: string } & Omit<Schemas["Pushed"], "warning">;
+export type BatchResult = Pushed | { key: string; error: GopushError };
+
+/** BatchError reports that messages of a batch have failed. It has the code of the first one. */
+export class BatchError extends GopushError {
+  override name = "BatchError";
+  /** The result of each message, in order. */
+  readonly results: BatchResult[];
+
+  constructor(results: BatchResult[], first: GopushError) {
+    const failed = results.filter((result) => "error" in result).length;
+    const message = `${failed} of ${results.length} messages have failed: ${first.message}`;
+    super(first.code, message, { status: first.status, cause: first });
+    this.results = results;
+  }
+}
+
+/** An Item is a message, with the outcome of its attempts so far. */
+interface Item {
+  key: string;
+  json: string;
+  isIdempotent: boolean;
+  pushed?: Pushed;
+  error?: GopushError;
+}
+
+// A node accepts 1,000 messages and at least 8 MiB in a request. A character has up to 3 bytes.
+const maxItems = 1000;
+const maxCharacters = 2 << 20;
+
+/** Pushes messages in order, with as few requests as possible, and returns their results. */
+export async function pushAll(
+  transport: Transport,
+  messages: readonly BatchMessage[],
+  signal: AbortSignal | undefined,
+): Promise<BatchResult[]> {
+  const items = messages.map(toItem);
+  for (const part of split(items)) {
+    await pushPart(transport, part, signal);
+    // Later messages must not overtake a failed one.
+    if (part.some((item) => !item.pushed)) break;
+  }
+  const skipped = () => new GopushError("skipped", "an earlier message of this call has failed");
+  return items.map(({ key, pushed, error }) => pushed ?? { key, error: error ?? skipped() });
+}
+
+function toItem({ key, data, expire, wakeAfter, tags, idempotencyKey }: BatchMessage): Item {
+  // JSON would turn NaN into null, which the node takes for the default.
+  if ([expire, wakeAfter].some((seconds) => !Number.isInteger(seconds ?? 0))) {
+    throw new TypeError("gopush: expire and wakeAfter must be whole numbers of seconds");
+  }
+  // Only a stored message can have an idempotency key.
+  const isIdempotent = expire !== 0;
+  const fields = {
+    key: required("key", key),
+    expire,
+    wake_after: wakeAfter,
+    tags,
+    idempotency_key: idempotencyKey ?? (isIdempotent ? crypto.randomUUID() : undefined),
+  } satisfies Schemas["BatchMessage"];
+  // A string goes into payload as JSON. In the member text, " 42" would arrive as a number.
+  const bytes = data instanceof ArrayBuffer ? new Uint8Array(data) : data;
+  const content =
+    bytes instanceof Uint8Array ? `"base64":"${toBase64(bytes)}"` : `"payload":${toJSON(data)}`;
+  const json = `${JSON.stringify(fields).slice(0, -1)},${content}}`;
+  return { key: fields.key, json, isIdempotent };
+}
+
+/** Splits items into the parts that fit into one request each. */
+function* split(items: Item[]): Generator<Item[]> {
+  let part: Item[] = [];
+  let size = 0;
+  for (const item of items) {
+    if (part.length === maxItems || (part.length > 0 && size + item.json.length > maxCharacters)) {
+      yield part;
+      [part, size] = [[], 0];
+    }
+    part.push(item);
+    size += item.json.length;
+  }
+  if (part.length > 0) yield part;
+}
+
+/** Sends items until each has succeeded or finally failed, and records the outcomes in them. */
+async function pushPart(transport: Transport, items: Item[], signal: AbortSignal | undefined) {
+  const backoff = transport.backoff(signal);
+  for (let pending = items; ; ) {
+    const outcomes = await attempt(transport, pending, signal);
+    pending = record(pending, outcomes);
+    const retryAfter = outcomes.find((outcome) => outcome instanceof GopushError)?.retryAfter;
+    if (pending.length === 0 || !(await backoff.wait(retryAfter))) return;
+  }
+}
+
+type Outcome = Pushed | GopushError;
+
+/** Sends items once, and returns the outcome of each. */
+async function attempt(transport: Transport, items: Item[], signal: AbortSignal | undefined) {
+  const body = jsonBody(`{"messages":[${items.map((item) => item.json).join()}]}`);
+  const node = transport.node;
+  try {
+    const answer = await transport.attempt({ method: "POST", path: "/v1/push", ...body, signal });
+    const results = parseAnswer<Schemas["BatchResults"] | null>(answer)?.results;
+    if (results?.length !== items.length) {
+      throw new GopushError("bad_response", "the response lacks the results of the messages");
+    }
+    const outcomes = results.map((result): Outcome => {
+      const { error } = result;
+      return error ? new GopushError(error.code, error.message) : (result as Pushed);
+    });
+    if (outcomes.some((o) => o instanceof GopushError && isTemporary(o))) transport.avoidNode(node);
+    return outcomes;
+  } catch (error) {
+    if (signal?.aborted || !(error instanceof GopushError)) throw error;
+    return items.map((): Outcome => error);
+  }
+}
+
+/** Records the outcomes of an attempt, and returns the items to send again. */
+function record(items: Item[], outcomes: Outcome[]): Item[] {
+  const repeatedKeys = new Set<string>();
+  return items.filter((item, i) => {
+    const outcome = outcomes[i]!;
+    if (!(outcome instanceof GopushError)) {
+      item.pushed = outcome;
+      return false;
+    }
+    item.error = combine(item.error, outcome);
+    // A skipped message is sent again only together with the message that has held it up.
+    if (outcome.code === "skipped") return repeatedKeys.has(item.key);
+    const isRepeated = isTemporary(outcome) && (item.isIdempotent || outcome.code !== "unknown");
+    if (isRepeated) repeatedKeys.add(item.key);
+    return isRepeated;
+  });
+}
