@@ -1396,9 +1396,9 @@ components:
           description: It is absent if the message is kept until it is trimmed or deleted.
           type: string
           format: date-time
-        sender: {$ref: "#/components/schemas/Client"}
+        sender: {$ref: "#/components/schemas/ClientInfo"}
         tags: {$ref: "#/components/schemas/Tags"}
-    Client:
+    ClientInfo:
       description: A connection that has published a message, or that is a member of a key
       type: object
       required: [user, client]
@@ -1486,7 +1486,7 @@ components:
       type: object
       required: [clients, num_clients, num_users]
       properties:
-        clients: {type: array, items: {$ref: "#/components/schemas/Client"}}
+        clients: {type: array, items: {$ref: "#/components/schemas/ClientInfo"}}
         num_clients: {type: integer}
         num_users: {type: integer}
         next: {$ref: "#/components/schemas/Next"}
@@ -1914,6 +1914,8 @@ components:
       properties:
         connections: {type: array, items: {$ref: "#/components/schemas/PastConnection"}}
         more: {type: boolean}
+        members: {type: array, items: {type: string}}
+        num_members: {type: integer}
         since: {type: string, format: date-time}
         missing: {$ref: "#/components/schemas/Missing"}
     PastConnection:
@@ -1996,6 +1998,7 @@ components:
         messages: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
         more: {type: boolean}
         note: {type: string}
+        unused: {type: boolean}
         stream: {type: string}
         refusals: {type: array, items: {$ref: "#/components/schemas/Step"}}
         missing: {$ref: "#/components/schemas/Missing"}

@@ -804,11 +804,11 @@ export interface components {
              * @description It is absent if the message is kept until it is trimmed or deleted.
              */
             expires?: string;
-            sender?: components["schemas"]["Client"];
+            sender?: components["schemas"]["ClientInfo"];
             tags?: components["schemas"]["Tags"];
         };
         /** @description A connection that has published a message, or that is a member of a key */
-        Client: {
+        ClientInfo: {
             /** @description It is empty if the client is anonymous. */
             user: string;
             /** @description The ID of the connection */
@@ -866,7 +866,7 @@ export interface components {
             missing?: components["schemas"]["Missing"];
         };
         MemberPage: {
-            clients: components["schemas"]["Client"][];
+            clients: components["schemas"]["ClientInfo"][];
             num_clients: number;
             num_users: number;
             next?: components["schemas"]["Next"];
@@ -1222,6 +1222,8 @@ export interface components {
         PastConnections: {
             connections: components["schemas"]["PastConnection"][];
             more?: boolean;
+            members?: string[];
+            num_members?: number;
             /** Format: date-time */
             since: string;
             missing: components["schemas"]["Missing"];
@@ -1292,6 +1294,7 @@ export interface components {
             messages: components["schemas"]["Outcome"][];
             more?: boolean;
             note?: string;
+            unused?: boolean;
             stream?: string;
             refusals?: components["schemas"]["Step"][];
             missing: components["schemas"]["Missing"];
