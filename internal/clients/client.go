@@ -39,6 +39,7 @@ type Client struct {
 	// asks the backend at that time.
 	serverRefreshes bool
 	noPongs         bool        // see ConnectRequest.NoPongs
+	hasNoCredential bool        // neither a token nor the connect hook has admitted the client
 	isConfined      bool        // see confined.go
 	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
 	signer          auth.Signer // the signer of the token; 0 without a token
@@ -140,8 +141,9 @@ func (c *Client) closeExpired(s gateway.Session) {
 	s.Close(gateway.TokenRefused)
 }
 
-// CloseCause returns why the Service closes the connection: ErrExpired, ErrSubscriptionExpired, or
-// a *hooks.Refusal. It returns nil if the gateway's reason says everything.
+// CloseCause returns why the Service closes the connection: ErrExpired, ErrSubscriptionExpired,
+// ErrNoToken, ErrNoUser, or a *hooks.Refusal. It returns nil if the gateway's reason says
+// everything.
 func (c *Client) CloseCause() error {
 	if c.extra == nil {
 		return nil

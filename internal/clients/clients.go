@@ -84,7 +84,20 @@ func (sv *Service) decide(s gateway.Session, action auth.Action, key string) aut
 // accessRequest describes to auth.Access that a client with the given proof for key wants to
 // perform an action on that key.
 func accessRequest(s gateway.Session, action auth.Action, key string, proof message.Proof) auth.Request {
-	return auth.Request{Action: action, Key: key, User: userFor(s, proof), Proof: proof, WithRules: true}
+	return auth.Request{
+		Action: action, Key: key, User: userFor(s, proof), Proof: proof, WithRules: true, IsConnected: true, IsSubscribed: s.Subscribes(key, gateway.Live),
+	}
+}
+
+// checkKey returns ErrInvalid or ErrNamespace if no client may ask for key.
+func (sv *Service) checkKey(s gateway.Session, key string) error {
+	if message.CheckKey(key, s.Limits().MaxKeyBytes) != nil {
+		return ErrInvalid
+	}
+	if err := sv.guard.Access().CheckKey(key); err != nil {
+		return accessError(err)
+	}
+	return nil
 }
 
 // proofFor returns the kind of credential that the client has for key. A subscription that the

@@ -35,6 +35,10 @@ const (
 	ErrTooLarge            Code = "the message is too large"
 	ErrSenderTooLarge      Code = "the description of the sender is too large"
 	ErrTooManyMembers      Code = "the key has too many members to list"
+	ErrNamespace           Code = "the key's namespace does not exist"
+	ErrMethod              Code = "the method does not exist"
+	ErrNoToken             Code = "the client has sent no token"
+	ErrNoUser              Code = "the token names no user"
 	ErrOldNodes            Code = "not all nodes of the cluster are upgraded"
 )
 
@@ -59,6 +63,10 @@ func accessError(err error) error {
 	switch {
 	case errors.Is(err, hooks.ErrFailed):
 		return Explained{ErrInternal, err}
+	case errors.Is(err, auth.ErrNamespace):
+		return ErrNamespace
+	case errors.Is(err, auth.ErrKeyPattern):
+		return ErrInvalid
 	case errors.Is(err, auth.ErrExpired):
 		return ErrExpired
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):

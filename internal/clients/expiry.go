@@ -113,7 +113,7 @@ func (sv *Service) expire(s gateway.Session, c *Client, do *gateway.Step) {
 	for key, expires := range c.extra.expiries {
 		switch {
 		case now.Unix() < expires:
-		case !sv.guard.Hooks.Has(hooks.SubRefresh):
+		case !sv.guard.Hooks.HasFor(hooks.SubRefresh, key):
 			sv.expireSubscription(s, key, do)
 		case started < maxSubRefreshes:
 			started++

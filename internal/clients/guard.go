@@ -142,11 +142,26 @@ func (g *Guard) identifyIfPossible(ctx context.Context, key, token string) (pass
 // AuthorizeSecret checks the token with which a client of the Service subscribes to key. It accepts
 // JWTs and registered tokens. With auth = none, it accepts a registered token only if that token
 // names a user, or if auth.Access.AcceptsRegistered is true for key.
-func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (message.VerifiedToken, error) {
-	if g.Access().AcceptsRegistered(key) || auth.IsUserToken(token) {
-		return g.Tokens.Admit(ctx, key, token)
+//
+// If the key's namespace has a sub_refresh hook of its own, the pass of a JWT does not expire. The
+// Service asks that hook instead.
+func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (pass message.VerifiedToken, err error) {
+	a := g.Access()
+	if a.AcceptsRegistered(key) || auth.IsUserToken(token) {
+		pass, err = g.Tokens.Admit(ctx, key, token)
+	} else {
+		pass, err = g.JWT.Admit(ctx, key, token)
 	}
-	return g.JWT.Admit(ctx, key, token)
+	if a.Namespaces.For(key).Hooks.SubRefresh != "" && auth.IsExpiringJWT(pass) {
+		pass.RecheckIn = 0
+	}
+	return pass, err
+}
+
+// MayResume reports whether a subscriber of key with the given pass may read the stored messages
+// that it has missed.
+func (g *Guard) MayResume(key string, pass message.VerifiedToken) bool {
+	return g.Access().MayResume(auth.Request{Key: key, User: pass.User(), Proof: pass.Proof()}, true, nil)
 }
 
 // AskSubscribe asks the subscribe hook whether a client may read key. It blocks, and returns the

@@ -47,7 +47,9 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 		}
 	}
 	if !needsConnect && !needsBackend {
-		g.checkNotices(joins) // The client's rights are final only when the hooks have answered.
+		// The client's rights are final only when the hooks have answered.
+		g.checkResume(joins)
+		g.checkNotices(joins)
 	}
 	if refused := g.firstRefused(joins); refused != nil {
 		for i := range joins {
@@ -81,6 +83,16 @@ func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 	return nil
 }
 
+// checkResume refuses the subscriptions that name a position or a device, but may not resume. These
+// protocols could not tell a client that its position was ignored.
+func (g *Guard) checkResume(joins []gateway.Join) {
+	for i := range joins {
+		if j := &joins[i]; j.Why == 0 && (j.Resume && !j.Now || j.Device != "") && !g.MayResume(j.Key, j.Pass()) {
+			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: auth.ErrResume}
+		}
+	}
+}
+
 var (
 	errNoticesDenied = fmt.Errorf("%w: join_leave needs the right to presence, which the key's namespace does not give to this client", message.ErrToken)
 	errNoNotices     = fmt.Errorf("%w: join_leave needs a key whose namespace sets presence, and does not turn join_leave off", message.ErrToken)
@@ -101,7 +113,7 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 		case !j.Notices:
 		case !g.hasNotices(j.Key):
 			j.Notices = false
-		case g.notifiesAll(j.Key) || g.Decide(auth.Presence, j.Key, j.Pass()) == auth.Allowed:
+		case g.notifiesAll(j.Key) || g.Access().Decide(presenceRequest(j)) == auth.Allowed:
 			granted = true
 		default:
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: errNoticesDenied}
@@ -111,6 +123,11 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 	if wanted && !granted {
 		joins[0].Why, joins[0].Err = gateway.TokenRefused, gateway.Explained{Err: errNoNotices}
 	}
+}
+
+// presenceRequest describes the client of j as a subscriber that asks for presence.
+func presenceRequest(j *gateway.Join) auth.Request {
+	return auth.Request{Action: auth.Presence, Key: j.Key, User: j.Pass().User(), Proof: j.Pass().Proof(), IsSubscribed: true}
 }
 
 // hasNotices reports whether the namespace of key enables notices of joins and leaves.
@@ -133,7 +150,9 @@ func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 // userCouldSubscribe reports whether a client without a token could be allowed to subscribe to key
 // once its user is known.
 func (g *Guard) userCouldSubscribe(key string) bool {
-	return g.Access().Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token
+	a := g.Access()
+	return a.Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token ||
+		a.Namespaces.For(key).Markers == namespace.MarkersUsers && a.ReservedFor(key) != nil
 }
 
 // ask sets Join.Ask for the subscriptions that need an answer from the backend. If needsConnect is

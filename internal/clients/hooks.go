@@ -82,8 +82,10 @@ func (a Answer) refuse(err error) step {
 // Call passes a call of the client to the rpc hook. The calls of a connection run concurrently.
 func (sv *Service) Call(s gateway.Session, method string, data []byte, answer Answer) error {
 	size := len(method) + len(data)
-	switch limit := s.Limits().MaxMessageBytes; {
-	case !sv.guard.Hooks.Has(hooks.RPC):
+	switch limit, err := s.Limits().MaxMessageBytes, sv.guard.Hooks.CheckMethod(method); {
+	case errors.Is(err, hooks.ErrMethod):
+		return ErrMethod
+	case err != nil:
 		return ErrNotAvailable
 	case limit > 0 && size > limit:
 		return ErrTooLarge

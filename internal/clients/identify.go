@@ -13,11 +13,12 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // ConnectRequest is the request with which a client identifies itself. All fields may be empty.
 type ConnectRequest struct {
-	Token string // a connection token; it is ignored while the node has no key for JWTs
+	Token string // a connection token; see Service.checksToken
 
 	// Name, Version and Data are passed on to the connect hook.
 	Name, Version string
@@ -45,7 +46,7 @@ type Identity struct {
 // once, and is closed if it tries again. Pass the result to Identify.
 func (sv *Service) Authenticate(s gateway.Session, r *ConnectRequest, do *gateway.Step) (*Identity, error) {
 	c := clientOf(s)
-	hasToken, isFirst := r.Token != "" && sv.guard.JWT.Enabled(), !c.hasTried
+	hasToken, isFirst := sv.checksToken(r.Token), !c.hasTried
 	c.hasTried = true
 	switch {
 	case c.checked != nil && c.checked.ByHook:
@@ -60,8 +61,18 @@ func (sv *Service) Authenticate(s gateway.Session, r *ConnectRequest, do *gatewa
 		}
 		sv.askConnectHook(s, r, do)
 		return nil, ErrPending
+	case !hasToken && sv.guard.Access().RequiresTokens:
+		s.ReportRefusal(nil, "", gateway.TokenRefused, message.ErrToken)
+		c.close(ErrNoToken, gateway.TokenRefused, do)
+		return nil, ErrNoToken
 	}
 	return sv.verify(s, r.Token, do)
+}
+
+// checksToken reports whether a connection token must be checked. By default, the node ignores such
+// tokens while it has no key for JWTs.
+func (sv *Service) checksToken(token string) bool {
+	return token != "" && (sv.guard.JWT.Enabled() || sv.guard.Access().ChecksTokens)
 }
 
 // maxConnectHookWait exceeds the longest timeout that a hook can have.
@@ -92,11 +103,11 @@ func (sv *Service) verify(s gateway.Session, token string, do *gateway.Step) (*I
 	// JWT keys changed during the check and the signer is no longer trusted, the code below checks
 	// the token again.
 	case id != nil && (id.ByHook || id.err != nil || sv.guard.JWT.Trusts(id.Signer)):
-		if id.checkChannels(s.Limits()); id.err != nil {
+		if id.checkChannels(s.Limits(), sv.guard.Access().Namespaces); id.err != nil {
 			return nil, c.refuseIdentity(s, id, token, do)
 		}
 		return id, nil
-	case token == "" || !sv.guard.JWT.Enabled():
+	case !sv.checksToken(token):
 		return &Identity{}, nil
 	}
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
@@ -113,14 +124,17 @@ func (sv *Service) checkToken(ctx context.Context, token string) *Identity {
 }
 
 // checkChannels makes a valid identity invalid if it names more channels than a connection may
-// subscribe to, or a channel that is not a valid key.
-func (id *Identity) checkChannels(limits *gateway.Limits) {
+// subscribe to, or a channel that is not a valid key or has no namespace.
+func (id *Identity) checkChannels(limits *gateway.Limits, namespaces *namespace.Table) {
 	if limit := limits.MaxSubscriptions; id.err == nil && limit > 0 && len(id.Channels) > limit {
 		id.err = fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(id.Channels), limit)
 	}
 	for _, key := range id.Channels {
 		if err := message.CheckKey(key, limits.MaxKeyBytes); id.err == nil && err != nil {
 			id.err = fmt.Errorf("%w: claim channels or subs: %v", auth.ErrMalformed, err)
+		}
+		if id.err == nil && namespaces.IsUnknown(key) {
+			id.err = auth.ErrNamespace
 		}
 	}
 }
@@ -134,7 +148,9 @@ func (c *Client) refuseIdentity(s gateway.Session, id *Identity, token string, d
 		reason = gateway.AuthFailed
 	}
 	s.ReportRefusal(id.Channels, token, reason, id.err)
-	if err == ErrDenied {
+	if errors.Is(id.err, auth.ErrNoUser) {
+		c.close(ErrNoUser, gateway.TokenRefused, do)
+	} else if err == ErrDenied {
 		do.Close = gateway.TokenRefused
 	}
 	return err
@@ -169,6 +185,7 @@ func (sv *Service) useIdentity(s gateway.Session, id *Identity) (refreshAt time.
 	c := clientOf(s)
 	s.SetIdentity(id.Identity())
 	c.setMeta(id.Meta)
+	c.hasNoCredential = id.Signer == 0 && !id.ByHook
 	c.signer, c.serverRefreshes = id.Signer, id.ByHook || sv.guard.Hooks.Has(hooks.Refresh)
 	if c.expireAt(s, id.Expires); c.serverRefreshes {
 		return time.Time{}

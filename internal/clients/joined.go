@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -23,6 +24,7 @@ type Subscribed struct {
 	Data          []byte    // from a token or a backend, for the client
 	Position      int64     // the message ID from which the client can resume
 	IsUnstored    bool      // the key's namespace stores nothing
+	IsLiveOnly    bool      // the subscription cannot be resumed
 	WasRecovering bool      // the client or its device had a position
 	HasRecovered  bool      // the client gets all messages after that position
 }
@@ -38,7 +40,7 @@ func (sv *Service) Joined(s gateway.Session, joins []gateway.Join, report func(S
 			c.ensureExtra().closeCause = cause
 			return false
 		}
-		if mustReconnect(j, sub) {
+		if mustReconnect(j, sub) || sv.guard.Access().ChecksTokens && isMisdirected(j.Err) {
 			return false
 		}
 		result := Subscribed{ID: sub.ID, Note: sub.Note, Join: j, IsRefresh: sub.isRefresh}
@@ -67,6 +69,12 @@ func mustReconnect(j *gateway.Join, sub *Subscription) bool {
 	return false
 }
 
+// isMisdirected reports whether err means that a token was issued for another subscription. A
+// correct client never sends such a token.
+func isMisdirected(err error) bool {
+	return errors.Is(err, auth.ErrOtherKey) || errors.Is(err, auth.ErrOtherUser) || errors.Is(err, auth.ErrOtherClient)
+}
+
 // complete makes the last checks of a subscription, and fills in the result if they pass.
 func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscribed) error {
 	j, recovery := result.Join, sub.Recovery
@@ -75,13 +83,20 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		// centrifuge-js would ignore the messages in the answer for a server-side subscription.
 		recovery = Recovery{IsWanted: true}
 	}
-	policy, isComplete := sv.guard.Access().Namespaces.For(j.Key), !recovery.IsForeign && !j.HasGap
+	policy, isComplete := sv.guard.Access().Namespaces.For(j.Key), !recovery.IsForeign && !j.HasGap && !sub.isLiveOnly
+	if !sub.expires.IsZero() && j.Pass().RecheckIn == 0 {
+		// The sub_refresh hook decides when the token expires; see Guard.AuthorizeSecret.
+		sub.endsAt, sub.expires = sub.expires, time.Time{}
+	}
 	switch {
 	case j.Why != 0:
 		return joinError(j)
 	case sub.isRefresh:
 		if sub.options.Info != nil {
 			s.SetKeyInfo(j.Key, string(sub.options.Info))
+		}
+		if !sub.endsAt.IsZero() {
+			clientOf(s).setExpiry(j.Key, sub.endsAt)
 		}
 		result.RefreshAt = refreshTime(sub.expires)
 		return nil
@@ -90,13 +105,13 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 	case !sv.mayStay(s, j.Key):
 		s.Unsubscribe(j.Key, gateway.Live)
 		return ErrDenied
-	case originOf(j.Ref) == byClient && recovery.IsWanted && recovery.FailsOnGap && !isComplete && !policy.Cache:
+	case originOf(j.Ref) == byClient && recovery.IsWanted && recovery.FailsOnGap && !isComplete && !policy.Cache && !sub.isLiveOnly:
 		s.Unsubscribe(j.Key, gateway.Live)
 		return ErrGap
 	}
 	result.RefreshAt, result.Data, result.IsUnstored = refreshTime(sub.expires), sub.options.Data, policy.IsUnstored()
 	result.WasRecovering, result.HasRecovered = recovery.IsWanted, recovery.IsWanted && isComplete
-	result.Position = sv.startPositionOf(j, result.HasRecovered)
+	result.Position, result.IsLiveOnly = sv.startPositionOf(j, result.HasRecovered), sub.isLiveOnly
 	clientOf(s).setExpiry(j.Key, sub.endsAt)
 	return nil
 }

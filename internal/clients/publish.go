@@ -20,12 +20,13 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	if do.Later = !s.HasInboxSpace(); do.Later {
 		return ErrPending
 	}
-	limits := s.Limits()
-	if message.CheckKey(key, limits.MaxKeyBytes) != nil || len(payload) == 0 {
-		return ErrInvalid
+	if err := sv.checkKey(s, key); err != nil {
+		return err
 	}
-	verdict := sv.decide(s, auth.Publish, key)
+	verdict, limits := sv.decide(s, auth.Publish, key), s.Limits()
 	switch {
+	case len(payload) == 0:
+		return ErrInvalid
 	case verdict != auth.Allowed && verdict != auth.AskBackend:
 		return ErrDenied
 	case limits.MaxMessageBytes > 0 && len(payload) > limits.MaxMessageBytes:

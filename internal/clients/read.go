@@ -24,10 +24,10 @@ type permission struct {
 // subscribing. If the backend must be asked, the first call starts that and returns ErrPending, and
 // the second call returns the result.
 func (sv *Service) authorizeRead(s gateway.Session, action auth.Action, key string, do *gateway.Step) error {
-	if message.CheckKey(key, s.Limits().MaxKeyBytes) != nil {
-		return ErrInvalid
+	if err := sv.checkKey(s, key); err != nil {
+		return err
 	}
-	if action == auth.Presence && !sv.guard.Access().Namespaces.For(key).KeepsPresence {
+	if p := sv.guard.Access().Namespaces.For(key); action == auth.Presence && !p.ListsMembers() || action == auth.History && p.HidesHistory {
 		return ErrNotAvailable
 	}
 	var asked *permission

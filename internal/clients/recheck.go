@@ -8,13 +8,14 @@ import (
 )
 
 // Recheck applies the current JWT keys and access rules to all clients. It closes the connections
-// whose connection token is no longer trusted, and ends the subscriptions and notices that the
-// rules no longer allow. It returns when all connections have been checked, or when ctx ends. The
-// result counts the ended subscriptions that the Guard had admitted.
+// whose connection token is no longer trusted, or is missing but required, and ends the
+// subscriptions and notices that the rules no longer allow. It returns when all connections have
+// been checked, or when ctx ends. The result counts the ended subscriptions that the Guard had
+// admitted.
 func (sv *Service) Recheck(ctx context.Context) (ended int) {
 	sv.cfg.Gateway.Visit(nil, func(s gateway.Session) (more bool) {
 		switch c := identifiedClient(s); {
-		case c != nil && c.signer != 0 && !sv.guard.JWT.Trusts(c.signer):
+		case c != nil && c.signer != 0 && !sv.guard.JWT.Trusts(c.signer), c != nil && c.hasNoCredential && sv.guard.Access().RequiresTokens:
 			c.closeExpired(s)
 		case c != nil:
 			s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
@@ -45,7 +46,7 @@ func (sv *Service) mayKeepNotices(s gateway.Session, key string) bool {
 func (g *Guard) rights(s gateway.Subscriber) (stays, getsNotices bool) {
 	access := g.Access()
 	allows := func(action auth.Action) bool {
-		return access.Decide(auth.Request{Action: action, Key: s.Key, User: s.User, Proof: s.Proof}) == auth.Allowed
+		return access.Decide(auth.Request{Action: action, Key: s.Key, User: s.User, Proof: s.Proof, IsSubscribed: true}) == auth.Allowed
 	}
 	return allows(auth.Subscribe) && (!s.Reads || allows(auth.History)), g.notifiesAll(s.Key) || allows(auth.Presence)
 }

@@ -18,6 +18,9 @@ type Recovery struct {
 	// FailsOnGap means that the client wants ErrGap if messages were lost, so that it can reload its
 	// state from the application's backend.
 	FailsOnGap bool
+	// IsRequested means that the client wants to be able to resume this subscription, now or later.
+	// See namespace.ResumeRequested.
+	IsRequested bool
 }
 
 // apply makes j resume as r says. The policy is that of the key.
@@ -37,6 +40,14 @@ func (r *Recovery) apply(j *gateway.Join, policy *namespace.Policy) {
 	}
 	if r.IsWanted && !r.IsForeign {
 		j.Resume, j.Check, j.After = true, true, r.After
+	}
+}
+
+// limitToPresent removes the position and the device from j if the subscription may not resume.
+func (sv *Service) limitToPresent(j *gateway.Join, sub *Subscription) {
+	if sub.isLiveOnly {
+		j.Resume, j.Check, j.After, j.Device = false, false, 0, ""
+		j.DefaultDevice = sv.guard.Access().Namespaces.For(j.Key).WakeAfter > 0
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // Subscription is a request to subscribe to a key. Service.Joined reports its outcome.
@@ -27,11 +28,12 @@ type Subscription struct {
 	Recovery     Recovery
 	Roster       Roster
 
-	isRefresh bool         // the request only replaces the token of an existing subscription
-	options   auth.Options // from a token or a backend
-	expires   time.Time    // when the token expires
-	endsAt    time.Time    // when a backend wants the subscription to end; zero means never
-	done      func(error)  // called with the outcome of a subscription that SubscribeUser started
+	isRefresh  bool         // the request only replaces the token of an existing subscription
+	isLiveOnly bool         // the subscription may not resume, so it starts at the present
+	options    auth.Options // from a token or a backend
+	expires    time.Time    // when the token expires
+	endsAt     time.Time    // when a backend wants the subscription to end; zero means never
+	done       func(error)  // called with the outcome of a subscription that SubscribeUser started
 }
 
 // Roster says how a subscription takes part in the rosters of its key. gateway.Join documents the
@@ -124,10 +126,11 @@ func (sv *Service) Subscribe(s gateway.Session, sub *Subscription, do *gateway.S
 // backend. It returns an error if the subscription is refused without any check.
 func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) error {
 	access, request := sv.guard.Access(), accessRequest(s, auth.Subscribe, j.Key, message.NoProof)
+	if err := access.CheckKey(j.Key); err != nil {
+		return err
+	}
 	claims, isJWT := sv.guard.peekClaims(sub.Token)
-	// A token that makes no difference is not checked. Without a user, a device belongs to the token.
-	holdsPosition := sub.Device.Name != "" && request.User == ""
-	if sub.Token != "" && (holdsPosition || claims.Info != nil || claims.Override != auth.Override{} || access.UsesToken(request)) {
+	if sub.Token != "" && mustCheckToken(access, request, sub, &claims) {
 		request.Proof = message.TokenProof
 	}
 	if user := noteKeyUser(s, sub.Token); user != "" {
@@ -143,11 +146,31 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 		j.Admit(message.VerifiedToken{})
 	case isJWT && claims.User != s.User():
 		return auth.ErrOtherUser
+	case sv.isForOtherClient(s, &claims):
+		return auth.ErrOtherClient
 	default:
 		j.Secret, sub.expires, sub.options = true, claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
 	}
 	sv.applyOptions(j, sub, request)
 	return nil
+}
+
+// mustCheckToken reports whether the token of sub, which has the given claims, must be checked. By
+// default, a token that makes no difference is ignored.
+func mustCheckToken(access *auth.Access, request auth.Request, sub *Subscription, claims *auth.Subscription) bool {
+	policy, override := access.Namespaces.For(request.Key), claims.Override
+	if policy.Resume == namespace.ResumeDefault {
+		override.ForceRecovery = nil
+	}
+	// Without a user, a device belongs to the token.
+	holdsPosition := sub.Device.Name != "" && request.User == ""
+	return access.ChecksTokens || holdsPosition || claims.Info != nil || override != auth.Override{} || access.UsesToken(request)
+}
+
+// isForOtherClient reports whether a subscription token with the given claims is bound to another
+// connection than s.
+func (sv *Service) isForOtherClient(s gateway.Session, claims *auth.Subscription) bool {
+	return sv.guard.Access().ChecksTokens && claims.Client != "" && claims.Client != s.ClientID()
 }
 
 // noteKeyUser returns the user that a registered token for a key names, if the client has connected
@@ -172,16 +195,19 @@ func (sv *Service) askSubscribeHook(s gateway.Session, j *gateway.Join, sub *Sub
 			// The event loop does not use sub until the gateway calls Joined.
 			sub.options, sub.endsAt = result.Options, result.Expires
 			sv.applyOptions(j, sub, admitted)
+			sv.limitToPresent(j, sub)
 		}
 		return err
 	}
 }
 
-// applyOptions sets how the subscription j takes part in presence. The request describes the client
-// as it is once it has subscribed.
+// applyOptions sets how the subscription j takes part in presence, and whether it may resume. The
+// request describes the client as it is once it has subscribed.
 func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.Request) {
 	describeMember(j, &sub.options)
-	client.Action = auth.Presence
+	isRequested := originOf(j.Ref) == byClient && (sub.Recovery.IsRequested || sub.Device.Name != "")
+	sub.isLiveOnly = !sv.guard.Access().MayResume(client, isRequested, sub.options.Override.ForceRecovery)
+	client.Action, client.IsSubscribed = auth.Presence, true
 	switch force := sub.options.Override.ForcePushJoinLeave; {
 	case force != nil && *force:
 		j.Notices, j.Ref = true, j.Ref|forcedNotices
@@ -213,6 +239,7 @@ func (sv *Service) addJoin(s gateway.Session, j *gateway.Join, sub *Subscription
 	}
 	j.DefaultDevice = (j.Device == "" || isTemporary) && policy.WakeAfter > 0
 	j.Check = j.Check || j.Device != ""
+	sv.limitToPresent(j, sub)
 	do.Join = append(do.Join, *j)
 }
 
@@ -241,6 +268,9 @@ func (sv *Service) RefreshSubscription(s gateway.Session, sub *Subscription, do 
 		return ErrDenied
 	case isJWT && claims.User != s.User():
 		s.ReportRefusal([]string{key}, sub.Token, gateway.TokenRefused, auth.ErrOtherUser)
+		return ErrDenied
+	case sv.isForOtherClient(s, &claims):
+		s.ReportRefusal([]string{key}, sub.Token, gateway.TokenRefused, auth.ErrOtherClient)
 		return ErrDenied
 	}
 	noteKeyUser(s, sub.Token)

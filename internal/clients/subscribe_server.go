@@ -71,5 +71,6 @@ func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin ui
 	}
 	sub.Device = clientOf(s).Device()
 	sv.applyOptions(&j, sub, accessRequest(s, auth.Subscribe, j.Key, message.TokenProof))
+	sub.isLiveOnly = sub.isLiveOnly && !clientOf(s).isConfined
 	sv.addJoin(s, &j, sub, do)
 }

@@ -33,7 +33,7 @@ func (k APIKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler. Its error does not quote the text.
 func (k *APIKey) UnmarshalText(text []byte) error {
 	name, secret, found := strings.Cut(strings.TrimSpace(string(text)), ":")
-	if !found || name == "" || strings.ContainsAny(name, " \t\"'") || len(secret) < minAPIKeySecret {
+	if !found || name == "" || strings.ContainsAny(name, " \t\"'") || secret == "" {
 		return errAPIKey
 	}
 	*k = APIKey{Name: name, Secret: secret}
@@ -69,6 +69,10 @@ type apiKeyList struct {
 	file string
 }
 
+func (l apiKeyList) hasShortSecret() bool {
+	return slices.ContainsFunc(*l.keys, func(k APIKey) bool { return len(k.Secret) < minAPIKeySecret })
+}
+
 func (c *Config) apiKeyLists() []apiKeyList {
 	return []apiKeyList{{"api_keys", &c.APIKeys, c.APIKeysFile}, {"api_keys_read", &c.APIKeysRead, c.APIKeysReadFile}, {"api_keys_push", &c.APIKeysPush, c.APIKeysPushFile}}
 }
@@ -101,10 +105,14 @@ func (f *Flags) readAPIKeyFiles(l *loader) {
 	}
 }
 
-// checkAPIKeys reports duplicate names, and secrets that appear in lists with different rights.
+// checkAPIKeys reports short secrets, duplicate names, and secrets that appear in lists with
+// different rights.
 func (c *Config) checkAPIKeys(add func(name, text string)) {
 	listByName, listBySecret := map[string]string{}, map[string]string{}
 	for _, list := range c.apiKeyLists() {
+		if list.hasShortSecret() && !c.AllowShortSecrets {
+			add(list.name, errAPIKey.Error()+allowShortAdvice)
+		}
 		for _, key := range *list.keys {
 			switch other := listByName[key.Name]; other {
 			case "":

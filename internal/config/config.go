@@ -48,6 +48,10 @@ type Config struct {
 	APIKeysPushFile    string         `group:"access" name:"api-keys-push-file" reload:"yes" placeholder:"FILE" help:"File with more push-only API keys (see api_keys_push), one NAME:SECRET per line."`
 	APIKeysOnLoopback  bool           `group:"access" name:"api-keys-on-loopback" reload:"yes" help:"Require an API key even for requests from this machine. Set this if a proxy runs on the same machine as the node."`
 	PublicWithoutAuth  bool           `group:"access" help:"Allow public listeners on addresses other than loopback although auth is none. Every client that can reach these listeners may then subscribe to any key."`
+	ClientTokens       string         `group:"access" default:"optional" oneof:"optional,checked,required" reload:"yes" help:"How strictly the node treats the tokens of clients. With optional, it ignores a token that the client does not need. With checked, every token that a Centrifuge client sends must be valid. With required, the node also refuses all clients without a token, unless the connect hook admits them."`
+	PublicProtocols    string         `group:"access" default:"all" oneof:"all,centrifuge" help:"Protocols that public listeners serve: all of them, or only that of the Centrifuge SDKs."`
+	AllowShortSecrets  bool           `group:"access" reload:"yes" help:"Accept secrets for JWTs with fewer than 16 bytes, and API keys with fewer than 8 bytes. Such secrets can be guessed, so use this only during a migration. The status has a warning as long as a short secret is in use."`
+	NamespaceSeparator string         `group:"access" reload:"yes" placeholder:"TEXT" help:"Text that ends the name of the namespace in a key, such as a colon. If it is set, clients cannot use a key whose namespace does not exist, the empty prefix applies only to keys that name no namespace, and a $ before the name is skipped."`
 	Rules              []Rule         `group:"access" reload:"yes" placeholder:"PREFIX=RIGHTS" help:"Permissions of Centrifuge clients, by key prefix. Each of subscribe, publish and history is granted to nobody, token, users or everybody. To control the clients of all protocols, use a namespace instead. Example: chat/=subscribe:users publish:users."`
 	RulesIgnoreMarkers bool           `group:"access" reload:"yes" help:"Ignore the markers $ and # in keys, and apply the rules setting to such keys as to any other key. By default, a key like $private requires a token, and a key like inbox#17 is open only to user 17."`
 	PersonalKeyPrefix  string         `group:"access" reload:"yes" placeholder:"PREFIX" help:"Subscribe every Centrifuge client that has a user to the key that consists of this prefix and the user's ID, when the client connects. The prefix must end with #. With personal:#, user 42 gets the key personal:#42. If it is empty, there are no personal keys."`
@@ -71,21 +75,34 @@ type Config struct {
 	JWKSMaxAge       Duration `group:"jwt" name:"jwt.jwks-max-age" default:"1d" min:"0s" max:"365d" reload:"yes" help:"How long the node keeps using the public keys from jwt.jwks_url while it cannot fetch them again. After this time, it disconnects the clients whose tokens were verified with these keys. 0 means no limit."`
 	JWTAudience      string   `group:"jwt" name:"jwt.audience" reload:"yes" placeholder:"TEXT" help:"Audience (aud) that JWTs must have. If empty, this claim is not checked."`
 	JWTIssuer        string   `group:"jwt" name:"jwt.issuer" reload:"yes" placeholder:"TEXT" help:"Issuer (iss) that JWTs must have. If empty, this claim is not checked."`
+	JWTUserClaim     string   `group:"jwt" name:"jwt.user-claim" reload:"yes" placeholder:"NAME" help:"Claim that holds the ID of the user. If empty, it is sub."`
+	JWTRequireUser   bool     `group:"jwt" name:"jwt.require-user" reload:"yes" help:"Refuse connection tokens that name no user."`
+
+	// If one of these keys is set, the settings above apply only to connection tokens.
+	SubJWTSecret     Secret `group:"jwt" name:"subscription-jwt.hmac-secret" reload:"yes" placeholder:"SECRET" help:"Like jwt.hmac_secret, but only for subscription tokens. If the section subscription_jwt has a secret, a public key or a URL, the section jwt applies only to connection tokens."`
+	SubJWTSecretFile string `group:"jwt" name:"subscription-jwt.hmac-secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of subscription_jwt.hmac_secret. The node reads the file again when it changes."`
+	SubJWTOldSecret  Secret `group:"jwt" name:"subscription-jwt.old-hmac-secret" reload:"yes" placeholder:"SECRET" help:"Like jwt.old_hmac_secret, but only for subscription tokens."`
+	SubJWTPublicKey  string `group:"jwt" name:"subscription-jwt.public-key" reload:"yes" placeholder:"FILE" help:"Like jwt.public_key, but only for subscription tokens."`
+	SubJWKSURL       string `group:"jwt" name:"subscription-jwt.jwks-url" reload:"yes" placeholder:"URL" help:"Like jwt.jwks_url, but only for subscription tokens."`
+	SubJWTAudience   string `group:"jwt" name:"subscription-jwt.audience" reload:"yes" placeholder:"TEXT" help:"Like jwt.audience, for the tokens that the section subscription_jwt verifies."`
+	SubJWTIssuer     string `group:"jwt" name:"subscription-jwt.issuer" reload:"yes" placeholder:"TEXT" help:"Like jwt.issuer, for the tokens that the section subscription_jwt verifies."`
+	SubJWTUserClaim  string `group:"jwt" name:"subscription-jwt.user-claim" reload:"yes" placeholder:"NAME" help:"Like jwt.user_claim, for the tokens that the section subscription_jwt verifies."`
 
 	// Hooks, with which the node asks the backend about clients: docs/features/hooks.md.
-	HookConnect       string   `group:"hooks" name:"hooks.connect" reload:"yes" placeholder:"URL" help:"URL that the node asks who a client without a token is. If empty, such clients are anonymous."`
-	HookRefresh       string   `group:"hooks" name:"hooks.refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a Centrifuge connection may stay, at the time that the connect hook gave in expire_at."`
-	HookSubscribe     string   `group:"hooks" name:"hooks.subscribe" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a client may subscribe to a key of a namespace with subscribe = backend."`
-	HookSubRefresh    string   `group:"hooks" name:"hooks.sub-refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a subscription of a Centrifuge client may stay, at the time that the subscribe hook gave in expire_at."`
-	HookPublish       string   `group:"hooks" name:"hooks.publish" reload:"yes" placeholder:"URL" help:"URL that the node asks about each message that a client publishes to a key of a namespace with publish = backend."`
-	HookRPC           string   `group:"hooks" name:"hooks.rpc" reload:"yes" placeholder:"URL" help:"URL to which the node passes the calls (rpc) of Centrifuge clients. If empty, these calls fail."`
-	HookTimeout       Duration `group:"hooks" name:"hooks.timeout" default:"1s" min:"10ms" max:"1m" reload:"yes" help:"How long the node waits for the answer of a hook. After this time, the client gets a temporary error."`
-	HookHeaders       []string `group:"hooks" name:"hooks.headers" default:"Cookie" reload:"yes" placeholder:"NAME" help:"Headers of the request with which a client connects that the node passes to all hooks."`
-	HookStaticHeaders []Header `group:"hooks" name:"hooks.static-headers" reload:"yes" placeholder:"NAME:VALUE" help:"Headers that the node adds to every request to a hook, each as NAME:VALUE."`
-	HookSecret        Secret   `group:"hooks" name:"hooks.secret" reload:"yes" placeholder:"SECRET" help:"Secret that the node sends to hooks in the header Gopush-Secret, so that the backend can refuse other callers."`
-	HookSecretFile    string   `group:"hooks" name:"hooks.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of hooks.secret."`
-	HookMeta          bool     `group:"hooks" name:"hooks.include-meta" reload:"yes" help:"Send the meta of a connection, which comes from its JWT or from the connect hook, to the other hooks."`
-	HookBinary        bool     `group:"hooks" name:"hooks.binary" reload:"yes" help:"Always send the data of clients to hooks in base64, as b64data. By default, only data that is not JSON is sent in this way."`
+	HookConnect       string      `group:"hooks" name:"hooks.connect" reload:"yes" placeholder:"URL" help:"URL that the node asks who a client without a token is. If empty, such clients are anonymous."`
+	HookRefresh       string      `group:"hooks" name:"hooks.refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a Centrifuge connection may stay, at the time that the connect hook gave in expire_at."`
+	HookSubscribe     string      `group:"hooks" name:"hooks.subscribe" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a client may subscribe to a key of a namespace with subscribe = backend."`
+	HookSubRefresh    string      `group:"hooks" name:"hooks.sub-refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a subscription of a Centrifuge client may stay, at the time that the subscribe hook gave in expire_at."`
+	HookPublish       string      `group:"hooks" name:"hooks.publish" reload:"yes" placeholder:"URL" help:"URL that the node asks about each message that a client publishes to a key of a namespace with publish = backend."`
+	HookRPC           string      `group:"hooks" name:"hooks.rpc" reload:"yes" placeholder:"URL" help:"URL to which the node passes the calls (rpc) of Centrifuge clients. If empty, these calls fail."`
+	HookRPCByPrefix   []PrefixURL `group:"hooks" name:"hooks.rpc-by-prefix" reload:"yes" placeholder:"PREFIX=URL" help:"URLs that get the calls whose method begins with a prefix, instead of hooks.rpc. The longest prefix applies. Without a URL, such calls fail. With namespace_separator, hooks.rpc gets only the methods that name no namespace. Example: billing:=http://127.0.0.1:3001/rpc."`
+	HookTimeout       Duration    `group:"hooks" name:"hooks.timeout" default:"1s" min:"10ms" max:"1m" reload:"yes" help:"How long the node waits for the answer of a hook. After this time, the client gets a temporary error."`
+	HookHeaders       []string    `group:"hooks" name:"hooks.headers" default:"Cookie" reload:"yes" placeholder:"NAME" help:"Headers of the request with which a client connects that the node passes to all hooks."`
+	HookStaticHeaders []Header    `group:"hooks" name:"hooks.static-headers" reload:"yes" placeholder:"NAME:VALUE" help:"Headers that the node adds to every request to a hook, each as NAME:VALUE."`
+	HookSecret        Secret      `group:"hooks" name:"hooks.secret" reload:"yes" placeholder:"SECRET" help:"Secret that the node sends to hooks in the header Gopush-Secret, so that the backend can refuse other callers."`
+	HookSecretFile    string      `group:"hooks" name:"hooks.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of hooks.secret."`
+	HookMeta          bool        `group:"hooks" name:"hooks.include-meta" reload:"yes" help:"Send the meta of a connection, which comes from its JWT or from the connect hook, to the other hooks."`
+	HookBinary        bool        `group:"hooks" name:"hooks.binary" reload:"yes" help:"Always send the data of clients to hooks in base64, as b64data. By default, only data that is not JSON is sent in this way."`
 
 	// Events for the backend: docs/features/events.md.
 	Events               bool     `group:"events" help:"Store events for the backend, such as user.online, as messages of the key $gopush:events. Setting webhook.url also turns events on."`

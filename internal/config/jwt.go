@@ -10,106 +10,164 @@ import (
 	"gopush/internal/access/jwtkey"
 )
 
-// HasJWT reports whether a secret, a public key or a key set for verifying JWTs is configured.
-func (c *Config) HasJWT() bool {
-	return c.JWTSecret != "" || c.JWTOldSecret != "" || c.JWTPublicKey+c.JWKSURL != ""
+// jwtSection holds the settings of the section jwt or subscription_jwt.
+type jwtSection struct {
+	name                        string
+	secrets                     [2]jwtSecret // the current secret, and the old one
+	publicKey, jwksURL          string
+	audience, issuer, userClaim string
 }
-
-// checkJWT validates the JWT settings.
-func (c *Config) checkJWT(add func(name, text string)) {
-	for _, s := range c.jwtSecrets() {
-		if *s.secret != "" && len(*s.secret) < jwtkey.MinSecretBytes {
-			add(s.name, shortSecretMessage)
-		}
-	}
-	if _, err := c.publicKeys(); err != nil {
-		add("jwt.public_key", err.Error())
-	}
-	if u, err := url.Parse(c.JWKSURL); c.JWKSURL != "" && (err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http") {
-		add("jwt.jwks_url", "must be https://HOST/PATH, or http://HOST/PATH in a network that you trust; a file with a JWK Set belongs in jwt.public_key")
-	}
-	if c.JWTAudience+c.JWTIssuer != "" && !c.HasJWT() {
-		add("jwt.hmac_secret", "missing: jwt.audience and jwt.issuer are for JWTs; set it, jwt.public_key or jwt.jwks_url, or leave them out")
-	}
-}
-
-const shortSecretMessage = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32"
 
 // jwtSecret is a setting with a secret for JWTs, and the file that it may come from.
 type jwtSecret struct {
 	name       string
-	secret     *Secret
+	secret     Secret
 	file       string
 	mayBeEmpty bool // whether an empty file means that there is no secret
 }
 
-func (c *Config) jwtSecrets() []jwtSecret {
-	return []jwtSecret{
-		{"jwt.hmac_secret", &c.JWTSecret, c.JWTSecretFile, false},
-		{"jwt.old_hmac_secret", &c.JWTOldSecret, c.JWTOldSecretFile, true},
+// jwtSections returns the section for all JWTs, and the section for subscription tokens.
+func (c *Config) jwtSections() [2]jwtSection {
+	return [2]jwtSection{{
+		name: "jwt", publicKey: c.JWTPublicKey, jwksURL: c.JWKSURL, audience: c.JWTAudience, issuer: c.JWTIssuer, userClaim: c.JWTUserClaim,
+		secrets: [2]jwtSecret{
+			{"jwt.hmac_secret", c.JWTSecret, c.JWTSecretFile, false},
+			{"jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile, true},
+		},
+	}, {
+		name: "subscription_jwt", publicKey: c.SubJWTPublicKey, jwksURL: c.SubJWKSURL,
+		audience: c.SubJWTAudience, issuer: c.SubJWTIssuer, userClaim: c.SubJWTUserClaim,
+		secrets: [2]jwtSecret{
+			{"subscription_jwt.hmac_secret", c.SubJWTSecret, c.SubJWTSecretFile, false},
+			{"subscription_jwt.old_hmac_secret", c.SubJWTOldSecret, "", true},
+		},
+	}}
+}
+
+func (s jwtSection) hasKeys() bool {
+	return s.secrets[0].secret+s.secrets[1].secret != "" || s.publicKey+s.jwksURL != ""
+}
+
+func (s jwtSecret) isShort() bool { return s.secret != "" && len(s.secret) < jwtkey.MinSecretBytes }
+
+// HasJWT reports whether a secret, a public key or a key set for verifying JWTs is configured.
+func (c *Config) HasJWT() bool {
+	sections := c.jwtSections()
+	return slices.ContainsFunc(sections[:], jwtSection.hasKeys)
+}
+
+// checkJWT validates the JWT settings.
+func (c *Config) checkJWT(add func(name, text string)) {
+	for _, s := range c.jwtSections() {
+		for _, secret := range s.secrets {
+			if secret.isShort() && !c.AllowShortSecrets {
+				add(secret.name, shortSecretMessage)
+			}
+		}
+		if _, err := s.parsePublicKeys(); err != nil {
+			add(s.name+".public_key", err.Error())
+		}
+		if u, err := url.Parse(s.jwksURL); s.jwksURL != "" && (err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http") {
+			add(s.name+".jwks_url", "must be https://HOST/PATH, or http://HOST/PATH in a network that you trust; a file with a JWK Set belongs in "+s.name+".public_key")
+		}
+		const missing = "missing: %[1]s are for JWTs; set it, %[2]s.public_key or %[2]s.jwks_url, or leave them out"
+		if s.audience+s.issuer != "" && !s.hasKeys() {
+			add(s.name+".hmac_secret", fmt.Sprintf(missing, s.name+".audience and "+s.name+".issuer", s.name))
+		}
+		if s.userClaim != "" && !s.hasKeys() {
+			add(s.name+".user_claim", "has no effect without a key for JWTs in the section "+s.name)
+		}
 	}
 }
 
-// JWTKeys holds the secrets and public keys for JWTs. Fields that are not configured are empty.
-type JWTKeys struct{ Secret, OldSecret, PublicKey []byte }
+const (
+	shortSecretMessage = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32" + allowShortAdvice
+	allowShortAdvice   = " (allow_short_secrets accepts a shorter one during a migration)"
+)
 
-// JWTFiles returns the names of the files that ReadJWTKeys reads: the secret, the old secret and
-// the public key. A name is "" if that value does not come from a file.
-func (c *Config) JWTFiles() [3]string {
-	files := [3]string{c.JWTSecretFile, c.JWTOldSecretFile}
-	if !isKeyText(c.JWTPublicKey) {
-		files[2] = c.JWTPublicKey
+// JWTSettings holds the settings of the section jwt or subscription_jwt, with the content of the
+// files that they name. Fields that are not configured are empty.
+type JWTSettings struct {
+	Secret, OldSecret, PublicKey         []byte
+	JWKSURL, Audience, Issuer, UserClaim string
+}
+
+// JWTFiles returns the names of the files that ReadJWTSettings reads, three for each section: the
+// secret, the old secret and the public key. A name is "" if that value does not come from a file.
+func (c *Config) JWTFiles() (files [2][3]string) {
+	for i, s := range c.jwtSections() {
+		if files[i] = [3]string{s.secrets[0].file, s.secrets[1].file}; !isKeyText(s.publicKey) {
+			files[i][2] = s.publicKey
+		}
 	}
 	return files
 }
 
-// ReadJWTKeys returns the secrets and public keys for JWTs, after reading their files again.
-func (c Config) ReadJWTKeys() (JWTKeys, error) {
-	for _, s := range c.jwtSecrets() {
-		if s.file == "" {
-			continue
-		}
-		// An operator empties the file of the old secret to stop accepting that secret.
-		if s.mayBeEmpty && isBlank(s.file) {
-			*s.secret = ""
-			continue
-		}
-		var err error
-		if _, *s.secret, err = readSecretFile(s.file); err != nil {
-			return JWTKeys{}, fmt.Errorf("%s_file: %w", s.name, err)
-		}
-		if len(*s.secret) < jwtkey.MinSecretBytes {
-			return JWTKeys{}, fmt.Errorf("%s_file: the secret %s", s.name, shortSecretMessage)
-		}
+// ReadJWTSettings returns the sections jwt and subscription_jwt, after reading their files again.
+func (c *Config) ReadJWTSettings() (all, subscriptions JWTSettings, err error) {
+	sections := c.jwtSections()
+	if all, err = sections[0].read(c.AllowShortSecrets); err == nil {
+		subscriptions, err = sections[1].read(c.AllowShortSecrets)
 	}
-	public, err := c.readPublicKey()
-	if err != nil {
-		return JWTKeys{}, fmt.Errorf("jwt.public_key: %w", err)
-	}
-	return JWTKeys{[]byte(c.JWTSecret), []byte(c.JWTOldSecret), public}, nil
+	return all, subscriptions, err
 }
 
-// readPublicKey returns the public keys that jwt.public_key contains as text, or the content of the
-// file that the setting names. An empty file is an error.
-func (c *Config) readPublicKey() ([]byte, error) {
-	if c.JWTPublicKey == "" || isKeyText(c.JWTPublicKey) {
-		return []byte(c.JWTPublicKey), nil
+func (s jwtSection) read(allowsShort bool) (JWTSettings, error) {
+	for i := range s.secrets {
+		if err := s.secrets[i].readFile(allowsShort); err != nil {
+			return JWTSettings{}, err
+		}
 	}
-	content, err := os.ReadFile(c.JWTPublicKey)
+	public, err := s.readPublicKey()
+	if err != nil {
+		return JWTSettings{}, fmt.Errorf("%s.public_key: %w", s.name, err)
+	}
+	return JWTSettings{[]byte(s.secrets[0].secret), []byte(s.secrets[1].secret), public, s.jwksURL, s.audience, s.issuer, s.userClaim}, nil
+}
+
+// readFile replaces the secret by the content of its file, if it has a file.
+func (s *jwtSecret) readFile(allowsShort bool) (err error) {
+	switch {
+	case s.file == "":
+		return nil
+	// An operator empties the file of the old secret to stop accepting that secret.
+	case s.mayBeEmpty && isBlank(s.file):
+		s.secret = ""
+		return nil
+	}
+	if _, s.secret, err = readSecretFile(s.file); err != nil {
+		return fmt.Errorf("%s_file: %w", s.name, err)
+	}
+	if s.isShort() && !allowsShort {
+		return fmt.Errorf("%s_file: the secret %s", s.name, shortSecretMessage)
+	}
+	return nil
+}
+
+// readPublicKey returns the public keys that the setting public_key contains as text, or the
+// content of the file that the setting names. An empty file is an error.
+func (s jwtSection) readPublicKey() ([]byte, error) {
+	if s.publicKey == "" || isKeyText(s.publicKey) {
+		return []byte(s.publicKey), nil
+	}
+	content, err := os.ReadFile(s.publicKey)
 	if err == nil && len(content) == 0 {
-		err = fmt.Errorf("%s is empty", c.JWTPublicKey)
+		err = fmt.Errorf("%s is empty", s.publicKey)
 	}
 	return content, err
 }
 
-// publicKeys returns the public keys of the setting jwt.public_key.
-func (c *Config) publicKeys() (jwtkey.Set, error) {
-	content, err := c.readPublicKey()
+// parsePublicKeys returns the public keys of the setting public_key.
+func (s jwtSection) parsePublicKeys() (jwtkey.Set, error) {
+	content, err := s.readPublicKey()
 	if err != nil || len(content) == 0 {
 		return jwtkey.Set{}, err
 	}
 	return jwtkey.Parse(content)
 }
+
+// holdsPublicKey reports whether s is one of the settings with the public keys for JWTs.
+func (s setting) holdsPublicKey() bool { return strings.HasSuffix(s.name, "jwt.public_key") }
 
 // isKeyText reports whether a value of jwt.public_key is cryptographic key material instead of a
 // file name.
@@ -124,27 +182,16 @@ func mayContainPrivateKey(value string) bool {
 	return set.Private || err != nil && isKeyText(value)
 }
 
-// AccessWarnings returns those results of Warnings that concern JWTs, or access rules that need
-// JWTs. In each text, a semicolon separates the risk from the advice.
+// AccessWarnings returns those results of Warnings that concern JWTs, short API keys, or access
+// rules that need JWTs. In each text, a semicolon separates the risk from the advice.
 func (c Config) AccessWarnings() (found Mistakes) {
 	add := func(setting, text string) { found = append(found, Mistake{Setting: setting, Text: text}) }
-	// RFC 8725, section 3.9, requires checking the audience if an issuer serves several
-	// applications.
-	if c.JWKSURL != "" && c.JWTAudience == "" {
-		add("jwt.jwks_url", "without jwt.audience, the node accepts tokens that the identity provider has signed for other applications; "+
-			"set jwt.audience to the claim aud of the tokens for this one")
+	for _, s := range c.jwtSections() {
+		s.warn(c.AllowShortSecrets, add)
 	}
-	for _, s := range c.jwtSecrets() {
-		if strings.Contains(string(*s.secret), "-----BEGIN") {
-			add(s.name, "it contains a key in PEM, so anybody who knows that key can sign tokens; put a public key into jwt.public_key instead")
-		}
-	}
-	if set, err := c.publicKeys(); err == nil {
-		for _, risk := range set.Risks {
-			add("jwt.public_key", risk)
-		}
-		for _, skipped := range set.Skipped {
-			add("jwt.public_key", "the node ignores "+strings.ReplaceAll(skipped, ";", ",")+"; correct or remove that key")
+	for _, list := range c.apiKeyLists() {
+		if list.hasShortSecret() {
+			add(list.name, "an API key has a secret of fewer than 8 bytes, which can be guessed; "+replaceShortAdvice)
 		}
 	}
 	for _, r := range c.Rules {
@@ -159,5 +206,36 @@ func (c Config) AccessWarnings() (found Mistakes) {
 	}
 	return found
 }
+
+// warn adds the warnings about the section s.
+func (s jwtSection) warn(allowsShort bool, add func(setting, text string)) {
+	// RFC 8725, section 3.9, requires checking the audience if an issuer serves several
+	// applications.
+	if s.jwksURL != "" && s.audience == "" {
+		add(s.name+".jwks_url", "without "+s.name+".audience, the node accepts tokens that the identity provider has signed for other applications; "+
+			"set "+s.name+".audience to the claim aud of the tokens for this one")
+	}
+	for _, secret := range s.secrets {
+		if current := secret; current.readFile(allowsShort) == nil {
+			secret = current // The file may have changed since the configuration was loaded.
+		}
+		if strings.Contains(string(secret.secret), "-----BEGIN") {
+			add(secret.name, "it contains a key in PEM, so anybody who knows that key can sign tokens; put a public key into "+s.name+".public_key instead")
+		}
+		if secret.isShort() {
+			add(secret.name, "it has fewer than 16 bytes, so a client with one token can guess it and sign tokens for any user; "+replaceShortAdvice)
+		}
+	}
+	if set, err := s.parsePublicKeys(); err == nil {
+		for _, risk := range set.Risks {
+			add(s.name+".public_key", risk)
+		}
+		for _, skipped := range set.Skipped {
+			add(s.name+".public_key", "the node ignores "+strings.ReplaceAll(skipped, ";", ",")+"; correct or remove that key")
+		}
+	}
+}
+
+const replaceShortAdvice = "replace it with the output of openssl rand -hex 32, and remove allow_short_secrets"
 
 const setJWTKeyAdvice = "set jwt.hmac_secret, jwt.public_key or jwt.jwks_url"

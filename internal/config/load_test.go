@@ -143,7 +143,7 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 		{"admin beyond loopback", "", nil, []string{"--admin=0.0.0.0:6970"}, "api_keys: missing: admin = 0.0.0.0:6970 is beyond loopback"},
 		{"ops beyond loopback", "", []string{"GOPUSH_OPS=:6971"}, nil, "api_keys: missing: ops = :6971 is beyond loopback"},
 		{"public beyond loopback", "public = ['[::]:6969']", nil, nil, "public_without_auth: missing: public = [::]:6969 is beyond loopback"},
-		{"key that is too short", "", []string{"GOPUSH_API_KEYS=web:short"}, nil, "api_keys (GOPUSH_API_KEYS): an API key is NAME:SECRET"},
+		{"key that is too short", "", []string{"GOPUSH_API_KEYS=web:short"}, nil, "(GOPUSH_API_KEYS): an API key is NAME:SECRET"},
 		{"key name twice", "", nil, []string{"--api-keys=a:12345678,a:12345679"}, `api_keys = ["a:***", "a:***"] (--api-keys): the name a is given twice`},
 		{"key name in two lists", "", []string{"GOPUSH_API_KEYS=a:12345678"}, []string{"--api-keys-read=a:12345679"}, `api_keys_read = ["a:***"] (--api-keys-read): the name a is in api_keys, too`},
 		{"secret in two lists", "api_keys_read = ['a:12345678']", nil, []string{"--api-keys-push=b:12345678"}, `api_keys_push = ["b:***"] (--api-keys-push): the secret of b is in api_keys_read, too`},
@@ -248,4 +248,4 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 }
 
 // sections lists the sections of the file, as mistakes name them.
-const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [webhook], [webpush], [[pusher]] and [[namespace]]"
+const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [subscription_jwt], [webhook], [webpush], [[pusher]] and [[namespace]]"

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"regexp"
 	"time"
 
 	"gopush/internal/namespace"
@@ -12,11 +13,20 @@ type Namespace struct {
 	Prefix *string `example:"chat:" help:"Prefix of the keys that the namespace applies to. It is required. The empty prefix matches all keys."`
 
 	Subscribe *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may subscribe. By default, the auth setting decides."`
-	Publish   *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may publish. By default, only backends may."`
-	History   *string `example:"users" oneof:"nobody,token,users,everybody,backend" help:"Clients that may read the history. By default, the same clients as for subscribe."`
-	Presence  *string `example:"users" oneof:"off,nobody,token,users,everybody,backend" help:"Clients that may ask who is subscribed. With nobody, only backends may ask. With off, the default, the nodes keep no presence."`
+	Publish   *string `example:"users" oneof:"nobody,token,users,everybody,backend,subscribers,subscribed_users" help:"Clients that may publish. By default, only backends may."`
+	History   *string `example:"users" oneof:"off,nobody,token,users,everybody,backend,subscribers,subscribed_users" help:"Clients that may read the history. By default, the same clients as for subscribe. With off, Centrifugo's server API cannot read it either."`
+	Presence  *string `example:"users" oneof:"off,nobody,token,users,everybody,backend,subscribers,subscribed_users" help:"Clients that may ask who is subscribed. With nobody, only backends may ask. With off, the default, the nodes keep no presence."`
 	JoinLeave *string `example:"requested" oneof:"off,requested,all" help:"Subscribers that are notified when a client joins or leaves. By default, those that request it."`
 	KeyEvents *bool   `example:"false" help:"Send the events key.occupied and key.vacated to the backend."`
+
+	Resume           *string `example:"history" oneof:"always,requested,history" help:"Subscriptions that may begin with missed messages: all (always, the default), those whose client asks for it (requested), or those whose client also has the right to the history (history)."`
+	ListMembers      *bool   `example:"false" help:"Answer requests for the members of a key. With false, only joins and leaves are sent. The default is true."`
+	SubscribeMarkers *string `example:"$#" oneof:"$,$#" help:"Markers that decide who may subscribe to a key: only $, or both $ and #. If this is set, markers do not affect the other rights, and a token for the key always allows subscribing."`
+	KeyPattern       *string `example:"^[a-z0-9]+$" help:"Regular expression for the keys that clients may use. It applies to the part after the first namespace_separator, or to the whole key if there is none."`
+
+	SubscribeHook  *string `example:"http://127.0.0.1:3000/chat/subscribe" placeholder:"URL" help:"URL that the node asks instead of hooks.subscribe."`
+	PublishHook    *string `example:"http://127.0.0.1:3000/chat/publish" placeholder:"URL" help:"URL that the node asks instead of hooks.publish."`
+	SubRefreshHook *string `example:"http://127.0.0.1:3000/chat/refresh" placeholder:"URL" help:"URL that the node asks instead of hooks.sub_refresh. When the JWT of a subscription expires, the node asks this URL instead of the client."`
 
 	MaxStored *int      `example:"10000" min:"1" max:"16777216" help:"Maximum number of stored messages per key, instead of max_stored_per_key."`
 	Expire    *Duration `example:"30d" min:"0s" max:"36500d" help:"How long a message is stored if its push does not specify this, instead of default_expire. With 0s, such a message is not stored."`
@@ -52,6 +62,7 @@ type Namespaces []Namespace
 func (c *Config) NamespaceTable(builtIn ...namespace.Namespace) *namespace.Table {
 	defaults := namespace.Defaults{
 		Expire: time.Duration(c.DefaultExpire), PublishRate: c.ClientPublishRate, PublishBytes: int(c.ClientPublishBytes), Streams: defaultStreams(),
+		Separator: c.NamespaceSeparator,
 	}
 	return namespace.New(defaults, append(c.AllNamespaces(), builtIn...)...)
 }
@@ -87,6 +98,15 @@ func (n *Namespace) convert() namespace.Namespace {
 		PublishRate:   n.ClientPublishRate,
 		PublishBytes:  convertIfSet(n.ClientPublishBytes, func(b Bytes) int { return int(b) }),
 
+		HidesHistory: convertIfSet(n.History, func(class string) bool { return class == "off" }),
+		HidesMembers: convertIfSet(n.ListMembers, func(lists bool) bool { return !lists }),
+		Markers:      parseMarkers(valueOrZero(n.SubscribeMarkers)),
+		Resume:       parseResume(valueOrZero(n.Resume)),
+		KeyPattern:   compilePattern(n.KeyPattern),
+		Hooks: namespace.Hooks{
+			Subscribe: valueOrZero(n.SubscribeHook), Publish: valueOrZero(n.PublishHook), SubRefresh: valueOrZero(n.SubRefreshHook),
+		},
+
 		Deltas:         n.Deltas,
 		RefusesFilters: convertIfSet(n.Filters, func(allows bool) bool { return !allows }),
 
@@ -98,12 +118,12 @@ func (n *Namespace) convert() namespace.Namespace {
 	}
 }
 
-// parseClass returns the class with the given name. The value "off" of presence means Nobody.
+// parseClass returns the class with the given name. The value "off" means Nobody.
 func parseClass(name *string) namespace.Class {
 	if name == nil {
 		return namespace.Unset
 	}
-	for class := namespace.Token; class <= namespace.Backend; class++ {
+	for class := namespace.Token; class <= namespace.SubscribedUsers; class++ {
 		if class.String() == *name {
 			return class
 		}
@@ -113,6 +133,27 @@ func parseClass(name *string) namespace.Class {
 
 func parseJoinLeave(name string) namespace.JoinLeave {
 	return map[string]namespace.JoinLeave{"off": namespace.JoinLeaveOff, "requested": namespace.JoinLeaveRequested, "all": namespace.JoinLeaveAll}[name]
+}
+
+// compilePattern returns nil if pattern is nil. An invalid pattern, which Config.Validate reports,
+// matches nothing.
+func compilePattern(pattern *string) *regexp.Regexp {
+	if pattern == nil {
+		return nil
+	}
+	compiled, err := regexp.Compile(*pattern)
+	if err != nil {
+		return regexp.MustCompile(`\b\B`)
+	}
+	return compiled
+}
+
+func parseMarkers(name string) namespace.Markers {
+	return map[string]namespace.Markers{"$": namespace.MarkersPrivate, "$#": namespace.MarkersUsers}[name]
+}
+
+func parseResume(name string) namespace.Resume {
+	return map[string]namespace.Resume{"always": namespace.ResumeAlways, "requested": namespace.ResumeRequested, "history": namespace.ResumeHistory}[name]
 }
 
 func parseSlowPolicy(name string) namespace.SlowPolicy {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -11,6 +12,9 @@ import (
 
 // checkNamespaces reports the mistakes that parsing a single field cannot find.
 func (c *Config) checkNamespaces(add func(name, text string)) {
+	if err := message.CheckKey(c.NamespaceSeparator, int(c.MaxKeyBytes)); err != nil && c.NamespaceSeparator != "" {
+		add("namespace_separator", "no key contains this separator: "+err.Error())
+	}
 	seen := map[string]bool{}
 	for _, n := range c.Namespaces {
 		prefix := valueOrZero(n.Prefix)
@@ -21,6 +25,9 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 		seen[prefix] = true
 		if err := message.CheckKey(prefix, int(c.MaxKeyBytes)); err != nil && prefix != "" {
 			add(label, "no key begins with this prefix: "+err.Error())
+		}
+		if _, err := regexp.Compile(valueOrZero(n.KeyPattern)); err != nil {
+			add(label+": key_pattern", err.Error())
 		}
 		if expire := time.Duration(valueOrZero(n.Expire)); expire > 0 && expire < time.Second {
 			add(label+": expire", "must be 1s or more, or 0s for messages that are not stored")

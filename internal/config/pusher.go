@@ -106,6 +106,9 @@ var (
 
 // checkPusher reports the mistakes that parsing a single field cannot find.
 func (c *Config) checkPusher(add func(name, text string)) {
+	if len(c.Pusher) > 0 && c.PublicProtocols == "centrifuge" {
+		add("public_protocols", "the clients of the Pusher apps could not connect; set it to all, or remove the apps")
+	}
 	for i, a := range c.Pusher {
 		addField := func(field, text string) { add(a.label()+": "+field, text) }
 		a.check(addField)

@@ -43,6 +43,7 @@ func (f *Flags) readSecrets(l *loader) {
 	if !isBlank(c.JWTOldSecretFile) {
 		_, c.JWTOldSecret = l.readSecret("jwt.old_hmac_secret", c.JWTOldSecret, c.JWTOldSecretFile)
 	}
+	_, c.SubJWTSecret = l.readSecret("subscription_jwt.hmac_secret", c.SubJWTSecret, c.SubJWTSecretFile)
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
 	f.readClusterSecrets(l)
 	_, c.HookSecret = l.readSecret("hooks.secret", c.HookSecret, c.HookSecretFile)

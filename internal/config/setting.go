@@ -81,11 +81,9 @@ func (s setting) isSecret() bool {
 // printableValue returns the value of the setting in c as it may be printed.
 func (s setting) printableValue(c *Config) any {
 	switch {
-	case s.name == "jwt.public_key" && mayContainPrivateKey(c.JWTPublicKey), s.hasPEMForFile(c):
+	case s.holdsPublicKey() && mayContainPrivateKey(s.value(c).String()), s.hasPEMForFile(c):
 		return masked
-	case s.name == "jwt.jwks_url" && c.JWKSURL != "":
-		return jwtkey.RedactURL(c.JWKSURL)
-	case s.Tag.Get("group") == "hooks" && s.Tag.Get("placeholder") == "URL" && s.value(c).String() != "":
+	case (s.Tag.Get("group") == "hooks" || s.Tag.Get("group") == "jwt") && s.Tag.Get("placeholder") == "URL" && s.value(c).String() != "":
 		return jwtkey.RedactURL(s.value(c).String())
 	case s.name == "webhook.url" && c.WebhookURL != "":
 		return jwtkey.RedactURL(c.WebhookURL)

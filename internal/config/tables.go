@@ -133,8 +133,8 @@ func (k *tableKind) parse(table reflect.Value, index int, object map[string]any)
 // "" if the value is valid. Numbers and booleans may also be given as strings.
 func setField(table reflect.Value, field setting, value any) string {
 	target, text := reflect.New(field.Type.Elem()), fmt.Sprint(value)
-	// Every character of a prefix or a secret may be intentional.
-	isFreeText := field.name == "prefix" || field.Type == reflect.TypeFor[*Secret]()
+	// Every character of a prefix, a pattern or a secret may be intentional.
+	isFreeText := field.name == "prefix" || field.name == "key_pattern" || field.Type == reflect.TypeFor[*Secret]()
 	if _, isText := value.(string); isFreeText && !isText {
 		return "must be text in quotes"
 	}

@@ -38,7 +38,7 @@ func (c Config) Warnings() (found Mistakes) {
 		if !ok || strings.ContainsRune(text, utf8.RuneError) {
 			continue
 		}
-		if s.name == "jwt.public_key" && isKeyText(text) {
+		if s.holdsPublicKey() && isKeyText(text) {
 			continue
 		}
 		problem := unexpandedWarning(text)

@@ -8,11 +8,17 @@
 //	"chat:typing:"  expire = 0s
 //	chat:typing:42  has subscribe = users, expire = 0s
 //
+// With Defaults.Separator, the empty prefix is not inherited from, and a key with a separator needs
+// a longer prefix. See Table.For.
+//
 // New resolves this inheritance once, so that Table.For only has to find the longest prefix. The
 // package does not decide anything about a client; see package auth.
 package namespace
 
-import "time"
+import (
+	"regexp"
+	"time"
+)
 
 // Namespace holds the settings of one prefix. A field with the zero value is not set. Policy
 // describes the meaning of the fields.
@@ -24,6 +30,13 @@ type Namespace struct {
 	// IsRule means that the four classes come from the setting "rules", which only some protocols
 	// follow. See Policy.WithRules.
 	IsRule bool
+
+	Markers    Markers
+	Resume     Resume
+	KeyPattern *regexp.Regexp
+	Hooks      Hooks
+
+	HidesHistory, HidesMembers *bool
 
 	KeepsPresence *bool
 	JoinLeave     *JoinLeave
@@ -54,11 +67,53 @@ const (
 	Users                  // clients that belong to a user
 	Everybody              // all clients
 	Backend                // clients that a hook of the backend admits
+
+	// These classes cannot have the right to subscribe.
+	Subscribers     // clients that currently subscribe to the key
+	SubscribedUsers // those of the Subscribers that belong to a user
 )
 
 // String returns the name of c in the configuration, or "" for Unset.
 func (c Class) String() string {
-	return [...]string{"", "nobody", "token", "users", "everybody", "backend"}[c]
+	return [...]string{"", "nobody", "token", "users", "everybody", "backend", "subscribers", "subscribed_users"}[c]
+}
+
+// Markers says what the characters "$" and "#" mean in a key.
+type Markers uint8
+
+const (
+	// MarkersDefault means that both markers reserve all rights to the key, unless the node ignores
+	// markers.
+	MarkersDefault Markers = iota
+	// MarkersPrivate means that a client needs a token to subscribe to a key that begins with "$".
+	// The other rights do not depend on markers.
+	MarkersPrivate
+	// MarkersUsers is like MarkersPrivate. In addition, only the users that a key lists after "#"
+	// may subscribe to it without a token.
+	MarkersUsers
+)
+
+// PrivateMarker begins the keys that are reserved for clients with a token.
+const PrivateMarker = "$"
+
+// Resume says which subscriptions may begin with the stored messages that their client has missed.
+// Unless it is ResumeDefault, a token or a hook can decide otherwise for one subscription.
+type Resume uint8
+
+const (
+	ResumeDefault Resume = iota // all subscriptions
+	ResumeAlways                // all subscriptions
+	// ResumeRequested stands for the subscriptions whose client asks to resume, except for those
+	// that the server starts or the subscribe hook admits.
+	ResumeRequested
+	ResumeHistory // like ResumeRequested, and the client needs the right to the history
+)
+
+// Hooks holds the URLs that replace those of the node's hooks. An empty URL replaces nothing.
+type Hooks struct {
+	Subscribe, Publish string
+	// SubRefresh is also asked when the token of a subscription expires.
+	SubRefresh string
 }
 
 // JoinLeave says which subscribers are notified when a client joins or leaves a key.

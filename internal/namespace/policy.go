@@ -1,6 +1,10 @@
 package namespace
 
-import "time"
+import (
+	"cmp"
+	"regexp"
+	"time"
+)
 
 // Policy holds the settings that apply to a key. Many keys share it, so it must not be changed.
 type Policy struct {
@@ -10,6 +14,17 @@ type Policy struct {
 	// WithRules applies to the clients of the other protocols. It equals Access, except where a
 	// namespace with IsRule has a longer prefix.
 	WithRules Access
+
+	// IsUnknown means that the key names a namespace that does not exist. No client has any right
+	// to such a key. See Defaults.Separator.
+	IsUnknown  bool
+	KeyPattern *regexp.Regexp // clients may only use the keys whose Table.NameOf matches; may be nil
+	Markers    Markers
+	Resume     Resume
+	Hooks      Hooks
+
+	HidesHistory bool // requests for the history are answered as not available
+	HidesMembers bool // the same for the list of members; joins and leaves are not affected
 
 	KeepsPresence bool // the nodes keep a list of the key's subscribers
 	JoinLeave     JoinLeave
@@ -87,9 +102,18 @@ type PublishLimits struct {
 // their push names a lifetime.
 func (p *Policy) IsUnstored() bool { return p.ExpireFrom.IsSet && p.Expire == 0 }
 
+// ListsMembers reports whether the members of the key can be requested.
+func (p *Policy) ListsMembers() bool { return p.KeepsPresence && !p.HidesMembers }
+
 // apply overrides the settings of p with those that n sets, except for the classes.
 func (p *Policy) apply(n *Namespace) {
 	origin := Origin{IsSet: true, Prefix: n.Prefix}
+	p.KeyPattern, p.Markers, p.Resume = cmp.Or(n.KeyPattern, p.KeyPattern), cmp.Or(n.Markers, p.Markers), cmp.Or(n.Resume, p.Resume)
+	p.Hooks.Subscribe = cmp.Or(n.Hooks.Subscribe, p.Hooks.Subscribe)
+	p.Hooks.Publish = cmp.Or(n.Hooks.Publish, p.Hooks.Publish)
+	p.Hooks.SubRefresh = cmp.Or(n.Hooks.SubRefresh, p.Hooks.SubRefresh)
+	override(&p.HidesHistory, n.HidesHistory)
+	override(&p.HidesMembers, n.HidesMembers)
 	override(&p.KeepsPresence, n.KeepsPresence)
 	override(&p.JoinLeave, n.JoinLeave)
 	override(&p.KeyEvents, n.KeyEvents)

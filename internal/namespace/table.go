@@ -12,12 +12,19 @@ type Defaults struct {
 	Expire                    time.Duration
 	PublishRate, PublishBytes int
 	Streams                   Streams
+
+	// Separator ends the name of the namespace in a key. If it is not empty, the empty prefix
+	// applies only to the keys that name no namespace, and other prefixes inherit nothing from it.
+	Separator string
 }
 
 // Table holds the policies of all keys. It never changes, so it is safe for concurrent use. A nil
 // Table has the zero Policy for every key.
 type Table struct {
 	entries []entry // sorted by prefix; the first one has the empty prefix
+
+	separator string
+	unknown   Policy // for the keys that name a namespace which does not exist
 }
 
 type entry struct {
@@ -34,22 +41,33 @@ type entry struct {
 // set the same setting, the later one wins. The exception is an access rule (a Class) of a
 // namespace with IsRule: it loses to a rule for all protocols, whatever the order.
 func New(defaults Defaults, namespaces ...Namespace) *Table {
-	t := &Table{entries: []entry{{policy: Policy{
+	base := entry{policy: Policy{
 		Expire: defaults.Expire, PublishLimits: PublishLimits{Rate: defaults.PublishRate, Bytes: defaults.PublishBytes},
 		Streams: defaults.Streams,
-	}}}}
+	}}
+	t := &Table{entries: []entry{base}, separator: defaults.Separator, unknown: unknownPolicy(base)}
 	byPrefix := func(a, b Namespace) int { return strings.Compare(a.Prefix, b.Prefix) }
 	for _, n := range slices.SortedStableFunc(slices.Values(namespaces), byPrefix) {
 		// In sorted order, "a:" comes before "a:b:". So the entry that n inherits from is already
 		// complete.
 		at := t.find(n.Prefix)
 		if child := t.entries[at]; child.prefix != n.Prefix {
+			if at == 0 && t.separator != "" {
+				child = base
+			}
 			child.prefix, child.parent = n.Prefix, at
 			at, t.entries = len(t.entries), append(t.entries, child)
 		}
 		t.entries[at].apply(&n)
 	}
 	return t
+}
+
+// unknownPolicy returns the policy of base without any rights for clients.
+func unknownPolicy(base entry) Policy {
+	base.apply(&Namespace{Subscribe: Nobody, Publish: Nobody, History: Nobody, Presence: Nobody})
+	base.policy.IsUnknown = true
+	return base.policy
 }
 
 func (e *entry) apply(n *Namespace) {
@@ -67,11 +85,48 @@ func (e *entry) apply(n *Namespace) {
 var zeroPolicy = Policy{}
 
 // For returns the policy of key. It never returns nil, and does not allocate.
+//
+// If the table has a separator, a key such as "$chat:1" gets the policy of "chat:1", unless it has
+// a prefix of its own. A key that names a namespace, but has no prefix except for the empty one, is
+// unknown.
 func (t *Table) For(key string) *Policy {
 	if t == nil {
 		return &zeroPolicy
 	}
-	return &t.entries[t.find(key)].policy
+	at := t.find(key)
+	if at == 0 && t.separator != "" {
+		key = strings.TrimPrefix(key, PrivateMarker)
+		if at = t.find(key); at == 0 && t.NamesNamespace(key) {
+			return &t.unknown
+		}
+	}
+	return &t.entries[at].policy
+}
+
+// Separator returns the Defaults.Separator of t.
+func (t *Table) Separator() string {
+	if t == nil {
+		return ""
+	}
+	return t.separator
+}
+
+// IsUnknown returns the field IsUnknown of the policy of key. It costs nothing without a separator.
+func (t *Table) IsUnknown(key string) bool {
+	return t.Separator() != "" && t.For(key).IsUnknown
+}
+
+// NamesNamespace reports whether text has a separator with something before it.
+func (t *Table) NamesNamespace(text string) bool {
+	return strings.Index(text, t.Separator()) > 0
+}
+
+// NameOf returns the part of key after the first separator, or key if it has no separator.
+func (t *Table) NameOf(key string) string {
+	if _, name, found := strings.Cut(key, t.Separator()); found {
+		return name
+	}
+	return key
 }
 
 // find returns the index of the entry with the longest prefix of key.

@@ -21,6 +21,7 @@ import (
 func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	return &auth.Access{
 		Namespaces: table, OpenByDefault: cfg.Auth == "none", IgnoreMarkers: cfg.RulesIgnoreMarkers, HasUsers: cfg.HasJWT(),
+		ChecksTokens: cfg.ClientTokens != "optional", RequiresTokens: cfg.ClientTokens == "required",
 		PersonalPrefix: cfg.PersonalKeyPrefix, Apps: newPusherApps(cfg),
 		Sealed: events.Key, // also while events are off, because the key may still have some
 	}
@@ -63,4 +64,14 @@ func explainHookFailure(err error) error {
 // recordHistoryRead implements web.Config.OnHistoryRead.
 func (n *Node) recordHistoryRead(r *http.Request, user, key string, first, last int64) {
 	n.records.AddRead(&records.Connection{Address: n.gateway.ClientOf(r), Protocol: "http", User: user}, key, first, last)
+}
+
+// checkReader is like checkClient, for a request that reads stored messages. The client must also
+// be allowed to resume.
+func (n *Node) checkReader(r *http.Request, key string) (message.VerifiedToken, error) {
+	pass, err := n.checkClient(r, key)
+	if err == nil && !n.access.guard.MayResume(key, pass) {
+		return message.VerifiedToken{}, auth.ErrResume
+	}
+	return pass, err
 }

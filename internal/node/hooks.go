@@ -44,6 +44,10 @@ func hookSettings(cfg *config.Config) hooks.Settings {
 		Timeout: time.Duration(cfg.HookTimeout), Forward: cfg.HookHeaders, Static: http.Header{},
 		ChecksOrigins: len(cfg.AllowedOrigins) > 0 && !slices.Contains(cfg.AllowedOrigins, "*"),
 		SendMeta:      cfg.HookMeta, Binary: cfg.HookBinary, MaxDataBytes: int(cfg.MaxMessageBytes),
+		Namespaces: newNamespaces(cfg), RPCURLs: map[string]string{},
+	}
+	for _, route := range cfg.HookRPCByPrefix {
+		s.RPCURLs[route.Prefix] = route.URL
 	}
 	s.URLs[hooks.Connect], s.URLs[hooks.Refresh] = cfg.HookConnect, cfg.HookRefresh
 	s.URLs[hooks.Subscribe], s.URLs[hooks.SubRefresh] = cfg.HookSubscribe, cfg.HookSubRefresh

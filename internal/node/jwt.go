@@ -26,9 +26,19 @@ type jwtKeys struct {
 
 	mu       sync.Mutex     // held while the verification keys are replaced; guards the fields below
 	cfg      *config.Config // the configuration that names the key files
-	lastSeen [3]fileStamp   // metadata of the key files at the last check
-	lastRead [3]fileStamp   // metadata of the key files at the last attempt to read them
+	lastSeen jwtStamps      // metadata of the key files at the last check
+	lastRead jwtStamps      // metadata of the key files at the last attempt to read them
 }
+
+// jwtStamps holds the metadata of the files that config.Config.JWTFiles names.
+type jwtStamps [2][3]fileStamp
+
+func statJWTFiles(cfg *config.Config) jwtStamps {
+	files := cfg.JWTFiles()
+	return jwtStamps{statFiles(files[0]), statFiles(files[1])}
+}
+
+func (a jwtStamps) equal(b jwtStamps) bool { return equalStamps(a[0], b[0]) && equalStamps(a[1], b[1]) }
 
 // jwtState holds what the node's status reports about the keys for JWTs. A jwtState value is never
 // modified after it is created.
@@ -48,21 +58,26 @@ func (k *jwtKeys) reload(ctx context.Context, cfg *config.Config) error {
 
 // reloadLocked is like reload, but the caller holds k.mu.
 func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
-	stamps := statFiles(cfg.JWTFiles())
-	keys, err := cfg.ReadJWTKeys()
+	stamps := statJWTFiles(cfg)
+	all, subscriptions, err := cfg.ReadJWTSettings()
 	if err != nil {
 		return err
 	}
-	err = k.verifier.Replace(ctx, auth.JWTConfig{
-		HMACSecret: keys.Secret, OldHMACSecret: keys.OldSecret, PublicKey: keys.PublicKey,
-		JWKSURL: cfg.JWKSURL, JWKSMaxAge: time.Duration(cfg.JWKSMaxAge), Audience: cfg.JWTAudience, Issuer: cfg.JWTIssuer,
-	})
-	if err != nil {
+	next := newJWTConfig(cfg, all)
+	next.RequiresUser, next.Subscriptions = cfg.JWTRequireUser, new(newJWTConfig(cfg, subscriptions))
+	if err := k.verifier.Replace(ctx, next); err != nil {
 		return err
 	}
 	k.cfg, k.lastSeen, k.lastRead = cfg, stamps, stamps
 	k.state.Store(&jwtState{since: time.Now(), warnings: cfg.AccessWarnings()})
 	return nil
+}
+
+func newJWTConfig(cfg *config.Config, s config.JWTSettings) auth.JWTConfig {
+	return auth.JWTConfig{
+		HMACSecret: s.Secret, OldHMACSecret: s.OldSecret, PublicKey: s.PublicKey, JWKSURL: s.JWKSURL, JWKSMaxAge: time.Duration(cfg.JWKSMaxAge),
+		Audience: s.Audience, Issuer: s.Issuer, UserClaim: s.UserClaim,
+	}
 }
 
 // watchFiles checks the files with JWT verification keys for changes until ctx ends.
@@ -78,9 +93,9 @@ func (k *jwtKeys) watchFiles(ctx context.Context) {
 func (k *jwtKeys) checkFiles(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := statFiles(k.cfg.JWTFiles())
-	stable := equalStamps(now, k.lastSeen)
-	if k.lastSeen = now; !stable || equalStamps(now, k.lastRead) {
+	now := statJWTFiles(k.cfg)
+	stable := now.equal(k.lastSeen)
+	if k.lastSeen = now; !stable || now.equal(k.lastRead) {
 		return
 	}
 	k.lastRead = now

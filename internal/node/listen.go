@@ -65,6 +65,9 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	}
 	cfg.Streams = n.publicStreams(ln)
 	public := web.Public(cfg)
+	if n.servesOnlyCentrifuge() {
+		return onlyCentrifuge(n.storage.withLease(ln.WithWebSockets(public)))
+	}
 	n.servePusherTriggers(ln, public)
 	return n.storage.withLease(ln.WithWebSockets(public))
 }

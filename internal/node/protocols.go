@@ -2,6 +2,7 @@ package node
 
 import (
 	"net"
+	"net/http"
 	"time"
 
 	"gopush/internal/base/trust"
@@ -23,6 +24,10 @@ const (
 // serveProtocols registers the protocols of ln. The first bytes of a connection are matched against
 // them in this order. Other HTTP requests go to net/http.
 func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
+	if kind == gateway.Public && n.servesOnlyCentrifuge() {
+		ln.ServeWebSocket(centrifugePath, n.centrifuge)
+		return
+	}
 	subscribers := gopushcluster.Protocol{Heartbeats: &n.gateway.Stats.Heartbeats}
 	ln.ServeWebSocket(subscriberPath, subscribers)
 	ln.ServeWebSocket(centrifugePath, n.centrifuge)
@@ -35,6 +40,23 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 		ln.Serve(gateway.Service{Protocol: n.redisProtocol, Match: n.redisProtocol.MatchAny})
 	}
 	ln.Serve(gateway.Service{Protocol: subscribers, Match: subscribers.Match})
+}
+
+// servesOnlyCentrifuge reports whether the public listeners serve no other protocol.
+func (n *Node) servesOnlyCentrifuge() bool {
+	return n.settings.config().PublicProtocols == "centrifuge"
+}
+
+// onlyCentrifuge passes the requests of the Centrifuge protocol to next, and refuses all others.
+func onlyCentrifuge(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case centrifugePath, "/connection/http_stream", "/connection/sse", "/emulation":
+			next.ServeHTTP(w, r)
+		default:
+			http.Error(w, "this listener serves only "+centrifugePath+" and the other Centrifuge transports, because of the setting public_protocols", http.StatusNotFound)
+		}
+	})
 }
 
 // servePushes lets the event loops handle plain HTTP pushes from backends. The admin handler

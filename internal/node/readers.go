@@ -28,15 +28,19 @@ type readerSettings struct {
 	IgnoreMarkers  bool           `json:"ignore_markers,omitzero"`
 	HasUsers       bool           `json:"has_users,omitzero"`
 	PersonalPrefix string         `json:"personal_prefix,omitzero"`
+	Separator      string         `json:"separator,omitzero"`
+	RequiresTokens bool           `json:"requires_tokens,omitzero"`
 	Prefixes       []prefixRights `json:"prefixes,omitzero"`
 }
 
 // prefixRights holds what one namespace or rule says about reading.
 type prefixRights struct {
-	Prefix    string          `json:"prefix"`
-	Subscribe namespace.Class `json:"subscribe,omitzero"`
-	History   namespace.Class `json:"history,omitzero"`
-	IsRule    bool            `json:"is_rule,omitzero"`
+	Prefix    string            `json:"prefix"`
+	Subscribe namespace.Class   `json:"subscribe,omitzero"`
+	History   namespace.Class   `json:"history,omitzero"`
+	IsRule    bool              `json:"is_rule,omitzero"`
+	Markers   namespace.Markers `json:"markers,omitzero"`
+	Resume    namespace.Resume  `json:"resume,omitzero"`
 }
 
 // readersSet is the set of the one item that holds the readerSettings of the node that has started
@@ -54,11 +58,13 @@ func (n *Node) openReaderLog(cfg *config.Config) *readerLog {
 func newReaderSettings(cfg *config.Config) readerSettings {
 	s := readerSettings{
 		NeedsToken: cfg.Auth == "token", OpenHistory: cfg.LegacyHistory == "open", IgnoreMarkers: cfg.RulesIgnoreMarkers,
-		HasUsers: cfg.HasJWT(), PersonalPrefix: cfg.PersonalKeyPrefix,
+		HasUsers: cfg.HasJWT(), PersonalPrefix: cfg.PersonalKeyPrefix, Separator: cfg.NamespaceSeparator, RequiresTokens: cfg.ClientTokens == "required",
 	}
 	for _, n := range cfg.AllNamespaces() {
-		if n.Subscribe != namespace.Unset || n.History != namespace.Unset {
-			s.Prefixes = append(s.Prefixes, prefixRights{n.Prefix, n.Subscribe, n.History, n.IsRule})
+		// With a separator, even a namespace without settings makes its keys known.
+		rights := prefixRights{n.Prefix, n.Subscribe, n.History, n.IsRule, n.Markers, n.Resume}
+		if rights != (prefixRights{Prefix: n.Prefix}) || s.Separator != "" {
+			s.Prefixes = append(s.Prefixes, rights)
 		}
 	}
 	// Removing an app opens the stored events of its private channels.
@@ -72,11 +78,11 @@ func newReaderSettings(cfg *config.Config) readerSettings {
 func (s readerSettings) access() *auth.Access {
 	var all []namespace.Namespace
 	for _, p := range s.Prefixes {
-		all = append(all, namespace.Namespace{Prefix: p.Prefix, Subscribe: p.Subscribe, History: p.History, IsRule: p.IsRule})
+		all = append(all, namespace.Namespace{Prefix: p.Prefix, Subscribe: p.Subscribe, History: p.History, IsRule: p.IsRule, Markers: p.Markers, Resume: p.Resume})
 	}
 	return &auth.Access{
-		Namespaces: namespace.New(namespace.Defaults{}, all...), OpenByDefault: !s.NeedsToken, IgnoreMarkers: s.IgnoreMarkers,
-		HasUsers: s.HasUsers, PersonalPrefix: s.PersonalPrefix,
+		Namespaces: namespace.New(namespace.Defaults{Separator: s.Separator}, all...), OpenByDefault: !s.NeedsToken, IgnoreMarkers: s.IgnoreMarkers,
+		HasUsers: s.HasUsers, PersonalPrefix: s.PersonalPrefix, RequiresTokens: s.RequiresTokens,
 	}
 }
 

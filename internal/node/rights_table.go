@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"gopush/internal/config"
+	"gopush/internal/namespace"
 )
 
 // DescribeRights returns a table of what clients may do in each namespace of cfg, after
@@ -27,12 +28,33 @@ func DescribeRights(cfg *config.Config) string {
 		}
 	}
 	table.Flush()
-	out.WriteString("#\n# A client that may subscribe can also read the stored messages, whatever history says.\n")
-	if !cfg.RulesIgnoreMarkers {
+	out.WriteString("#\n")
+	if cfg.NamespaceSeparator != "" {
+		fmt.Fprintf(&out, "# The row \"\" applies only to keys without %q. Clients cannot use other keys that have no row.\n", cfg.NamespaceSeparator)
+	}
+	if anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Resume != namespace.ResumeDefault }) {
+		out.WriteString("# A client that may subscribe can also read the stored messages, unless resume forbids that.\n")
+	} else {
+		out.WriteString("# A client that may subscribe can also read the stored messages, whatever history says.\n")
+	}
+	if anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Markers != namespace.MarkersDefault }) {
+		out.WriteString("# Where a namespace sets subscribe_markers, those markers decide only who may subscribe.\n")
+	}
+	if !cfg.RulesIgnoreMarkers && anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Markers == namespace.MarkersDefault }) {
 		out.WriteString("# Where a namespace grants a right, the markers $ and # reserve keys such as $a and a#17.\n")
 	}
-	if cfg.PersonalKeyPrefix != "" {
+	if cfg.PersonalKeyPrefix != "" && access.Namespaces.For(cfg.PersonalKeyPrefix).Markers == namespace.MarkersDefault {
 		fmt.Fprintf(&out, "# A key that begins with %q is reserved for the user whose ID follows.\n", cfg.PersonalKeyPrefix)
 	}
 	return out.String()
+}
+
+// anyPolicy reports whether the function "matches" returns true for any policy of table.
+func anyPolicy(table *namespace.Table, matches func(*namespace.Policy) bool) bool {
+	for _, policy := range table.All() {
+		if matches(policy) {
+			return true
+		}
+	}
+	return false
 }

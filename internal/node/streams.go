@@ -22,7 +22,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 	n.hub.SetStreams(service)
 	n.tasks = append(n.tasks, func(ctx context.Context) { scheduler.Run(ctx, service) })
 	n.streams = durablestreams.New(durablestreams.Config{
-		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.checkClient,
+		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.checkReader,
 		OnRead: n.recordHistoryRead, Removals: &n.access.removals, Now: n.faults.now(),
 	})
 }

@@ -26,6 +26,9 @@ type Request struct {
 	// WithRules means that the setting "rules" applies, and that the markers "$" and "#" also
 	// reserve keys for which no class is set. That is so for clients that identify themselves once.
 	WithRules bool
+
+	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
+	IsSubscribed bool // the client subscribes to Key, or is about to
 }
 
 // Verdict is the decision about a Request.
@@ -68,19 +71,27 @@ type Access struct {
 	// personal keys. Such a key is reserved for its user, and for clients with a token for it.
 	PersonalPrefix string
 	Apps           Apps // may be nil
+
+	ChecksTokens   bool // a token must be valid even if the client does not need it
+	RequiresTokens bool // a client without any credential has no rights
 }
 
 // Decide decides a request. It does not block or allocate.
 func (a *Access) Decide(r Request) Verdict {
 	grant, hasMarkers := a.grantFor(r)
-	if grant.Class == namespace.Nobody || a.IsSealed(r.Key) {
+	policy := a.Namespaces.For(r.Key)
+	switch {
+	case grant.Class == namespace.Nobody, a.IsSealed(r.Key), !a.matchesPattern(r.Key, policy), !r.meetsSubscriberClass(grant.Class):
 		return Denied
-	}
-	if r.Proof != message.TokenProof && a.isPrivate(r.Key) {
+	case r.Proof != message.TokenProof && a.isPrivate(r.Key), a.RequiresTokens && r.Proof == message.NoProof && !r.IsConnected:
 		return NeedsToken
 	}
 	marker := unmarked
 	switch owner, isPersonal := a.ownerOf(r.Key); {
+	case policy.Markers != namespace.MarkersDefault:
+		if verdict, isDecided := decideByMarkers(r, policy.Markers); isDecided {
+			return verdict
+		}
 	case isPersonal && owner == r.User && owner != "":
 		marker = listed
 	case isPersonal: // The rest of the key is one user ID, even if it contains "," or "#".
@@ -98,6 +109,50 @@ func (a *Access) Decide(r Request) Verdict {
 		return AskBackend
 	}
 	return Allowed
+}
+
+// meetsSubscriberClass returns false if class is a class of subscribers to which the client does
+// not belong.
+func (r Request) meetsSubscriberClass(class namespace.Class) bool {
+	switch class {
+	case namespace.Subscribers:
+		return r.IsSubscribed
+	case namespace.SubscribedUsers:
+		return r.IsSubscribed && r.User != ""
+	}
+	return true
+}
+
+// CheckKey returns ErrNamespace or ErrKeyPattern if no client may ask for key, whatever its rights.
+func (a *Access) CheckKey(key string) error {
+	switch policy := a.Namespaces.For(key); {
+	case policy.IsUnknown:
+		return ErrNamespace
+	case !a.matchesPattern(key, policy):
+		return ErrKeyPattern
+	}
+	return nil
+}
+
+func (a *Access) matchesPattern(key string, policy *namespace.Policy) bool {
+	return policy.KeyPattern == nil || policy.KeyPattern.MatchString(a.Namespaces.NameOf(key))
+}
+
+// MayResume reports whether a subscription may begin with stored messages. The request describes
+// the subscriber, and its Action is ignored. The parameter "isRequested" means that the client has
+// made the subscription itself and has asked to resume. The override comes from the subscription's
+// token or from a hook, and may be nil.
+func (a *Access) MayResume(r Request, isRequested bool, override *bool) bool {
+	switch mode := a.Namespaces.For(r.Key).Resume; {
+	case mode == namespace.ResumeDefault, override == nil && mode == namespace.ResumeAlways, override != nil && *override:
+		return true
+	case !isRequested, r.Proof == message.BackendProof:
+		return false
+	case mode == namespace.ResumeRequested:
+		return true
+	}
+	r.Action, r.IsSubscribed = History, true
+	return a.Decide(r) == Allowed
 }
 
 // Admitted is a client that may subscribe to a key, and has sent an HTTP request for that key.
@@ -143,7 +198,9 @@ func (r Request) holdsKey() bool {
 }
 
 // IsSealed reports whether key is closed to all clients, even to those that the server subscribes.
-func (a *Access) IsSealed(key string) bool { return key == a.Sealed && key != "" }
+func (a *Access) IsSealed(key string) bool {
+	return key == a.Sealed && key != "" || a.Namespaces.IsUnknown(key)
+}
 
 // ownerOf returns the user whose personal key is key, and reports whether key is a personal key.
 func (a *Access) ownerOf(key string) (user string, isPersonal bool) {
@@ -159,10 +216,16 @@ func (a *Access) ReservedFor(key string) []string {
 	if owner, isPersonal := a.ownerOf(key); isPersonal {
 		return []string{owner}
 	}
-	if at := strings.LastIndexByte(key, usersMarker); at >= 0 && !a.IgnoreMarkers {
+	if at := strings.LastIndexByte(key, usersMarker); at >= 0 && a.hasUsersMarker(key) {
 		return strings.Split(key[at+1:], ",")
 	}
 	return nil
+}
+
+// hasUsersMarker reports whether "#" has a meaning in key.
+func (a *Access) hasUsersMarker(key string) bool {
+	markers := a.Namespaces.For(key).Markers
+	return markers == namespace.MarkersUsers || markers == namespace.MarkersDefault && !a.IgnoreMarkers
 }
 
 func (a *Access) isPersonal(key string) bool {
@@ -174,14 +237,15 @@ func (a *Access) isPersonal(key string) bool {
 // who may read it. The setting auth alone then decides for the requests without Request.WithRules.
 func (a *Access) IsDefault(key string) bool {
 	p := a.Namespaces.For(key)
-	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && !a.isPersonal(key) && !a.isPrivate(key)
+	return p.Subscribe.Class == namespace.Unset && p.History.Class == namespace.Unset && p.Markers == namespace.MarkersDefault &&
+		!a.isPersonal(key) && !a.isPrivate(key)
 }
 
 // AcceptsRegistered reports whether a registered token that names no user can grant any access to
 // key. With auth = none, that is so only if the key is personal or private to an app, or if a
 // namespace sets a class for it.
 func (a *Access) AcceptsRegistered(key string) bool {
-	return !a.OpenByDefault || a.isPersonal(key) || a.isPrivate(key) || a.Namespaces.For(key).Access != namespace.Access{}
+	return !a.OpenByDefault || !a.IsDefault(key) || a.Namespaces.For(key).Access != namespace.Access{}
 }
 
 // Class returns the class of clients that may perform the action of r on its key, ignoring the
@@ -233,7 +297,7 @@ func (a *Access) grantFor(r Request) (grant namespace.Grant, hasMarkers bool) {
 // begins with "$" too. A key such as "name#17,18" is reserved for the listed users, and for clients
 // with a token for it.
 const (
-	privateMarker = "$"
+	privateMarker = namespace.PrivateMarker
 	usersMarker   = '#'
 )
 
@@ -252,6 +316,31 @@ func markerOf(key, prefix, user string) marker {
 	if strings.HasPrefix(key, privateMarker) && !strings.HasPrefix(prefix, privateMarker) {
 		return excluded
 	}
+	return usersMarkerOf(key, user)
+}
+
+// decideByMarkers decides r in a namespace whose markers affect only the right to subscribe. If
+// isDecided is false, the class of the right decides.
+func decideByMarkers(r Request, markers namespace.Markers) (verdict Verdict, isDecided bool) {
+	switch {
+	case r.Action != Subscribe:
+		return Denied, false
+	case r.Proof == message.TokenProof:
+		return Allowed, true
+	case strings.HasPrefix(r.Key, privateMarker):
+		return NeedsToken, true
+	case markers != namespace.MarkersUsers:
+		return Denied, false
+	}
+	marker := usersMarkerOf(r.Key, r.User)
+	if marker == listed {
+		return Allowed, true
+	}
+	return NeedsToken, marker == excluded
+}
+
+// usersMarkerOf returns what the marker "#" in key means for user.
+func usersMarkerOf(key, user string) marker {
 	at := strings.LastIndexByte(key, usersMarker)
 	if at < 0 {
 		return unmarked

@@ -22,6 +22,9 @@ func (a *Access) RightsOf(prefix string, withRules bool) (rights Rights) {
 			rights[action] += fmt.Sprintf(" (from %q)", grant.Prefix)
 		}
 	}
+	if a.Namespaces.For(prefix).HidesHistory {
+		rights[History] = "off"
+	}
 	if !a.Namespaces.For(prefix).KeepsPresence {
 		rights[Presence] = "off"
 	}
@@ -74,6 +77,7 @@ type sampleReader struct {
 	client      Request // has no Action and no Key
 	before      string  // the start of the key, before the prefix
 	after       string  // the end of the key, after the prefix
+	isUnknown   bool    // the key ends with the former separator, so it has named a namespace
 }
 
 // sampleName is a user ID and the end of a key. No configured prefix contains a zero byte.
@@ -85,6 +89,7 @@ var sampleReaders = [...]sampleReader{
 	{description: "every user", after: sampleName, client: Request{User: "other"}},
 	{description: "clients with a token for the key", after: sampleName, client: Request{User: "other", Proof: message.TokenProof}},
 	{description: "the user whose personal key it is", after: sampleName, client: Request{User: sampleName}},
+	{description: "every user, in keys whose namespace does not exist", after: sampleName, isUnknown: true, client: Request{User: "other"}},
 	{description: "other users than those that a key names after #", after: sampleName + "#owner", client: Request{User: "other"}},
 	{description: "the users that a key names after #", after: sampleName + "#owner", client: Request{User: "owner"}},
 	{description: "clients without a token, in keys that begin with $", before: privateMarker, after: sampleName, client: Request{User: "other"}},
@@ -93,11 +98,14 @@ var sampleReaders = [...]sampleReader{
 // gainsAccess reports whether the change from old to next opens the keys of prefix to s, on any
 // protocol.
 func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
-	if s.before != "" && prefix != "" {
-		return false // The key would not belong to the prefix.
-	}
 	r := s.client
-	r.Key = s.before + prefix + s.after
+	r.IsConnected = r.User != ""
+	if r.Key = s.before + prefix + s.after; s.isUnknown {
+		r.Key += old.Namespaces.Separator()
+	}
+	if next.Namespaces.For(r.Key) != next.Namespaces.For(prefix) && s.before != "" && prefix != "" {
+		return false // The key does not belong to the prefix.
+	}
 	for _, r.WithRules = range [...]bool{false, true} {
 		if next.decideRead(r) > old.decideRead(r) {
 			return true
@@ -109,12 +117,19 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
 // key in any way. It ignores the Action of r.
 func (a *Access) decideRead(r Request) Verdict {
-	if owner, isPersonal := a.ownerOf(r.Key); isPersonal && owner == r.User && r.WithRules {
+	if owner, isPersonal := a.ownerOf(r.Key); isPersonal && owner == r.User && r.WithRules && a.MayResume(r, false, nil) {
 		return Allowed // The server subscribes the client, whatever the namespace says.
 	}
 	subscribe, history := r, r
 	subscribe.Action, history.Action = Subscribe, History
-	switch verdict := max(a.Decide(subscribe), a.Decide(history)); verdict {
+	verdict := a.Decide(history)
+	if asSubscriber := a.Decide(subscribe); asSubscriber >= AskBackend {
+		history.IsSubscribed = true
+		if a.MayResume(subscribe, true, nil) || a.Decide(history) == Allowed {
+			verdict = max(verdict, asSubscriber)
+		}
+	}
+	switch verdict {
 	case Allowed, AskBackend:
 		return verdict
 	}

@@ -31,16 +31,18 @@ type claims struct {
 	Info       json.RawMessage
 	Base64Info string      // the claim b64info; if set, it is used instead of Info
 	Channel    jwtkey.Text // the key to subscribe to; only subscription tokens have this claim
+	Client     jwtkey.Text // the only connection that may use a subscription token; may be empty
 	Channels   stringList
 	Subs       subscriptions
 	Meta       json.RawMessage // only the hooks of the backend see it
 	Override   Override
 }
 
-// parseClaims reads the payload of a token.
-func parseClaims(payload []byte) (*claims, error) {
+// parseClaims reads the payload of a token. The user is in the claim with the name userClaim, or in
+// sub if userClaim is empty.
+func parseClaims(payload []byte, userClaim string) (*claims, error) {
 	var members struct {
-		Sub, Iss, Aud, Nbf, Exp, Info, B64Info, Channel, Channels, Subs, Iat, Meta json.RawMessage
+		Sub, Iss, Aud, Nbf, Exp, Info, B64Info, Channel, Channels, Subs, Iat, Meta, Client json.RawMessage
 
 		Override Override
 		ExpireAt json.RawMessage `json:"expire_at"`
@@ -48,8 +50,18 @@ func parseClaims(payload []byte) (*claims, error) {
 	if json.Unmarshal(payload, &members) != nil {
 		return nil, withDetail(ErrMalformed, "its payload is not a JSON object")
 	}
+	if userClaim == "" {
+		userClaim = "sub"
+	} else {
+		var all map[string]json.RawMessage
+		_ = json.Unmarshal(payload, &all) // The payload has been parsed before.
+		members.Sub = all[userClaim]
+	}
 	const text, seconds = "a string", "a time in seconds since 1970"
 	c := &claims{Info: members.Info, Meta: members.Meta, Override: members.Override}
+	if members.Client != nil {
+		_ = c.Client.UnmarshalJSON(members.Client) // Identity providers use this name for other types.
+	}
 	if members.Iat != nil {
 		_ = c.IssuedAt.UnmarshalJSON(members.Iat) // Like a missing iat, it counts as before every revocation.
 	}
@@ -59,7 +71,7 @@ func parseClaims(payload []byte) (*claims, error) {
 		into  any
 		want  string
 	}{
-		{"sub", members.Sub, &c.Subject, text},
+		{userClaim, members.Sub, &c.Subject, text},
 		{"iss", members.Iss, &c.Issuer, text},
 		{"aud", members.Aud, &c.Audience, "a string or a list of strings"},
 		{"nbf", members.Nbf, &c.NotBefore, seconds},
@@ -76,11 +88,11 @@ func parseClaims(payload []byte) (*claims, error) {
 	}
 	// The decoder replaces invalid UTF-8, which could give different users the same ID.
 	if !utf8.Valid(members.Sub) {
-		return nil, withDetail(ErrMalformed, "its claim sub is not UTF-8")
+		return nil, withDetail(ErrMalformed, "its claim %s is not UTF-8", userClaim)
 	}
 	if c.Subject != "" {
 		if err := message.CheckUser(string(c.Subject)); err != nil {
-			return nil, withDetail(ErrMalformed, "claim sub: %v", err)
+			return nil, withDetail(ErrMalformed, "claim %s: %v", userClaim, err)
 		}
 	}
 	return c, nil

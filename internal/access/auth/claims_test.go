@@ -15,7 +15,7 @@ func TestIssueTimeIsReadInAnyUnitAndNotFarAhead(t *testing.T) {
 		`1800000060`: now + 60, `1800000061`: refused, `1800000061000`: refused, `1831536000`: refused, `1e300`: refused, `"Inf"`: refused,
 		`-5`: 0, `"NaN"`: 0, `null`: 0, `[1]`: 0, `true`: 0,
 	} {
-		c, err := parseClaims([]byte(`{"sub":"42","iat":` + text + `}`))
+		c, err := parseClaims([]byte(`{"sub":"42","iat":`+text+`}`), "")
 		if err != nil {
 			t.Fatalf("iat %s: %v", text, err)
 		}

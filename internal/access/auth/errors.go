@@ -16,20 +16,29 @@ var (
 	// so that clients fetch a new token after a rotation of signing keys instead of giving up.
 	ErrWithdrawn = withDetail(ErrExpired, "the key that signed it was withdrawn")
 
-	ErrMalformed = withDetail(message.ErrToken, "it is not a valid JWT")
-	ErrNoKey     = withDetail(message.ErrToken, "the node has no key to verify it")
-	ErrSignature = withDetail(message.ErrToken, "it was signed with another key or secret")
-	ErrAudience  = withDetail(message.ErrToken, "its audience is not jwt.audience")
-	ErrIssuer    = withDetail(message.ErrToken, "its issuer is not jwt.issuer")
-	ErrTooEarly  = withDetail(message.ErrToken, "it is not valid yet")
-	ErrKind      = withDetail(message.ErrToken, "it is the wrong kind of token")
-	ErrOtherKey  = withDetail(message.ErrToken, "it is for another key")
-	ErrOtherUser = message.ErrOtherUser
-	ErrRevoked   = withDetail(message.ErrToken, "the tokens of its user were revoked")
+	ErrMalformed   = withDetail(message.ErrToken, "it is not a valid JWT")
+	ErrNoKey       = withDetail(message.ErrToken, "the node has no key to verify it")
+	ErrSignature   = withDetail(message.ErrToken, "it was signed with another key or secret")
+	ErrAudience    = withDetail(message.ErrToken, "its audience is not jwt.audience")
+	ErrIssuer      = withDetail(message.ErrToken, "its issuer is not jwt.issuer")
+	ErrTooEarly    = withDetail(message.ErrToken, "it is not valid yet")
+	ErrKind        = withDetail(message.ErrToken, "it is the wrong kind of token")
+	ErrOtherKey    = withDetail(message.ErrToken, "it is for another key")
+	ErrNoUser      = withDetail(message.ErrToken, "it names no user, and jwt.require_user is set")
+	ErrOtherClient = withDetail(message.ErrToken, "its claim client names another connection")
+	ErrOtherUser   = message.ErrOtherUser
+	ErrRevoked     = withDetail(message.ErrToken, "the tokens of its user were revoked")
 )
 
 // ErrNotAllowed means that the key is closed to the client, whatever token for the key it sends.
 var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the setting rules does not allow it")
+
+// These errors are more specific forms of ErrNotAllowed.
+var (
+	ErrNamespace  = withDetail(ErrNotAllowed, "the namespace does not exist")
+	ErrKeyPattern = withDetail(ErrNotAllowed, "the key does not match key_pattern")
+	ErrResume     = withDetail(ErrNotAllowed, "the setting resume does not let this client read missed messages; subscribe without a position and a device")
+)
 
 // ErrKeySet means that a token cannot be verified now, because the keys of the identity provider
 // are not available. It does not wrap message.ErrToken: the client may try again.

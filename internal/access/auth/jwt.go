@@ -33,6 +33,12 @@ type JWTConfig struct {
 	JWKSMaxAge time.Duration
 
 	Audience, Issuer string // required values of the claims aud and iss; empty accepts any value
+	UserClaim        string // the claim that holds the user's ID; sub if empty
+	RequiresUser     bool   // connection tokens must name a user
+
+	// If Subscriptions has any key, it alone verifies subscription tokens, and verifies no other
+	// tokens. Only its fields from HMACSecret to UserClaim are used. It may be nil.
+	Subscriptions *JWTConfig
 
 	// Only NewJWT reads the following fields.
 	Now    func() time.Time // time.Now if nil
@@ -65,11 +71,28 @@ type JWT struct {
 
 	keys    atomic.Pointer[jwtKeys]
 	signers signers
+
+	// separate holds the keys of JWTConfig.Subscriptions. Its own field "separate" is nil.
+	separate *JWT
 }
 
 // NewJWT returns a JWT that checks tokens by cfg. It fails if cfg.PublicKey contains no key. It
 // does not fetch cfg.JWKSURL yet.
 func NewJWT(cfg JWTConfig) (*JWT, error) {
+	j := newVerifier(cfg)
+	j.separate = newVerifier(cfg)
+	j.separate.signers.last = firstSeparateSigner
+	keys, separateKeys, err := j.newKeyPair(cfg)
+	if err != nil {
+		return nil, err
+	}
+	j.use(keys)
+	j.separate.use(separateKeys)
+	return j, nil
+}
+
+// newVerifier returns a JWT that has no keys yet.
+func newVerifier(cfg JWTConfig) *JWT {
 	j := &JWT{now: cfg.Now, client: secureClient(cfg.Client), log: cfg.Log, onWithdraw: cfg.OnWithdraw, revoked: cfg.Revoked, appUser: cfg.IsAppUser}
 	if j.now == nil {
 		j.now = time.Now
@@ -77,22 +100,20 @@ func NewJWT(cfg JWTConfig) (*JWT, error) {
 	if j.log == nil {
 		j.log = slog.New(slog.DiscardHandler)
 	}
-	keys, err := j.newKeys(cfg)
-	if err != nil {
-		return nil, err
-	}
-	j.keys.Store(keys)
-	j.updateSigners()
-	return j, nil
+	return j
 }
 
 // Enabled reports whether a secret, a public key or a key set is configured now. j may be nil.
 func (j *JWT) Enabled() bool {
-	if j == nil {
-		return false
+	return j != nil && (j.keys.Load().hasAny() || j.separate.keys.Load().hasAny())
+}
+
+// forSubscriptions returns the JWT whose keys verify subscription tokens.
+func (j *JWT) forSubscriptions() *JWT {
+	if j.separate.keys.Load().hasAny() {
+		return j.separate
 	}
-	keys := j.keys.Load()
-	return len(keys.local) > 0 || keys.hasPublic || keys.remote != nil
+	return j
 }
 
 // Connection describes a client according to its connection token.
@@ -174,10 +195,14 @@ func (j *JWT) Connection(ctx context.Context, token string) (Connection, error) 
 	if connection.Info, err = c.info(); err != nil {
 		return Connection{}, err
 	}
-	if connection.Expires, err = c.expires(j.now()); err == nil {
-		j.noteAccepted(connection.User, connection.IssuedAt)
+	if connection.Expires, err = c.expires(j.now()); err != nil {
+		return connection, err
 	}
-	return connection, err
+	if connection.User == "" && j.keys.Load().requiresUser {
+		return Connection{}, ErrNoUser
+	}
+	j.noteAccepted(connection.User, connection.IssuedAt)
+	return connection, nil
 }
 
 // Subscription is the content of a subscription token, which allows User to subscribe to Key.
@@ -190,12 +215,13 @@ type Subscription struct {
 
 	IssuedAt int64 // in Unix seconds; 0 if the token does not say
 	Override Override
+	Client   string // the claim client; only JWT.Peek sets it
 }
 
 // Subscription checks a subscription token. It returns the same errors as Connection. The caller
 // must compare User and Key with the client's user and the requested key.
 func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, error) {
-	c, signer, err := j.verify(ctx, token)
+	c, signer, err := j.forSubscriptions().verify(ctx, token)
 	if err != nil {
 		return Subscription{}, err
 	}
@@ -223,11 +249,11 @@ func (j *JWT) Peek(token string) (s Subscription, ok bool) {
 	if err != nil {
 		return s, false
 	}
-	c, err := parseClaims(t.payload)
+	c, err := parseClaims(t.payload, j.forSubscriptions().keys.Load().userClaim)
 	if err != nil {
 		return s, false
 	}
-	s.User, s.Key, s.Override = string(c.Subject), string(c.Channel), c.Override
+	s.User, s.Key, s.Client, s.Override = string(c.Subject), string(c.Channel), string(c.Client), c.Override
 	s.Info, _ = c.info()
 	s.Expires, _ = c.expires(j.now())
 	return s, true
@@ -245,7 +271,7 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 	if err != nil {
 		return nil, 0, err
 	}
-	c, err := parseClaims(t.payload)
+	c, err := parseClaims(t.payload, j.keys.Load().userClaim)
 	if err != nil {
 		return nil, 0, err
 	}

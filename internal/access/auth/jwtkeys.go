@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,21 @@ type jwtKeys struct {
 	hasPublic        bool         // public keys are configured, even if their set is empty
 	maxAge           time.Duration
 	audience, issuer string
+	userClaim        string
+	requiresUser     bool
+}
+
+func (k *jwtKeys) hasAny() bool { return len(k.local) > 0 || k.hasPublic || k.remote != nil }
+
+// newKeyPair reads the keys of cfg, and those of cfg.Subscriptions.
+func (j *JWT) newKeyPair(cfg JWTConfig) (keys, separate *jwtKeys, err error) {
+	if keys, err = j.newKeys(cfg); err != nil {
+		return nil, nil, fmt.Errorf("jwt.public_key: %w", err)
+	}
+	if separate, err = j.separate.newKeys(*cmp.Or(cfg.Subscriptions, &JWTConfig{})); err != nil {
+		return nil, nil, fmt.Errorf("subscription_jwt.public_key: %w", err)
+	}
+	return keys, separate, nil
 }
 
 // newKeys reads the keys of cfg. It keeps the fetched keys if the URL has not changed.
@@ -26,11 +42,12 @@ func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 	keys := &jwtKeys{
 		local:  slices.Concat(jwtkey.FromSecret(cfg.HMACSecret), jwtkey.FromSecret(cfg.OldHMACSecret)),
 		maxAge: cfg.JWKSMaxAge, audience: cfg.Audience, issuer: cfg.Issuer, hasPublic: len(cfg.PublicKey) > 0,
+		userClaim: cfg.UserClaim, requiresUser: cfg.RequiresUser,
 	}
 	if keys.hasPublic {
 		set, err := jwtkey.Parse(cfg.PublicKey)
 		if err != nil {
-			return nil, fmt.Errorf("jwt.public_key: %w", err)
+			return nil, err
 		}
 		keys.local = append(keys.local, set.Keys...)
 	}
@@ -51,10 +68,19 @@ func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 // seconds. Clients whose signing keys are in both the old and the new set thus stay connected. If
 // the URL is unchanged, Run fetches the set again soon.
 func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
-	keys, err := j.newKeys(cfg)
+	keys, separateKeys, err := j.newKeyPair(cfg)
 	if err != nil {
 		return err
 	}
+	j.prefetch(ctx, keys)
+	j.separate.prefetch(ctx, separateKeys)
+	j.use(keys)
+	j.separate.use(separateKeys)
+	return nil
+}
+
+// prefetch fetches the key set of keys if its URL is new, and otherwise marks the set as outdated.
+func (j *JWT) prefetch(ctx context.Context, keys *jwtKeys) {
 	switch {
 	case keys.remote == nil:
 	case keys.remote == j.keys.Load().remote:
@@ -62,24 +88,33 @@ func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
 	default:
 		keys.remote.refresh(ctx, 0)
 	}
+}
+
+func (j *JWT) use(keys *jwtKeys) {
 	j.keys.Store(keys)
 	j.updateSigners()
-	return nil
 }
 
 // Run keeps the key set up to date until ctx ends, so that a withdrawn key is noticed even if no
 // client connects.
 func (j *JWT) Run(ctx context.Context) {
 	for range sleep.NowAndTicks(ctx, time.Second) {
-		if keys := j.keys.Load(); keys.remote != nil {
-			interval := keys.refreshInterval()
-			if keys.remote.problem() != nil {
-				interval = min(interval, jwksRetryInterval)
-			}
-			keys.remote.refresh(ctx, interval)
-			j.updateSigners() // the set may have reached its age limit
-		}
+		j.refreshIfDue(ctx)
+		j.separate.refreshIfDue(ctx)
 	}
+}
+
+func (j *JWT) refreshIfDue(ctx context.Context) {
+	keys := j.keys.Load()
+	if keys.remote == nil {
+		return
+	}
+	interval := keys.refreshInterval()
+	if keys.remote.problem() != nil {
+		interval = min(interval, jwksRetryInterval)
+	}
+	keys.remote.refresh(ctx, interval)
+	j.updateSigners() // the set may have reached its age limit
 }
 
 // refreshInterval returns how often the key set is fetched. It leaves time for another attempt
@@ -93,12 +128,18 @@ func (k *jwtKeys) refreshInterval() time.Duration {
 
 // KeySetProblem returns why the key set cannot be fetched or has no usable key, or nil.
 func (j *JWT) KeySetProblem() error {
-	keys := j.keys.Load()
-	if keys.remote == nil {
+	if err := j.separate.keys.Load().problem(); err != nil {
+		return fmt.Errorf("subscription_jwt: %w", err)
+	}
+	return j.keys.Load().problem()
+}
+
+func (k *jwtKeys) problem() error {
+	if k.remote == nil {
 		return nil
 	}
-	err := keys.remote.problem()
-	if _, tooOld := keys.remote.keys(keys.maxAge); err != nil && tooOld {
+	err := k.remote.problem()
+	if _, tooOld := k.remote.keys(k.maxAge); err != nil && tooOld {
 		return fmt.Errorf("%w; the last keys are older than jwt.jwks_max_age and no longer accepted", err)
 	}
 	return err
@@ -106,11 +147,13 @@ func (j *JWT) KeySetProblem() error {
 
 // KeySetRisks returns warnings about the security of the identity provider's keys, one sentence
 // each.
-func (j *JWT) KeySetRisks() []string {
-	if remote := j.keys.Load().remote; remote != nil {
-		return remote.risks()
+func (j *JWT) KeySetRisks() (risks []string) {
+	for _, keys := range []*jwtKeys{j.keys.Load(), j.separate.keys.Load()} {
+		if keys.remote != nil {
+			risks = append(risks, keys.remote.risks()...)
+		}
 	}
-	return nil
+	return risks
 }
 
 // findKey returns the key that signed t.

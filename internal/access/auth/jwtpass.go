@@ -86,7 +86,10 @@ func (j *JWT) BackendPass(identity message.VerifiedToken, expires time.Time) mes
 // longer trusted. It does not block. The tags of tokens that are not JWTs are random, so one in
 // four billion of them matches a given withdrawn signer by chance. The client with that token then
 // has to subscribe again.
-func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
+func (j *JWT) IsWithdrawn(tag uint64) bool {
+	signer := Signer(uint32(tag))
+	return j.signersOf(signer).isWithdrawn(signer)
+}
 
 // jwtPass returns the VerifiedToken for a JWT with the given digest and expiry. The zero time means
 // that the token never expires.
@@ -116,6 +119,12 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ 
 		return message.VerifiedToken{}, ErrWithdrawn
 	}
 	return jwtPass(pass.Hash, expires, now), nil
+}
+
+// IsExpiringJWT reports whether pass belongs to a JWT that has an expiry.
+func IsExpiringJWT(pass message.VerifiedToken) bool {
+	_, ok := jwtExpiry(pass)
+	return ok
 }
 
 // jwtExpiry returns when a verified token expires. ok is false if the token is not a JWT or never

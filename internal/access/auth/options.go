@@ -20,6 +20,7 @@ type Override struct {
 	Presence           *bool // the client is listed in the key's presence
 	JoinLeave          *bool // the client's join and leave are announced
 	ForcePushJoinLeave *bool // the client gets joins and leaves without asking for them
+	ForceRecovery      *bool // the subscription may resume; see Access.MayResume
 }
 
 // UnmarshalJSON reads Centrifugo's form, such as {"presence":{"value":true}}. Members of another
@@ -34,7 +35,7 @@ func (o *Override) UnmarshalJSON(text []byte) error {
 		}
 		return &flag.Value
 	}
-	*o = Override{read("presence"), read("join_leave"), read("force_push_join_leave")}
+	*o = Override{read("presence"), read("join_leave"), read("force_push_join_leave"), read("force_recovery")}
 	return nil
 }
 

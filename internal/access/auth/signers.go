@@ -16,11 +16,25 @@ import (
 type Signer uint32
 
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
-func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signers.trusts(s) }
+func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
+
+// firstSeparateSigner is below the Signers of the tokens that JWTConfig.Subscriptions verifies, and
+// above all other Signers.
+const firstSeparateSigner Signer = 1 << 31
+
+// signersOf returns the table that has assigned s.
+func (j *JWT) signersOf(s Signer) *signers {
+	if s > firstSeparateSigner {
+		return &j.separate.signers
+	}
+	return &j.signers
+}
 
 // Withdrawals returns how many changes of the signing keys, issuer or audience have invalidated at
 // least one Signer.
-func (j *JWT) Withdrawals() uint64 { return j.signers.withdrawals.Load() }
+func (j *JWT) Withdrawals() uint64 {
+	return j.signers.withdrawals.Load() + j.separate.signers.withdrawals.Load()
+}
 
 const (
 	// maxOrigins limits the size of the table of signers, because a provider may use one key for

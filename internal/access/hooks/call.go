@@ -115,7 +115,7 @@ func (c *Client) logFailure(f *failure) {
 // request, and returns the body of the answer.
 func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *request) ([]byte, error) {
 	s, h := c.settings.Load(), &c.hooks[kind]
-	if s.URLs[kind] == "" {
+	if s.urlFor(kind, r) == "" {
 		return nil, &failure{kind, resultUnreachable, "is not set", nil}
 	}
 	overloaded := &failure{kind, resultOverloaded, "has too many requests waiting", nil}
@@ -147,7 +147,7 @@ func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Hea
 	if err := encoder.Encode(r); err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URLs[kind], &body)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.urlFor(kind, r), &body)
 	if err != nil {
 		return nil, err
 	}

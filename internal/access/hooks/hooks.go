@@ -20,6 +20,7 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // Kind identifies a hook.
@@ -44,6 +45,11 @@ func (k Kind) String() string {
 type Settings struct {
 	URLs    [numKinds]string // by Kind; empty if the hook is not set
 	Timeout time.Duration
+
+	Namespaces *namespace.Table // may have other URLs for some keys; may be nil
+	// RPCURLs replaces the URL of the hook RPC for the methods that begin with a prefix. If a URL
+	// is empty, these methods cannot be called.
+	RPCURLs map[string]string
 
 	Forward []string    // names of the headers of a client's request that are passed to the backend
 	Static  http.Header // headers of every request; they replace forwarded headers of the same name

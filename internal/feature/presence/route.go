@@ -38,7 +38,7 @@ func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string
 			return nil, err
 		}
 		key := r.PathValue("key")
-		if !p.cfg.Namespaces().For(key).KeepsPresence {
+		if !p.cfg.Namespaces().For(key).ListsMembers() {
 			return nil, toResponse(ErrNotKept)
 		}
 		if _, err := authorize(r, key, web.ClientToken(r)); err != nil {

@@ -14,6 +14,7 @@ import (
 // The error codes of Centrifugo that the API uses.
 const (
 	codeInternal      = 100
+	codeUnknown       = 102
 	codeDenied        = 103
 	codeNotFound      = 104
 	codeLimit         = 106
@@ -29,6 +30,7 @@ var errorCodes = map[int]struct {
 	status int
 }{
 	codeInternal:      {"internal server error", http.StatusInternalServerError},
+	codeUnknown:       {"unknown channel", http.StatusNotFound},
 	codeDenied:        {"permission denied", http.StatusForbidden},
 	codeNotFound:      {"not found", http.StatusNotFound},
 	codeLimit:         {"limit exceeded", http.StatusBadRequest},

@@ -174,10 +174,14 @@ func (a *API) newPush(p publication) (message.Push, error) {
 	return push, push.Meta.Check()
 }
 
-// checkKey returns an error if the parameter "channel" is not a valid key.
+// checkKey returns an error if the parameter "channel" is not a valid key, or if its namespace does
+// not exist.
 func (a *API) checkKey(channel string) error {
 	if channel == "" {
 		return newError(codeBadRequest, "channel is missing")
+	}
+	if a.cfg.Namespaces().IsUnknown(channel) {
+		return newError(codeUnknown, "its namespace does not exist")
 	}
 	return message.CheckKey(channel, a.cfg.Gateway.Limits().MaxKeyBytes)
 }

@@ -14,19 +14,37 @@ import (
 // causes an error and is not truncated.
 const maxListed = 100_000
 
-// parseChannel returns the parameter "channel" of c.
-func (a *API) parseChannel(c *call) (key string, err error) {
+// parseChannel returns the parameter "channel" of c, and the result of the function "check" for it.
+func (a *API) parseChannel(c *call, check func(key string) error) (key string, err error) {
 	var params struct {
 		Channel string `json:"channel"`
 	}
 	if err := parseParams(c.params, &params); err != nil {
 		return "", err
 	}
-	return params.Channel, a.checkKey(params.Channel)
+	return params.Channel, check(params.Channel)
+}
+
+// checkPresenceKey is like checkKey, and also fails if the key's namespace hides its members.
+func (a *API) checkPresenceKey(key string) error {
+	err := a.checkKey(key)
+	if err == nil && a.cfg.Namespaces().For(key).HidesMembers {
+		return newError(codeNotAvailable, "the namespace has list_members = false")
+	}
+	return err
+}
+
+// checkHistoryKey is like checkKey, and also fails if the key's namespace hides its history.
+func (a *API) checkHistoryKey(key string) error {
+	err := a.checkKey(key)
+	if err == nil && a.cfg.Namespaces().For(key).HidesHistory {
+		return newError(codeNotAvailable, `the namespace has history = "off"`)
+	}
+	return err
 }
 
 func (a *API) presence(c *call) (any, error) {
-	key, err := a.parseChannel(c)
+	key, err := a.parseChannel(c, a.checkPresenceKey)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +57,7 @@ func (a *API) presence(c *call) (any, error) {
 }
 
 func (a *API) presenceStats(c *call) (any, error) {
-	key, err := a.parseChannel(c)
+	key, err := a.parseChannel(c, a.checkPresenceKey)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +70,7 @@ func (a *API) history(c *call) (any, error) {
 	if err := parseParams(c.params, &r); err != nil {
 		return nil, err
 	}
-	if err := a.checkKey(r.Channel); err != nil {
+	if err := a.checkHistoryKey(r.Channel); err != nil {
 		return nil, err
 	}
 	result, failure := a.cfg.Centrifuge.History(c.ctx, &r, web.MaxBatchBytes)
@@ -67,7 +85,7 @@ func (a *API) history(c *call) (any, error) {
 
 // removeHistory deletes the messages of a key. The key keeps its last ID and its consumer groups.
 func (a *API) removeHistory(c *call) (any, error) {
-	key, err := a.parseChannel(c)
+	key, err := a.parseChannel(c, a.checkHistoryKey)
 	if err != nil {
 		return nil, err
 	}
