@@ -65,12 +65,14 @@ func withCause(err, reason error) error {
 // are starting at the same time.
 func (a *admission) awaitAdmission(ctx context.Context, onlyJoined bool) error {
 	for started := time.Now(); ; {
-		reason, decided := a.checkAdmission(ctx, time.Since(started), onlyJoined)
-		if decided && reason == nil {
-			return nil
-		}
-		if decided {
+		waited := time.Since(started)
+		reason, decided := a.checkAdmission(ctx, waited, onlyJoined)
+		switch {
+		case !decided:
+		case reason != nil:
 			a.setAdmissionError(ctx, reason)
+		case !a.isOnProbation(ctx, waited):
+			return nil
 		}
 		if err := a.backOff(ctx, time.Since(started)); err != nil {
 			return fmt.Errorf("join the cluster: %w", withCause(err, reason))
@@ -132,9 +134,6 @@ func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, on
 		return reason, decided
 	}
 	isAccepted := slices.ContainsFunc(others, vote.isOwnerAccepting)
-	if isAccepted && a.isOnProbation(ctx, beats) {
-		return nil, false
-	}
 	return nil, a.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !a.voters.isExcluded())
 }
 

@@ -247,9 +247,10 @@ func (o *takeovers) isOver(v *view, c crash) bool {
 }
 
 // isOnProbation reports whether this node must wait longer before it joins, because another node
-// has seen it crash repeatedly. It has already waited for the given number of heartbeat intervals.
-func (a *admission) isOnProbation(ctx context.Context, beats int) bool {
-	if beats >= probationBeats {
+// has seen it crash repeatedly. It has already waited for the given time. A node must not wait once
+// it has registered, because the other nodes then send it the pushes to its keys.
+func (a *admission) isOnProbation(ctx context.Context, waited time.Duration) bool {
+	if waited >= probationBeats*a.beat || !a.isAcceptedByOwner() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.beat)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
+	"gopush/internal/cluster/link"
 	"gopush/internal/store/memory"
 )
 
@@ -192,6 +193,48 @@ func TestNodeThatKeepsCrashingWaitsBeforeItJoins(t *testing.T) {
 	t.Run("with takeovers", func(t *testing.T) { testProbation(t, nil) })
 	t.Run("next to an older version", func(t *testing.T) {
 		testProbation(t, []cluster.Node{{Name: "comet", Weight: 1, Admin: []string{"comet:1"}, Legacy: true}})
+	})
+}
+
+// The other nodes can reach a restarted node before it has reached them. It must not conclude that
+// it is alone and register, because its keys would then have no owner while it waits.
+func TestNodeDoesNotRegisterWhileItWaitsAfterCrashes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, store, nodes := startThreeNodes(t)
+		nodes[2].kill()
+		time.Sleep(2 * heartbeat)
+		nodes[2].registry.remove()
+		crashed := b.start(t, store, "n3", nil)
+		time.Sleep(heartbeat)
+		crashed.kill()
+		time.Sleep(heartbeat)
+
+		mayDial := make(chan struct{})
+		restarted := b.startWithoutJoin(t, crashed.addr, store, "n3", func(cfg *cluster.Config) {
+			hello := cfg.Self()
+			hello.Instance = "third process"
+			cfg.Self = func() link.Hello { return hello }
+			cfg.Links.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				<-mayDial
+				return b.network.dial(ctx, addr)
+			}
+		})
+		waitFor(t, "the other nodes have links to the restarted node", func() bool {
+			return restarted.links.HasLinkFrom("n1") && restarted.links.HasLinkFrom("n2")
+		})
+		crashed.registry.remove()
+		joined := make(chan error)
+		go func() { joined <- restarted.Join(t.Context()) }()
+		time.Sleep(heartbeat / 4)
+		close(mayDial)
+		time.Sleep(5 * heartbeat)
+		if got := len(nodes[0].Nodes()); got != 2 {
+			t.Errorf("%d nodes are registered while the restarted node waits, want 2", got)
+		}
+		if err := <-joined; err != nil {
+			t.Error(err)
+		}
 	})
 }
 

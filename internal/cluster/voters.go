@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"gopush/internal/cluster/link"
 )
 
 // voters finds out whether the other nodes accept this one.
@@ -92,6 +94,7 @@ func (vs *voters) requestVote(ctx context.Context, name string, registered bool)
 		o.status = voteAbsent
 	case vs.links.HasLinkFrom(name):
 		o.status, o.reason = voteNoOutboundRoute, fmt.Errorf("node %s: %w", name, l.Err())
+		o.joined = slices.ContainsFunc(vs.links.AcceptedHellos(), func(h link.Hello) bool { return h.Name == name && h.Joined })
 	}
 	return o
 }
