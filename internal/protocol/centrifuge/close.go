@@ -70,6 +70,10 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 		return 3005, "connection expired"
 	case c.CloseCause() == clients.ErrSubscriptionExpired:
 		return 3006, "subscription expired"
+	case c.CloseCause() == clients.ErrNoToken:
+		return 3501, "bad request"
+	case c.CloseCause() == clients.ErrNoUser:
+		return 3507, "permission denied"
 	}
 	switch reason {
 	case gateway.Draining, gateway.Shutdown:

@@ -46,6 +46,8 @@ type subscribeRequest struct {
 	Flag      int64           `json:"flag"`
 	Filter    json.RawMessage `json:"tf"`
 	Type      int32           `json:"type"`
+
+	Recoverable bool `json:"recoverable"` // the client asks for the ability to recover
 }
 
 type channelRequest struct {

@@ -18,7 +18,9 @@ type Error struct {
 // errorsByCode has the errors of the protocol. Centrifugo's server API uses the same codes.
 var errorsByCode = map[clients.Code]Error{
 	clients.ErrInternal:     {100, "internal server error", true},
+	clients.ErrNamespace:    {102, "unknown channel", false},
 	clients.ErrDenied:       {103, "permission denied", false},
+	clients.ErrMethod:       {104, "method not found", false},
 	clients.ErrSubscribed:   {105, "already subscribed", false},
 	clients.ErrLimit:        {106, "limit exceeded", false},
 	clients.ErrInvalid:      {107, "bad request", false},

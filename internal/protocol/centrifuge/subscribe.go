@@ -57,7 +57,7 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 
 func (r *subscribeRequest) convert() clients.Subscription {
 	recovery := Position{r.Offset, r.Epoch}.Recovery()
-	recovery.IsWanted, recovery.FailsOnGap = r.Recover, r.Flag&hasState != 0
+	recovery.IsWanted, recovery.IsRequested, recovery.FailsOnGap = r.Recover, r.Recoverable, r.Flag&hasState != 0
 	return clients.Subscription{Key: r.Channel, Token: r.Token, Data: r.Data, WantsNotices: r.JoinLeave, Recovery: recovery}
 }
 

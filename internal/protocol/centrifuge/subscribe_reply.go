@@ -65,7 +65,7 @@ func (f format) subscribeReply(sub *clients.Subscribed) *reply {
 		return &reply{SubRefresh: &refreshResult{Expires: expires, TTL: ttl}}
 	}
 	r := &subscribeResult{
-		Expires: expires, TTL: ttl, Recoverable: true, Positioned: true, Epoch: Epoch, Offset: sub.Position, Data: f.data(sub.Data),
+		Expires: expires, TTL: ttl, Recoverable: !sub.IsLiveOnly, Positioned: !sub.IsLiveOnly, Epoch: Epoch, Offset: sub.Position, Data: f.data(sub.Data),
 		WasRecovering: sub.WasRecovering, Recovered: sub.HasRecovered, Publications: f.publications(sub.Join.Missed),
 	}
 	if sub.IsUnstored {
