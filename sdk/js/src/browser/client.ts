@@ -80,8 +80,9 @@ export class Client {
   readonly connection: Live<State> = createLive(this.#scope, (set, signal) => this.#open().watch(set, signal));
 
   constructor(options: Options) {
-    if (typeof options?.url !== "string") throw new TypeError("gopush: the option url must be the URL of a public listener");
-    if (options.token && typeof options.token !== "function") throw new TypeError("gopush: the option token must be a function");
+    if (typeof options.url !== "string" || typeof options.token === "string") {
+      throw new TypeError("url must be a string, and token a function");
+    }
     this.#options = options;
   }
 
@@ -176,7 +177,7 @@ export class Client {
     for (let i = 0; i < keys.length; i += maxCountedKeys) {
       const { counts } = await this.rpc<{ counts: Count[] }>("gopush.unread", { keys: keys.slice(i, i + maxCountedKeys) });
       for (const { key, unread, error } of counts) {
-        if (error) throw new GopushError(error.code === "bad_key" ? "refused" : "forbidden", `${key}: ${error.message}`, error);
+        if (error) throw new GopushError("forbidden", `${key}: ${error.message}`, error);
         entries.push([key, unread]);
       }
     }
@@ -224,7 +225,7 @@ export class Client {
 
   #list<Data>(key: string, options: FeedOptions & { hasMarker: boolean }, toData: (list: List) => object) {
     const { pageSize = 50, hasMarker } = options;
-    if (!Number.isInteger(pageSize) || pageSize < 1) throw new RangeError("gopush: pageSize must be a positive integer");
+    if (!(pageSize >= 1)) throw new TypeError("pageSize must be at least 1");
     let loadMore: (() => void) | undefined;
     const live = this.#live<Data>((set, signal) => {
       const report = (state: State, list: List | undefined, hasGap: boolean) =>

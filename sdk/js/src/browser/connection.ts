@@ -109,7 +109,7 @@ export class Connection {
       .on("subscribing", ({ channel }) => this.serverKeys.delete(channel))
       .on("unsubscribed", ({ channel }) => {
         // After a reconnect, a key that the new token omits gets an ordinary subscription instead.
-        if (this.serverKeys.delete(channel)) keys.get(channel)?.handleEnd({ code: 2000, reason: "server unsubscribe" });
+        if (this.serverKeys.delete(channel)) keys.get(channel)?.handleEnd({ code: 2000, reason: "unsubscribed" });
       })
       .on("publication", (event) => keys.get(event.channel)?.handlePublication(event))
       .on("join", ({ channel, info }) => keys.get(channel)?.handleMember(info, true))

@@ -12,7 +12,7 @@ export async function authorize(options: Options, key: string): Promise<typeof f
   } catch (error) {
     throw wrapError("token_failed", error);
   }
-  if (!token && options.token) throw new GopushError("unauthorized", `${key}: the token function has returned no token`);
+  if (!token && options.token) throw new GopushError("unauthorized", `${key}: no token`);
   return async (url, init) => {
     const headers = { ...init?.headers, ...(token && { Authorization: `Bearer ${token}` }) };
     const response = await fetch(url, { ...init, headers, credentials: options.credentials }).catch((error) => {

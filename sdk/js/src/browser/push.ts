@@ -19,11 +19,11 @@ function scopeOf(worker: string): string {
 
 export async function enablePush(options: Options, key: string, { serviceWorker = defaultWorker }: PushOptions): Promise<void> {
   if (!globalThis.PushManager || !navigator.serviceWorker) {
-    throw new GopushError("push_failed", "Web Push needs HTTPS, and on iOS an app on the home screen");
+    throw new GopushError("push_failed", "this page has no Web Push");
   }
   // Browsers ask only during a click, so nothing may be awaited before this call.
   if ((await Notification.requestPermission()) !== "granted") {
-    throw new GopushError("push_denied", "the user has not allowed notifications");
+    throw new GopushError("push_denied", "notifications are not allowed");
   }
   const request = await authorize(options, key);
   const { public_key } = await (await request(resolveURL(options, "/v1/webpush"))).json();
@@ -55,7 +55,8 @@ async function subscribe(worker: string | ServiceWorkerRegistration, application
   const options = { userVisibleOnly: true, applicationServerKey };
   return pushManager.subscribe(options).catch(async (error) => {
     if (error.name !== "InvalidStateError") throw error;
-    await (await pushManager.getSubscription())?.unsubscribe(); // It was made for an earlier VAPID key.
+    // The browser has a subscription for an earlier VAPID key.
+    await (await pushManager.getSubscription())?.unsubscribe();
     return pushManager.subscribe(options);
   });
 }

@@ -34,7 +34,7 @@ export class Replica<Value> {
     this.#signal = signal;
   }
 
-  /** Records the state of the key. If the key may have missed changes, the value is loaded again. */
+  /** Records the state of the key. If changes may have been missed, the value is loaded again. */
   setKeyState(state: State, mayHaveMissed: boolean): void {
     this.#keyState = state;
     if (state.status === "live") {

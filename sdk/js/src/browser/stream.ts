@@ -1,4 +1,4 @@
-import { stream } from "@durable-streams/client";
+import { stream, type BackoffOptions } from "@durable-streams/client";
 import { GopushError, wrapError } from "./error.js";
 import { authorize } from "./http.js";
 import { backoff, interrupted, type State } from "./live.js";
@@ -11,7 +11,7 @@ export interface StreamData<T = unknown> {
   text: string;
 }
 
-/** Why a stream has ended: its writer has closed it, a reader has stopped it, or its writer died. */
+/** Why a stream has ended: its writer closed it, a reader stopped it, or its writer died. */
 export type StreamEnd = "complete" | "stopped" | "abandoned";
 
 export type StreamState<T = unknown> =
@@ -37,7 +37,7 @@ export async function readStream(options: Options, key: string, set: (state: Str
   /** Reads with one token, and returns at the end of the stream. */
   async function read(request: typeof fetch): Promise<void> {
     // The library would retry without a new token, and without telling the app.
-    const backoffOptions = { initialDelay: 0, maxDelay: 0, multiplier: 1, maxRetries: 0 };
+    const backoffOptions = { maxRetries: 0 } as BackoffOptions;
     const response = await stream({ url, offset, signal, backoffOptions, live: "sse", fetch: request, warnOnHttp: false });
     const isJSON = /^application\/json/i.test(response.contentType ?? "");
     try {
@@ -56,7 +56,7 @@ export async function readStream(options: Options, key: string, set: (state: Str
         });
         // The library reports its own end before it has delivered the last batch. If the timer
         // comes first nevertheless, the next attempt reads that batch.
-        response.closed.then(() => setTimeout(reject, 1000, "the response has ended early"), reject);
+        response.closed.then(() => setTimeout(reject, 1000, "disconnected"), reject);
       });
     } finally {
       response.cancel();
@@ -74,7 +74,9 @@ export async function readStream(options: Options, key: string, set: (state: Str
     } catch (cause) {
       let error = wrapError("offline", cause);
       // A token that has worked before may have expired, so a new token gets one attempt.
-      if (failures === 0 && ["forbidden", "unauthorized"].includes(error.code)) error = new GopushError("token_failed", error.message, error);
+      if (failures === 0 && (error.code === "forbidden" || error.code === "unauthorized")) {
+        error = new GopushError("token_failed", error.message, error);
+      }
       set({ ...interrupted(!!data, error), ...data } as StreamState);
       if (!error.temporary) return;
       await new Promise((resolve) => setTimeout(resolve, backoff(failures)));

@@ -68,7 +68,7 @@ export function useStream<T = unknown>(key: OptionalKey): Result<Stream<T>> {
   return { ...useLiveState(stream), stop: stream.stop };
 }
 
-/** Loads data, and keeps it up to date with the messages of a key. Only a new key loads it again. */
+/** Loads data, and keeps it up to date with the messages of a key. A new key loads new data. */
 export function useFollow<Data, T = unknown>(key: OptionalKey, options: FollowOptions<Data, T>): State<{ data: Data }> {
   const client = useGopush();
   const latest = useLatest(options);
