@@ -24,7 +24,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run chat inbox answer build install docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -52,6 +52,10 @@ install: build ## Install gopush and its man page below PREFIX (/usr/local); DES
 	install -m 755 bin/gopush "$(DESTDIR)$(PREFIX)/bin/gopush"
 	install -m 644 packaging/gopush.1 "$(DESTDIR)$(PREFIX)/share/man/man1/gopush.1"
 
+sdk: bin ## Pack the JavaScript package into bin, from where "npm install" takes it (needs Node.js)
+	@sh tools/deps.sh sdk >/dev/null
+	@cd sdk/js && echo "$(CURDIR)/bin/$$(npm pack --silent --pack-destination ../../bin)"
+
 VITEPRESS := tools/site/node_modules/.bin/vitepress
 
 docs: ## Build the manual as a website in bin/site (needs Node.js)
@@ -66,7 +70,7 @@ screenshot: build ## Take the screenshots of the manual and the examples, about 
 	sh tools/screenshot.sh guides
 	sh tools/screenshot.sh overview
 
-packages: bin/packages ## Build the packages, archives and container directory of the last commit into dist
+packages: bin/packages ## Build the packages, archives, container directory and npm package of the last commit into dist
 	@rm -rf dist
 	bin/packages dist
 
@@ -122,7 +126,7 @@ check: lint test-all ## Run all checks that must pass before you push
 # Packages with files for make proof alone.
 PROOF := ./internal/testkit/fault ./internal/node
 
-lint: docs ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, ESLint and tsc
+lint: docs ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, ESLint, tsc and the checks of the npm package
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
 		{ echo "run 'go tool -modfile=tools/go.mod gofumpt -w .' for:" $$unformatted; exit 1; }
 	$(GO) vet ./...
@@ -136,6 +140,9 @@ lint: docs ## Build the website, check the formatting, and run go vet for three 
 	$(GO) -C tools tool staticcheck ./...
 	@sh tools/deps.sh lint
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js .
+	tools/js/node_modules/.bin/tsc --project sdk/js --noEmit
+	tools/js/node_modules/.bin/publint --strict sdk/js
+	tools/js/node_modules/.bin/attw --pack sdk/js --profile esm-only
 	tools/js/node_modules/.bin/tsc --project examples
 	tools/js/node_modules/.bin/tsc --project tools/site
 

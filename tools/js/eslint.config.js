@@ -1,5 +1,6 @@
 import js from "@eslint/js";
 import globals from "globals";
+import typescript from "typescript-eslint";
 
 // "make lint" runs ESLint from the root of the repository, so all paths are relative to it.
 export default [
@@ -10,11 +11,16 @@ export default [
       "docs/start/receive/{fetch,websocket}.js",
       "{bin,dist,.deps}/",
       "tools/site/.vitepress/.temp/",
+      // These files are generated.
+      "sdk/js/dist/",
+      "sdk/js/src/server/openapi.ts",
     ],
   },
   js.configs.recommended,
+  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["sdk/**/*.ts", "test/**/*.tsx"] })),
+  { files: ["**/*.jsx"], languageOptions: { parser: typescript.parser, parserOptions: { ecmaFeatures: { jsx: true } } } },
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
-  { files: ["examples/*/public/**", "internal/web/console/**"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
+  { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
   { files: ["examples/**", "tools/**"], ignores: ["examples/*/public/**"], languageOptions: { globals: globals.node } },
-  { files: ["test/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
+  { files: ["test/**", "sdk/js/test/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];
