@@ -155,6 +155,7 @@ tests)
 	modules test/clients/cent "cent.js"
 	modules test/clients/pusher "pusher-js, laravel-echo and pusher"
 	modules test/clients/tutorial "the libraries of the tutorial and the recipes"
+	modules test/clients/sdk "React and Vite, for the tests of the JavaScript package"
 	modules test/clients/axe "axe-core, which checks the console"
 	modules test/clients/durablestreams "the conformance suite of Durable Streams"
 	fromCondaForge "the Helm chart" kubernetes-helm helm

@@ -1,0 +1,142 @@
+package browser
+
+import (
+	"bytes"
+	"compress/gzip"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
+)
+
+const reactPage = "docs/start/react.md"
+
+// awaitLine waits until the element with the given ID has exactly this text.
+func (p *tab) awaitLine(id, text string) {
+	p.t.Helper()
+	p.await("document.getElementById(" + quoteJS(id) + ").textContent === " + quoteJS(text))
+}
+
+func TestSDKHooksHydrateInStrictModeAndShareOneConnection(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s := startSDKSite(t)
+		html := testkit.RunToEnd(t, exec.Command("node", sdkProject+"/render.js"))
+		if !strings.Contains(html, `<p id="first">loading</p>`) {
+			t.Fatalf("the server has rendered %s, want a loading inbox", html)
+		}
+		s.push("inbox:#ada", "a", "b")
+		s.write("PUT", "answer:1", "Hello")
+		p := s.open(b.newTab(t), "ada", "", `sockets = 0;
+			WebSocket = class extends WebSocket { constructor(...args) { super(...args); sockets++ } };
+			hydrate(`+quoteJS(html)+`)`)
+		p.awaitLine("connection", "live")
+		p.awaitLine("answer", "live Hello")
+		p.awaitLine("second", "live 2")
+		p.awaitLine("first", "live 2")
+		p.click("Read first")
+		p.awaitLine("second", "live 0")
+
+		p.awaitLine("room", "live | | 0 1 loaded room:1")
+		s.push("room:1", "a")
+		p.awaitLine("room", "live a | room:1=a | 1 1 a")
+		p.evaluate(`setRoom("room:2")`)
+		p.awaitLine("room", "live | room:1=a | 0 1 loaded room:2")
+		s.push("room:1", "b")
+		s.push("room:2", "c")
+		p.awaitLine("room", "live c | room:1=a room:2=c | 1 1 c")
+		p.evaluate(`setRoom(null)`)
+		p.awaitLine("room", "loading | room:1=a room:2=c |")
+		p.await("Object.keys(gopush.centrifuge.subscriptions()).length === 0")
+		p.expectValue("sockets", "1")
+		p.expectNoErrors()
+	})
+}
+
+// installPackage packs the JavaScript package, and installs the file in dir. The other packages are
+// copies of those in sdkProject, so npm needs no network.
+func installPackage(t *testing.T, dir string) {
+	t.Helper()
+	cmd := exec.Command("sh", "-ec", `
+		file=$(cd ../../sdk/js && npm pack --ignore-scripts --silent --pack-destination "$1")
+		cp -R "$2/node_modules" "$1"
+		grep -v '"gopush":' "$2/package.json" >"$1/package.json"
+		cd "$1"
+		rm -r node_modules/gopush node_modules/.package-lock.json
+		npm install --offline --ignore-scripts --no-audit --no-fund "./$file"`, "sh", dir, sdkProject)
+	testkit.RunToEnd(t, cmd)
+}
+
+// The project of the manual's page is built outside the checkout, from the file of "npm pack".
+func TestDocsReact(t *testing.T) {
+	root := t.TempDir()
+	var install, build sync.Once
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		needSDKProject(t)
+		testenv.Program(t, "npm")
+		testenv.Program(t, "curl")
+		install.Do(func() { installPackage(t, root) })
+
+		public, admin, site := testenv.FreeAddress(t), testenv.FreeAddress(t), testenv.FreeAddress(t)
+		host, port, _ := net.SplitHostPort(site)
+		adapt := strings.NewReplacer(`127.0.0.1:6969",`, public+`", centrifuge: { timeout: 60000 },`, "127.0.0.1:6970", admin,
+			"npx vite", "vite --host "+host+" --port "+port)
+		dir := filepath.Join(root, b.name)
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		testkit.WriteFile(t, filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`))
+		testkit.WriteFile(t, filepath.Join(dir, "jwt-secret"), []byte(sdkSecret+"\n"))
+		for _, fence := range []string{
+			"toml gopush.toml", "js vite.config.js", "json tsconfig.json", "html index.html",
+			"tsx main.tsx", "tsx Inbox.tsx", "tsx Room.tsx", "tsx Answer.tsx",
+		} {
+			testkit.WriteFile(t, filepath.Join(dir, strings.Fields(fence)[1]), []byte(adapt.Replace(testkit.DocsBlock(t, reactPage, fence))))
+		}
+		shell := func(script string) *exec.Cmd {
+			cmd := exec.Command("sh", "-ec", adapt.Replace(script))
+			cmd.Dir, cmd.Env = dir, append(os.Environ(), "NO_COLOR=1", "BINARY="+testkit.BinaryPath(),
+				"PATH="+filepath.Join(root, "node_modules/.bin")+":"+os.Getenv("PATH"))
+			testkit.SetProcessGroup(cmd)
+			return cmd
+		}
+		build.Do(func() { testkit.RunToEnd(t, shell("tsc && vite build")) })
+
+		testkit.StartProcess(t, shell(`exec "$BINARY" serve --config gopush.toml --public `+public+` --admin `+admin+
+			` --ops 127.0.0.1:0 --min-free-bytes 0 --store-timeout 1m --first-packet-timeout 1m`)).Await("Try in another terminal:")
+		testkit.StartProcess(t, shell(testkit.DocsBlock(t, reactPage, "sh start"))).Await("Local:")
+		p := b.browse(t, "http://"+site)
+		p.awaitText("#room", "Online: Ada")
+		testkit.RunToEnd(t, shell(testkit.DocsBlock(t, reactPage, "sh push")))
+		p.awaitText("#inbox mark", "1")
+		p.awaitText("#inbox b", "Your parcel is on its way.")
+		p.awaitText("#answer", "It arrives today.")
+		p.click("Mark all as read")
+		p.await(`!document.querySelector("#inbox mark")`)
+		p.click("Say hello")
+		p.awaitText("#room", "Ada: Hello!")
+		p.click("Stop")
+		p.awaitText("#answer", "Answer: stopped")
+		p.expectNoErrors()
+	})
+}
+
+func TestSDKBrowserEntryIsSmall(t *testing.T) {
+	t.Parallel()
+	needSDKProject(t)
+	code := testkit.RunToEnd(t, exec.Command(sdkProject+"/node_modules/.bin/esbuild", "--bundle", "--minify", "--format=esm",
+		"--packages=external", sdkProject+"/node_modules/gopush/dist/browser/index.js"))
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, _ = w.Write([]byte(code))
+	w.Close()
+	t.Logf("the browser entry has %d bytes, minified and compressed", compressed.Len())
+	if compressed.Len() > 6000 || !strings.Contains(code, "gopush.ack") {
+		t.Errorf("the browser entry has %d bytes without its dependencies, want all of it in at most 6000", compressed.Len())
+	}
+}
