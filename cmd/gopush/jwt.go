@@ -38,11 +38,12 @@ func (f *jwtFlags) check() error {
 const jwtLifetime = config.Duration(time.Hour)
 
 // sign returns a subscription JWT for key, or a connection JWT if key is empty. It reads the
-// secret, audience and issuer from the secret file and the environment in the same way as a node.
+// settings for JWTs from the secret file and the environment in the same way as a node.
 func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
 	var variables, args []string
 	for _, variable := range os.Environ() {
-		if strings.HasPrefix(variable, "GOPUSH_JWT_") {
+		if strings.HasPrefix(variable, "GOPUSH_JWT_") || strings.HasPrefix(variable, "GOPUSH_SUBSCRIPTION_JWT_") ||
+			strings.HasPrefix(variable, "GOPUSH_ALLOW_SHORT_SECRETS=") {
 			variables = append(variables, variable)
 		}
 	}
@@ -53,17 +54,24 @@ func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if settings.JWTSecret == "" {
+	section, forSubscriptions, err := settings.ReadJWTSettings()
+	if err != nil {
+		return "", err
+	}
+	if key != "" && len(forSubscriptions.Secret) > 0 {
+		section = forSubscriptions
+	}
+	if len(section.Secret) == 0 {
 		return "", errors.New("there is no secret to sign with: set GOPUSH_JWT_HMAC_SECRET or --hmac-secret-file to that of the nodes, jwt.hmac_secret")
 	}
 	now := time.Now()
-	claims := jwt.MapClaims{"sub": f.User, "iat": now.Unix(), "exp": now.Add(time.Duration(lifetime)).Unix()}
-	for name, value := range map[string]string{"channel": key, "aud": settings.JWTAudience, "iss": settings.JWTIssuer} {
+	claims := jwt.MapClaims{cmp.Or(section.UserClaim, "sub"): f.User, "iat": now.Unix(), "exp": now.Add(time.Duration(lifetime)).Unix()}
+	for name, value := range map[string]string{"channel": key, "aud": section.Audience, "iss": section.Issuer} {
 		if value != "" {
 			claims[name] = value
 		}
 	}
-	return jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(settings.JWTSecret))
+	return jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(section.Secret)
 }
 
 // printJWT creates a JWT and prints it.

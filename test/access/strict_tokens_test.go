@@ -81,6 +81,15 @@ func TestSubscriptionTokensHaveTheirOwnKeyAndClaim(t *testing.T) {
 	expectOutcome(t, "the connection after the reload", c.try("k", "subscribe"), "103")
 }
 
+func TestTokenCommandFollowsTheSettingsOfTheNode(t *testing.T) {
+	t.Setenv("GOPUSH_JWT_USER_CLAIM", "uid")
+	t.Setenv("GOPUSH_SUBSCRIPTION_JWT_HMAC_SECRET", "short")
+	t.Setenv("GOPUSH_ALLOW_SHORT_SECRETS", "true")
+	n, _ := startWithConfig(t, "allow_short_secrets = true\njwt.user_claim = 'uid'\nsubscription_jwt.hmac_secret = 'short'")
+	c := connectStrict(t, n, issueJWT(t, "--user", "42"))
+	expectOutcome(t, "subscribing", c.ask("subscribe", `{"channel":"k","token":%q}`, issueJWT(t, "--user", "42", "k")), "ok")
+}
+
 func TestPublicListenerServesOnlyCentrifuge(t *testing.T) {
 	t.Parallel()
 	n, _ := startWithConfig(t, `public_protocols = "centrifuge"`+openNamespace)
