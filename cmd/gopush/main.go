@@ -38,6 +38,7 @@ type cli struct {
 	Backup      backupCmd        `cmd:"" help:"Write the stored data of a running node to a backup file."`
 	Restore     restoreCmd       `cmd:"" help:"Create a data directory from a backup file."`
 	CopyStore   copyStoreCmd     `cmd:"" name:"copy-store" help:"Copy all data from one store to another, while the nodes are stopped."`
+	Import      importCmd        `cmd:"" help:"Translate the configuration of Centrifugo to a configuration of gopush."`
 	Postgres    postgresCmd      `cmd:"" help:"Print the SQL that creates gopush's schema in PostgreSQL."`
 	Demo        demoCmd          `cmd:"" help:"Push a text to 1,000 clients, crash the node meanwhile, and check that every message arrives."`
 	ClusterDemo clusterDemoCmd   `cmd:"" name:"cluster-demo" help:"Run the demo on a cluster of three nodes, and kill one node. Requires redis-server."`

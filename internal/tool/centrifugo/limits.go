@@ -1,0 +1,72 @@
+package centrifugo
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// translateLimits translates the limits on clients.
+func (t *translation) translateLimits() {
+	b := t.newBlock("Limits")
+	b.set("max_subscriptions_per_connection", max(cmp.Or(t.number("client.channel_limit"), 128), 0))
+	if n := t.number("client.connection_limit"); n > 0 {
+		b.set("max_connections", n)
+	}
+	if n := t.number("channel.max_length"); n > 0 {
+		b.set("max_key_bytes", clamp(t, n, 1, 255, "channel.max_length"))
+	}
+	if n := t.number("client.queue_max_size"); n > 0 {
+		b.set("max_pending_bytes", clamp(t, n, 1, 1<<30, "client.queue_max_size"))
+	}
+	t.translateMessageSize(b)
+	if t.clientsPublish {
+		b = t.newBlock("Centrifugo does not limit how fast clients publish. Remove these lines to get gopush's limits.")
+		b.set("client_publish_rate", int64(0))
+		b.set("client_publish_bytes", int64(0))
+	}
+	t.refuse("gopush cannot limit the connections of one user. Remove the option, and consider max_connections_per_address.", "client.user_connection_limit")
+	t.refuse("gopush cannot limit the rate of all new connections. Remove the option, and consider max_handshakes_per_address and max_joining.",
+		"client.connection_rate_limit")
+	for _, path := range []string{"client.expired_close_delay", "client.expired_sub_close_delay"} {
+		const reason = "gopush lets a client stay for 25s after its token has expired. "
+		if delay := t.duration(path); delay > 0 && delay < 25*time.Second {
+			t.refuse(reason+"Remove the option, and shorten the lifetime of your tokens instead.", path)
+		} else if delay > 25*time.Second {
+			t.advise(reason+"Check that your clients get a new token within this time.", path)
+		}
+	}
+}
+
+// translateMessageSize translates the limits on the size of a client's commands. gopush has one
+// limit for the publications of clients and backends, so the default of Centrifugo, which does not
+// apply to backends, only gets a note.
+func (t *translation) translateMessageSize(b *block) {
+	const byDefault = 64 << 10
+	limit, path := int64(byDefault), "websocket.message_size_limit"
+	for _, other := range []string{path, "emulation.max_request_body_size"} {
+		if n := t.number(other); n > 0 && n != byDefault && (n < limit || limit == byDefault) {
+			limit, path = n, other
+		}
+	}
+	switch {
+	case t.clientsPublish && limit != byDefault:
+		b.set("max_message_bytes", clamp(t, limit, 1, 64<<20, path))
+		t.advise("This became max_message_bytes, which also limits what your backend publishes. Check that it is large enough.", path)
+	case t.clientsPublish:
+		t.note("Centrifugo accepts 64 KiB from a client, but gopush accepts publications of 1 MiB from clients and backends. "+
+			`If that is too much, set max_message_bytes = "64KiB".`, t.nameForVersion("websocket_message_size_limit", path))
+	case limit != byDefault:
+		t.advise("Clients cannot publish, and gopush limits their other commands with max_pending_bytes. Nothing to do.", path)
+	}
+}
+
+// clamp returns the value in the range from low to high that is nearest to the value of the option
+// at path. It adds a note if the two differ.
+func clamp[T int64 | time.Duration](t *translation, value, low, high T, path string) T {
+	nearest := min(max(value, low), high)
+	if nearest != value {
+		t.advise(fmt.Sprintf("The value is outside the range that gopush allows, so the result has %v. Check that this suits your app.", nearest), path)
+	}
+	return nearest
+}
