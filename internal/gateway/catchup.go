@@ -162,11 +162,11 @@ func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.started
 	var page channel.Page
 	var err error
-	newestOnly := r.newestOnly
+	newestOnly, filter := r.newestOnly, l.views.FilterOf(c, r.ref)
 	short := l.g.cfg.Backlogs != nil && !r.isLong
 	cu.readInPool(l, c, l.g.pages.Reservation(short), func() (size int) {
 		if newestOnly {
-			page, err = l.g.pages.ReadNewest(key, position, short)
+			page, err = l.g.pages.ReadNewest(key, position, filter, short)
 		} else {
 			page, err = l.g.pages.Read(key, position, first, short)
 		}
@@ -229,6 +229,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		c.aux.removeCatchUp(r)
 		c.aux.addCatchUp(r)
 	}
+	l.views.ShareBase(l, c, s)
 	if r.pageSize = l.g.memory.CapPage(cap(out)); len(out) > 0 {
 		l.sender.SetPosition(c, s, before)
 		// This output is exempt from the limits on pending output, because the page size and the
@@ -300,7 +301,7 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 	if s.seen = m.ID; c.isPinged {
 		l.devices.Sent(l, c, s, m)
 	}
-	if isExcluded(l, c, m) {
+	if !isMeantFor(l, c, s, m) {
 		return out
 	}
 	l.g.Stats.Resent.Add(1)

@@ -40,6 +40,8 @@ type firstPage struct {
 	start int64
 	upto  int64 // the page's value of channel.Page.UpTo
 	since int64 // the page's value of channel.Page.Since
+	// answered is the last message that the answer contains, or that a filter has removed from it.
+	answered *message.Message
 }
 
 func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRead }
@@ -108,6 +110,9 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 		// later.
 		j.Missed, j.More = nil, true
 	}
+	if n := len(j.Missed); n > 0 {
+		j.first.answered = &j.Missed[n-1]
+	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 	r.newestOnly = r.newestOnly && j.More && len(j.Missed) == 0
 }
@@ -116,11 +121,11 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 // to the subscribe request already contains them.
 func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 	for j := range slices.Values(joins) {
-		if len(j.Missed) == 0 {
+		last := j.first.answered
+		if last == nil {
 			continue
 		}
 		if s := l.subs.ByName(c, subscriptionName{name: j.Key}); s != nil {
-			last := &j.Missed[len(j.Missed)-1]
 			if s.seen = last.ID; c.isPinged {
 				l.devices.Sent(l, c, s, last)
 			}

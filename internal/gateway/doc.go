@@ -41,6 +41,7 @@
 //	catchup*.go       sending missed messages from the store
 //	blockedreads*.go  reads that wait for new messages, such as XREAD BLOCK
 //	fanout*.go        delivering a pushed message to its subscribers
+//	views*.go         subscribers with a filter or with deltas
 //	encoder.go        encoding and framing messages
 //	sender*.go        batched writes, output queues, encryption, and closing slow clients
 //	memory*.go        enforcing max_memory_bytes
@@ -169,6 +170,10 @@
 // first is stored in the connection itself, since most connections have no other. All subscriptions
 // with the same encoding share the bytes of a message. A [Prefixed] encoding adds some bytes that
 // are specific to the connection before each message.
+//
+// Subscribers of a key that have the same filter, or that want deltas, form a view. A fan-out pass
+// evaluates a filter and encodes a patch once per view, and does not visit the members of a view
+// whose filter matches nothing (views.go).
 //
 // # Resume
 //

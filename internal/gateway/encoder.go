@@ -88,6 +88,20 @@ func (en *encoder) AppendMessage(l *loop, dst []byte, v variant, ch *channel.Cha
 	return en.appendPayload(dst, v)
 }
 
+// AppendPatch is like AppendMessage for a client with a DeltaEncoding whose last message is base.
+// If base is nil, it appends the whole message.
+func (en *encoder) AppendPatch(l *loop, dst []byte, v variant, ch *channel.Channel, base, m *message.Message) []byte {
+	if base == nil {
+		return en.AppendMessage(l, dst, v, ch, m)
+	}
+	e := l.g.encodings.at(uint8(v)).(DeltaEncoding)
+	if flags(v)&isWebSocket == 0 {
+		return e.AppendPatch(dst, ch.Key(), base, m)
+	}
+	en.payload = e.AppendPatch(en.payload[:0], ch.Key(), base, m)
+	return en.appendPayload(dst, v)
+}
+
 // AppendNotices appends notices of key to dst, with the encoding and framing that v specifies. It
 // appends nothing if the encoding has no format for notices.
 func (en *encoder) AppendNotices(l *loop, dst []byte, v variant, key string, notices []Notice) []byte {
@@ -164,8 +178,13 @@ func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 	}
 }
 
-// AppendFor encodes m for c alone and appends it to dst.
+// AppendFor encodes m for c alone and appends it to dst. The caller must send the result to c.
 func (en *encoder) AppendFor(l *loop, dst []byte, c *conn, s *subscription, m *message.Message) []byte {
+	if w := l.views.Of(c, s); w != nil && w.view.hasDeltas {
+		dst = en.AppendPatch(l, dst, c.variantOf(s), l.subs.Set(s.ref).channel, w.base, m)
+		w.base = m
+		return dst
+	}
 	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
 		dst = p.AppendPrefix(dst, Session{l, c}, m)
 	}

@@ -12,7 +12,7 @@ import (
 
 // A pushed message reaches its subscribers in these steps:
 //
-//	channel.Hub ─> loop.Post ─> inbox ─> Enqueue ─> Run ─> deliver ─> sender.SendFrames ─> socket
+//	channel.Hub ─> loop.Post ─> inbox ─> Enqueue ─> Run ─> Deliver ─> sender.SendFrames ─> socket
 //	               (loop_sink.go)        (this file)                  (sender.go)
 
 // fanout is the part of a loop that delivers posted messages to subscriber sets. It owns the
@@ -42,7 +42,8 @@ type fanoutPass struct {
 	// nextIndex is the connection index at which the current pass continues, or 0 if the pass is
 	// finished.
 	nextIndex uint32
-	frames    []*frames // the current messages, encoded for each variant that was needed
+	frames    []*frames   // the current messages, encoded for each variant that was needed
+	derived   *derivation // nil unless the pass holds the messages of one view; see views_pass.go
 }
 
 // frames holds consecutive messages in one buffer, all with the same encoding and framing.
@@ -149,14 +150,23 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 		pass.takePending(&l.inbox)
 		if pass.nextIndex = 1; set.many != nil {
 			pass.started = time.Now()
+			if set.many.views != nil {
+				set.many.views.Rewind()
+			}
 		}
 	}
-	for index := set.next(pass.nextIndex); n < budget && index != 0; index = set.next(pass.nextIndex) {
-		pass.nextIndex = index + 1
-		fo.deliver(l, l.conns.At(index), ref, set, pass)
-		n++
+	isDone := false
+	if set.views() != nil {
+		n, isDone = l.views.Advance(l, ref, set, budget)
+	} else {
+		for index := set.next(pass.nextIndex); n < budget && index != 0; index = set.next(pass.nextIndex) {
+			pass.nextIndex = index + 1
+			fo.Deliver(l, l.conns.At(index), ref, set, pass)
+			n++
+		}
+		isDone = set.next(pass.nextIndex) == 0
 	}
-	if set.next(pass.nextIndex) == 0 {
+	if isDone {
 		pass.nextIndex = 0
 		l.inbox.sampler.choose(pass.current[0])
 	}
@@ -241,9 +251,9 @@ func (fo *fanout) Recycle(l *loop) {
 // maxSparePasses limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSparePasses = 256
 
-// deliver sends the current messages of the pass to c, or buffers them if the subscription is
+// Deliver sends the current messages of the pass to c, or buffers them if the subscription is
 // catching up.
-func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass *fanoutPass) {
+func (fo *fanout) Deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass *fanoutPass) {
 	s, r := l.subs.BySet(c, ref), c.catchUpOf(ref)
 	switch {
 	case c.isClosing() || s == nil:
@@ -263,10 +273,7 @@ func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass
 
 // deliverUnseen sends c those messages of the pass whose IDs are above s.seen.
 func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass) {
-	first := 0
-	for first < len(pass.current) && pass.current[first].ID <= s.seen {
-		first++
-	}
+	first := firstAbove(pass.current, s.seen)
 	if first == len(pass.current) {
 		return
 	}
@@ -280,12 +287,21 @@ func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscrib
 	}
 }
 
+// firstAbove returns the index of the first message whose ID is above the given one, or the number
+// of messages if there is none.
+func firstAbove(messages []*message.Message, id int64) (i int) {
+	for i < len(messages) && messages[i].ID <= id {
+		i++
+	}
+	return i
+}
+
 // sendPass sends pass.current[first:] to c. The argument "before" is the message ID up to which c
 // already has all stored messages.
 func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass, first int, before int64) {
 	f := pass.framesOf(c.variantOf(s))
 	if len(f.starts) == 0 {
-		fo.encode(l, f, set.channel, pass.current)
+		fo.encode(l, f, set.channel, pass)
 	}
 	if f.hasExcept {
 		if rest, excludes := withoutExcluded(l, c, pass.current[first:]); excludes {
@@ -308,12 +324,29 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 		}
 	}
 	fo.delivered += int64(len(pass.current) - first)
+	if pass.hasDeltas() {
+		l.views.SendPatches(l, c, s, pass, f, first)
+		return
+	}
 	l.sender.SendFrames(l, c, f.bytes[f.starts[first]:], len(pass.current)-first, f)
 }
 
-func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, messages []*message.Message) {
+// Frames returns the current messages of the pass, encoded for the variant v.
+func (fo *fanout) Frames(l *loop, pass *fanoutPass, v variant, ch *channel.Channel) *frames {
+	f := pass.framesOf(v)
+	if len(f.starts) == 0 {
+		fo.encode(l, f, ch, pass)
+	}
+	return f
+}
+
+func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, pass *fanoutPass) {
+	if pass.derived != nil {
+		l.views.Encode(l, f, ch, pass)
+		return
+	}
 	f.prefix, _ = l.g.encodings.at(uint8(f.variant)).(Prefixed)
-	for _, m := range messages {
+	for _, m := range pass.current {
 		f.starts, f.hasExcept = append(f.starts, len(f.bytes)), f.hasExcept || hasExcept(m)
 		f.bytes = l.encoder.AppendMessage(l, f.bytes, f.variant, ch, m)
 	}
@@ -358,7 +391,7 @@ func (fo *fanout) sendPosted(l *loop, c *conn, s *subscription, pass *fanoutPass
 	n := 0
 	for _, messages := range [][]*message.Message{pass.current, pass.pending} {
 		for _, m := range messages {
-			if m.ID > s.seen && !isExcluded(l, c, m) {
+			if m.ID > s.seen && isMeantFor(l, c, s, m) {
 				s.seen = m.ID
 				out = l.encoder.AppendFor(l, out, c, s, m)
 				n++

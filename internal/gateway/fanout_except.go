@@ -45,6 +45,13 @@ func isExcluded(l *loop, c *conn, m *message.Message) bool {
 	return ok && p.Excludes(Session{l, c}, m.Meta.Except)
 }
 
+// isMeantFor reports whether c gets m, which it does unless m leaves c out or the filter of the
+// subscription s rejects m.
+func isMeantFor(l *loop, c *conn, s *subscription, m *message.Message) bool {
+	w := l.views.Of(c, s)
+	return !isExcluded(l, c, m) && (w == nil || w.view.accepts(m))
+}
+
 // withoutExcluded reports whether any of the messages must not be sent to c. If so, it returns the
 // others in a new slice.
 func withoutExcluded(l *loop, c *conn, messages []*message.Message) (rest []*message.Message, excludes bool) {

@@ -51,7 +51,9 @@ func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p namespace.Slo
 		fo.DiscardLatest(l, c, s.ref, true)
 	}
 	for i := first; i <= newest; i++ {
-		m, b := pass.current[i], f.frame(i)
+		usable := l.views.Usable(l, c, s, pass, f, i)
+		m, b := pass.current[i], usable.frame(i)
+		l.views.SetBase(c, s.ref, nil)
 		full := c.out != nil && l.sender.ExceedsLimits(l, c, len(b), 1)
 		switch {
 		case full && m.Stored():
@@ -65,7 +67,8 @@ func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p namespace.Slo
 			fo.countDropped(l, c)
 		default:
 			fo.delivered++
-			l.sender.SendFrames(l, c, b, 1, f)
+			l.views.SetBase(c, s.ref, m)
+			l.sender.SendFrames(l, c, b, 1, usable)
 		}
 		before = m.ID
 	}
@@ -154,6 +157,7 @@ func (fo *fanout) SendLatest(l *loop, c *conn) {
 	for _, ref := range slices.Sorted(maps.Keys(q.bySet)) {
 		m := q.bySet[ref]
 		out = l.encoder.AppendMessage(l, out, m.variant, m.channel, m.Message)
+		l.views.SetBase(c, ref, m.Message)
 	}
 	fo.delivered += int64(len(q.bySet))
 	l.sender.Send(l, c, out, len(q.bySet))

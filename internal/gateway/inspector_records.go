@@ -94,7 +94,7 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 	if s == nil || s.kinds&recorded != 0 {
 		return
 	}
-	sub := records.Subscription{Key: j.Key, Device: j.recordedDevice(), Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen}
+	sub := records.Subscription{Key: j.Key, Device: j.recordedDevice(), Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen, HasFilter: j.Filter != nil}
 	isOther := j.Way == Pattern || before >= maxRecorded
 	if isOther {
 		if c.reportFlags&hasOthers != 0 {
@@ -164,7 +164,7 @@ func (ins *inspector) ReportLeft(l *loop, c *conn, s *subscription, why Reason) 
 }
 
 func (ins *inspector) positionOf(l *loop, c *conn, s *subscription) records.Position {
-	return records.Position{Key: l.subs.Set(s.ref).channel.Key(), Sent: s.seen, Confirmed: ins.confirmed(l, c)}
+	return records.Position{Key: l.subs.Set(s.ref).channel.Key(), Sent: l.views.Position(c, s), Confirmed: ins.confirmed(l, c)}
 }
 
 // confirmed returns the message ID up to which the client has acknowledged the messages of its only
@@ -214,7 +214,8 @@ func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
 	// The subscription may have ended since the scan found c.
 	if s := l.subs.ByName(c, subscriptionName{name: key}); s != nil {
-		r.Sent, r.Token, r.Confirmed = s.seen, recordedToken(s), ins.confirmed(l, c)
+		r.HasFilter = l.views.FilterOf(c, s.ref) != nil
+		r.Sent, r.Token, r.Confirmed = l.views.Position(c, s), recordedToken(s), ins.confirmed(l, c)
 	}
 	return r
 }

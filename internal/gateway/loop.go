@@ -65,6 +65,7 @@ type loop struct {
 type parts struct {
 	inspector    inspector
 	fanout       fanout
+	views        views
 	sender       sender
 	subs         subscriptions
 	encoder      encoder

@@ -36,9 +36,10 @@ type memoryGuard struct {
 	extra   map[uint32]int // bytes that other parts hold for a connection, by its index
 }
 
-// SetExtra records how many bytes c uses outside its own fields, and calls Update.
-func (mg *memoryGuard) SetExtra(c *conn, bytes int) {
-	if bytes == 0 {
+// AddExtra adds to the bytes that c uses outside its own fields, and calls Update. The caller must
+// subtract them again before c is removed.
+func (mg *memoryGuard) AddExtra(c *conn, bytes int) {
+	if bytes += mg.extra[c.index]; bytes == 0 {
 		mg.extra = without(mg.extra, c.index)
 	} else {
 		mg.extra = with(mg.extra, c.index, bytes)

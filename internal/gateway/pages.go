@@ -131,7 +131,7 @@ func (pr *pageReader) readFirst(j *Join, short bool) (channel.Page, error) {
 	if !pr.IsCache(j.Key) {
 		return pr.Read(j.Key, j.After, true, short)
 	}
-	page, err := pr.ReadNewest(j.Key, j.After, short)
+	page, err := pr.ReadNewest(j.Key, j.After, j.Filter, short)
 	page.Gap = page.Gap || len(page.Messages) == 0 && (j.After == 0 || page.From == 0)
 	return page, err
 }

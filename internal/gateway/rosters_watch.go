@@ -9,6 +9,7 @@ import (
 type watchlist struct {
 	self    RosterName
 	watched []RosterName
+	bytes   int // the memory of the watched users
 }
 
 // sizeOfWatch is the approximate memory, in bytes, that a node needs to watch one user.
@@ -26,10 +27,10 @@ func (s Session) WatchUsers(users []string) {
 }
 
 func (rs *rosters) watch(l *loop, c *conn, user string, users []string) {
-	list, bytes := &watchlist{self: RosterName{UserRoster, user}}, 0
+	list := &watchlist{self: RosterName{UserRoster, user}}
 	for _, watched := range slices.Compact(slices.Sorted(slices.Values(users))) {
 		list.watched = append(list.watched, RosterName{UserRoster, strings.Clone(watched)})
-		bytes += sizeOfWatch + len(watched)
+		list.bytes += sizeOfWatch + len(watched)
 	}
 	// Add the connection before removing its previous list, so that the user stays online.
 	l.g.rosters.add(list.self, Member{}, 1)
@@ -38,7 +39,7 @@ func (rs *rosters) watch(l *loop, c *conn, user string, users []string) {
 	if len(list.watched) == 0 {
 		return
 	}
-	l.memory.SetExtra(c, bytes)
+	l.memory.AddExtra(c, list.bytes)
 	id := c.id
 	rs.afterSync(l, c, list.watched, func(l *loop) {
 		if c := l.find(id); c != nil && rs.watchlists[c.index] == list {
@@ -66,6 +67,6 @@ func (rs *rosters) StopWatching(l *loop, c *conn) {
 	for _, name := range list.watched {
 		rs.stopListening(l, c, name)
 	}
-	l.memory.SetExtra(c, 0)
+	l.memory.AddExtra(c, -list.bytes)
 	l.g.rosters.add(list.self, Member{}, -1)
 }

@@ -36,6 +36,9 @@ func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol
 	return err
 }
 
+// Limits returns the current limits of the listener's gateway.
+func (ln *Listener) Limits() *Limits { return ln.g.Limits() }
+
 // ClientOf returns the address of the client that sent r. The result is invalid if the address is
 // not known.
 func (g *Gateway) ClientOf(r *http.Request) netip.AddrPort {

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/message"
+	"gopush/internal/message/tagfilter"
 )
 
 // Before a client subscribes, its tokens are checked, and the node starts receiving the messages of
@@ -38,6 +39,11 @@ type Join struct {
 	Encoding Encoding
 	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
 	Note     any    // the protocol's own data about the request; the gateway does not use it
+
+	// Filter selects the messages that the client gets, live and in a catch-up. Its position moves
+	// past the others, so they cause no gap. It is nil if the client gets all messages, and must be
+	// nil for a pattern. The protocol must have checked that the key's namespace allows filters.
+	Filter *tagfilter.Filter
 
 	// Notices means that the client gets the joins and leaves of the key, if Encoding is a
 	// NoticeEncoding. The protocol must have checked that the client has the right to presence.
@@ -258,6 +264,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	}
 	j.From = s.seen
 	l.devices.Join(l, c, s, j)
+	l.views.Join(l, c, s, j)
 }
 
 // answerJoins answers the client of c, and closes c if its protocol wants that.

@@ -15,12 +15,13 @@ type subscriberSet struct {
 	pass    *fanoutPass      // the fan-out pass; nil if no messages are pending
 }
 
-// members holds the connections of a subscriber set that has more than one.
+// members holds the connections of a subscriber set that has more than one, or has views.
 type members struct {
 	slab.Set
 	// pausedUntil is the earliest start of the subscriber set's next fan-out pass. It is stored
 	// here because sets with a single subscriber do not need it.
 	pausedUntil time.Time
+	views       *setViews // nil unless some subscribers have a filter or deltas
 }
 
 func (set *subscriberSet) isEmpty() bool { return set.only == 0 && set.many == nil }
@@ -60,7 +61,7 @@ func (set *subscriberSet) remove(index uint32) {
 		set.only = 0
 		return
 	}
-	if set.many.Remove(index); set.many.Len() == 1 {
+	if set.many.Remove(index); set.many.Len() <= 1 && set.many.views == nil {
 		set.only, set.many = set.many.Next(1), nil
 	}
 }
@@ -98,6 +99,7 @@ func (ss *subscriptions) enterSet(c *conn, ch *channel.Channel, ref uint32) {
 // leaveSet removes c from the subscriber set with index ref.
 func (ss *subscriptions) leaveSet(l *loop, c *conn, ref uint32) {
 	l.fanout.DiscardLatest(l, c, ref, false)
+	l.views.Leave(l, c, ref)
 	if r := c.catchUpOf(ref); r != nil {
 		c.aux.removeCatchUp(r)
 		l.memory.Update(c)

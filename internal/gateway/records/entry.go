@@ -62,6 +62,9 @@ const (
 	flagNoStartID // startID is 0 and is omitted
 	flagIdle      // idleSeconds is present
 
+	// flagFiltered marks the start of a subscription with a filter. Only ends use flagSkipped.
+	flagFiltered = flagSkipped
+
 	kindMask = flags(1<<3 - 1)
 )
 

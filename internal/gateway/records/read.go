@@ -160,7 +160,7 @@ func newPartialRecord(e *entry) *partialRecord {
 	r := &partialRecord{firstAt: e.at, hasConnectionEntry: e.kind == kindAdditional}
 	r.Connection, r.From, r.Device = e.connection, e.startID, e.device
 	r.Began = time.UnixMilli(e.at).UTC()
-	r.Unacknowledged = -1
+	r.Unacknowledged, r.HasFilter = -1, e.kind != kindEnd && e.flags&flagFiltered != 0
 	switch {
 	case e.kind == kindEnd:
 		r.After = AfterUnknown

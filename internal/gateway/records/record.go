@@ -49,6 +49,9 @@ type Record struct {
 	// Token is the first 4 bytes of the token's hash, or 0 if the client sent no token.
 	Token uint32 `json:"token"`
 
+	// HasFilter means that the subscription had a tag filter, so only some messages were sent.
+	HasFilter bool `json:"filter,omitempty"`
+
 	// IsKeyUncertain means that it is unknown whether the record concerns this key. The connection
 	// subscribed to patterns, or to more keys than are recorded individually, or it was refused
 	// before it named its keys.

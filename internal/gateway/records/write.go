@@ -22,11 +22,12 @@ type Connection struct {
 
 // Subscription describes the start of a subscription.
 type Subscription struct {
-	Key     string // empty for a pattern, or if the connection has too many keys
-	Token   uint32 // the first 4 bytes of the token's hash, or 0; see TokenOf
-	Device  string // a valid device name, or empty
-	Resumed bool   // the client asked for the stored messages with an ID above From
-	From    int64  // start ID: only messages with a higher ID are sent
+	Key       string // empty for a pattern, or if the connection has too many keys
+	Token     uint32 // the first 4 bytes of the token's hash, or 0; see TokenOf
+	Device    string // a valid device name, or empty
+	Resumed   bool   // the client asked for the stored messages with an ID above From
+	From      int64  // start ID: only messages with a higher ID are sent
+	HasFilter bool
 }
 
 // End describes how a subscription or a connection ended.
@@ -58,6 +59,9 @@ func nameOrOthers(key string) uint64 {
 func (s *Subscription) flags() (m flags) {
 	if s.Resumed {
 		m = flagResumed
+	}
+	if s.HasFilter {
+		m |= flagFiltered
 	}
 	return m
 }

@@ -91,3 +91,20 @@ func (s *Set) Next(from uint32) uint32 {
 
 // Len returns the number of members.
 func (s *Set) Len() int { return s.size }
+
+// NextExcept is like Next, but skips the members of the other set.
+func (s *Set) NextExcept(from uint32, other *Set) uint32 {
+	for from = s.Next(from); from != 0; {
+		number, word, bit := locate(from)
+		skipped, found := other.search(number)
+		if !found {
+			break
+		}
+		at, _ := s.search(number)
+		if left := s.blocks[at].bits[word] &^ other.blocks[skipped].bits[word] >> bit << bit; left != 0 {
+			return from - bit + uint32(bits.TrailingZeros64(left))
+		}
+		from = s.Next(from - bit + 64)
+	}
+	return from
+}
