@@ -73,6 +73,10 @@ type CentrifugeRequest struct {
 
 	// JoinLeave asks for joins and leaves with a subscription.
 	JoinLeave bool `json:"join_leave,omitempty"`
+	// Delta is the format of the patches that a subscription asks for, and Filter is its tag
+	// filter.
+	Delta  string          `json:"delta,omitempty"`
+	Filter json.RawMessage `json:"filter,omitempty"`
 	// Cookie is sent with the WebSocket handshake of connect.
 	Cookie string `json:"cookie,omitempty"`
 

@@ -12,6 +12,8 @@ import (
 type SwitchProxy struct {
 	ln     net.Listener
 	Target atomic.Pointer[string] // address of the node
+	// SentToClients counts the bytes that the proxy has passed on to all clients.
+	SentToClients atomic.Int64
 
 	Stall sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
 	mu    sync.Mutex
@@ -72,6 +74,7 @@ func (p *SwitchProxy) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
 		p.Stall.RLock()
 		defer p.Stall.RUnlock()
+		p.SentToClients.Add(int64(len(b)))
 		return c.Write(b)
 	})
 }

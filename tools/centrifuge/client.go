@@ -27,7 +27,8 @@ type request struct {
 	Limit                        int32
 	Reverse                      bool
 	JoinLeave                    bool `json:"join_leave"`
-	Cookie                       string
+	Cookie, Delta                string
+	Filter                       *filterNode
 }
 
 type position struct {
@@ -217,6 +218,7 @@ func (d *driver) subscribe(r request) error {
 	if r.Tokens != nil {
 		config.GetToken = func(centrifuge.SubscriptionTokenEvent) (string, error) { return d.nextToken(&r.Tokens, r.Channel) }
 	}
+	config.Delta, config.TagsFilter = centrifuge.DeltaType(r.Delta), r.Filter.build()
 	if config.JoinLeave = r.JoinLeave; r.Data != "" {
 		config.Data = []byte(r.Data)
 	}

@@ -105,12 +105,27 @@ func push(node *centrifuge.Node, r *http.Request, history int) (offset uint64, e
 	if err != nil {
 		return 0, err
 	}
-	var stored []centrifuge.PublishOption
+	options := pushOptions(r)
 	if seconds > 0 {
-		stored = append(stored, centrifuge.WithHistory(history, time.Duration(seconds)*time.Second))
+		options = append(options, centrifuge.WithHistory(history, time.Duration(seconds)*time.Second))
 	}
-	result, err := node.Publish(r.PathValue("key"), data, stored...)
+	result, err := node.Publish(r.PathValue("key"), data, options...)
 	return result.Offset, err
+}
+
+// deltaPrefix is the prefix of the channels that have deltas.
+const deltaPrefix = "delta:"
+
+// pushOptions returns the options for the channel of r, and for its parameter tag=NAME:VALUE.
+func pushOptions(r *http.Request) (options []centrifuge.PublishOption) {
+	if strings.HasPrefix(r.PathValue("key"), deltaPrefix) {
+		options = append(options, centrifuge.WithDelta(true))
+	}
+	if _, tag, hasTag := strings.Cut(r.URL.RawQuery, "&tag="); hasTag {
+		name, value, _ := strings.Cut(tag, ":")
+		options = append(options, centrifuge.WithTags(map[string]string{name: value}))
+	}
+	return options
 }
 
 // allowAnyOrigin lets pages of any origin use h.
@@ -149,7 +164,10 @@ func (a access) install(node *centrifuge.Node) {
 		})
 		client.OnSubscribe(func(e centrifuge.SubscribeEvent, done centrifuge.SubscribeCallback) {
 			expires, err := a.checkSubscribe(client.UserID(), e.Channel, e.Token)
-			options := centrifuge.SubscribeOptions{EnableRecovery: true, ExpireAt: expires}
+			options := centrifuge.SubscribeOptions{EnableRecovery: true, ExpireAt: expires, AllowTagsFilter: true}
+			if strings.HasPrefix(e.Channel, deltaPrefix) {
+				options.AllowedDeltaTypes = []centrifuge.DeltaType{centrifuge.DeltaTypeFossil}
+			}
 			if checkPresence(e.Channel) == nil {
 				options.EmitPresence, options.EmitJoinLeave, options.PushJoinLeave = true, true, e.JoinLeave
 			}

@@ -64,7 +64,10 @@ type Config struct {
 }
 
 // Protocol implements gateway.WebSocket for Centrifuge clients.
-type Protocol struct{ cfg Config }
+type Protocol struct {
+	cfg     Config
+	patches *patchCache
+}
 
 // New returns a Protocol that uses cfg, with defaults for Ping and Log.
 func New(cfg Config) *Protocol {
@@ -74,7 +77,7 @@ func New(cfg Config) *Protocol {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Protocol{cfg}
+	return &Protocol{cfg, newPatchCache()}
 }
 
 const (

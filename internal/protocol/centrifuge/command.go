@@ -43,6 +43,7 @@ type subscribeRequest struct {
 	Offset    Offset          `json:"offset"`
 	Data      json.RawMessage `json:"data"` // for the subscribe hook; see also parseDevice
 	JoinLeave bool            `json:"join_leave"`
+	Delta     string          `json:"delta"` // the format of the patches that the client can apply
 	Flag      int64           `json:"flag"`
 	Filter    json.RawMessage `json:"tf"`
 	Type      int32           `json:"type"`

@@ -28,20 +28,29 @@ func (f format) isProtobuf() bool { return f == frameProtobuf || f == lineProtob
 //	{"push":{"channel":"k","pub":{"data":…,"offset":17976529800000404}}}
 func (f format) Append(dst []byte, key string, m *message.Message) []byte {
 	if f.isProtobuf() {
-		var push encoder
-		push.text(2, key)
-		pub := f.publication(m)
-		push.message(4, pub.encode())
-		var r encoder
-		r.message(4, push)
-		return appendWithLength(dst, r)
+		return appendProtobufPush(dst, key, f.publication(m))
 	}
+	return f.endJSONPush(m.AppendMsg(f.beginJSONPush(dst, key)), len(dst), m)
+}
+
+func appendProtobufPush(dst []byte, key string, pub Publication) []byte {
+	var push, r encoder
+	push.text(2, key)
+	push.message(4, pub.encode())
+	r.message(4, push)
+	return appendWithLength(dst, r)
+}
+
+// beginJSONPush appends what precedes the data of a published message.
+func (f format) beginJSONPush(dst []byte, key string) []byte {
 	if f == eventJSON {
 		dst = append(dst, "data: "...)
 	}
-	from := len(dst)
-	dst = message.AppendKey(append(dst, `{"push":{"channel":`...), key)
-	dst = m.AppendMsg(append(dst, `,"pub":{"data":`...))
+	return append(message.AppendKey(append(dst, `{"push":{"channel":`...), key), `,"pub":{"data":`...)
+}
+
+// endJSONPush appends what follows the data of m. The push begins at dst[from].
+func (f format) endJSONPush(dst []byte, from int, m *message.Message) []byte {
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.ID, 10)
 	if m.Meta != nil {
 		dst = appendMeta(dst, m.Meta)

@@ -141,7 +141,7 @@ func (r *HistoryRequest) fields() fields {
 }
 
 func (r *subscribeRequest) fields() fields {
-	return fields{1: &r.Channel, 2: &r.Token, 3: &r.Recover, 6: &r.Epoch, 7: &r.Offset, 8: &r.Data, 10: &r.Recoverable, 11: &r.JoinLeave, 13: &r.Filter, 14: &r.Flag, 15: &r.Type}
+	return fields{1: &r.Channel, 2: &r.Token, 3: &r.Recover, 6: &r.Epoch, 7: &r.Offset, 8: &r.Data, 10: &r.Recoverable, 11: &r.JoinLeave, 12: &r.Delta, 13: &r.Filter, 14: &r.Flag, 15: &r.Type}
 }
 
 func (r *connectRequest) fields() fields {

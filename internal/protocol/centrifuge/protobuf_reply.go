@@ -141,6 +141,7 @@ func (r *subscribeResult) encode() []byte {
 	e.flag(10, r.Positioned)
 	e.text(11, string(r.Data))
 	e.flag(12, r.WasRecovering)
+	e.flag(13, r.Delta)
 	return e
 }
 
@@ -191,6 +192,7 @@ func (p *Publication) encode() []byte {
 		entry.text(2, validUTF8(value))
 		e.message(7, entry)
 	}
+	e.flag(8, p.Delta)
 	return e
 }
 

@@ -14,6 +14,7 @@ type Publication struct {
 	Offset int64             `json:"offset"`
 	Info   *ClientInfo       `json:"info,omitempty"` // nil if a backend pushed the message
 	Tags   map[string]string `json:"tags,omitempty"`
+	Delta  bool              `json:"delta,omitempty"` // Data is a patch against the previous message
 }
 
 // ClientInfo describes the sender of a message, or a member of a key.
@@ -48,12 +49,15 @@ func appendValue(dst, data []byte) []byte {
 
 // publication converts m for use in an answer.
 func (f format) publication(m *message.Message) Publication {
-	p := Publication{Offset: m.ID}
 	if f.isProtobuf() {
-		p.Data = m.AppendPayload(nil)
-	} else {
-		p.Data = message.EscapeLineBreaks(m.AppendMsg(nil), 0)
+		return f.publicationWith(m.AppendPayload(nil), m)
 	}
+	return f.publicationWith(message.EscapeLineBreaks(m.AppendMsg(nil), 0), m)
+}
+
+// publicationWith is like publication, but replaces the payload of m by the given data.
+func (f format) publicationWith(data []byte, m *message.Message) Publication {
+	p := Publication{Data: data, Offset: m.ID}
 	if m.Meta != nil {
 		if p.Tags = m.Meta.Tags; m.Meta.Sender != nil {
 			p.Info = f.clientInfo(m.Meta.Sender)

@@ -72,6 +72,7 @@ type subscribeResult struct {
 	Offset        int64  `json:"offset,omitempty"`
 	WasRecovering bool   `json:"was_recovering,omitempty"`
 	Recovered     bool   `json:"recovered,omitempty"`
+	Delta         bool   `json:"delta,omitempty"` // the subscription's messages may be patches
 
 	Publications []Publication   `json:"publications,omitempty"`
 	Data         json.RawMessage `json:"data,omitempty"`

@@ -35,7 +35,7 @@ const maxBatchSize = 128
 // requestSubscription starts the subscription r, unless it returns an error for the client.
 func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) error {
 	switch err := p.cfg.Clients.CheckSubscribe(s, r.Channel, do); {
-	case err == clients.ErrInvalid, len(r.Filter) > 0 && string(r.Filter) != "null":
+	case err == clients.ErrInvalid:
 		return clients.ErrInvalid
 	case r.Type != 0:
 		return clients.ErrNotAvailable
@@ -50,9 +50,22 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	if err != nil {
 		return invalid(err)
 	}
+	policy := s.Limits().Namespaces.For(r.Channel)
+	filter, err := c.format.parseFilter(r.Filter, policy)
+	if err != nil {
+		return invalid(err)
+	}
 	sub := r.convert()
 	sub.ID, sub.Device = id, device
-	return p.cfg.Clients.Subscribe(s, &sub, do)
+	if err := p.cfg.Clients.Subscribe(s, &sub, do); err != nil {
+		return err
+	}
+	// Each filter would need patches of its own, so a subscription with a filter gets no deltas.
+	j := &do.Join[len(do.Join)-1]
+	if j.Filter = filter; filter == nil && r.Delta == fossilDelta && policy.Deltas {
+		j.Encoding = deltaFormat{c.format, p.patches}
+	}
+	return nil
 }
 
 func (r *subscribeRequest) convert() clients.Subscription {

@@ -66,7 +66,12 @@ func (f format) subscribeReply(sub *clients.Subscribed) *reply {
 	}
 	r := &subscribeResult{
 		Expires: expires, TTL: ttl, Recoverable: !sub.IsLiveOnly, Positioned: !sub.IsLiveOnly, Epoch: Epoch, Offset: sub.Position, Data: f.data(sub.Data),
-		WasRecovering: sub.WasRecovering, Recovered: sub.HasRecovered, Publications: f.publications(sub.Join.Missed),
+		WasRecovering: sub.WasRecovering, Recovered: sub.HasRecovered,
+	}
+	if d, hasDeltas := sub.Join.Encoding.(deltaFormat); hasDeltas {
+		r.Delta, r.Publications = true, d.publications(sub.Join.Missed)
+	} else {
+		r.Publications = f.publications(sub.Join.Missed)
 	}
 	if sub.IsUnstored {
 		r.Epoch = unstoredEpoch

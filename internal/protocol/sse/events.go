@@ -19,12 +19,16 @@ type eventFormat struct{}
 const reconnectAfter = 500 * time.Millisecond
 
 // appendStart appends the first event, which tells a client its position and its reconnect delay.
-// The event has data because Firefox, WebKit and most libraries ignore the ID of an event without
-// data. The event has a name so that it does not reach the onmessage handler of a page.
-func (eventFormat) appendStart(dst []byte, positions []int64) []byte {
-	dst = appendRetry(dst, reconnectAfter+rand.N(reconnectAfter))
-	dst = append(appendID(dst, positions), "event: position\ndata: {\"position\":\""...)
-	return append(appendPositions(dst, positions), "\"}\n\n"...)
+func (f eventFormat) appendStart(dst []byte, positions []int64) []byte {
+	return f.appendPosition(appendRetry(dst, reconnectAfter+rand.N(reconnectAfter)), positions)
+}
+
+// appendPosition appends an event with the client's positions. The event has data because Firefox,
+// WebKit and most libraries ignore the ID of an event without data. The event has a name so that it
+// does not reach the onmessage handler of a page.
+func (eventFormat) appendPosition(dst []byte, positions []int64) []byte {
+	dst = append(appendID(dst, positions), "event: position\ndata: "...)
+	return append(appendPositionObject(dst, positions), "\n\n"...)
 }
 
 func appendRetry(dst []byte, after time.Duration) []byte {

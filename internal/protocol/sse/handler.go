@@ -43,6 +43,9 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	}
 	f, contentType := chooseFormat(r, len(joins))
 	for i := range joins {
+		if j := &joins[i]; j.Filter != nil && cfg.Listener.Limits().Namespaces.For(j.Key).RefusesFilters {
+			return badParameter("the namespace of key %q has filters = false", j.Key)
+		}
 		joins[i].Encoding = f
 		if cfg.Admission != nil {
 			joins[i].Watch = true
@@ -52,7 +55,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	head := w.Header().Clone()
 	head.Set("X-Content-Type-Options", "nosniff")
 	state.headers, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
-	err = cfg.Listener.Subscribe(w, r, protocol{f, joins[0].Device != ""}, state, joins)
+	err = cfg.Listener.Subscribe(w, r, protocol{f, joins[0].Device != "", joins[0].Filter != nil}, state, joins)
 	refusal := (*gateway.Refusal)(nil)
 	switch {
 	case !errors.As(err, &refusal):

@@ -14,6 +14,10 @@ type lineFormat struct{}
 // body for a message. Clients find their start position in the response header Gopush-Position.
 func (lineFormat) appendStart(dst []byte, _ []int64) []byte { return dst }
 
+func (lineFormat) appendPosition(dst []byte, positions []int64) []byte {
+	return append(appendPositionObject(dst, positions), '\n')
+}
+
 // Append implements gateway.Encoding.
 func (lineFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	return append(appendMessage(dst, key, m), '\n')

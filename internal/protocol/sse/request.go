@@ -10,6 +10,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/tagfilter"
 	"gopush/internal/wire/http1"
 )
 
@@ -39,8 +40,8 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 		return nil, badParameter("the query cannot be read; percent-encode its values")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"key", "token", "after", "device", "join_leave"}, name) && !isPolyfillParameter(name) {
-			return nil, badParameter("unknown parameter %q; there are key, token, after, device and join_leave", name)
+		if !slices.Contains([]string{"key", "token", "after", "device", "join_leave", "filter"}, name) && !isPolyfillParameter(name) {
+			return nil, badParameter("unknown parameter %q; there are key, token, after, device, join_leave and filter", name)
 		}
 	}
 	keys, err := requestedKeys(r, q)
@@ -66,12 +67,18 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 	if len(q["device"]) > 1 {
 		return nil, badParameter("device is given more than once; one device applies to all keys")
 	}
+	var filter *tagfilter.Filter
+	if q.Has("filter") {
+		if filter, err = tagfilter.Parse(q["filter"]); err != nil {
+			return nil, badParameter("%v", err)
+		}
+	}
 	joins := make([]gateway.Join, len(keys))
 	for i, key := range keys {
 		if err := message.CheckKey(key, maxKeyBytes); err != nil {
 			return nil, &requestError{"bad_key", err.Error()}
 		}
-		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == "", Notices: notices, Device: device}
+		joins[i] = gateway.Join{Key: key, Token: tokens[i], Ref: uint16(i), Resume: true, After: now, Now: after[i] == "", Notices: notices, Device: device, Filter: filter}
 		if after[i] == "" {
 			continue
 		}

@@ -59,6 +59,13 @@ func appendEnd(dst []byte, key, reason string, retry time.Duration) []byte {
 	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 
+// appendPositionObject appends a notice of the client's position in each key:
+//
+//	{"position":"1797964219429-7236,1797964219430-0"}
+func appendPositionObject(dst []byte, positions []int64) []byte {
+	return append(appendPositions(append(dst, `{"position":"`...), positions), `"}`...)
+}
+
 // savedPosition stands for the saved position of a device before that position has been read. It is
 // sent as an empty text, so that a client that is turned away asks for its saved position again.
 const savedPosition = -1

@@ -12,6 +12,19 @@ import (
 	"gopush/internal/message"
 )
 
+func TestPositionNotices(t *testing.T) {
+	t.Parallel()
+	const ids = "1797964219429-7236,1797964219429-7240"
+	for f, want := range map[format]string{
+		lineFormat{}:          `{"position":"` + ids + `"}` + "\n",
+		multiKeyEventFormat{}: "id: " + ids + "\nevent: position\n" + `data: {"position":"` + ids + `"}` + "\n\n",
+	} {
+		if got := f.appendPosition(nil, []int64{17979642194297236, 17979642194297240}); string(got) != want {
+			t.Errorf("%T: got %q, want %q", f, got, want)
+		}
+	}
+}
+
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	m := &message.Message{ID: 17979642194297236, Payload: []byte("{\n \"a\": 1 }")}

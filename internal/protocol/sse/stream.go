@@ -14,6 +14,8 @@ type format interface {
 	gateway.Encoding
 	// appendStart appends the start of the body.
 	appendStart(dst []byte, positions []int64) []byte
+	// appendPosition appends a notice of the positions from which the client should resume.
+	appendPosition(dst []byte, positions []int64) []byte
 	// appendGapNotice appends a notice that some messages of key are no longer available. If
 	// newPositions is not nil, it holds the message ID, for each key, from which the client should
 	// resume from now on.
@@ -30,6 +32,7 @@ type format interface {
 type protocol struct {
 	format
 	hasDevice bool // the client has named a device
+	hasFilter bool
 }
 
 // stream is the state of a connection with a streaming response.
@@ -182,12 +185,23 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 		return
 	case unread == 0:
 		s.ResetIdle() // The client has read everything, so it counts as alive.
-		do.Reply = append(do.Reply, p.ping()...)
+		do.Reply = p.appendPing(do.Reply, s, st)
 	case unread > maxUnreadTime:
 		do.Close = gateway.Slow
 		return
 	}
 	s.SetDue(st.timerInterval())
+}
+
+// appendPing appends a ping. A client with a filter gets its positions instead. It could otherwise
+// resume only from the last message that matched, and would get a gap notice as soon as the
+// filtered messages after that one had expired.
+func (p protocol) appendPing(dst []byte, s gateway.Session, st *stream) []byte {
+	if !p.hasFilter {
+		return append(dst, p.ping()...)
+	}
+	s.SkipFiltered()
+	return p.appendPosition(dst, st.currentPositions(s))
 }
 
 // Bye ends the response.

@@ -56,9 +56,9 @@ export function drive(Centrifuge, protobuf, more, tell) {
     for (const event of ["join", "leave"]) source.on(event, (e) => tell({ event, channel: e.channel ?? own, info: info(e.info) }));
   }
 
-  function subscribe({ channel, token: first, tokens, since, data, join_leave: joinLeave }) {
+  function subscribe({ channel, token: first, tokens, since, data, join_leave: joinLeave, delta, filter: tagsFilter }) {
     const config = { ...patient, minResubscribeDelay: 5, maxResubscribeDelay: 100, token: first, getToken: token(tokens, channel) };
-    Object.assign(config, { joinLeave, data: pack(data) });
+    Object.assign(config, { joinLeave, delta, tagsFilter, data: pack(data) });
     if (since) config.since = { offset: Number(since.offset), epoch: since.epoch };
     const sub = client.newSubscription(channel, config);
     tellOf(sub, channel);

@@ -1,0 +1,83 @@
+package centrifuge
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/centrifugal/fdelta"
+
+	"gopush/internal/message"
+	"gopush/internal/message/tagfilter"
+	"gopush/internal/namespace"
+)
+
+// A JSON client with deltas must end up with the value that other subscribers get, whatever the
+// payloads are.
+func FuzzJSONDeltas(f *testing.F) {
+	long := strings.Repeat("žluťoučký kůň ", 9)
+	f.Add([]byte(`{ "a": "`+long+`", "n": 1 }`), []byte(`{ "a": "`+long+"\u2028"+`", "n": 2 }`))
+	f.Add([]byte(long+"\xff\x00"), []byte(long+"\xfe\n\""))
+	f.Add([]byte{}, []byte{})
+	f.Fuzz(func(t *testing.T, first, second []byte) {
+		d := deltaFormat{format: lineJSON, patches: newPatchCache()}
+		var base *message.Message
+		var held []byte
+		for _, m := range []*message.Message{{Payload: first}, {Payload: second}} {
+			var got struct {
+				Push struct {
+					Pub struct {
+						Data  string
+						Delta bool
+					}
+				}
+			}
+			line := d.AppendPatch(nil, "k", base, m)
+			err := json.Unmarshal(line, &got)
+			if data := []byte(got.Push.Pub.Data); got.Push.Pub.Delta {
+				held, err = fdelta.Apply(held, data)
+			} else {
+				held = data
+			}
+			if base = m; err != nil || string(held) != string(m.AppendMsg(nil)) || strings.ContainsAny(string(line[:len(line)-1]), "\n\u2028") {
+				t.Fatalf("%q gives %q, %v; want one line that gives %q", line, held, err, m.AppendMsg(nil))
+			}
+		}
+	})
+}
+
+func TestPatchesAreSharedAndBounded(t *testing.T) {
+	t.Parallel()
+	version := func(n int) *message.Message {
+		return &message.Message{Payload: fmt.Appendf(nil, `["%s",%d]`, strings.Repeat("same ", 20), n)}
+	}
+	pc := newPatchCache()
+	first := pc.get(frameJSON, version(0), version(1))
+	if again := pc.get(eventJSON, version(0), version(1)); &again[0] != &first[0] {
+		t.Error("the patch was computed again for another transport and for copies of the messages")
+	}
+	const limit = 2 * maxRecentBytes / sizeOfCachedPatch
+	for i := range limit + 1 {
+		pc.get(frameProtobuf, version(i), version(i+1))
+	}
+	if n := len(pc.recent) + len(pc.older); n > limit {
+		t.Errorf("the cache has %d patches, want at most %d", n, limit)
+	}
+}
+
+func FuzzFilter(f *testing.F) {
+	leaf := appendField(appendField(appendField(nil, 2, "a"), 3, "in"), 5, "b")
+	f.Add(appendField(appendField(nil, 1, "not"), 6, leaf))
+	f.Add([]byte(`{"op":"or","nodes":[{"key":"a","cmp":"gt","val":"1"},null]}`))
+	f.Fuzz(func(t *testing.T, encoded []byte) {
+		for _, format := range []format{frameJSON, frameProtobuf} {
+			if filter, err := format.parseFilter(encoded, new(namespace.Policy)); err == nil && filter != nil {
+				filter.Match(&message.Message{Meta: &message.Meta{Tags: map[string]string{"a": "1"}}})
+				if filter.Size() > 5*tagfilter.MaxBytes {
+					t.Errorf("a filter of %d bytes was accepted", filter.Size())
+				}
+			}
+		}
+	})
+}
