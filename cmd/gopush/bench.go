@@ -28,6 +28,8 @@ type benchCmd struct {
 	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
 	Connect   benchConnectCmd   `cmd:"" help:"Connect and subscribe many clients."`
 	Idle      benchIdleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
+	Deltas    benchDeltasCmd    `cmd:"" help:"Deliver the versions of a document to many subscribers as patches."`
+	Filters   benchFiltersCmd   `cmd:"" help:"Deliver messages of one key to many subscribers with different tag filters."`
 	Joins     benchJoinsCmd     `cmd:"" help:"Deliver joins to the members of a room."`
 	Rejoin    benchRejoinCmd    `cmd:"" help:"Reconnect all members of a room at once."`
 	Online    benchOnlineCmd    `cmd:"" help:"Ask for the online status of many users."`
@@ -149,11 +151,11 @@ func (f *benchFlags) subjects() (names []string) {
 }
 
 // librarySubjects returns the subjects for the Centrifuge library: one for each selected protocol
-// with users, and one with anonymous clients if any other protocol is selected.
+// with users, deltas or filters, and one with plain clients if any other protocol is selected.
 func (f *benchFlags) librarySubjects() (names []string) {
 	for _, p := range f.Protocol {
 		name := "centrifuge"
-		if p.HasUsers() {
+		if p.HasUsers() || p == bench.Deltas || p == bench.Filters {
 			name += " " + string(p)
 		}
 		if !slices.Contains(names, name) {

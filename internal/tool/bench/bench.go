@@ -105,6 +105,10 @@ const (
 	Presence Protocol = "presence" // the keys have presence
 	Joins    Protocol = "joins"    // like Presence, and subscribers ask for joins and leaves
 	Devices  Protocol = "devices"  // subscribers name a device, so that their pongs acknowledge
+
+	// The following protocols are Centrifuge, for one shared key and one message per push.
+	Deltas  Protocol = "deltas"  // subscribers ask for patches; see codec_delta.go
+	Filters Protocol = "filters" // subscribers have tag filters; see FilterCount
 )
 
 // Store says where a stored message must be before its push is acknowledged.

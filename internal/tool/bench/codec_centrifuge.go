@@ -15,12 +15,25 @@ type centrifuge struct {
 	items   []item // scratch space for the items of one frame
 	options string // further members of the subscribe command, each after a comma
 	// If hasUsers is set, the caller sets the token of a connection before it calls hello or resume.
-	hasUsers bool
-	token    string
+	hasUsers  bool
+	token     string
+	hasDeltas bool
 }
 
 func newCentrifuge(host string) *centrifuge {
 	return &centrifuge{webSocket: newWebSocket(host)}
+}
+
+// newCentrifugeFor returns a client for one of the protocols that are based on Centrifuge.
+func newCentrifugeFor(host string, p Protocol) *centrifuge {
+	if p.HasUsers() {
+		return newUserClient(host, p)
+	}
+	d := newCentrifuge(host)
+	if d.hasDeltas = p == Deltas; d.hasDeltas {
+		d.options = `,"delta":"fossil"`
+	}
+	return d
 }
 
 func (d *centrifuge) open() []byte { return d.handshake("/connection/websocket") }
@@ -75,6 +88,11 @@ func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
 // parseLine parses a message, a ping, or the reply to a command.
 func (d *centrifuge) parseLine(line []byte) error {
 	const push, connected, ready = `{"push":{"channel":"`, `{"id":1,"connect":{`, `{"id":2,"subscribe":{`
+	if d.hasDeltas {
+		if isParsed, err := d.parseDeltaLine(line); isParsed || err != nil {
+			return err
+		}
+	}
 	switch {
 	case bytes.HasPrefix(line, []byte(push)):
 		_, body, _ := bytes.Cut(line, []byte(`","`))
@@ -134,6 +152,9 @@ func (d *centrifuge) parsePublication(text []byte) (rest []byte, err error) {
 	}
 	payload := text[len(text)-len(data)-1:][:quote+2]
 	fields, rest, found := bytes.Cut(data[quote+1:], []byte("}"))
+	if bytes.Contains(fields, []byte(`"tags":{`)) {
+		_, rest, found = bytes.Cut(rest, []byte("}")) // The first brace has only closed the tags.
+	}
 	it := item{kind: itemMessage, payload: payload}
 	if number, ok := bytes.CutPrefix(fields, []byte(`,"offset":`)); ok {
 		number, _, _ = bytes.Cut(number, []byte(","))

@@ -47,6 +47,9 @@ func (g *gopush) startIn(ctx context.Context, dir string, opts serverOptions) (_
 	}
 	args = append(args, opts.nodeFlags()...)
 	args = append(args, g.protocol.userSettings()...)
+	if g.protocol == Deltas {
+		args = append(args, "--namespace", `[{"prefix":"`+deltaPrefix+`","deltas":true}]`)
+	}
 	if opts.events {
 		args = append(args, "--events")
 	}
@@ -63,10 +66,8 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return newWebSocketSubscriber(t.Public)
 	case Events, Lines:
 		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
-	case Centrifuge:
-		return newCentrifuge(t.Public)
-	case Presence, Joins, Devices:
-		return newUserClient(t.Public, g.protocol)
+	case Centrifuge, Presence, Joins, Devices, Deltas, Filters:
+		return newCentrifugeFor(t.Public, g.protocol)
 	case Pusher:
 		return newPusherSubscriber(t.Public)
 	case Redis:
@@ -86,23 +87,32 @@ func (g *gopush) publisherCodec(t *Target, expire int) publisherCodec {
 	case Streams:
 		return streamWriter{}
 	}
-	return &httpPublisher{host: t.Admin, expire: strconv.Itoa(expire)}
+	p := &httpPublisher{host: t.Admin, expire: strconv.Itoa(expire), hasTags: g.protocol == Filters}
+	if g.protocol == Deltas {
+		return &documentPublisher{publisherCodec: p}
+	}
+	return p
 }
 
 // httpPublisher pushes with the API in docs/reference/http.md. A single message goes to
 // /v1/push/KEY, and a batch goes to /v1/push in one request.
 type httpPublisher struct {
 	httpReplyParser
-	host   string
-	expire string
-	body   []byte // reused buffer for the request body
+	host    string
+	expire  string
+	hasTags bool   // single messages get the tag of their group; see FilterCount
+	body    []byte // reused buffer for the request body
 }
 
 func (*httpPublisher) hello() []byte { return nil }
 
 func (v *httpPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	if len(batch) == 1 {
-		return appendPost(dst, v.host, "/v1/push/"+batch[0].key+"?expire="+v.expire, batch[0].payload), 1
+		target := "/v1/push/" + batch[0].key + "?expire=" + v.expire
+		if v.hasTags {
+			target += tagParameter(batch[0].payload)
+		}
+		return appendPost(dst, v.host, target, batch[0].payload), 1
 	}
 	v.body = append(v.body[:0], `{"messages":[`...)
 	for i, p := range batch {

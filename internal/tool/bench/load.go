@@ -207,6 +207,9 @@ func (r *LoadReport) columns() []column[LoadRun] {
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.BaselineRatio > 0 }) {
 		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.BaselineRatio }})
 	}
+	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return strings.HasSuffix(run.Subject, string(Filters)) }) {
+		columns = slices.Insert(columns, 0, column[LoadRun]{"µs CPU/message", "%.0f", func(run LoadRun) float64 { return run.Cost.CPU / float64(r.Messages) }})
+	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.NodeRSS > 0 }) {
 		columns = append(columns, clusterColumns()...)
 	}

@@ -10,7 +10,7 @@ import (
 // centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
 type centrifugeServer struct {
-	protocol Protocol // Presence or Joins; empty for anonymous clients
+	protocol Protocol // Presence, Joins, Deltas or Filters; empty for plain clients
 }
 
 func (s centrifugeServer) name() string { return strings.TrimSpace("centrifuge " + string(s.protocol)) }
@@ -47,28 +47,34 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 func (centrifugeServer) streamOf(key string) string { return "centrifuge.stream." + key }
 
 func (s centrifugeServer) subscriberCodec(t *Target) subscriberCodec {
-	if s.protocol.HasUsers() {
-		return newUserClient(t.Public, s.protocol)
-	}
-	return newCentrifuge(t.Public)
+	return newCentrifugeFor(t.Public, s.protocol)
 }
 
-func (centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
-	return &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire)}
+func (s centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
+	p := &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire), hasTags: s.protocol == Filters}
+	if s.protocol == Deltas {
+		return &documentPublisher{publisherCodec: p}
+	}
+	return p
 }
 
 // centrifugePublisher sends one request per message, because the server has no batch API.
 type centrifugePublisher struct {
 	httpReplyParser
-	host   string
-	expire string
+	host    string
+	expire  string
+	hasTags bool
 }
 
 func (*centrifugePublisher) hello() []byte { return nil }
 
 func (p *centrifugePublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, m := range batch {
-		dst = appendPost(dst, p.host, "/push/"+m.key+"?expire="+p.expire, m.payload)
+		target := "/push/" + m.key + "?expire=" + p.expire
+		if p.hasTags {
+			target += tagParameter(m.payload)
+		}
+		dst = appendPost(dst, p.host, target, m.payload)
 	}
 	return dst, len(batch)
 }

@@ -96,6 +96,7 @@ type item struct {
 	kind    itemKind
 	payload []byte // payload of a message as pushed; points into the read buffer
 	id      int64  // message ID; 0 if the protocol has none
+	isPatch bool   // the payload of an itemDocument is a patch against the previous document
 	more    []item // further items in the same reply or frame
 }
 
@@ -108,6 +109,7 @@ const (
 	itemSubscribed                 // the subscription is active
 	itemMessage                    // a message
 	itemJoin                       // the join of a subscriber, which is only counted
+	itemDocument                   // a message of the protocol Deltas
 )
 
 // publisherCodec is the publisher's side of a protocol, for one connection.
@@ -146,8 +148,8 @@ type push struct {
 
 func (c *Config) allSubjects() []subject {
 	all := []subject{&baseline{program: c.Baseline}, redis(), redisStreams(), nats(), mosquitto(), nchan()}
-	all = append(all, centrifugeServer{}, centrifugeServer{Presence}, centrifugeServer{Joins})
-	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, Joins, Devices, Pusher, Redis, Streams} {
+	all = append(all, centrifugeServer{}, centrifugeServer{Presence}, centrifugeServer{Joins}, centrifugeServer{Deltas}, centrifugeServer{Filters})
+	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, Joins, Devices, Deltas, Filters, Pusher, Redis, Streams} {
 		all = append(all, &gopush{binary: c.Binary, protocol: p})
 	}
 	for _, p := range []Protocol{TCP, WebSocket, Centrifuge, Redis, Streams} {

@@ -91,6 +91,7 @@ type subscriberLoop struct {
 	receiverCounts []int // with Shared, how many connections have received each sequence number
 	delivered      int   // messages that have reached all their subscribers
 	arrived        int   // deliveries to all connections, without duplicates
+	hasFilters     bool  // connection i gets only the messages of the group i%FilterCount
 	usesTLS        bool  // connections use TLS
 	handshakes     chan handshakeResult
 	reconnects     int // reconnects after a server closed or refused a connection
@@ -118,6 +119,7 @@ type subscriber struct {
 	due          time.Duration // when the connection was scheduled to open
 	subscribedAt time.Duration // when it was subscribed; 0 if it is not subscribed
 	partial      []byte        // start of an incomplete item
+	document     []byte        // the last message with the protocol Deltas
 	sequenceTracker
 }
 
@@ -148,7 +150,7 @@ func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	return &subscriberLoop{
 		plan: p, clock: clock, epoll: epoll, wake: wake,
 		servers: servers, fallbackServers: fallbackServers, codec: d, poller: a, interactive: t,
-		usesTLS: usesTLS(subject), handshakes: make(chan handshakeResult, maxConnecting),
+		hasFilters: protocolOf(subject) == Filters, usesTLS: usesTLS(subject), handshakes: make(chan handshakeResult, maxConnecting),
 		stats: newStats(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
 	}, nil
 }
@@ -285,6 +287,9 @@ func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
 	if d, ok := s.codec.(*centrifuge); ok && d.hasUsers {
 		d.token = signJWT(userName(s.number(i)), nil)
+	}
+	if s.hasFilters {
+		s.codec.(*centrifuge).options = filterOption(i % FilterCount)
 	}
 	if r, ok := s.codec.(resumer); ok && c.resumes {
 		return r.resume(key, c.lastID)

@@ -171,6 +171,12 @@ func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 		}
 	case itemMessage:
 		return s.handleMessage(i, it, now)
+	case itemDocument:
+		var err error
+		if c.document, err = it.restore(c.document); err != nil {
+			return err
+		}
+		return s.handleMessage(i, item{payload: stampOf(c.document), id: it.id}, now)
 	case itemJoin:
 		s.joins++
 	}
@@ -187,7 +193,14 @@ func (s *subscriberLoop) handleMessage(i int, it item, now time.Duration) error 
 		return fmt.Errorf("%w: it is for key %d, and came to one of key %d", errMessage, a.key, key)
 	}
 	a.id = it.id
-	if c := &s.subscribers[i]; c.record(a, &s.tally) {
+	own := a // own.seq counts only the messages that the connection should get
+	if s.hasFilters {
+		if groupOf(a.seq) != i%FilterCount {
+			return fmt.Errorf("%w: it does not pass the connection's filter", errMessage)
+		}
+		own.seq = inGroup(i%FilterCount, a.seq)
+	}
+	if c := &s.subscribers[i]; c.record(own, &s.tally) {
 		s.recordDelivery(c, a, now)
 	}
 	return nil
@@ -228,7 +241,11 @@ func (s *subscriberLoop) recordDelivery(c *subscriber, a receivedMessage, now ti
 		s.receiverCounts = slices.Grow(s.receiverCounts, more)[:len(s.receiverCounts)+more]
 	}
 	s.receiverCounts[a.seq]++
-	if s.receiverCounts[a.seq] == len(s.subscribers) {
+	receivers := len(s.subscribers)
+	if s.hasFilters {
+		receivers = int(inGroup(groupOf(a.seq), int64(receivers)))
+	}
+	if s.receiverCounts[a.seq] == receivers {
 		s.delivered++
 	}
 }
@@ -240,7 +257,11 @@ func (s *subscriberLoop) countLost(last []int64) {
 		return
 	}
 	for i := range s.subscribers {
-		s.subscribers[i].countLost(last[s.keyNumber(i)], &s.tally)
+		due := last[s.keyNumber(i)]
+		if s.hasFilters {
+			due = inGroup(i%FilterCount, due)
+		}
+		s.subscribers[i].countLost(due, &s.tally)
 	}
 }
 

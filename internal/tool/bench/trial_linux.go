@@ -94,6 +94,8 @@ func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.fallbackServers, Connecting: l.connecting}
 	if protocolOf(t.subject).HasUsers() {
 		p.Key = roomPrefix + p.Key
+	} else if protocolOf(t.subject) == Deltas {
+		p.Key = deltaPrefix + p.Key
 	}
 	for _, node := range t.server.targets() {
 		p.Servers = append(p.Servers, node.Public)
