@@ -14,7 +14,7 @@ func (n *Node) openReceipts(cfg *config.Config) {
 		Nodes: n.peers(), Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
 		Limits: func() receipts.Limits {
 			c := n.settings.config()
-			return receipts.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
+			return receipts.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser, MaxKeyBytes: int(c.MaxKeyBytes)}
 		},
 		Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
 	}

@@ -52,7 +52,7 @@ const (
 /v1/keys/{key}/connections  read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/groups       read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/presence     read     (read)   (admin)  (admin)  (admin)
-/v1/keys/{key}/receipts     read     (read)   (admin)  (admin)  admin
+/v1/keys/{key}/receipts     read     (read)   admin    (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
 /v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
 /v1/keys/{key}/webpush      read     (read)   (admin)  (admin)  admin
@@ -68,6 +68,7 @@ const (
 /v1/users/{user}            read     (read)   (admin)  (admin)  admin
 /v1/users/{user}/connections (admin) (admin)  (admin)  (admin)  admin
 /v1/users/{user}/tokens     (admin)  (admin)  (admin)  (admin)  admin
+/v1/users/{user}/unread     (admin)  (admin)  read     (admin)  (admin)
 /v1/why                     read     (read)   (admin)  (admin)  (admin)
 `
 	opsRights = `

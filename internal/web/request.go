@@ -18,10 +18,12 @@ const maxPreallocatedBody = 64 << 10
 
 // readBody returns the body of r, which the caller then owns. The parameter "max" is the maximum
 // size in bytes, and the parameter "limit" is the text that names this maximum in the error
-// message.
+// message. The parameter w may be nil.
 func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]byte, error) {
 	if r.ContentLength > int64(max) {
-		w.Header().Set("Connection", "close") // Avoid reading the refused body.
+		if w != nil {
+			w.Header().Set("Connection", "close") // Avoid reading the refused body.
+		}
 		return nil, bodyTooLarge(limit, max)
 	}
 	b, err := readAll(http.MaxBytesReader(w, r.Body, int64(max)), r.ContentLength)

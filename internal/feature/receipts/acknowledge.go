@@ -58,7 +58,7 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 		return Receipt{}, fmt.Errorf("save a position: %w", err)
 	}
 	s.stats.acknowledged.Add(1)
-	receipt, err := s.describe(ctx, at, current)
+	receipt, err := s.describe(ctx, at, current, fullCount)
 	if err == nil && current.id > old.id && a.Holder.IsReadMarker() && a.Holder.User != "" {
 		s.markers.announce(ctx, message.ReadMarker{Key: a.Key, User: a.Holder.User, ID: current.id, Unread: receipt.Unread, Client: a.Client})
 	}
@@ -83,11 +83,15 @@ func (s *Service) save(ctx context.Context, at slot, p position, owned map[messa
 
 // Status returns the position of h in key. It does not move the position, and does not create one.
 func (s *Service) Status(ctx context.Context, key string, h message.Holder) (Receipt, error) {
-	if !h.IsReadMarker() { // A read marker is written as soon as it moves.
+	return s.status(ctx, slot{key, h}, fullCount)
+}
+
+func (s *Service) status(ctx context.Context, at slot, limit countLimit) (Receipt, error) {
+	if !at.holder.IsReadMarker() { // A read marker is written as soon as it moves.
 		s.flusher.flushIfResponsive(ctx)
 	}
-	at, removals := slot{key, h}, s.cfg.Removals.Count()
-	defer s.Hold(key, h.User)()
+	removals := s.cfg.Removals.Count()
+	defer s.Hold(at.key, at.holder.User)()
 	current, owned, err := s.load(ctx, at)
 	if err == nil {
 		err = s.checkNotRemoved(ctx, at, removals)
@@ -96,12 +100,12 @@ func (s *Service) Status(ctx context.Context, key string, h message.Holder) (Rec
 		return Receipt{}, err
 	}
 	s.renew(at, owned)
-	return s.describe(ctx, at, current)
+	return s.describe(ctx, at, current, limit)
 }
 
-func (s *Service) describe(ctx context.Context, at slot, p position) (Receipt, error) {
+func (s *Service) describe(ctx context.Context, at slot, p position, limit countLimit) (Receipt, error) {
 	receipts := []Receipt{newReceipt(at.holder, p)}
-	err := s.counter.count(ctx, at.key, receipts)
+	err := s.counter.count(ctx, at.key, receipts, limit)
 	return receipts[0], err
 }
 

@@ -60,7 +60,7 @@ func (s *Service) List(ctx context.Context, q Query) (Page, error) {
 	if q.SkipUnread {
 		return page, nil
 	}
-	return page, s.counter.count(ctx, q.Key, page.Receipts)
+	return page, s.counter.count(ctx, q.Key, page.Receipts, fullCount)
 }
 
 // UserPosition is the highest of a user's positions in a key: those of the devices, and the read

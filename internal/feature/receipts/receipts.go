@@ -48,6 +48,8 @@ type Limits struct {
 	Keep       time.Duration // how long an unused position is kept
 	MaxDevices int           // maximum number of devices of one user or token in one key
 	MaxKeys    int           // maximum number of keys in which one user has positions
+
+	MaxKeyBytes int // maximum length of a key in the body of a request
 }
 
 // Config holds the settings and the parts of the node that a Service needs.

@@ -59,6 +59,7 @@ func TestUnreadLeavesOutOwnExpiredAndDeletedMessages(t *testing.T) {
 
 func TestUnreadIsExactUpToItsLimit(t *testing.T) {
 	f := newFixture(t)
+	const maxCounted = int(fullCount)
 	f.push("k", time.Hour, make([]string, maxCounted+1)...)
 	f.expectAck(device("ann", ""), 0, 0, maxCounted)
 	f.expectAck(device("bob", ""), 1, 1, maxCounted)

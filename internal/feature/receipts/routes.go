@@ -27,6 +27,7 @@ func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
 	return []web.Route{
 		{Pattern: "POST /v1/ack/{key}", JSON: h.serveAck},
 		{Pattern: "GET /v1/ack/{key}", JSON: h.serveStatus},
+		{Pattern: "POST /v1/unread", JSON: h.serveCounts},
 	}
 }
 
@@ -34,7 +35,9 @@ func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
 func (s *Service) Routes() []web.Route {
 	return []web.Route{
 		{Pattern: "GET /v1/keys/{key}/receipts", Right: auth.Read, JSON: s.serveList},
+		{Pattern: "POST /v1/keys/{key}/receipts", JSON: s.serveMarkRead},
 		{Pattern: "DELETE /v1/keys/{key}/receipts", Audit: "forget receipts", JSON: s.serveForget},
+		{Pattern: "POST /v1/users/{user}/unread", Right: auth.Read, JSON: s.serveUserCounts},
 	}
 }
 
@@ -96,7 +99,12 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 	if a.Holder, err = h.identify(r, params); err != nil {
 		return nil, err
 	}
-	receipt, err := h.service.Acknowledge(r.Context(), a)
+	return h.service.answerAck(r, a)
+}
+
+// answerAck applies a, and returns the response to the request r.
+func (s *Service) answerAck(r *http.Request, a Ack) (any, error) {
+	receipt, err := s.Acknowledge(r.Context(), a)
 	if errors.Is(err, message.ErrNotIssued) {
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_id", Message: err.Error()}
 	}
@@ -165,6 +173,32 @@ func (s *Service) serveList(r *http.Request) (any, error) {
 	return response, err
 }
 
+// serveMarkRead moves a user's read marker for a backend.
+func (s *Service) serveMarkRead(r *http.Request) (any, error) {
+	params, err := parseAdminQuery(r, "user", "id")
+	switch {
+	case err != nil:
+		return nil, err
+	// Refuse a body instead of ignoring it. The body may have an ID, and a request without an ID
+	// marks all messages as read.
+	case hasBody(r):
+		return nil, web.BadBody("this path takes no body; send the user and the ID as ?user=USER&id=ID")
+	case !params.Has("user"):
+		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: "name the user who has read the messages, as ?user=USER"}
+	}
+	a := Ack{Key: r.PathValue("key"), Holder: message.Holder{User: params.Get("user")}}
+	if !params.Has("id") {
+		info, err := s.cfg.Store.Info(r.Context(), a.Key)
+		if err != nil {
+			return nil, fmt.Errorf("read the last ID: %w", err)
+		}
+		a.ID = info.Last
+	} else if a.ID, err = message.ParseWholeID(params.Get("id")); err != nil {
+		return nil, web.BadParameter("id is the ID of the last message that the user has read: %v", err)
+	}
+	return s.answerAck(r, a)
+}
+
 func (s *Service) serveForget(r *http.Request) (any, error) {
 	params, err := parseAdminQuery(r, "user")
 	if err != nil {
@@ -179,8 +213,15 @@ func parseAdminQuery(r *http.Request, known ...string) (url.Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := message.CheckUser(params.Get("user")); err != nil && params.Has("user") {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: err.Error()}
+	if params.Has("user") {
+		err = checkUser(params.Get("user"))
 	}
-	return params, nil
+	return params, err
+}
+
+func checkUser(user string) error {
+	if err := message.CheckUser(user); err != nil {
+		return &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: err.Error()}
+	}
+	return nil
 }

@@ -9,11 +9,23 @@ import (
 	"gopush/internal/message"
 )
 
-const (
-	// Counting stops after maxCounted messages, or after maxCountedBytes bytes of messages.
-	maxCounted      = 10_000
-	maxCountedBytes = 64 << 20
+// countLimit is the number of messages after which counting stops. It also stops when the messages
+// have more bytes than the method maxBytes returns.
+type countLimit int
 
+const (
+	fullCount  countLimit = 10_000
+	shortCount countLimit = 1_000 // for each key of a request for many keys
+)
+
+func (l countLimit) maxBytes() int {
+	if l == shortCount {
+		return 4 << 20
+	}
+	return 64 << 20
+}
+
+const (
 	// These constants limit the pages that are read from the store, in messages and in bytes. The
 	// first page is small, because most users have few unread messages.
 	firstPage, firstPageBytes = 128, 64 << 10
@@ -41,7 +53,7 @@ type newest struct {
 }
 
 // count sets the number of unread messages in each receipt. It reads the messages only once.
-func (c *counter) count(ctx context.Context, key string, receipts []Receipt) error {
+func (c *counter) count(ctx context.Context, key string, receipts []Receipt, limit countLimit) error {
 	if len(receipts) == 0 {
 		return nil
 	}
@@ -49,7 +61,7 @@ func (c *counter) count(ctx context.Context, key string, receipts []Receipt) err
 	for i := range receipts {
 		lowest = min(lowest, receipts[i].Acknowledged)
 	}
-	found, err := c.readAfter(ctx, key, lowest)
+	found, err := c.readAfter(ctx, key, lowest, limit)
 	if err != nil {
 		return fmt.Errorf("count unread messages: %w", err)
 	}
@@ -66,12 +78,12 @@ func countAbove(descending []int64, id int64) int {
 }
 
 // readAfter reads the messages of key that have an ID above the given one, newest first.
-func (c *counter) readAfter(ctx context.Context, key string, after int64) (newest, error) {
+func (c *counter) readAfter(ctx context.Context, key string, after int64, limit countLimit) (newest, error) {
 	found, bytes := newest{sentBy: map[string][]int64{}}, 0
 	page, err := c.store.Range(ctx, key, after+1, math.MaxInt64, true, firstPage, firstPageBytes)
 	for err == nil && len(page) > 0 {
 		for i := range page {
-			if len(found.all) == maxCounted || bytes > maxCountedBytes {
+			if len(found.all) == int(limit) || bytes > limit.maxBytes() {
 				found.cutAt = page[i].ID
 				return found, nil
 			}

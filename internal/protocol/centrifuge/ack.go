@@ -20,6 +20,7 @@ const ackMethod = "gopush.ack"
 type Receipts interface {
 	Acknowledge(ctx context.Context, a receipts.Ack) (receipts.Receipt, error)
 	Status(ctx context.Context, key string, h message.Holder) (receipts.Receipt, error)
+	Count(ctx context.Context, keys []string, holderOf receipts.HolderFunc) (receipts.Counts, error)
 }
 
 // ackRequest is the data of a call of ackMethod.

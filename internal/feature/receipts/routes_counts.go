@@ -1,0 +1,49 @@
+package receipts
+
+import (
+	"errors"
+	"net/http"
+
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+// serveCounts returns a client's unread counts.
+func (h publicHandlers) serveCounts(r *http.Request) (any, error) {
+	if _, err := web.ParseQuery(r, "token"); err != nil {
+		return nil, err
+	}
+	return h.service.answerCounts(r, func(key string) (message.Holder, error) {
+		pass, err := h.authorize(r, key)
+		if err != nil {
+			return message.Holder{}, err
+		}
+		return h.service.HolderOf("", pass, "")
+	})
+}
+
+// serveUserCounts returns the unread counts of any user to a backend.
+func (s *Service) serveUserCounts(r *http.Request) (any, error) {
+	if _, err := web.ParseQuery(r); err != nil {
+		return nil, err
+	}
+	holder := message.Holder{User: r.PathValue("user")}
+	if err := checkUser(holder.User); err != nil {
+		return nil, err
+	}
+	return s.answerCounts(r, func(string) (message.Holder, error) { return holder, nil })
+}
+
+// answerCounts returns the counts of the keys in the body of r.
+func (s *Service) answerCounts(r *http.Request, holderOf HolderFunc) (any, error) {
+	var request CountsRequest
+	if err := web.ReadSmallJSON(r, &request); err != nil {
+		return nil, err
+	}
+	if err := request.Check(s.cfg.Limits().MaxKeyBytes); errors.Is(err, message.ErrKey) {
+		return nil, err
+	} else if err != nil {
+		return nil, web.BadBody("%v", err)
+	}
+	return s.Count(r.Context(), request.Keys, holderOf)
+}
