@@ -1,0 +1,69 @@
+package deletions_test
+
+import (
+	"context"
+	"reflect"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/feature/deletions"
+	"gopush/internal/message"
+	"gopush/internal/peers"
+)
+
+// collectNotices calls report before the service runs, and returns the notices that result.
+func collectNotices(t *testing.T, report func(*deletions.Service)) (got []message.Deletion) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := deletions.New(peers.Single{}, func(_ context.Context, d message.Deletion) (int, error) {
+			got = append(got, d)
+			return 1, nil
+		})
+		report(s)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s.Run(ctx)
+	})
+	return got
+}
+
+func TestDeletionsOfAKeyAreCombined(t *testing.T) {
+	t.Parallel()
+	many := make([]int64, 100)
+	for i := range many {
+		many[i] = int64(i + 1)
+	}
+	for name, test := range map[string]struct {
+		reports [][]int64
+		want    []int64
+	}{
+		"IDs":                  {[][]int64{{3, 1}, {2, 3}}, []int64{1, 2, 3}},
+		"all and then an ID":   {[][]int64{nil, {1}}, nil},
+		"an ID and then all":   {[][]int64{{1}, nil}, nil},
+		"as many as the limit": {[][]int64{many}, many},
+		"too many":             {[][]int64{many, {101}, {102}}, nil},
+	} {
+		got := collectNotices(t, func(s *deletions.Service) {
+			for _, ids := range test.reports {
+				s.Report("k", ids...)
+			}
+		})
+		if want := []message.Deletion{{Key: "k", IDs: test.want}}; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the notices are %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestWaitingDeletionsAreLimited(t *testing.T) {
+	t.Parallel()
+	got := collectNotices(t, func(s *deletions.Service) {
+		for i := range 20_000 {
+			s.Report(strconv.Itoa(i))
+		}
+	})
+	if len(got) != 16_384 {
+		t.Errorf("20,000 deletions in different keys caused %d notices, want 16,384", len(got))
+	}
+}

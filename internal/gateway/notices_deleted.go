@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// DeletionNotifying is a Protocol that can tell its clients about deleted messages.
+type DeletionNotifying interface {
+	Protocol
+	// AppendDeleted appends the notice, which is JSON, to dst in the format of the connection. It
+	// appends nothing unless the client has asked for such notices.
+	AppendDeleted(s Session, dst, notice []byte) []byte
+}
+
+var _ channel.DeletionSink = (*loop)(nil)
+
+// NotifyDeleted implements channel.DeletionSink.
+func (l *loop) NotifyDeleted(ch *channel.Channel, ref uint32, d *message.Deletion, notified chan<- int) {
+	l.inbox.put(inboxItem{do: func(l *loop) {
+		notice := d.AppendJSON(nil)
+		l.closeSubscribers(ch, ref, func(c *conn) bool {
+			return !c.isClosing() && l.subs.BySet(c, ref).kinds&liveKinds != 0 && sendDeleted(l, c, notice)
+		}, func(n int) { notified <- n })
+	}})
+}
+
+// sendDeleted sends the notice if the client wants it, and reports whether it did.
+//
+// A client that missed the notice would keep showing a deleted message. So a slow client is closed
+// instead of skipped, and then loads its messages again. Messages alone may fill the queue up to
+// the limit, so the notices may use as much again.
+func sendDeleted(l *loop, c *conn, notice []byte) bool {
+	p, ok := l.protocolOf(c).(DeletionNotifying)
+	if !ok {
+		return false
+	}
+	b := p.AppendDeleted(Session{l, c}, nil, notice)
+	if len(b) == 0 {
+		return false
+	}
+	if pending, _ := c.out.pending(); pending > 2*l.g.limits.Load().MaxPendingBytes {
+		l.closeDiscarding(c, Slow, len(b))
+		return false
+	}
+	l.sender.Send(l, c, l.encoder.Frame(c, b, 0), 0)
+	return true
+}
