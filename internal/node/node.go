@@ -152,6 +152,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.openRecords(cfg)
 	n.openReceipts(cfg)
+	n.openDeletions()
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}

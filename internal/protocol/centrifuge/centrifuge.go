@@ -193,6 +193,8 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		return nil, p.cfg.Clients.RefreshSubscription(s, &clients.Subscription{ID: id, Key: cmd.SubRefresh.Channel, Token: cmd.SubRefresh.Token}, do)
 	case cmd.RPC != nil && cmd.RPC.Method == ackMethod:
 		return nil, p.ack(s, c, cmd, do)
+	case cmd.RPC != nil && cmd.RPC.Method == unreadMethod:
+		return nil, p.unread(s, c, cmd, do)
 	case cmd.RPC != nil:
 		return nil, p.cfg.Clients.Call(s, cmd.RPC.Method, cmd.RPC.Data, func(dst, result []byte, err error) []byte {
 			return c.format.appendAnswer(dst, id, &reply{RPC: &rpcResult{c.format.data(result)}}, err)

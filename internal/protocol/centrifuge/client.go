@@ -9,9 +9,12 @@ import (
 // connections are idle.
 type client struct {
 	clients.Client
-	format     format
-	pinged     bool // the client has sent no pong since the last keep-alive ping
-	keepAlive  keepAliveMode
+	format    format
+	pinged    bool // the client has sent no pong since the last keep-alive ping
+	keepAlive keepAliveMode
+
+	wantsDeletions bool // the client has asked for the notices of deleted messages
+
 	unanswered uint16      // the number of pings of any kind that the client has not answered
 	stream     *httpStream // state of the HTTP transport; nil for a WebSocket
 

@@ -31,7 +31,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	if err != nil {
 		return nil, err
 	}
-	c.keepAlive = keepAlive
+	c.keepAlive, c.wantsDeletions = keepAlive, wantsDeletions(request.Data)
 	c.SchedulePing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
 	answer.Connect = &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(identity.Data),

@@ -55,7 +55,9 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	head := w.Header().Clone()
 	head.Set("X-Content-Type-Options", "nosniff")
 	state.headers, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
-	err = cfg.Listener.Subscribe(w, r, protocol{f, joins[0].Device != "", joins[0].Filter != nil}, state, joins)
+	p := protocol{format: f, hasDevice: joins[0].Device != "", hasFilter: joins[0].Filter != nil}
+	p.wantsDeletions = r.URL.Query().Get("deletions") == "1"
+	err = cfg.Listener.Subscribe(w, r, p, state, joins)
 	refusal := (*gateway.Refusal)(nil)
 	switch {
 	case !errors.As(err, &refusal):

@@ -31,8 +31,9 @@ type format interface {
 // protocol serves a streaming response, which lasts as long as the client listens.
 type protocol struct {
 	format
-	hasDevice bool // the client has named a device
-	hasFilter bool
+	hasDevice      bool // the client has named a device
+	wantsDeletions bool // the client has asked for the notices of deleted messages
+	hasFilter      bool
 }
 
 // stream is the state of a connection with a streaming response.
@@ -140,6 +141,17 @@ func (p protocol) AppendRead(_ gateway.Session, dst []byte, marker *message.Read
 		return append(marker.AppendJSON(dst), '\n')
 	}
 	return dst
+}
+
+// AppendDeleted implements gateway.DeletionNotifying.
+func (p protocol) AppendDeleted(_ gateway.Session, dst, notice []byte) []byte {
+	switch _, isLines := p.format.(lineFormat); {
+	case !p.wantsDeletions:
+		return dst
+	case isLines:
+		return append(append(dst, notice...), '\n')
+	}
+	return append(append(append(dst, "event: deleted\ndata: "...), notice...), "\n\n"...)
 }
 
 // Name returns the name of the protocol in records and in the admin API.
