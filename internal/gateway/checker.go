@@ -171,12 +171,13 @@ func (ck *checker) ReadPosition(from fair.Address, j *Join) {
 		return
 	case errors.Is(err, message.ErrPositionLost):
 		j.AssumeGap = true
+	case errors.Is(err, message.ErrPositionNew):
 	case err != nil:
 		j.Why, j.Err = ResumeFailed, fmt.Errorf("%w: %v", errPosition, err)
 		ck.LogFailure("position of a device not read", from, j.Key, err)
 		return
 	}
-	j.Resume, j.Now, j.After, j.Restored = true, false, position, true
+	j.Resume, j.Now, j.After, j.Restored = true, false, position, err == nil
 }
 
 // Recheck checks a token again. It may block for up to store_timeout.

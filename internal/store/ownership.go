@@ -91,3 +91,9 @@ type Dated interface {
 	// time is not known. Created does not block.
 	Created() int64
 }
+
+// LossChecker is a [Dated] store that would otherwise notice a loss only at its next health check.
+type LossChecker interface {
+	// CheckForLoss returns when Created accounts for every loss that preceded the call.
+	CheckForLoss(ctx context.Context) error
+}

@@ -2,6 +2,7 @@ package pusher
 
 import (
 	"crypto/md5"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	goredis "github.com/redis/go-redis/v9"
 
 	"gopush/internal/message"
 	"gopush/internal/testkit"
@@ -91,24 +94,19 @@ func TestFirstPositionSurvivesCrash(t *testing.T) {
 	c.expectEvents("a", missed...)
 }
 
-func TestDeviceIsToldOfGapOnce(t *testing.T) {
+func TestDeviceGetsGapOnce(t *testing.T) {
 	t.Parallel()
 	n := startApp(t, resumeForAnHour, "[[namespace]]", `prefix = "pusher:1:"`, "max_stored = 1")
-	open := func() *client {
-		c := connect(t, n, "/s/page")
-		c.subscribe("a")
-		return c
-	}
-	open().drop()
+	openPage(t, n, "/s/page").drop()
 	push(n, "a", "1", "2")
-	c := open()
+	c := openPage(t, n, "/s/page")
 	c.expect("pusher:gap", "a", "{}")
 	c.expectEvents("a", "2")
 	c.acknowledge()
-	open().sync()
+	openPage(t, n, "/s/page").sync()
 }
 
-func TestDeviceWithoutRoomIsToldOfGap(t *testing.T) {
+func TestDeviceWithoutRoomGetsGap(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, append(configFlags(t, appConfig(resumeForAnHour)), "--client-store-bytes", "1")...)
 	for page := 0; ; page++ {
@@ -127,22 +125,62 @@ func TestDeviceWithoutRoomIsToldOfGap(t *testing.T) {
 	}
 }
 
-func TestDeviceIsToldWhenStoreLosesData(t *testing.T) {
+// pageLoadedAt returns the option wsPath of the manual, for a page that was loaded at the given
+// time.
+func pageLoadedAt(at time.Time) string { return fmt.Sprintf("/s/%d-%s", at.UnixMilli(), rand.Text()) }
+
+// openPage connects with the given wsPath, and subscribes to the channel "a".
+func openPage(t *testing.T, n *testkit.Node, page string) *client {
+	t.Helper()
+	c := connect(t, n, page)
+	c.subscribe("a")
+	return c
+}
+
+func TestPageGetsGapAfterItsPositionHasExpired(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, resumeForAnHour)
+	push(n, "a", "1")
+	page := pageLoadedAt(time.Now().Add(-4 * 24 * time.Hour))
+	unlucky := connect(t, n, page)
+	unlucky.isMute = true
+	unlucky.subscribe("a")
+	unlucky.drop() // The page has not read its gap event, so it gets another one.
+
+	c := openPage(t, n, page)
+	c.expect("pusher:gap", "a", "{}")
+	c.acknowledge()
+	c.drop()
+	push(n, "a", "2")
+	openPage(t, n, page).expectEvents("a", "2")
+}
+
+func TestPageGetsGapAfterRestartOfMemoryStore(t *testing.T) {
+	t.Parallel()
+	flags := append(configFlags(t, appConfig(resumeForAnHour)), "--store", "memory")
+	n := testkit.StartNode(t, flags...)
+	testkit.WaitOut(t, time.Millisecond) // The time of a page is rounded down.
+	page := pageLoadedAt(time.Now())
+	openPage(t, n, page).sync()
+	push(n, "a", "1")
+	n = n.Restart(flags...)
+	openPage(t, n, page).expect("pusher:gap", "a", "{}")
+	openPage(t, n, pageLoadedAt(time.Now())).sync()
+}
+
+func TestPageGetsGapRightAfterRedisWasEmptied(t *testing.T) {
 	t.Parallel()
 	redis := testkit.StartStore(t)
 	n := testkit.StartNode(t, append(configFlags(t, appConfig(resumeForAnHour)), "--store", "redis", "--redis.address", redis.Addr)...)
-	c := connect(t, n, "/s/page")
-	c.subscribe("a")
-	c.drop()
-	push(n, "a", "1")
-	redis.Kill()
-	redis.Wipe()
-	redis.MustRestart()
-	// The node learns of the loss at its next health check.
-	testkit.Eventually(t, "the node has noticed the loss", func() bool { return n.MetricValue("gopush_store_lost_data") == 1 })
-	c = connect(t, n, "/s/page")
-	c.subscribe("a")
-	c.expect("pusher:gap", "a", "{}")
+	admin := goredis.NewClient(&goredis.Options{Addr: redis.Addr})
+	defer admin.Close()
+	for _, page := range []string{"/s/page", pageLoadedAt(time.Now())} {
+		openPage(t, n, page).drop()
+		if err := admin.FlushAll(t.Context()).Err(); err != nil {
+			t.Fatal(err)
+		}
+		openPage(t, n, page).expect("pusher:gap", "a", "{}")
+	}
 }
 
 func TestDrainRepeatsNothing(t *testing.T) {

@@ -50,25 +50,54 @@ func (s *Service) temporaryPosition(ctx context.Context, at slot) (int64, error)
 // createTemporary saves the first position of a temporary device, and returns it. The position must
 // be durable before the subscription is confirmed, or a crash would leave a silent gap.
 func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
+	isLost, err := s.mayHaveLostPosition(ctx, at)
+	if err != nil {
+		return 0, fmt.Errorf("look for a loss of data: %w", err)
+	}
 	start, err := s.cfg.StartOfDevice(ctx, at.key)
 	if err != nil {
 		return 0, fmt.Errorf("read the last ID: %w", err)
 	}
-	// A full store must not keep clients from new messages. A device that cannot have a position is
-	// told of a gap each time that it subscribes.
+	// A full store must not keep clients from new messages. A device that cannot have a position
+	// gets a gap notice each time that it subscribes.
 	if s.cfg.Quota.Check(at.payer(), quota.Positions) != nil {
 		s.stats.dropped.Add(1)
 		return start, message.ErrPositionUnsaved
 	}
 	item := newTemporaryItem(at, start, s.cfg.Now())
 	s.cfg.Quota.Charge(at.payer(), quota.Item(quota.Positions, at.key, &item))
+	if s.stats.registered.Add(1); isLost {
+		// The position is saved when the client acknowledges the gap notice, which may not arrive.
+		return start, message.ErrPositionLost
+	}
 	if item, _, err = s.cfg.Store.CreateItem(ctx, item); err != nil {
 		return 0, fmt.Errorf("save a position: %w", err)
 	}
-	if s.stats.registered.Add(1); s.cfg.HasRecentLoss() {
-		return item.Version, message.ErrPositionLost
+	return item.Version, message.ErrPositionNew
+}
+
+// mayHaveLostPosition reports whether a device without a position may have had one. That is so if
+// the device is older than the lifetime of a position, or than the store's record of the key. If
+// the age of the device is unknown, only a recent loss counts, or no device could ever be new.
+func (s *Service) mayHaveLostPosition(ctx context.Context, at slot) (bool, error) {
+	if checker, ok := s.cfg.Store.(store.LossChecker); ok {
+		if err := checker.CheckForLoss(ctx); err != nil {
+			return false, err
+		}
 	}
-	return item.Version, nil
+	created, isKnown := message.CreationOfDevice(at.holder.Device)
+	switch age := s.cfg.Now().Sub(created); {
+	case !isKnown || age < 0:
+		return s.cfg.HasRecentLoss(), nil
+	case age >= at.holder.Temporary.Keep:
+		return true, nil
+	}
+	info, err := s.cfg.Store.Info(ctx, at.key)
+	if dated, ok := s.cfg.Store.(store.Dated); ok {
+		// The key's record may have been made before any node had noticed the loss.
+		info.Since = max(info.Since, dated.Created())
+	}
+	return message.IDAt(created) < info.Since, err
 }
 
 // ForgetTemporary deletes the position of a temporary device that has unsubscribed from key.

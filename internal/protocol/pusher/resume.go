@@ -22,7 +22,8 @@ import (
 const gapEvent = "pusher:gap"
 
 // positionLifetime returns how long the position of a device is kept after its last connection. It
-// outlives the events, because a device without a position looks new, and is not told of its gap.
+// outlives the events, because a device without a position gets a gap event even if it has missed
+// nothing, and gets none if its name does not say how old it is.
 func positionLifetime(app *App) time.Duration { return app.Resume + 3*24*time.Hour }
 
 const (

@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"strings"
 
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 )
 
 // socketID identifies a connection to the app's backend, which signs it. Clients see it as two
@@ -36,9 +38,14 @@ func halfOf(random []byte) uint64 { return binary.BigEndian.Uint64(random)>>1 | 
 
 // identifyDevice returns the first half of the socket IDs of a device, and the name under which its
 // positions are saved. Both are hashes, because anybody who knows the device can move its positions.
+// The name keeps only the time at which the device was created.
 func identifyDevice(app *App, device string) (first uint64, name string) {
 	hash := sha256.Sum256([]byte(app.ID + ":" + device))
-	return halfOf(hash[:]), hex.EncodeToString(hash[16:])
+	name = hex.EncodeToString(hash[16:])
+	if created, ok := message.CreationOfDevice(device); ok {
+		name = fmt.Sprintf("%013d-%s", created.UnixMilli(), name)
+	}
+	return halfOf(hash[:]), name
 }
 
 // exceptOf returns the message.Meta.Except of an event that excludes a socket. It returns 0 if the

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/redis/rueidis"
+
 	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 )
@@ -83,6 +85,20 @@ func (m *monitor) readFormat(ctx context.Context) error {
 		return incompatibleError{err}
 	}
 	return nil
+}
+
+// CheckForLoss implements store.LossChecker.
+func (m *monitor) CheckForLoss(ctx context.Context) error {
+	reply, err := m.redis.read(ctx, m.keyspace.formatName(), func(b rueidis.Builder, name string) rueidis.Completed {
+		return b.Hget().Key(name).Field("created").Build()
+	})
+	if err != nil && !rueidis.IsRedisNil(err) {
+		return err
+	}
+	if created, err := reply.ToString(); err == nil && created == formatID(m.data.Created()) {
+		return nil
+	}
+	return unavailable(m.readFormat(ctx))
 }
 
 // checkReplicas returns a *tooFewReplicasError if any master has too few replicas.

@@ -76,6 +76,7 @@ type Store struct {
 
 var (
 	_ store.MessageBatcher = (*Store)(nil)
+	_ store.LossChecker    = (*Store)(nil)
 	_ store.Leases         = (*Store)(nil)
 )
 

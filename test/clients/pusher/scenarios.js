@@ -117,7 +117,7 @@ class Reader {
       r.client = app.connectEcho(r.port).connector.pusher;
       resumeFromID(r.client);
     } else {
-      r.client = app.connect(r.port, null, { wsPath: "/s/" + crypto.randomUUID() });
+      r.client = app.connect(r.port, null, { wsPath: `/s/${Date.now()}-${crypto.randomUUID()}` });
     }
     const subscription = await subscribe(r.client, channel);
     [r.got, r.gaps] = [record(subscription, "n", (data) => data.n), record(subscription, "pusher:gap")];
