@@ -20,11 +20,32 @@ func (n *Node) openStreams(cfg *config.Config) {
 	service := streams.New(sc)
 	n.streamService = service
 	n.hub.SetStreams(service)
+	n.keys = keysWithStreams{n.keys, n.hub, service}
 	n.tasks = append(n.tasks, func(ctx context.Context) { scheduler.Run(ctx, service) })
 	n.streams = durablestreams.New(durablestreams.Config{
 		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.checkReader,
 		OnRead: n.recordHistoryRead, Removals: &n.access.removals, Now: n.faults.now(),
 	})
+}
+
+// keysWithStreams lets the service of streams delete keys, because any key may be a stream.
+type keysWithStreams struct {
+	keyService
+	hub     streams.Keys
+	streams *streams.Service
+}
+
+// Delete implements keyService.
+func (k keysWithStreams) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	if len(ids) > 0 {
+		return k.keyService.Delete(ctx, key, ids...)
+	}
+	return k.streams.DeleteMessages(ctx, k.hub, key)
+}
+
+// DeleteKeys implements keyService.
+func (k keysWithStreams) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
+	return k.streams.DeleteKeys(ctx, k.hub, keys)
 }
 
 func (n *Node) newStreamScheduler(cfg *config.Config) *streams.Scheduler {

@@ -88,7 +88,7 @@ func TestPushKeyCannotReadThroughAFork(t *testing.T) {
 	expect(t, create(t, n, "fork", "X-API-Key", testkit.AdminSecret, "Stream-Forked-From", s.path()).public("GET", ""), http.StatusOK, "[1]")
 }
 
-func TestBrowsersAreToldNotToRunAStream(t *testing.T) {
+func TestBrowsersMustNotRunAStream(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
 	html := []string{"Content-Type", "text/html"}

@@ -26,8 +26,8 @@ const deletedCheckInterval = 10 * time.Minute
 // isDue reports whether a deadline has come. The zero time never comes.
 func isDue(deadline, now time.Time) bool { return !deadline.IsZero() && !deadline.After(now) }
 
-// expiry returns when the stream expires unless readers have renewed it, or zero for never.
-func (s *State) expiry() time.Time {
+// Expiry returns when the stream expires unless readers have renewed it, or zero for never.
+func (s *State) Expiry() time.Time {
 	switch {
 	case s.HasTTL:
 		return s.expiryAfterUse(s.Written)
@@ -64,7 +64,7 @@ func renewalName(key string, st *State) string { return key + "\x00" + strconv.F
 // expiry returns a time before which the stream does not expire. If that time has come, the stream has
 // expired.
 func (s *Service) expiry(ctx context.Context, key string, st *State) (time.Time, error) {
-	if at := st.expiry(); !st.HasTTL || !isDue(at, s.cfg.Now()) {
+	if at := st.Expiry(); !st.HasTTL || !isDue(at, s.cfg.Now()) {
 		return at, nil
 	}
 	return s.renewedExpiry(ctx, key, st)
@@ -72,7 +72,7 @@ func (s *Service) expiry(ctx context.Context, key string, st *State) (time.Time,
 
 // renewedExpiry returns the time at which a stream with a TTL expires.
 func (s *Service) renewedExpiry(ctx context.Context, key string, st *State) (time.Time, error) {
-	at := st.expiry()
+	at := st.Expiry()
 	items, err := s.cfg.Store.GetItems(ctx, renewalSet, []string{renewalName(key, st)})
 	if err == nil && items[0] != nil && items[0].Expires.After(at) {
 		at = items[0].Expires
@@ -85,7 +85,7 @@ func (s *Service) renewedExpiry(ctx context.Context, key string, st *State) (tim
 func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 	now := s.cfg.Now()
 	needed := now.Add(st.TTL)
-	if !st.HasTTL || !st.expiry().Before(needed) {
+	if !st.HasTTL || !st.Expiry().Before(needed) {
 		return nil
 	}
 	if at, err := s.renewedExpiry(ctx, key, st); err != nil || !at.Before(needed) || isDue(at, now) {
@@ -102,7 +102,10 @@ func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 // Check closes a stream if it is abandoned, and removes it if it has expired. It returns the state
 // afterwards, and the time at which Check must be called again, which is zero for never. The error is
 // ErrNotFound if nothing is left of the stream.
-func (s *Service) Check(ctx context.Context, key string) (st State, next time.Time, err error) {
+//
+// Before Check closes or removes a stream whose writer has timed out, it calls the function
+// "overdue", and gives up if that fails.
+func (s *Service) Check(ctx context.Context, key string, overdue func(*State) error) (st State, next time.Time, err error) {
 	now := s.cfg.Now()
 	r, id, err := s.head(ctx, key)
 	if err != nil {
@@ -115,9 +118,14 @@ func (s *Service) Check(ctx context.Context, key string) (st State, next time.Ti
 	if next = r.nextCheck(expiry); err != nil || !isDue(next, now) {
 		return r.State, next, err
 	}
+	if next.Equal(r.writerDeadline()) {
+		if err := overdue(&r.State); err != nil {
+			return r.State, next, err
+		}
+	}
 	a, err := s.ask(ctx, key, &request{op: opCheck})
 	switch {
-	case errors.Is(err, message.ErrUnavailable) && s.removeFromFullStore(ctx, key):
+	case s.isStoreFull(err) && s.removeFromFullStore(ctx, key):
 		return st, time.Time{}, ErrNotFound
 	case a.isRemoved:
 		s.cleanUp(ctx, key, &a)
@@ -131,14 +139,16 @@ func (s *Service) Check(ctx context.Context, key string) (st State, next time.Ti
 	return a.State, a.nextCheck(expiry), err
 }
 
+// isStoreFull reports whether a request may have failed with err because the store is full.
+func (s *Service) isStoreFull(err error) bool {
+	health, ok := s.cfg.Store.(store.Health)
+	return ok && errors.Is(err, message.ErrUnavailable) && health.Healthy() != nil
+}
+
 // removeFromFullStore removes an expired stream without its owner, and reports whether it did. A full
 // store may refuse the owner's message, and would then stay full for ever. It refuses new streams too,
 // so the key cannot be used again in the meantime. Live readers are not notified.
 func (s *Service) removeFromFullStore(ctx context.Context, key string) bool {
-	health, ok := s.cfg.Store.(store.Health)
-	if !ok || health.Healthy() == nil {
-		return false
-	}
 	if _, err := s.live(ctx, key); err != ErrNotFound {
 		return false
 	}

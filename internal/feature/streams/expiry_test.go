@@ -22,7 +22,7 @@ func TestReadsAndWritesRenewTheTTL(t *testing.T) {
 		f.content("s")
 	}
 	f.advance(59 * time.Minute)
-	if _, next, err := f.Check(f.ctx, "s"); err != nil || !next.After(f.now()) {
+	if _, next, err := f.check("s"); err != nil || !next.After(f.now()) {
 		t.Fatalf("Check = %v, %v, want a later time", next, err)
 	}
 	f.state("s", nil) // This does not renew the TTL.
@@ -45,7 +45,7 @@ func TestSilentWriterAbandonsItsStreamWhichThenExpires(t *testing.T) {
 	written := f.append("s", text("a"), nil).Written
 	check := func(ending streams.Ending, after time.Duration) {
 		t.Helper()
-		if st, next, err := f.Check(f.ctx, "s"); err != nil || st.Ending != ending || !next.Equal(written.Add(after)) {
+		if st, next, err := f.check("s"); err != nil || st.Ending != ending || !next.Equal(written.Add(after)) {
 			t.Fatalf("Check = %v, %v, %v, want %v until %v after %v", st.Ending, next, err, ending, after, written)
 		}
 	}
@@ -56,7 +56,7 @@ func TestSilentWriterAbandonsItsStreamWhichThenExpires(t *testing.T) {
 	f.append("s", text("x"), streams.ErrClosed)
 	f.wantContent("s", "a")
 	f.advance(23 * time.Hour)
-	_, _, err := f.Check(f.ctx, "s")
+	_, _, err := f.check("s")
 	f.wantError("check", err, streams.ErrNotFound)
 	f.wantNoKeys()
 }
@@ -69,11 +69,11 @@ func TestFullStoreStillLosesItsExpiredStreams(t *testing.T) {
 	f.create("s", c, nil)
 	f.store.isFull.Store(true)
 	f.advance(time.Hour)
-	_, _, err := f.Check(f.ctx, "s")
+	_, _, err := f.check("s")
 	f.wantError("check of the abandoned stream", err, message.ErrUnavailable)
 	f.state("s", nil)
 	f.advance(23 * time.Hour)
-	_, _, err = f.Check(f.ctx, "s")
+	_, _, err = f.check("s")
 	f.wantError("check of the expired stream", err, streams.ErrNotFound)
 	f.wantNoKeys()
 }

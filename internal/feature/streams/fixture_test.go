@@ -132,6 +132,10 @@ func (f *fixture) state(key string, want error) streams.State {
 	return st
 }
 
+func (f *fixture) check(key string) (streams.State, time.Time, error) {
+	return f.Check(f.ctx, key, func(*streams.State) error { return nil })
+}
+
 func (f *fixture) push(key string, expire time.Duration, want error) {
 	f.t.Helper()
 	r := f.hub.Publish(f.ctx, []message.Push{{Key: key, Payload: []byte("ordinary"), Expire: expire}})

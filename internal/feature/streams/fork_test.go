@@ -57,7 +57,7 @@ func TestSourceGoesWhenItsForkHasVanished(t *testing.T) {
 	f.wantError("delete a", f.Delete(f.ctx, "a"), nil)
 	check := func() {
 		f.advance(time.Hour)
-		_, _, err := f.Check(f.ctx, "a")
+		_, _, err := f.check("a")
 		f.wantError("check", err, nil)
 	}
 	check()

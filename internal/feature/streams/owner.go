@@ -52,7 +52,7 @@ func (s *Service) Prepare(push *message.Push) message.StreamWrite {
 // prepareCached returns the write for q, or nil if the state must be read from the store first. The
 // cache may be outdated, so it is never the reason to refuse a request or to call it repeated.
 func (s *Service) prepareCached(slot *slot, q *request) *write {
-	if slot.snapshot.condition != alive || isDue(slot.snapshot.expiry(), s.cfg.Now()) {
+	if slot.snapshot.condition != alive || isDue(slot.snapshot.Expiry(), s.cfg.Now()) {
 		return nil
 	}
 	w, err := s.prepare(slot.key, &slot.snapshot, q)

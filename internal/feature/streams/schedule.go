@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -50,7 +49,7 @@ type SchedulerConfig struct {
 
 // A Checker applies the deadlines of a stream; see Service.Check.
 type Checker interface {
-	Check(ctx context.Context, key string) (st State, next time.Time, err error)
+	Check(ctx context.Context, key string, overdue func(*State) error) (st State, next time.Time, err error)
 }
 
 // A Scheduler closes the streams whose writers have timed out, tells the backend about them, and
@@ -77,6 +76,27 @@ type dueEntry struct {
 	at       time.Time
 	added    time.Time // when the stream was about to be created
 	reported int64     // the State.ID of the stream that has been reported as abandoned, or 0
+	// overdue is saved before the stream is closed as abandoned, and is kept until that has been
+	// reported. So the event is not lost if the stream is deleted first. Its ID is 0 if there is
+	// none.
+	overdue abandonment
+}
+
+// abandonment holds the facts of the event stream.abandoned.
+type abandonment struct {
+	id, size int64 // as in State
+	written  time.Time
+}
+
+func abandonmentOf(st *State) abandonment { return abandonment{st.ID, st.Size, st.Written} }
+
+// code handles the fields that are not in the name of the item.
+func (e *dueEntry) code(c *codec) {
+	c.time(&e.added)
+	number(c, &e.reported)
+	number(c, &e.overdue.id)
+	number(c, &e.overdue.size)
+	c.time(&e.overdue.written)
 }
 
 func dueName(at time.Time, key string) string {
@@ -84,17 +104,20 @@ func dueName(at time.Time, key string) string {
 }
 
 func (e *dueEntry) item() store.Item {
-	value := binary.BigEndian.AppendUint64(nil, uint64(e.added.UnixMilli()))
+	var value codec
+	e.code(&value)
 	// The time is rounded up, so that the stream's deadline has passed when the entry is due.
-	return store.Item{Set: dueSet, Name: dueName(e.at.Add(time.Millisecond-1), e.key), Value: binary.BigEndian.AppendUint64(value, uint64(e.reported))}
+	return store.Item{Set: dueSet, Name: dueName(e.at.Add(time.Millisecond-1), e.key), Value: value.out}
 }
 
 func parseDueEntry(it *store.Item) (e dueEntry, ok bool) {
-	if len(it.Name) <= 8 || len(it.Value) < 16 {
+	if len(it.Name) <= 8 {
 		return e, false
 	}
-	number := func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
-	return dueEntry{it.Name[8:], time.UnixMilli(number([]byte(it.Name))), time.UnixMilli(number(it.Value)), number(it.Value[8:])}, true
+	e.key, e.at = it.Name[8:], time.UnixMilli(int64(binary.BigEndian.Uint64([]byte(it.Name))))
+	value := codec{isReading: true, in: string(it.Value)}
+	e.code(&value)
+	return e, !value.failed
 }
 
 // Add implements Config.Schedule.
@@ -158,13 +181,13 @@ func (s *Scheduler) replace(ctx context.Context, old, next []store.Item) error {
 func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 	checkCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	st, next, err := s.streams.Check(checkCtx, e.key)
-	if st.Ending == Abandoned && st.ID != e.reported {
-		err = cmp.Or(s.report(checkCtx, e, &st), err)
+	st, next, err := s.streams.Check(checkCtx, e.key, func(st *State) error { return s.noteOverdue(checkCtx, e, st) })
+	if err == nil || isNotFound(err) {
+		err = cmp.Or(s.settle(checkCtx, e, &st), err)
 	}
 	now := s.cfg.Now()
 	switch {
-	case errors.Is(err, ErrNotFound), errors.Is(err, ErrOrdinaryKey):
+	case isNotFound(err):
 		e.at = now.Add(retryDelay)
 		return now.Sub(e.added) < creationTime
 	case err != nil:
@@ -180,23 +203,47 @@ func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 	return true
 }
 
+// noteOverdue saves in e that the stream st is about to be closed as abandoned.
+func (s *Scheduler) noteOverdue(ctx context.Context, e *dueEntry, st *State) error {
+	if err := s.settle(ctx, e, st); err != nil {
+		return err
+	}
+	e.overdue = abandonmentOf(st)
+	return s.cfg.Items.PutItems(ctx, []store.Item{e.item()})
+}
+
+// settle reports the abandoned streams of e, given the key's present stream. The argument "st" is
+// zero if there is none.
+func (s *Scheduler) settle(ctx context.Context, e *dueEntry, st *State) error {
+	if e.overdue.id != 0 && e.overdue.id != st.ID { // The overdue stream no longer exists.
+		if err := s.report(ctx, e, e.overdue); err != nil {
+			return err
+		}
+	}
+	if st.Ending == Abandoned && st.ID != e.reported {
+		return s.report(ctx, e, abandonmentOf(st))
+	}
+	e.overdue = abandonment{} // If it was set, the writer has returned just in time.
+	return nil
+}
+
 // report tells the backend that a stream was abandoned. If that is repeated, the event keeps its ID.
-func (s *Scheduler) report(ctx context.Context, e *dueEntry, st *State) error {
-	if s.cfg.AppendEvents != nil {
+func (s *Scheduler) report(ctx context.Context, e *dueEntry, a abandonment) error {
+	if e.overdue = a; s.cfg.AppendEvents != nil {
 		err := s.cfg.AppendEvents(ctx, events.Event{
-			ID: events.NewID("stream.abandoned", e.key, strconv.FormatInt(st.ID, 10)), Type: "stream.abandoned", Time: s.cfg.Now(),
+			ID: events.NewID("stream.abandoned", e.key, strconv.FormatInt(a.id, 10)), Type: "stream.abandoned", Time: s.cfg.Now(),
 			Fields: struct {
 				Key       string `json:"key"`
 				Size      int64  `json:"size"`
 				LastWrite string `json:"last_write"`
-			}{e.key, st.Size, events.FormatTime(st.Written)},
+			}{e.key, a.size, events.FormatTime(a.written)},
 		})
 		if err != nil {
 			return err
 		}
 	}
 	s.abandoned.Add(1)
-	e.reported = st.ID
+	e.reported, e.overdue = a.id, abandonment{}
 	return nil
 }
 

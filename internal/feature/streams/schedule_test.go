@@ -12,12 +12,13 @@ import (
 	"gopush/internal/feature/streams"
 	"gopush/internal/message"
 	"gopush/internal/peers"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
 type checkFunc func(key string) (streams.State, time.Time, error)
 
-func (f checkFunc) Check(_ context.Context, key string) (streams.State, time.Time, error) {
+func (f checkFunc) Check(_ context.Context, key string, _ func(*streams.State) error) (streams.State, time.Time, error) {
 	return f(key)
 }
 
@@ -64,4 +65,55 @@ func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
 			t.Errorf("%d entries are left (%v), want those of the two streams that exist", n, err)
 		}
 	})
+}
+
+// The first leader closes the stream and stops before it has stored the event or moved the entry.
+// The backend deletes the stream before the next leader begins.
+func TestAbandonedStreamIsReportedAfterItsDeletion(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	lead := func(items store.Items, appendEvents func(e events.Event) error) {
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		streams.NewScheduler(streams.SchedulerConfig{
+			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Minute, Now: f.now, Log: slog.New(slog.DiscardHandler),
+			AppendEvents: func(_ context.Context, e ...events.Event) error {
+				stop()
+				return appendEvents(e[0])
+			},
+		}).Run(ctx, f.Service)
+	}
+	c := plainStream()
+	c.WriterTimeout, c.Payload = time.Hour, []byte("abc")
+	f.create("s", c, nil)
+	f.wantError("add", streams.NewScheduler(streams.SchedulerConfig{Items: f.store, Now: f.now}).Add(f.ctx, "s", f.now().Add(time.Hour)), nil)
+	f.advance(2 * time.Hour)
+
+	var lost, got events.Event
+	first := &crashingItems{Items: f.store}
+	lead(first, func(e events.Event) error {
+		lost, first.hasCrashed = e, true
+		return message.ErrUnavailable
+	})
+	f.wantError("delete", f.Delete(f.ctx, "s"), nil)
+	lead(f.store, func(e events.Event) error {
+		got = e
+		return nil
+	})
+	if got.ID == "" || got.ID != lost.ID || got.Fields != lost.Fields {
+		t.Errorf("got the event %+v, want %+v", got, lost)
+	}
+}
+
+// crashingItems writes nothing after hasCrashed has been set.
+type crashingItems struct {
+	store.Items
+	hasCrashed bool
+}
+
+func (c *crashingItems) PutItems(ctx context.Context, items []store.Item) error {
+	if c.hasCrashed {
+		return store.ErrUnavailable
+	}
+	return c.Items.PutItems(ctx, items)
 }

@@ -21,11 +21,11 @@ const (
 )
 
 // sendEvents answers a read with Server-Sent Events. They begin with the data of page, if it has any.
-func (s *Server) sendEvents(r *request, q query, page *streams.Page, data []byte) error {
+func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte, isEmpty bool) error {
 	rd := s.newReader(q, page, maxEventsTime)
 	var first []byte
-	if data != nil {
-		first = rd.format.appendDataEvent(nil, data)
+	if !isEmpty {
+		first = rd.format.appendDataEvent(nil, body)
 	}
 	at := positionAfter(page)
 	first = at.appendControlEvent(first, rd.cursor)
@@ -60,7 +60,7 @@ func (s *Server) newReader(q query, page *streams.Page, limit time.Duration) *re
 	now := s.cfg.Now()
 	if page.HasTTL {
 		limit = min(limit, page.TTL/2) // The client's next request renews the TTL.
-	} else if at := fixedExpiry(&page.State); !at.IsZero() {
+	} else if at := page.Expiry(); !at.IsZero() {
 		limit = min(limit, at.Sub(now))
 	}
 	return &reader{

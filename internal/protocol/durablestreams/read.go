@@ -31,21 +31,13 @@ func (s *Server) describe(r *request) error {
 	setEnd(h, st.Tail, st.Ending)
 	if st.HasTTL {
 		h.Set(headerTTL, formatInt(int64(st.TTL/time.Second)))
-	} else if at := fixedExpiry(&st); !at.IsZero() {
+	} else if at := st.Expiry(); !at.IsZero() {
 		h.Set(headerExpiresAt, at.UTC().Format("2006-01-02T15:04:05.000Z"))
 	}
 	if st.WriterTimeout > 0 {
 		h.Set(headerWriterTimeout, formatInt(int64(st.WriterTimeout/time.Second)))
 	}
 	return nil
-}
-
-// fixedExpiry returns when a stream without a TTL expires unless it is written to, or zero for never.
-func fixedExpiry(st *streams.State) time.Time {
-	if st.ExpiresAt.IsZero() && st.Lifetime > 0 {
-		return st.Written.Add(st.Lifetime)
-	}
-	return st.ExpiresAt
 }
 
 // read serves GET. Every read begins with a page from the store, which also checks the offset and
@@ -78,10 +70,8 @@ func (s *Server) read(r *request) error {
 	page.Chunks = nil
 	memory.shrink(int64(len(body)))
 	switch {
-	case q.live == liveSSE && isEmpty:
-		return s.sendEvents(r, q, &page, nil)
 	case q.live == liveSSE:
-		return s.sendEvents(r, q, &page, body)
+		return s.sendEvents(r, q, &page, body, isEmpty)
 	case q.live == liveLongPoll && isEmpty && !page.IsClosed():
 		return s.longPoll(r, q, &page)
 	}
