@@ -95,7 +95,7 @@ func (q query) checkSignature(app *App, method, path string, now time.Time) erro
 
 func (q query) verify(app *App, method, path string) error {
 	appKey, signature, text := q.get("auth_key"), q.get("auth_signature"), q.signedText(method, path)
-	err := app.verify(appKey, signature, text)
+	_, err := app.verify(appKey, signature, text)
 	if errors.Is(err, errAppKey) {
 		return fmt.Errorf("auth_key is %.64q, but %w", appKey, err)
 	}
@@ -103,8 +103,10 @@ func (q query) verify(app *App, method, path string) error {
 		return nil
 	}
 	// Some libraries sign the path before their HTTP client escapes it.
-	if decoded, _ := url.PathUnescape(path); decoded != path && app.verify(appKey, signature, q.signedText(method, decoded)) == nil {
-		return nil
+	if decoded, _ := url.PathUnescape(path); decoded != path {
+		if _, err := app.verify(appKey, signature, q.signedText(method, decoded)); err == nil {
+			return nil
+		}
 	}
 	const advice = "either the backend has another secret, or a proxy has changed the path: the backend must sign the path that reaches the node, which is"
 	return fmt.Errorf("%w: expected the HMAC-SHA256 of %.*q; %s %.*s", err, maxQuotedBytes, text, advice, maxQuotedBytes, path)

@@ -45,12 +45,25 @@ func (a *App) UserOf(id string) string { return message.AppUserPrefix + a.ID + "
 // UserIDOf returns the ID that the app knows a gopush user by, and reports whether the user belongs
 // to the app.
 func (a *App) UserIDOf(user string) (id string, ok bool) {
-	rest, isAppUser := strings.CutPrefix(user, message.AppUserPrefix)
-	appID, id, hasID := strings.Cut(rest, ":")
-	if !isAppUser || !hasID || appID != a.ID {
-		return "", false
+	if appID, id := splitUser(user); appID == a.ID {
+		return id, true
 	}
-	return id, true
+	return "", false
+}
+
+// splitUser is the inverse of App.UserOf. Both results are empty if user has another form.
+func splitUser(user string) (appID, id string) {
+	rest, isMarked := strings.CutPrefix(user, message.AppUserPrefix)
+	if appID, id, hasID := strings.Cut(rest, ":"); isMarked && hasID {
+		return appID, id
+	}
+	return "", ""
+}
+
+// idOfUser returns the ID by which its app knows a gopush user.
+func idOfUser(user string) string {
+	_, id := splitUser(user)
+	return id
 }
 
 // Apps is an immutable table of apps. A nil table is empty. Its methods do not allocate.

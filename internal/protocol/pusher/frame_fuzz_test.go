@@ -61,7 +61,7 @@ func FuzzFrame(f *testing.F) {
 }
 
 func FuzzClientPath(f *testing.F) {
-	for _, seed := range []string{"/app/key", "/s/page/app/key", "/proxy/s/page//app/key", "/s/app/key", "/app/app/"} {
+	for _, seed := range []string{"/app/key", "/s/page/app/key", "/s/1797964219429-page/app/key", "/proxy/s/page//app/key", "/s/app/key", "/app/app/"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, path string) {
@@ -71,6 +71,11 @@ func FuzzClientPath(f *testing.F) {
 		appKey, device := parsePath(path)
 		if !strings.HasSuffix(path, appPath+appKey) || device != "" && !strings.Contains(path, "/s/"+device+"/") {
 			t.Fatalf("parsePath(%q) = %q, %q", path, appKey, device)
+		}
+		_, name := identifyDevice(&App{ID: "1"}, device)
+		want, hasTime := message.CreationOfDevice(device)
+		if got, ok := message.CreationOfDevice(name); ok != hasTime || ok && !got.Equal(want) {
+			t.Fatalf("the device %q has the name %q, which gives another time", device, name)
 		}
 	})
 }

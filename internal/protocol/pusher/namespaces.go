@@ -1,10 +1,8 @@
 package pusher
 
 import (
-	"strings"
 	"time"
 
-	"gopush/internal/message"
 	"gopush/internal/namespace"
 )
 
@@ -40,7 +38,6 @@ func (t *Apps) OwnsKey(key string) (isOwned, isPrivate bool) {
 
 // OwnsUser reports whether a gopush user belongs to one of the apps.
 func (t *Apps) OwnsUser(user string) bool {
-	rest, isMarked := strings.CutPrefix(user, message.AppUserPrefix)
-	appID, _, hasID := strings.Cut(rest, ":")
-	return isMarked && hasID && t.ByID(appID) != nil
+	appID, _ := splitUser(user)
+	return t.ByID(appID) != nil
 }

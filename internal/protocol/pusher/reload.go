@@ -50,14 +50,3 @@ func (c *client) follow(apps *Apps) (stays bool) {
 	}
 	return stays
 }
-
-// verify runs the check of a signature, and remembers which credential has made the signature.
-func (c *client) verify(check func(*App) error) error {
-	for i := range c.app.Credentials {
-		if check(&App{Credentials: c.app.Credentials[i : i+1]}) == nil {
-			c.signers |= 1 << i
-			return nil
-		}
-	}
-	return check(c.app)
-}

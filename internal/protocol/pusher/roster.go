@@ -61,12 +61,6 @@ func (c *client) memberOf(identity message.Identity, channelData text) (*gateway
 	return &gateway.Member{User: c.app.UserOf(id), Info: info}, err
 }
 
-// idOfUser returns the ID by which its app knows a gopush user.
-func idOfUser(user string) string {
-	_, id, _ := strings.Cut(strings.TrimPrefix(user, message.AppUserPrefix), ":")
-	return id
-}
-
 // appendMembers appends the data of the confirmation of a presence channel.
 func appendMembers(dst []byte, members []gateway.Member) []byte {
 	var hash []byte

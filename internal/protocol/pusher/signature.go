@@ -21,51 +21,41 @@ var (
 	errSignature = errors.New("invalid signature")
 )
 
-// verify returns nil if signature signs text with a secret of the app key. Otherwise it returns
-// errAppKey or errSignature.
-func (a *App) verify(appKey, signature string, text []byte) error {
-	err := errAppKey
-	for _, c := range a.Credentials {
+// verify returns the index of the credential with the given app key whose secret has signed text.
+// If there is none, it returns errAppKey or errSignature.
+func (a *App) verify(appKey, signature string, text []byte) (signer int, err error) {
+	err = errAppKey
+	for i, c := range a.Credentials {
 		if c.Key != appKey {
 			continue
 		}
 		if hmac.Equal([]byte(c.sign(text)), []byte(signature)) {
-			return nil
+			return i, nil
 		}
 		err = errSignature
 	}
-	return err
-}
-
-// checkSubscription returns nil if auth, which is "KEY:SIGNATURE", allows the socket to subscribe
-// to the channel. The parameter channelData is the string that the client has sent, or "". The
-// error can be shown to the client.
-func (a *App) checkSubscription(auth, socketID, channel, channelData string) error {
-	text := socketID + ":" + channel
-	if channelData != "" {
-		text += ":" + channelData
-	}
-	return a.checkAuth(auth, text)
-}
-
-// checkSignIn is like checkSubscription, for a socket that signs in with the string userData.
-func (a *App) checkSignIn(auth, socketID, userData string) error {
-	return a.checkAuth(auth, socketID+"::user::"+userData)
+	return 0, err
 }
 
 // maxQuotedBytes limits how much of a signed text an error repeats.
 const maxQuotedBytes = 500
 
-func (a *App) checkAuth(auth, text string) error {
+// checkAuth returns nil if auth, which is "KEY:SIGNATURE", signs the client's socket ID together
+// with subject. It remembers which credential has made the signature. The error can be shown to the
+// client.
+func (c *client) checkAuth(auth, subject string) error {
 	appKey, signature, ok := strings.Cut(auth, ":")
 	if !ok {
 		return errors.New(`auth must have the form "KEY:SIGNATURE"; get it from the backend's authorization endpoint`)
 	}
-	switch err := a.verify(appKey, signature, []byte(text)); {
+	text := c.socket.String() + ":" + subject
+	signer, err := c.app.verify(appKey, signature, []byte(text))
+	switch {
 	case errors.Is(err, errAppKey):
 		return fmt.Errorf("auth begins with %.64q, but %w", appKey, err)
 	case err != nil:
 		return fmt.Errorf("%w: expected the HMAC-SHA256 of %.*q under the app's secret", err, maxQuotedBytes, text)
 	}
+	c.signers |= 1 << signer
 	return nil
 }

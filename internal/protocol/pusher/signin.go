@@ -50,7 +50,7 @@ func (c *client) authenticate(data text, r *signInRequest) (identity message.Ide
 	if err := data.decode("data", r); err != nil {
 		return identity, nil, err
 	}
-	if err := c.verify(func(app *App) error { return app.checkSignIn(r.Auth, c.socket.String(), string(r.UserData)) }); err != nil {
+	if err := c.checkAuth(r.Auth, ":user::"+string(r.UserData)); err != nil {
 		return identity, nil, err
 	}
 	var user struct {

@@ -109,8 +109,11 @@ func (p *Protocol) authorize(s gateway.Session, c *client, r *subscribeRequest) 
 	case kind == userChannel:
 		return nil, unauthorized(errors.New("only a connection that has signed in as this user may subscribe"))
 	}
-	channelData := r.ChannelData.orEmpty()
-	if err := c.verify(func(app *App) error { return app.checkSubscription(r.Auth, c.socket.String(), r.Channel, channelData) }); err != nil {
+	subject, channelData := r.Channel, r.ChannelData.orEmpty()
+	if channelData != "" {
+		subject += ":" + channelData
+	}
+	if err := c.checkAuth(r.Auth, subject); err != nil {
 		return nil, unauthorized(err)
 	}
 	if kind != presenceChannel {
