@@ -74,7 +74,7 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	if err == nil && !printed {
 		err = response.print(app.Stdout, app.Stderr)
 	}
-	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 && all.Note == "" {
+	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 && (all.Note == "" || all.IsUnused) {
 		// Ask about an arbitrary message, because that response lists similar keys.
 		q.Set("id", message.FormatID(message.IDAt(time.Now())))
 		other := new(explanation)
@@ -141,13 +141,15 @@ func (o *outcomes) isDelivered() bool {
 			return false
 		}
 	}
-	return len(o.Messages) > 0 || o.Note != "" && len(o.Refusals) == 0
+	return len(o.Messages) > 0 || o.Note != "" && !o.IsUnused && len(o.Refusals) == 0
 }
 
 // print prints a line for each message.
 func (o *outcomes) print(out, errs io.Writer) error {
 	if o.Note != "" {
-		fmt.Fprintln(out, escapeCell(o.Note))
+		if fmt.Fprintln(out, escapeCell(o.Note)); o.IsUnused {
+			fmt.Fprintln(errs, "gopush: no client has subscribed to this key")
+		}
 	} else if len(o.Messages) == 0 {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
 	}

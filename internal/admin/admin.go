@@ -27,6 +27,7 @@ import (
 	"gopush/internal/access/auditlog"
 	"gopush/internal/channel"
 	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/roster"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/wake"
 	"gopush/internal/gateway"
@@ -48,11 +49,16 @@ type Config struct {
 	Receipts *receipts.Service
 	Wake     *wake.Service
 	Streams  *streams.Service
+	Rosters  *roster.Service
 	Journal  *auditlog.Journal
 	Drain    Drain
 	Monitor  Monitor
 
 	Cluster Cluster // nil on a single node
+
+	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
+	// key are stored, or "" if another setting does.
+	ResumeOf func(key string) string
 
 	Settings func() Settings  // returns the current settings
 	Now      func() time.Time // returns the time from which message IDs are derived

@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/admin/why"
+	"gopush/internal/gateway/records"
 	"gopush/internal/message"
 	"gopush/internal/web"
 )
@@ -68,6 +69,8 @@ type Outcomes struct {
 	Note string `json:"note,omitempty"`
 	// Stream is set if the key is a stream: open, finished, stopped, abandoned or gone.
 	Stream string `json:"stream,omitempty"`
+	// IsUnused means that the key has never had a stored message, and that no subscriber is known.
+	IsUnused bool `json:"unused,omitempty"`
 	// refused attempts to subscribe; set only if the key has no messages
 	Refusals []Event  `json:"refusals,omitempty"`
 	Missing  []string `json:"missing"`
@@ -143,6 +146,8 @@ func convertEvents(source []why.Event) []Event {
 	return events
 }
 
+func isSubscription(r records.Record) bool { return r.Refused == 0 && !r.IsKeyUncertain }
+
 func containsMessage(stored []why.Message, id int64) bool {
 	return slices.ContainsFunc(stored, func(m why.Message) bool { return m.ID == id })
 }
@@ -176,6 +181,7 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 	slices.Reverse(list.Messages)
 	if len(f.Stored) == 0 {
 		list.Refusals = convertEvents(f.Refusals())
+		list.IsUnused = f.Last == 0 && !slices.ContainsFunc(f.Records, isSubscription)
 		return list, nil
 	}
 	older, err := e.cfg.Hub.Range(ctx, key, 0, f.Stored[0].ID-1, true, 1, 1)

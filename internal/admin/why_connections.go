@@ -15,6 +15,10 @@ import (
 // PastConnections is the response to GET /v1/keys/{key}/connections.
 type PastConnections struct {
 	Connections []PastConnection `json:"connections"`
+	// Members lists the users of a Pusher presence channel, up to the limit. Their connections have
+	// no user unless they have signed in. NumMembers counts all of them.
+	Members    []string `json:"members,omitempty"`
+	NumMembers int      `json:"num_members,omitempty"`
 	// older connections were left out because of the limit
 	More bool `json:"more,omitempty"`
 	// connections that ended before this time are not recorded
@@ -84,7 +88,21 @@ func (e *explainer) listPastConnections(ctx context.Context, key, user string, l
 		}
 		list.Connections = append(list.Connections, describeRecord(&found[i], f.AcknowledgedUpTo(&found[i])))
 	}
+	if slices.ContainsFunc(all.Records, func(r records.Record) bool { return r.Open && r.Protocol == "pusher" }) {
+		members := e.findMembers(ctx, key)
+		list.Members, list.NumMembers = members[:min(len(members), limit)], len(members)
+	}
 	return list, nil
+}
+
+// findMembers returns the sorted users of a Pusher presence channel. It returns none if the nodes
+// cannot be asked, because the connections are useful without them.
+func (e *explainer) findMembers(ctx context.Context, key string) []string {
+	found, _, err := e.cfg.Rosters.Keys(ctx, []string{key}, true)
+	if err != nil {
+		return nil
+	}
+	return found[0].Users
 }
 
 func describeRecord(r *records.Record, acknowledged int64) PastConnection {

@@ -32,6 +32,7 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 		return nil, err
 	}
 	policy, maxStored := e.cfg.Settings().policyOf(key)
+	policy.ResumeOf = e.cfg.ResumeOf(key)
 	if f.Last, f.IsStream = info.Last, info.IsStream; !f.IsStream {
 		f.Policy, f.Full = policy, info.Stored >= maxStored
 	}

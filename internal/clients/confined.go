@@ -38,7 +38,10 @@ func (sv *Service) IsBanned(user string, issuedAt time.Time) bool {
 // SignIn gives a confined client a user. The client may have subscribed before, so from now on its
 // pongs also cancel the user's wake-ups in those keys.
 func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
-	s.SetIdentity(identity)
+	wasAnonymous := s.User() == ""
+	if s.SetIdentity(identity); wasAnonymous {
+		s.ReportUser()
+	}
 	s.Prove()
 	for _, key := range s.Names(gateway.Live) {
 		if sv.guard.Access().Namespaces.For(key).WakeAfter > 0 {

@@ -30,6 +30,10 @@ func (j *Join) UseTemporaryDevice(h message.Holder) {
 
 func (j *Join) isTemporary() bool { return j.holder != nil && j.holder.IsTemporary() }
 
+// isResumed reports whether j continues from a position that its client had before. A temporary
+// device without a saved position only starts at the present.
+func (j *Join) isResumed() bool { return j.Resume && !j.Now && (j.Restored || !j.isTemporary()) }
+
 // joinTemporary implements devices.Join for a temporary device.
 func (d *devices) joinTemporary(l *loop, c *conn, s *subscription, j *Join) {
 	sub := d.track(l, c, s, *j.holder)

@@ -94,7 +94,7 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 	if s == nil || s.kinds&recorded != 0 {
 		return
 	}
-	sub := records.Subscription{Key: j.Key, Device: j.recordedDevice(), Token: recordedToken(s), Resumed: j.Resume && !j.Now, From: s.seen, HasFilter: j.Filter != nil}
+	sub := records.Subscription{Key: j.Key, Device: j.recordedDevice(), Token: recordedToken(s), Resumed: j.isResumed(), From: s.seen, HasFilter: j.Filter != nil}
 	isOther := j.Way == Pattern || before >= maxRecorded
 	if isOther {
 		if c.reportFlags&hasOthers != 0 {
@@ -114,6 +114,15 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 		c.reportFlags |= isShared
 	}
 	r.BeginAdditional(info.ID, &sub)
+}
+
+// ReportUser tells package records the user of a client that may have subscribed before it got one.
+func (s Session) ReportUser() {
+	if r, c := s.l.g.cfg.Records, s.c; r != nil && (c.first.kinds&recorded != 0 || c.reportFlags&isShared != 0) {
+		info := s.l.inspector.connectionOf(s.l, c)
+		r.BeginMultiKey(&info, 0)
+		c.reportFlags |= isShared
+	}
 }
 
 // recordedToken returns the value of records.Record.Token for s. It is 0 if s has no token of its

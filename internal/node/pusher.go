@@ -46,6 +46,20 @@ func (s *settings) pusherApps() *pusher.Apps { return s.apps.Load() }
 // isAppUser reports whether user belongs to a Pusher app.
 func (s *settings) isAppUser(user string) bool { return s.pusherApps().OwnsUser(user) }
 
+// resumeOf implements admin.Config.ResumeOf.
+func (s *settings) resumeOf(key string) string {
+	app, _ := s.pusherApps().Find(key)
+	if app == nil || s.namespaces().For(key).ExpireFrom.Prefix != app.Prefix {
+		return ""
+	}
+	for _, n := range s.config().AllNamespaces() {
+		if n.Prefix == app.Prefix && n.Expire != nil {
+			return ""
+		}
+	}
+	return app.ID
+}
+
 // pusherRoutes returns the routes of Pusher's HTTP API.
 func (n *Node) pusherRoutes() []web.Route {
 	api := &pusher.API{Apps: n.settings.pusherApps, Settings: n.settings.web.Load, Keys: n.keys, Rosters: n.rosters, Users: n.users, Now: time.Now}

@@ -194,6 +194,9 @@ func (f *Facts) explainDelay(m *target, found *deliveries, d *delivery) (text, a
 }
 
 func (f *Facts) explainUnconfirmed(m *target, found *deliveries, d *delivery) (text, advice string) {
+	if wasKilled(d.sent) && d.lastSent.Open {
+		d.sent = d.lastSent // The crash does not explain why this connection is unconfirmed.
+	}
 	switch {
 	case wasKilled(d.sent):
 		text = "The client was connected to " + d.sent.Node + ", which was killed, so it is not known whether the message arrived."
@@ -232,7 +235,12 @@ func (f *Facts) explainWaiting(m *target, found *deliveries, d *delivery) (text,
 	refused, reason, refusalAdvice := found.describeRefusals(m, d)
 	switch {
 	case d.notRequested != nil:
-		return explainNotRequested(m, d)
+		text, advice = explainNotRequested(m, d)
+		// The later connection may belong to another client of the user than the one that has left.
+		if left := d.client.leftBefore(m); d.client.user != "" && left != nil && wasKilled(left) {
+			text = "A client of the user was offline, because its node was killed. " + text
+		}
+		return text, advice
 	case last.Open:
 		return "The client is connected, but has not yet read the earlier messages.", adviceSlowClient
 	case refused != "":
@@ -255,6 +263,9 @@ func explainNotRequested(m *target, d *delivery) (text, advice string) {
 	}
 	if d.notRequested.Protocol == "centrifuge" {
 		return fmt.Sprintf("The client subscribed %s after the push without a position, and has not read the message from the history.", after), adviceReadHistory
+	}
+	if d.notRequested.Protocol == "pusher" {
+		return fmt.Sprintf("A client subscribed %s after the push without a position, so it is a new page or does not set wsPath.", after), adviceSetPath
 	}
 	if d.client.connections[0] == d.notRequested {
 		return fmt.Sprintf("The client connected for the first time %s after the push, and did not ask for older messages.", after), adviceRequestAll

@@ -20,6 +20,7 @@ const (
 	adviceNewToken    = "Give the client a new token."
 	adviceRequestAll  = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
 	adviceReadHistory = "Make the app call history({limit: N}) after it subscribes, for example after a page reload."
+	adviceSetPath     = "With the option wsPath, a page gets the events that it has missed when it reconnects. A new page must load its state from the backend."
 	adviceSendLastID  = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 
@@ -147,7 +148,10 @@ func (p *Policy) maxStoredSetting() string {
 
 // expireSetting names the setting that says how long the key's messages are stored by default.
 func (p *Policy) expireSetting() string {
-	if p.ExpireFrom == "" {
+	switch {
+	case p.ResumeOf != "":
+		return fmt.Sprintf("the setting resume of the Pusher app %q", p.ResumeOf)
+	case p.ExpireFrom == "":
 		return "default_expire"
 	}
 	return "the setting expire of " + p.ExpireFrom

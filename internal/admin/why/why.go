@@ -82,8 +82,10 @@ type Policy struct {
 	// MaxStoredFrom and ExpireFrom name the namespaces that set max_stored and expire for the key,
 	// such as `the namespace "chat:"`. They are empty if the node's defaults apply.
 	MaxStoredFrom, ExpireFrom string
-	IsUnstored                bool // messages are not stored, unless their push asks for it
-	IsCache                   bool // subscribers need only the newest message
+	// ResumeOf is the ID of the Pusher app whose setting resume takes the place of expire, or "".
+	ResumeOf   string
+	IsUnstored bool // messages are not stored, unless their push asks for it
+	IsCache    bool // subscribers need only the newest message
 }
 
 // Message is a stored message.

@@ -251,6 +251,8 @@ func (r *partialRecord) complete(all []entry, name uint64) {
 			return
 		case e.kind == kindBegin && r.hasConnectionEntry && e.at <= r.firstAt:
 			r.setConnectionDetails(e)
+		case e.kind == kindBegin && r.User == "" && e.at >= r.firstAt:
+			r.User = e.user // The client has got its user after it had subscribed.
 		case e.kind == kindEnd && r.Ended.IsZero() && r.Refused == 0 && e.at >= r.firstAt:
 			sent, _ := e.positionOf(name)
 			r.setEnd(e, cmp.Or(sent, r.From))

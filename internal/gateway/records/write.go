@@ -71,7 +71,7 @@ func (s *Store) Begin(c *Connection, sub *Subscription) { s.addBegin(c, sub, sub
 
 // BeginMultiKey writes the separate entry that a connection with several keys needs. Call it before
 // the connection subscribes to its second key, and then call BeginAdditional for that key and all
-// further ones.
+// further ones. Call it again if the connection gets a user after it has subscribed.
 func (s *Store) BeginMultiKey(c *Connection, token uint32) {
 	s.addBegin(c, &Subscription{Token: token}, nameOfConnection(c.ID))
 }

@@ -75,7 +75,7 @@ export async function key({name, query, signal, show}) {
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
       h("div", {class: "stack"}, answer, receiptsPanel(receipts), webPushPanel(browsers),
-        presence.error?.code === "no_presence" ? null : presencePanel(presence), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
+        presence.error?.code === "no_presence" ? null : presencePanel(presence), membersPanel(past), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)
         : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
         : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
   ]};
@@ -93,6 +93,14 @@ const askForUser = (name, user) => h("div", {class: "hint"}, h("form", {class: "
 async function userFor(text) {
   const users = !text || await isKnownUser(text) ? [] : await findUsersByName(text);
   return users.length === 1 ? users[0] : text;
+}
+
+// membersPanel lists the members of a Pusher presence channel, or returns null for any other key.
+function membersPanel({members, num_members: total}) {
+  if (!members) return null;
+  const shown = members.slice(0, shownMembers);
+  return panel("Members", h("span", {class: "muted small"}, `${many(total, "user")}${total > shown.length ? `; only ${count(shown.length)} are listed` : ""}`),
+    table([["User"]], shown.map(user => h("tr", {}, h("td", {class: "cut user"}, userLink(user)))))[0]);
 }
 
 function presencePanel({clients, num_clients: total, num_users: users, error}) {
