@@ -116,11 +116,12 @@ func (q query) verify(app *App, method, path string) error {
 // needs no such parameter.
 func (q query) checkBody(body []byte) error {
 	signed, sum := q.get("body_md5"), md5.Sum(body)
-	switch actual := hex.EncodeToString(sum[:]); {
+	var actual [2 * md5.Size]byte
+	switch hex.Encode(actual[:], sum[:]); {
 	case signed == "" && len(body) > 0:
 		return errors.New("the query has no body_md5, so the body is not signed")
-	case signed != "" && !strings.EqualFold(signed, actual):
-		return fmt.Errorf("body_md5 is %.32q, but the %d bytes of the body have the MD5 %s; a proxy may have changed the body", signed, len(body), actual)
+	case signed != "" && !strings.EqualFold(signed, string(actual[:])):
+		return fmt.Errorf("body_md5 is %.32q, but the %d bytes of the body have the MD5 %s; a proxy may have changed the body", signed, len(body), string(actual[:]))
 	}
 	return nil
 }

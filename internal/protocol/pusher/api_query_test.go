@@ -15,9 +15,10 @@ const (
 	documentedBody = `{"name":"foo","channels":["project-3"],"data":"{\"some\":\"data\"}"}`
 )
 
+var documentedApp = NewApps(App{ID: "3", Prefix: "pusher:3:", Credentials: []Credential{{"278d425bdf160c739803", "7ad3773142a6692b25b8"}}}).ByID("3")
+
 func checkDocumentedRequest(q query) error {
-	app := &App{Credentials: []Credential{{"278d425bdf160c739803", "7ad3773142a6692b25b8"}}}
-	return q.checkSignature(app, "POST", "/apps/3/events", time.Unix(1353088179, 0))
+	return q.checkSignature(documentedApp, "POST", "/apps/3/events", time.Unix(1353088179, 0))
 }
 
 func TestDocumentedSignatureIsValid(t *testing.T) {

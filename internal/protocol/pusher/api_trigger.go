@@ -46,14 +46,21 @@ func (a *API) trigger(c *apiCall) (action web.Action, err error) {
 	if action.Pushes, err = t.appendPushes(nil, c); err != nil || len(wanted) == 0 {
 		return action, err
 	}
-	action.Respond = func(ctx context.Context) (any, error) {
+	action.Respond = a.respondWithInfo(c.app, action.Pushes, wanted)
+	return action, nil
+}
+
+// respondWithInfo returns the response to a trigger that asks for attributes of its channels. As a
+// part of API.trigger, it would move the variables of every trigger to the heap.
+func (a *API) respondWithInfo(app *App, pushes []message.Push, wanted attributes) func(context.Context) (any, error) {
+	return func(ctx context.Context) (any, error) {
 		channels := map[string]channelInfo{}
-		for i, info := range a.describePushed(ctx, c.app, action.Pushes, slices.Repeat([]attributes{wanted}, len(t.Channels))) {
-			channels[t.Channels[i]] = info
+		for i, info := range a.describePushed(ctx, app, pushes, slices.Repeat([]attributes{wanted}, len(pushes))) {
+			channel, _ := app.ChannelOf(pushes[i].Key)
+			channels[channel] = info
 		}
 		return map[string]any{"channels": channels}, nil
 	}
-	return action, nil
 }
 
 // triggerBatch sends several events, each to one channel. If one of them is invalid, none is sent.

@@ -13,8 +13,8 @@ import (
 // reload of the settings replaces it.
 type App struct {
 	ID string // contains no colon
-	// Credentials has the app's key and secret, which sign webhooks. During a rotation, the previous
-	// pair follows. Both pairs may have the same key.
+	// Credentials has the app's key and secret, which sign webhooks. During a rotation, the
+	// previous pair follows. Both pairs may have the same key.
 	Credentials []Credential
 	Prefix      string // precedes the name of a channel in the channel's key; never empty
 
@@ -25,6 +25,8 @@ type App struct {
 	ResumeFromID bool          // a client may name the ID after which it resumes
 
 	WebhookURL string // empty if the app has no webhook
+
+	signers []*signer // one for each of Credentials; set by NewApps
 }
 
 // Credential is an app key, which is public, and its secret.
@@ -79,7 +81,7 @@ func NewApps(apps ...App) *Apps {
 	for _, app := range apps {
 		t.all, t.byID[app.ID] = append(t.all, &app), &app
 		for _, c := range app.Credentials {
-			t.byKey[c.Key] = &app
+			t.byKey[c.Key], app.signers = &app, append(app.signers, newSigner(c.Secret))
 		}
 	}
 	slices.SortFunc(t.all, func(a, b *App) int { return strings.Compare(a.Prefix, b.Prefix) })

@@ -25,7 +25,7 @@ func FuzzFrame(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	c := &client{app: &App{ID: "1", Prefix: "p:", Credentials: []Credential{{"k", "secret"}}, ResumeFromID: true}}
+	c := &client{app: NewApps(App{ID: "1", Prefix: "p:", Credentials: []Credential{{"k", "secret"}}, ResumeFromID: true}).ByID("1")}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		var r request
 		if json.Unmarshal(in, &r) != nil {

@@ -6,14 +6,32 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"strings"
+	"sync"
 )
 
+// A signer signs with one secret. It reuses its HMAC states, because making one costs more than
+// signing a request.
+type signer struct{ macs sync.Pool }
+
+type mac struct {
+	hash.Hash
+	sum [sha256.Size]byte
+}
+
+func newSigner(secret string) *signer {
+	return &signer{sync.Pool{New: func() any { return &mac{Hash: hmac.New(sha256.New, []byte(secret))} }}}
+}
+
 // sign returns the hexadecimal HMAC-SHA256 of text.
-func (c Credential) sign(text []byte) string {
-	mac := hmac.New(sha256.New, []byte(c.Secret))
-	mac.Write(text)
-	return hex.EncodeToString(mac.Sum(nil))
+func (s *signer) sign(text []byte) (signature [2 * sha256.Size]byte) {
+	m := s.macs.Get().(*mac)
+	defer s.macs.Put(m)
+	m.Reset()
+	m.Write(text)
+	hex.Encode(signature[:], m.Sum(m.sum[:0]))
+	return signature
 }
 
 var (
@@ -23,13 +41,13 @@ var (
 
 // verify returns the index of the credential with the given app key whose secret has signed text.
 // If there is none, it returns errAppKey or errSignature.
-func (a *App) verify(appKey, signature string, text []byte) (signer int, err error) {
+func (a *App) verify(appKey, signature string, text []byte) (index int, err error) {
 	err = errAppKey
 	for i, c := range a.Credentials {
 		if c.Key != appKey {
 			continue
 		}
-		if hmac.Equal([]byte(c.sign(text)), []byte(signature)) {
+		if want := a.signers[i].sign(text); hmac.Equal(want[:], []byte(signature)) {
 			return i, nil
 		}
 		err = errSignature
@@ -49,13 +67,13 @@ func (c *client) checkAuth(auth, subject string) error {
 		return errors.New(`auth must have the form "KEY:SIGNATURE"; get it from the backend's authorization endpoint`)
 	}
 	text := c.socket.String() + ":" + subject
-	signer, err := c.app.verify(appKey, signature, []byte(text))
+	index, err := c.app.verify(appKey, signature, []byte(text))
 	switch {
 	case errors.Is(err, errAppKey):
 		return fmt.Errorf("auth begins with %.64q, but %w", appKey, err)
 	case err != nil:
 		return fmt.Errorf("%w: expected the HMAC-SHA256 of %.*q under the app's secret", err, maxQuotedBytes, text)
 	}
-	c.signers |= 1 << signer
+	c.signers |= 1 << index
 	return nil
 }

@@ -17,8 +17,9 @@ import (
 // numbers with a dot between them. A signature is valid for as long as its socket ID is in use, so
 // the ID is random and never used again.
 type socketID struct {
-	// first is the same for all connections of a device. An event that excludes a socket is compared
-	// only with this half, so that a replay does not show authors their own events. It is never 0.
+	// first is the same for all connections of a device. An event that excludes a socket is
+	// compared only with this half, so that a replay does not show authors their own events. It is
+	// never 0.
 	first  uint64
 	second uint64
 }
@@ -37,8 +38,8 @@ func newSocketID() socketID {
 func halfOf(random []byte) uint64 { return binary.BigEndian.Uint64(random)>>1 | 1 }
 
 // identifyDevice returns the first half of the socket IDs of a device, and the name under which its
-// positions are saved. Both are hashes, because anybody who knows the device can move its positions.
-// The name keeps only the time at which the device was created.
+// positions are saved. Both are hashes, because anybody who knows the device can move its
+// positions. The name keeps only the time at which the device was created.
 func identifyDevice(app *App, device string) (first uint64, name string) {
 	hash := sha256.Sum256([]byte(app.ID + ":" + device))
 	name = hex.EncodeToString(hash[16:])
@@ -51,6 +52,9 @@ func identifyDevice(app *App, device string) (first uint64, name string) {
 // exceptOf returns the message.Meta.Except of an event that excludes a socket. It returns 0 if the
 // ID is empty, or is not one that a node has issued.
 func exceptOf(socketID string) uint64 {
+	if socketID == "" {
+		return 0 // The error of ParseUint would cost most triggers an allocation.
+	}
 	first, _, _ := strings.Cut(socketID, ".")
 	except, err := strconv.ParseUint(first, 10, 64)
 	if err != nil {

@@ -22,7 +22,7 @@ const (
 	maxWebhookBytes  = 64 << 10
 
 	webhookTimeout      = 10 * time.Second // limits one request
-	webhookRetryTime    = 5 * time.Minute  // a failed event is not repeated beyond this age, as at Pusher
+	webhookRetryTime    = 5 * time.Minute  // an older event is not repeated, as at Pusher
 	webhookPollInterval = 2 * time.Second
 	minWebhookBackoff   = 500 * time.Millisecond
 	maxWebhookBackoff   = 15 * time.Second
@@ -143,7 +143,8 @@ func (s *webhookSender) post(ctx context.Context, app *App, items []store.Item) 
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", s.cfg.UserAgent)
 	r.Header.Set("X-Pusher-Key", app.Credentials[0].Key)
-	r.Header.Set("X-Pusher-Signature", app.Credentials[0].sign(body))
+	signature := app.signers[0].sign(body)
+	r.Header.Set("X-Pusher-Signature", string(signature[:]))
 	// This lets net/http repeat the request if the backend has just closed an idle connection. The
 	// header itself is not sent.
 	r.Header["Idempotency-Key"] = nil
