@@ -26,7 +26,8 @@ var errUnknownSession = errors.New("the session for rosters has ended")
 type followers struct {
 	table Table
 
-	mu   sync.Mutex           // guards the map and every follower; never held while the table is called
+	// mu guards the map and every follower. It is never held while the table is called.
+	mu   sync.Mutex
 	byID map[uint64]*follower // by request.Session
 }
 

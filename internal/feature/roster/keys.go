@@ -20,7 +20,7 @@ var ErrTooMany = errors.New("too many keys have subscribers")
 type Key struct {
 	Key         string
 	Subscribers int      // connections of all protocols
-	Users       []string // the sorted users of the key's gateway.MemberRoster, if they were asked for
+	Users       []string // the sorted users of its gateway.MemberRoster, if they were asked for
 }
 
 // keyQuery asks a node about the given keys, or if there are none, about the keys with a prefix.
@@ -30,8 +30,8 @@ type keyQuery struct {
 	WithUsers bool     `json:"users,omitempty"`
 }
 
-// keyAnswer holds either the number of a key's subscribers on a node, or one of its users. A list of
-// users might not fit into a frame of the link.
+// keyAnswer holds either the number of a key's subscribers on a node, or one of its users. A list
+// of users might not fit into a frame of the link.
 type keyAnswer struct {
 	Key         []byte `json:"key"`
 	Subscribers int    `json:"subscribers,omitempty"`
@@ -58,8 +58,8 @@ func (s *Service) Keys(ctx context.Context, keys []string, withUsers bool) (foun
 	return found, missing, nil
 }
 
-// Occupied is like Keys for all keys that begin with prefix and have subscribers, sorted by key. The
-// error may wrap ErrTooMany.
+// Occupied is like Keys for all keys that begin with prefix and have subscribers, sorted by key.
+// The error may wrap ErrTooMany.
 func (s *Service) Occupied(ctx context.Context, prefix string, withUsers bool) (found []Key, missing []string, err error) {
 	byKey, missing, err := s.ask(ctx, keyQuery{Prefix: []byte(prefix), WithUsers: withUsers})
 	if err != nil {

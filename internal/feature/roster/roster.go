@@ -46,8 +46,8 @@ type Config struct {
 	Subscribers Subscribers
 }
 
-// Service exchanges rosters with the other nodes, and answers queries about occupied keys. It is safe
-// for concurrent use.
+// Service exchanges rosters with the other nodes, and answers queries about occupied keys. It is
+// safe for concurrent use.
 type Service struct {
 	cfg       Config
 	followers followers

@@ -125,7 +125,8 @@ func (n *node) expect(want ...string) {
 	}
 }
 
-// simulate runs a test in simulated time. Node a follows the key "k", in which node b has the user "1".
+// simulate runs a test in simulated time. Node a follows the key "k", in which node b has the user
+// "1".
 func simulate(t *testing.T, test func(a, b *node)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// pollTimeout limits a request. It can be long, because the link between two nodes detects a dead
-	// node earlier, and then fails the request.
+	// pollTimeout limits a request. It can be long, because the link between two nodes detects a
+	// dead node earlier, and then fails the request.
 	pollTimeout = 10 * time.Second
-	// pollPause is the time between two requests unless a client waits. Under load, each answer then
-	// combines many changes.
+	// pollPause is the time between two requests unless a client waits. Under load, each answer
+	// then combines many changes.
 	pollPause = 2 * time.Millisecond
 	// retryPause is the time after a failed request unless a client waits.
 	retryPause = 100 * time.Millisecond
@@ -31,7 +31,7 @@ type source struct {
 
 	// Service.mu guards the following fields.
 	session uint64                      // 0 if the next request starts a session
-	pending map[gateway.RosterName]bool // whether to follow or to drop a roster; nil without a session
+	pending map[gateway.RosterName]bool // true to follow, false to drop; nil without a session
 	round   chan struct{}               // closed after the next request; nil if no client waits
 }
 

@@ -27,7 +27,8 @@ type slot struct {
 	snapshot snapshot // guarded by the slot's lock; used only if its condition is alive
 }
 
-// tryLock locks and returns the slot of key if it exists and nobody uses it. Otherwise it returns nil.
+// tryLock locks and returns the slot of key if it exists and nobody uses it. Otherwise it returns
+// nil.
 func (c *cache) tryLock(key string) *slot {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 
 var errMalformed = errors.New("the state of the stream cannot be read: it is damaged, or was written by a later version of gopush")
 
-// A codec writes or reads a sequence of varints and strings. Each type lists its fields once, for both
-// directions. A reader ignores what follows the fields that it knows, so later versions can add some.
+// A codec writes or reads a sequence of varints and strings. Each type lists its fields once, for
+// both directions. A reader ignores what follows the fields that it knows, so later versions can
+// add some.
 type codec struct {
 	isReading bool
 	out       []byte
@@ -64,7 +65,8 @@ func (c *codec) flags(flags ...*bool) {
 	}
 }
 
-// time handles a time to the millisecond. Times up to the start of 1970 become its first millisecond.
+// time handles a time to the millisecond. Times up to the start of 1970 become its first
+// millisecond.
 func (c *codec) time(t *time.Time) {
 	var milli int64
 	if !t.IsZero() {

@@ -11,16 +11,16 @@ import (
 	"gopush/internal/store"
 )
 
-// Reads renew a TTL, too. They cannot change the state of the stream, because each read would then add
-// a message. So a reader saves the later expiry time as an item. All expiry times are an eighth of the
-// TTL too late, and a reader saves a new one only if less than the TTL is left.
+// Reads renew a TTL, too. They cannot change the state of the stream, because each read would then
+// add a message. So a reader saves the later expiry time as an item. All expiry times are an eighth
+// of the TTL too late, and a reader saves a new one only if less than the TTL is left.
 const (
 	renewalSet   = "streams:renewed"
 	slackDivisor = 8
 )
 
-// deletedCheckInterval is how often the leader looks whether the forks of a deleted stream still exist.
-// A fork normally reports its own deletion at once.
+// deletedCheckInterval is how often the leader looks whether the forks of a deleted stream still
+// exist. A fork normally reports its own deletion at once.
 const deletedCheckInterval = 10 * time.Minute
 
 // isDue reports whether a deadline has come. The zero time never comes.
@@ -51,7 +51,8 @@ func (s *State) writerDeadline() time.Time {
 
 func (s *State) isAbandoned(now time.Time) bool { return isDue(s.writerDeadline(), now) }
 
-// nextCheck returns the earlier one of expiry and the writer's deadline, or zero if there is neither.
+// nextCheck returns the earlier one of expiry and the writer's deadline, or zero if there is
+// neither.
 func (s *State) nextCheck(expiry time.Time) time.Time {
 	if at := s.writerDeadline(); expiry.IsZero() || isDue(at, expiry) {
 		return at
@@ -61,8 +62,8 @@ func (s *State) nextCheck(expiry time.Time) time.Time {
 
 func renewalName(key string, st *State) string { return key + "\x00" + strconv.FormatInt(st.ID, 36) }
 
-// expiry returns a time before which the stream does not expire. If that time has come, the stream has
-// expired.
+// expiry returns a time before which the stream does not expire. If that time has come, the stream
+// has expired.
 func (s *Service) expiry(ctx context.Context, key string, st *State) (time.Time, error) {
 	if at := st.Expiry(); !st.HasTTL || !isDue(at, s.cfg.Now()) {
 		return at, nil
@@ -80,8 +81,8 @@ func (s *Service) renewedExpiry(ctx context.Context, key string, st *State) (tim
 	return at, err
 }
 
-// Renew records that a stream is being read, so that it does not expire within its TTL. The argument
-// "st" is a recent state of the stream. Renew does nothing for a stream without a TTL.
+// Renew records that a stream is being read, so that it does not expire within its TTL. The
+// argument "st" is a recent state of the stream. Renew does nothing for a stream without a TTL.
 func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 	now := s.cfg.Now()
 	needed := now.Add(st.TTL)
@@ -100,8 +101,8 @@ func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 }
 
 // Check closes a stream if it is abandoned, and removes it if it has expired. It returns the state
-// afterwards, and the time at which Check must be called again, which is zero for never. The error is
-// ErrNotFound if nothing is left of the stream.
+// afterwards, and the time at which Check must be called again, which is zero for never. The error
+// is ErrNotFound if nothing is left of the stream.
 //
 // Before Check closes or removes a stream whose writer has timed out, it calls the function
 // "overdue", and gives up if that fails.
@@ -145,9 +146,9 @@ func (s *Service) isStoreFull(err error) bool {
 	return ok && errors.Is(err, message.ErrUnavailable) && health.Healthy() != nil
 }
 
-// removeFromFullStore removes an expired stream without its owner, and reports whether it did. A full
-// store may refuse the owner's message, and would then stay full for ever. It refuses new streams too,
-// so the key cannot be used again in the meantime. Live readers are not notified.
+// removeFromFullStore removes an expired stream without its owner, and reports whether it did. A
+// full store may refuse the owner's message, and would then stay full for ever. It refuses new
+// streams too, so the key cannot be used again in the meantime. Live readers are not notified.
 func (s *Service) removeFromFullStore(ctx context.Context, key string) bool {
 	if _, err := s.live(ctx, key); err != ErrNotFound {
 		return false

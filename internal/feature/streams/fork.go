@@ -12,16 +12,17 @@ import (
 	"time"
 )
 
-// A fork copies nothing. Its state names its source and an offset, and readers get the data up to that
-// offset from the source. The source has a list of its forks, and keeps its data while that list is not
-// empty.
+// A fork copies nothing. Its state names its source and an offset, and readers get the data up to
+// that offset from the source. The source has a list of its forks, and keeps its data while that
+// list is not empty.
 //
-// The two keys cannot be changed in one commit. So a fork is added to the list before it is created,
-// and removed from the list after it is deleted. A crash in between leaves an entry without a fork,
-// which pruneForks removes.
+// The two keys cannot be changed in one commit. So a fork is added to the list before it is
+// created, and removed from the list after it is deleted. A crash in between leaves an entry
+// without a fork, which pruneForks removes.
 
 const (
-	// maxDepth limits the streams from which a fork inherits, because a read may have to visit them all.
+	// maxDepth limits the streams from which a fork inherits, because a read may have to visit them
+	// all.
 	maxDepth = 64
 	// maxCreationTime is far above the time for which a request to create a fork can be on its way.
 	maxCreationTime = 5 * time.Minute
@@ -31,8 +32,8 @@ const (
 // forkRef is an entry in the list of a source.
 type forkRef struct {
 	key string
-	// nonce is the time at which the entry was made, in Unix milliseconds, followed by random bits. The
-	// fork has it too, because its key may be used again.
+	// nonce is the time at which the entry was made, in Unix milliseconds, followed by random bits.
+	// The fork has it too, because its key may be used again.
 	nonce int64
 }
 
@@ -164,8 +165,8 @@ func (s *Service) addFork(ctx context.Context, q *request) error {
 	return nil
 }
 
-// removeFork removes f from the list of its source. A failure is ignored, because pruneForks removes
-// the entry later.
+// removeFork removes f from the list of its source. A failure is ignored, because pruneForks
+// removes the entry later.
 func (s *Service) removeFork(ctx context.Context, source string, f forkRef) {
 	if a, err := s.ask(ctx, source, &request{op: opRemoveFork, fork: f}); err == nil && a.isRemoved {
 		s.cleanUp(ctx, source, &a)

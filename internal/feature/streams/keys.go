@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Keys describes and deletes keys of any kind. *channel.Hub implements it and documents the methods.
+// Keys describes and deletes keys of any kind. *channel.Hub implements it and documents the
+// methods.
 type Keys interface {
 	Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error)
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)

@@ -16,8 +16,8 @@ import (
 type snapshot struct {
 	record
 	condition condition
-	// last is the key's last stored ID. After the store has lost data or was restored from a backup, it
-	// is higher than the ID of the newest message.
+	// last is the key's last stored ID. After the store has lost data or was restored from a
+	// backup, it is higher than the ID of the newest message.
 	last int64
 }
 
@@ -30,8 +30,8 @@ type write struct {
 	push    message.Push
 }
 
-// Prepare implements channel.Streams. It handles the usual append: its stream is in the cache, has no
-// other request in progress, and accepts the append.
+// Prepare implements channel.Streams. It handles the usual append: its stream is in the cache, has
+// no other request in progress, and accepts the append.
 func (s *Service) Prepare(push *message.Push) message.StreamWrite {
 	q, err := decodeRequest(push)
 	if err != nil || q.op != opAppend {
@@ -75,7 +75,8 @@ func (s *Service) prepare(key string, before *snapshot, q *request) (*write, err
 	if w.kind != message.StreamBegin {
 		w.push.After = before.last
 	} else if offset := w.record.Tail; offset > 0 {
-		// The offsets of a fork must follow those of its source, even if the clocks of their owners differ.
+		// The offsets of a fork must follow those of its source, even if the clocks of their owners
+		// differ.
 		w.push.IDs = message.IDRange{First: message.NextID(w.now, offset), Last: math.MaxInt64}
 	}
 	return w, nil
@@ -172,11 +173,13 @@ func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 		err = s.loadTables(ctx, key, &r, id)
 	}
 	if err == ErrNotFound {
-		// The store has lost the messages, but not the key. The rest is removed like an expired stream.
+		// The store has lost the messages, but not the key. The rest is removed like an expired
+		// stream.
 		return snapshot{condition: expired, last: info.Last}, nil
 	}
 	if err == nil {
-		// The answer may say that an append is stored, although its first attempt has had no answer.
+		// The answer may say that an append is stored, although its first attempt has had no
+		// answer.
 		err = s.awaitReplicas(ctx, key)
 	}
 	if err != nil {

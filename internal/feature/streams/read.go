@@ -37,9 +37,9 @@ func (s *Service) live(ctx context.Context, key string) (record, error) {
 	return r, err
 }
 
-// Read returns the data after an offset, which may be AtTail, and renews the stream's TTL. The page has
-// about maxBytes bytes at most, but always a chunk if there is one. Read fails like State, or with
-// ErrOffset: it never skips data.
+// Read returns the data after an offset, which may be AtTail, and renews the stream's TTL. The page
+// has about maxBytes bytes at most, but always a chunk if there is one. Read fails like State, or
+// with ErrOffset: it never skips data.
 func (s *Service) Read(ctx context.Context, key string, offset int64, maxBytes int) (Page, error) {
 	r, err := s.live(ctx, key)
 	if err == nil {

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-// record is the complete state of a stream. Copies of a record share its tables, so a table is never
-// changed in place.
+// record is the complete state of a stream. Copies of a record share its tables, so a table is
+// never changed in place.
 type record struct {
 	State
 	used           int64    // the bytes that count towards Limits.MaxBytes
@@ -22,8 +22,9 @@ type record struct {
 	depth          int      // the number of streams from which a fork inherits
 	hasForks       bool
 
-	// Most streams have one producer and no forks, so their tables are empty. Other streams write their
-	// tables only into some messages. The field "writer" of the later messages has the changes.
+	// Most streams have one producer and no forks, so their tables are empty. Other streams write
+	// their tables only into some messages. The field "writer" of the later messages has the
+	// changes.
 	tables
 	tablesAt    int64 // the ID of the last message with the tables; 0 in that message itself
 	sinceTables int64 // the bytes of the messages after that message
@@ -37,8 +38,8 @@ type tables struct {
 const (
 	// maxTablesBytes keeps the state of a stream below message.MaxMetaBytes.
 	maxTablesBytes = 56 << 10
-	// minBytesBetweenTables, together with the size of the tables, limits how much is read to load a
-	// stream.
+	// minBytesBetweenTables, together with the size of the tables, limits how much is read to load
+	// a stream.
 	minBytesBetweenTables = 16 << 10
 )
 
@@ -90,8 +91,8 @@ func (r *record) encode(payload int) string {
 	return string(c.out)
 }
 
-// setMessage completes r with the message that carries it. The state in a message cannot have the ID or
-// the size of that message, because they are not known when the state is encoded.
+// setMessage completes r with the message that carries it. The state in a message cannot have the
+// ID or the size of that message, because they are not known when the state is encoded.
 func (r *record) setMessage(id int64, mark *message.StreamMark, payload int) {
 	if r.Tail = mark.Before; payload > 0 {
 		r.Tail = id
@@ -107,7 +108,8 @@ func (r *record) setMessage(id int64, mark *message.StreamMark, payload int) {
 	r.used += int64(len(mark.State))
 }
 
-// decodeRecord returns the record in m. It has the tables only if its field tablesAt is the ID of m.
+// decodeRecord returns the record in m. It has the tables only if its field tablesAt is the ID of
+// m.
 func decodeRecord(m *message.Message) (r record, err error) {
 	if m.Meta.StreamKind() == message.NoStream {
 		return r, ErrOrdinaryKey
@@ -118,8 +120,8 @@ func decodeRecord(m *message.Message) (r record, err error) {
 	return r, c.err()
 }
 
-// StateOf returns the state of a stream after one of its messages. It reports whether m is a message
-// of a stream.
+// StateOf returns the state of a stream after one of its messages. It reports whether m is a
+// message of a stream.
 func StateOf(m *message.Message) (State, bool) {
 	r, err := decodeRecord(m)
 	return r.State, err == nil

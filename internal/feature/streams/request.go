@@ -47,8 +47,8 @@ func (q *request) code(c *codec) {
 	q.fork.code(c)
 }
 
-// repeatable is the idempotency key of a request that has no further effect if it is repeated. The key
-// is not stored. It only allows a node to repeat the push when the owner has failed.
+// repeatable is the idempotency key of a request that has no further effect if it is repeated. The
+// key is not stored. It only allows a node to repeat the push when the owner has failed.
 const repeatable = "stream"
 
 // push returns the push that carries q to the owner of key.

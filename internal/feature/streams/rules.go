@@ -160,8 +160,8 @@ func (c *change) appendToClosed() error {
 	return ErrClosed
 }
 
-// checkProducer reports whether the request is the next append of its producer. If it is not, and the
-// error is nil, the append has been stored before.
+// checkProducer reports whether the request is the next append of its producer. If it is not, and
+// the error is nil, the append has been stored before.
 func (c *change) checkProducer(isKnown bool) (isNew bool, err error) {
 	p, last := c.request.producer, c.producer
 	limit := cmp.Or(c.limits.MaxProducers, defaultMaxProducers)

@@ -30,7 +30,8 @@ const (
 	scanInterval = time.Second
 	scanItems    = 256
 	maxChecks    = 32 // concurrent checks
-	// retryDelay postpones the entry of a stream whose check has failed, so that it delays no others.
+	// retryDelay postpones the entry of a stream whose check has failed, so that it delays no
+	// others.
 	retryDelay = 2 * time.Second
 	// creationTime is how long a stream may take to appear after its entry was added.
 	creationTime = time.Minute
@@ -40,7 +41,8 @@ const (
 type SchedulerConfig struct {
 	Items store.Items
 	Nodes peers.Nodes
-	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are off.
+	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are
+	// off.
 	AppendEvents func(ctx context.Context, events ...events.Event) error
 	Timeout      time.Duration // limits each check, and each call of the store
 	Now          func() time.Time
@@ -52,7 +54,7 @@ type Checker interface {
 	Check(ctx context.Context, key string, overdue func(*State) error) (st State, next time.Time, err error)
 }
 
-// A Scheduler closes the streams whose writers have timed out, tells the backend about them, and
+// A Scheduler closes the streams whose writers have timed out, reports them to the backend, and
 // removes the streams that have expired.
 type Scheduler struct {
 	cfg                 SchedulerConfig
@@ -156,7 +158,7 @@ func (s *Scheduler) checkDue(ctx context.Context) (pause time.Duration, err erro
 	notDue := dueName(now.Add(time.Millisecond), "")
 	items = slices.DeleteFunc(items, func(it store.Item) bool { return it.Name >= notDue })
 	next := make([]store.Item, len(items))
-	_ = parallel.Each(len(items), maxChecks, func(i int) error { // A failed check postpones its entry.
+	_ = parallel.Each(len(items), maxChecks, func(i int) error { // A failure postpones its entry.
 		if e, ok := parseDueEntry(&items[i]); ok && s.check(ctx, &e) {
 			next[i] = e.item()
 		}
@@ -176,8 +178,8 @@ func (s *Scheduler) replace(ctx context.Context, old, next []store.Item) error {
 	return s.cfg.Items.DeleteItems(ctx, old)
 }
 
-// check checks the stream of e, and reports whether it must be checked again. If so, it sets e.at to
-// a time in the future.
+// check checks the stream of e, and reports whether it must be checked again. If so, it sets e.at
+// to a time in the future.
 func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 	checkCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -227,7 +229,7 @@ func (s *Scheduler) settle(ctx context.Context, e *dueEntry, st *State) error {
 	return nil
 }
 
-// report tells the backend that a stream was abandoned. If that is repeated, the event keeps its ID.
+// report stores the event for an abandoned stream. If that is repeated, the event keeps its ID.
 func (s *Scheduler) report(ctx context.Context, e *dueEntry, a abandonment) error {
 	if e.overdue = a; s.cfg.AppendEvents != nil {
 		err := s.cfg.AppendEvents(ctx, events.Event{

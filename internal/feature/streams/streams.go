@@ -1,5 +1,5 @@
-// Package streams keeps append-only streams of bytes, such as the answer of a language model. It knows
-// no protocol.
+// Package streams keeps append-only streams of bytes, such as the answer of a language model. It
+// knows no protocol.
 //
 // A stream is a key whose messages never expire and are never trimmed. Each request that changes a
 // stream becomes one message, which carries the whole state after that request in its
@@ -13,11 +13,11 @@
 //	Read, State <─ store (read.go)
 //
 // The owner keeps the state of recently written streams in memory. That is safe because the store
-// accepts a message only directly after the one whose state it was made from, and because a request is
-// refused only after the state has been read again.
+// accepts a message only directly after the one whose state it was made from, and because a request
+// is refused only after the state has been read again.
 //
-// A stream expires by its state alone (expiry.go), so every node stops serving it at the same moment.
-// The leader removes its data later. A fork refers to the data of its source (fork.go).
+// A stream expires by its state alone (expiry.go), so every node stops serving it at the same
+// moment. The leader removes its data later. A fork refers to the data of its source (fork.go).
 package streams
 
 import (
@@ -40,16 +40,16 @@ type Store interface {
 // Config configures a Service. Only Store and Publish are required.
 type Config struct {
 	Store Store
-	// Publish sends pushes to the owners of their keys. The hub of each node must pass the requests for
-	// streams to that node's Service; see channel.Hub.SetStreams.
+	// Publish sends pushes to the owners of their keys. The hub of each node must pass the requests
+	// for streams to that node's Service; see channel.Hub.SetStreams.
 	Publish func(context.Context, []message.Push) []message.Receipt
 	// Limits returns the limits of the stream with the given key. It must not block.
 	Limits func(key string) Limits
-	// Outdated returns the names of the nodes that do not know streams. While there are any, streams
-	// cannot be changed.
+	// Outdated returns the names of the nodes that do not know streams. While there are any,
+	// streams cannot be changed.
 	Outdated func() []string
-	// Schedule durably arranges that Check is called for key at the given time or later. It is called
-	// before the stream is created.
+	// Schedule durably arranges that Check is called for key at the given time or later. It is
+	// called before the stream is created.
 	Schedule func(ctx context.Context, key string, at time.Time) error
 	Now      func() time.Time
 }
@@ -108,8 +108,8 @@ func (s *Service) Append(ctx context.Context, key string, a Append) (Result, err
 	return ResultOf(s.cfg.Publish(ctx, []message.Push{AppendPush(key, a)})[0])
 }
 
-// AppendPush returns a push that does what Service.Append does, for callers that must not block. The
-// push must not be changed, and its receipt is passed to ResultOf.
+// AppendPush returns a push that does what Service.Append does, for callers that must not block.
+// The push must not be changed, and its receipt is passed to ResultOf.
 func AppendPush(key string, a Append) message.Push {
 	q := request{op: opAppend, payload: a.Payload, close: a.Close, seq: a.Seq, producer: a.Producer}
 	q.settings.ContentType = a.ContentType
@@ -122,15 +122,15 @@ func ResultOf(r message.Receipt) (Result, error) {
 	return a.Result, err
 }
 
-// Stop closes a stream for a reader. The writer's next append fails with ErrClosed, and its Result has
-// the ending Stopped. If the stream is closed already, Stop sets Result.IsRepeated.
+// Stop closes a stream for a reader. The writer's next append fails with ErrClosed, and its Result
+// has the ending Stopped. If the stream is closed already, Stop sets Result.IsRepeated.
 func (s *Service) Stop(ctx context.Context, key string) (Result, error) {
 	a, err := s.ask(ctx, key, &request{op: opStop})
 	return a.Result, err
 }
 
-// Delete deletes a stream. If the stream has forks, its data stays until the last of them is deleted,
-// and its key gives ErrDeleted until then.
+// Delete deletes a stream. If the stream has forks, its data stays until the last of them is
+// deleted, and its key gives ErrDeleted until then.
 func (s *Service) Delete(ctx context.Context, key string) error {
 	a, err := s.ask(ctx, key, &request{op: opDelete})
 	if err == nil {

@@ -207,7 +207,7 @@ func TestTwoOwnersStoreEachAppendOnceAndInOrder(t *testing.T) {
 				_, err := nodes[i%2].Append(f.ctx, "s", numbered(fmt.Sprintln(i/2, seq), fmt.Sprint(i/2), 0, seq))
 				if err == nil {
 					seq++
-				} else if !errors.Is(err, message.ErrUnavailable) { // One node can keep the other from appending.
+				} else if !errors.Is(err, message.ErrUnavailable) { // The nodes can block each other.
 					t.Error(err)
 					return
 				}

@@ -20,8 +20,8 @@ type Settings struct {
 	WriterTimeout time.Duration
 }
 
-// IsJSON reports whether the stream consists of JSON values. Each of its payloads is then one value,
-// or an array of values.
+// IsJSON reports whether the stream consists of JSON values. Each of its payloads is then one
+// value, or an array of values.
 func (s *Settings) IsJSON() bool { return isSameType(s.ContentType, "application/json") }
 
 func isSameType(a, b string) bool {
@@ -49,15 +49,16 @@ func (e Ending) String() string { return [...]string{"open", "finished", "stoppe
 // message. The offset 0 is the start of the stream.
 type State struct {
 	Settings
-	// ID differs for streams that have had the same key. It is the ID of the stream's first message.
+	// ID differs for streams that have had the same key. It is the ID of the stream's first
+	// message.
 	ID      int64
 	Tail    int64 // the offset of the end; closing a stream does not move it
 	Ending  Ending
 	Size    int64     // bytes of payload, without those that a fork inherits
 	Appends int64     // number of payloads, without those that a fork inherits
 	Written time.Time // when the writer has last created, appended to or closed the stream
-	// Lifetime is the time after Written at which a stream without TTL and ExpiresAt expires. 0 means
-	// never.
+	// Lifetime is the time after Written at which a stream without TTL and ExpiresAt expires. 0
+	// means never.
 	Lifetime time.Duration
 	Origin   Origin // zero unless the stream is a fork
 	// IsDeleted means that the stream is deleted, and is only kept for its forks.
@@ -77,8 +78,8 @@ type Origin struct {
 
 // Limits apply to one stream.
 type Limits struct {
-	// MaxBytes limits the payloads together with the state that is stored with each, about 60 bytes.
-	// 0 means no limit.
+	// MaxBytes limits the payloads together with the state that is stored with each, about 60
+	// bytes. 0 means no limit.
 	MaxBytes     int64
 	MaxProducers int           // 0 means 100
 	MaxForks     int           // 0 means 100
@@ -102,8 +103,8 @@ type Create struct {
 type Fork struct {
 	Source string // the key of the source
 	Offset int64  // the fork inherits the data up to this offset, which may be AtTail
-	// SubOffset is how much the fork also inherits of the payload that follows Offset. It counts values
-	// in a JSON stream, and otherwise bytes.
+	// SubOffset is how much the fork also inherits of the payload that follows Offset. It counts
+	// values in a JSON stream, and otherwise bytes.
 	SubOffset int64
 }
 
@@ -129,11 +130,12 @@ type Producer struct {
 // ErrProducerGap.
 type Result struct {
 	State // the state after the request
-	// IsRepeated means that the request has changed nothing, because it had been applied before: the
-	// stream existed with the same settings, it was closed already, or the producer's Seq was known.
+	// IsRepeated means that the request has changed nothing, because it had been applied before:
+	// the stream existed with the same settings, it was closed already, or the producer's Seq was
+	// known.
 	IsRepeated bool
-	// Producer has the current epoch of the request's producer and its highest stored Seq, which is -1
-	// if there is none.
+	// Producer has the current epoch of the request's producer and its highest stored Seq, which is
+	// -1 if there is none.
 	Producer Producer
 }
 
@@ -150,8 +152,8 @@ type Chunk struct {
 	Payload []byte
 }
 
-// Errors with which requests are refused. They are wrapped with details. A request can also fail like
-// a push, with message.ErrKey, ErrTooLarge, ErrUnavailable or ErrUnknown, and with
+// Errors with which requests are refused. They are wrapped with details. A request can also fail
+// like a push, with message.ErrKey, ErrTooLarge, ErrUnavailable or ErrUnknown, and with
 // message.ErrOldNodes.
 var (
 	ErrInvalid     = errors.New("invalid request")
@@ -168,7 +170,7 @@ var (
 	ErrFull        = errors.New("the stream is full")
 	ErrProducers   = errors.New("the stream has too many producers")
 	ErrForks       = errors.New("the stream has too many forks")
-	// ErrOffset means that an offset is not a position in the stream. It may belong to an earlier stream
-	// with the same key, or to data that the store has lost.
+	// ErrOffset means that an offset is not a position in the stream. It may belong to an earlier
+	// stream with the same key, or to data that the store has lost.
 	ErrOffset = errors.New("the offset is not in the stream")
 )

@@ -1,5 +1,6 @@
 // Package durablestreams serves streams at /v1/stream/KEY, in the HTTP protocol Durable Streams.
-// docs/reference/streams.md describes it. Package streams keeps the streams and enforces their rules.
+// docs/reference/streams.md describes it. Package streams keeps the streams and enforces their
+// rules.
 //
 //	PUT, POST, DELETE ─> net/http ─────> write.go ─┬─> package streams
 //	simple POST ───────> event loop ───> loop.go ──┘
@@ -37,8 +38,8 @@ type Config struct {
 	Streams  *streams.Service
 	Gateway  *gateway.Gateway
 	Settings func() *web.Settings
-	// Admit returns the verified credential of the client that sent r to a public listener, or an error
-	// if that client may not subscribe to key. It may block.
+	// Admit returns the verified credential of the client that sent r to a public listener, or an
+	// error if that client may not subscribe to key. It may block.
 	Admit func(r *http.Request, key string) (message.VerifiedToken, error)
 	// OnRead is called when a client reads the stored appends with the IDs from first to last.
 	OnRead   func(r *http.Request, user, key string, first, last int64)
@@ -70,8 +71,8 @@ type request struct {
 	removals uint64 // the count of Config.Removals before the client was admitted
 }
 
-// AdminRoutes returns the routes of the admin listener ln. Reading reveals payloads, so it needs the
-// admin right, as deleting does.
+// AdminRoutes returns the routes of the admin listener ln. Reading reveals payloads, so it needs
+// the admin right, as deleting does.
 func (s *Server) AdminRoutes(ln *gateway.Listener) []web.Route {
 	return []web.Route{
 		{Pattern: "PUT " + path, Right: auth.Push, Serve: s.handler(ln, s.create)},
@@ -110,8 +111,8 @@ func (s *Server) handler(ln *gateway.Listener, serve func(*request) error) func(
 	}
 }
 
-// forReaders wraps serve so that it gets only the requests of clients that may subscribe to the key.
-// Other clients do not learn whether the stream exists.
+// forReaders wraps serve so that it gets only the requests of clients that may subscribe to the
+// key. Other clients do not learn whether the stream exists.
 func (s *Server) forReaders(serve func(*request) error) func(*request) error {
 	return func(r *request) (err error) {
 		if err := s.cfg.Gateway.CheckOrigin(r.Request); err != nil {

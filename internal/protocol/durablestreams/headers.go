@@ -47,11 +47,11 @@ func setCommonHeaders(h http.Header) {
 	}
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	// A writer chooses the content type, so a stream may be a web page. The sandbox gives that page an
-	// origin of its own, and no scripts.
+	// A writer chooses the content type, so a stream may be a web page. The sandbox gives that page
+	// an origin of its own, and no scripts.
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	// Other sites cannot embed a stream with the user's cookies. This header does not apply to fetch
-	// and EventSource, for which CORS decides.
+	// Other sites cannot embed a stream with the user's cookies. This header does not apply to
+	// fetch and EventSource, for which CORS decides.
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 }
 

@@ -20,7 +20,8 @@ const (
 	minLiveTime = time.Second
 )
 
-// sendEvents answers a read with Server-Sent Events. They begin with the data of page, if it has any.
+// sendEvents answers a read with Server-Sent Events. They begin with the data of page, if it has
+// any.
 func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte, isEmpty bool) error {
 	rd := s.newReader(q, page, maxEventsTime)
 	var first []byte
@@ -36,10 +37,11 @@ func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte
 	if rd.format == binaryFormat {
 		h.Set(headerEncoding, "base64")
 	}
-	// A subscription cannot deliver the data that a fork inherits, so the client asks again for that.
+	// A subscription cannot deliver the data that a fork inherits, so the client asks again for
+	// that.
 	if at.ending != streams.Open || page.Next < page.Origin.Offset {
 		r.w.WriteHeader(http.StatusOK)
-		_ = http.NewResponseController(r.w).Flush() // This keeps net/http from adding a Content-Length.
+		_ = http.NewResponseController(r.w).Flush() // Otherwise net/http adds a Content-Length.
 		writePage(r.w, first)
 		return nil
 	}

@@ -24,8 +24,8 @@ func parseInLoop(key string, r *http1.Request) (message.Push, web.LoopAnswer) {
 	return streams.AppendPush(key, a), summarize(&a).answerInLoop
 }
 
-// answerInLoop implements web.LoopAnswer. The response has no body and does not go to a browser, so it
-// needs only some of the common headers.
+// answerInLoop implements web.LoopAnswer. The response has no body and does not go to a browser, so
+// it needs only some of the common headers.
 func (a appendSummary) answerInLoop(dst []byte, receipt message.Receipt) (headers []byte, status int, err error) {
 	result, err := streams.ResultOf(receipt)
 	h := rawHeaders(append(dst, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"...))

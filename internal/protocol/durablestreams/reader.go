@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// pingInterval is below 30 s because many proxies close a connection that is idle for that long.
+	// pingInterval is below 30 s because many proxies close a connection that is idle for that
+	// long.
 	pingInterval = 25 * time.Second
 	// accessCheckInterval is how often an administrator's right to read is checked.
 	accessCheckInterval = 5 * time.Second
@@ -36,9 +37,9 @@ type reader struct {
 	cursor   int64
 	// remaining is the time for which the response may continue after the next call of Due.
 	remaining time.Duration
-	headers   unique.Handle[string] // the header lines that are known in advance; readers share them
+	headers   unique.Handle[string] // the header lines known in advance; readers share them
 	start     *start                // nil once the client has subscribed
-	isAllowed func() bool           // reports whether an admin may still read; nil for public clients
+	isAllowed func() bool           // reports whether an admin may still read; nil for clients
 
 	format    format
 	isPoll    bool // the response is that of a long poll, and not Server-Sent Events
@@ -163,7 +164,7 @@ func (rd *reader) appendMessage(dst []byte, m *message.Message) []byte {
 	case !ok || st.IsDeleted || st.ID != rd.streamID:
 		return rd.appendEnd(dst, findRefusal(streams.ErrNotFound))
 	case m.VisiblePrev() > rd.offset:
-		return rd.appendEnd(dst, nil) // The client's next request gets the skipped data, or an error.
+		return rd.appendEnd(dst, nil) // The next request gets the skipped data, or an error.
 	case m.IsControl() && !st.IsClosed():
 		return dst
 	}
@@ -179,8 +180,8 @@ func (rd *reader) appendMessage(dst []byte, m *message.Message) []byte {
 	return at.appendControlEvent(dst, rd.cursor)
 }
 
-// appendEnd ends the response without further data. A long poll gets the error e, unless that is nil.
-// Server-Sent Events just end, and the client learns of an error when it asks again.
+// appendEnd ends the response without further data. A long poll gets the error e, unless that is
+// nil. Server-Sent Events just end, and the client learns of an error when it asks again.
 func (rd *reader) appendEnd(dst []byte, e *web.Error) []byte {
 	switch {
 	case rd.hasBegun:
@@ -226,8 +227,8 @@ func (live) Ended(_ gateway.Session, dst []byte, _ string, _ gateway.Reason) (no
 	return dst, false
 }
 
-// Due ends a response whose time is over, and keeps Server-Sent Events open with a comment. It closes
-// the connection if the client may no longer read or has stopped reading.
+// Due ends a response whose time is over, and keeps Server-Sent Events open with a comment. It
+// closes the connection if the client may no longer read or has stopped reading.
 func (live) Due(s gateway.Session, do *gateway.Step) {
 	switch rd := s.State().(*reader); {
 	case rd.start != nil:

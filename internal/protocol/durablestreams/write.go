@@ -43,8 +43,8 @@ func (s *Server) create(r *request) error {
 	return nil
 }
 
-// maxBodyBeforeTakeBack is below the size of the bodies that package web still handles after a route
-// has returned.
+// maxBodyBeforeTakeBack is below the size of the bodies that package web still handles after a
+// route has returned.
 const maxBodyBeforeTakeBack = 64 << 10
 
 // readFirstPayload returns the data with which a PUT begins a stream.
@@ -114,7 +114,8 @@ func summarize(a *streams.Append) appendSummary {
 	return appendSummary{len(a.Payload) > 0, a.Producer.ID != "", a.Producer.Seq}
 }
 
-// respond sets the headers of the response to an append, and returns its status or an error response.
+// respond sets the headers of the response to an append, and returns its status or an error
+// response.
 func (a appendSummary) respond(h headerSetter, result *streams.Result, err error) (status int, _ error) {
 	if err != nil {
 		return 0, appendError(err, result, a.producerSeq)

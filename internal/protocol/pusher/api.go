@@ -131,7 +131,8 @@ func unavailable(cause string) error {
 	return &web.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: cause + "; try again later", Header: map[string]string{"Retry-After": "1"}}
 }
 
-// explainClusterError converts the errors of a question to all nodes that package web does not know.
+// explainClusterError converts the errors of a question to all nodes that package web does not
+// know.
 func explainClusterError(err error) error {
 	switch {
 	case errors.Is(err, roster.ErrTooMany):

@@ -70,7 +70,8 @@ func (a *API) listChannels(c *apiCall) (web.Action, error) {
 	}}, err
 }
 
-// describeChannel says whether a channel is occupied, and returns the attributes that are asked for.
+// describeChannel says whether a channel is occupied, and returns the attributes that are asked
+// for.
 func (a *API) describeChannel(c *apiCall) (web.Action, error) {
 	channel := c.PathValue("channel")
 	key, err := c.keyOf(channel)

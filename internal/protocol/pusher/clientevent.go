@@ -21,8 +21,8 @@ type ClientEvent struct {
 	UserID         string // the sender's ID in a presence channel; otherwise empty
 }
 
-// sendClientEvent pushes an event of a client to the channel's other subscribers. The event is never
-// stored, so it is neither replayed nor cached. Only a failure has an answer.
+// sendClientEvent pushes an event of a client to the channel's other subscribers. The event is
+// never stored, so it is neither replayed nor cached. Only a failure has an answer.
 func (p *Protocol) sendClientEvent(s gateway.Session, c *client, r *request, do *gateway.Step) {
 	e := ClientEvent{Channel: r.Channel, Event: r.Event, Data: string(r.Data), SocketID: c.socket.String()}
 	refuse := func(dst, _ []byte, err error) []byte {

@@ -29,8 +29,8 @@ func IsClientPath(path string) bool {
 }
 
 // parsePath returns the app key in a path for which IsClientPath is true. If the prefix ends with
-// /s/DEVICE, it also returns the device. Other prefixes name no device, because all clients behind a
-// proxy may share them.
+// /s/DEVICE, it also returns the device. Other prefixes name no device, because all clients behind
+// a proxy may share them.
 func parsePath(path string) (appKey, device string) {
 	at := strings.LastIndex(path, appPath)
 	prefix := strings.TrimSuffix(path[:at], "/")

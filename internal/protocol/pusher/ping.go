@@ -14,8 +14,8 @@ import (
 const (
 	// activityTimeout is the silence of the server after which clients send a ping.
 	activityTimeout = 30 * time.Second
-	// maxSilence is the silence of a client after which it gets a ping frame. It is shorter than the
-	// minute after which many proxies close an idle connection, and longer than pongTimeout.
+	// maxSilence is the silence of a client after which it gets a ping frame. It is shorter than
+	// the minute after which many proxies close an idle connection, and longer than pongTimeout.
 	maxSilence    = 45 * time.Second
 	pongTimeout   = 30 * time.Second
 	maxUnreadTime = 5 * time.Minute // how long a client may leave its output unread

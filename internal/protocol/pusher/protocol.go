@@ -18,8 +18,8 @@ type Config struct {
 	Reporter Reporter // may be nil
 }
 
-// Reporter is notified of what the clients of an app with a webhook do. Its methods are called under
-// the lock of an event loop, so they must not block.
+// Reporter is notified of what the clients of an app with a webhook do. Its methods are called
+// under the lock of an event loop, so they must not block.
 type Reporter interface {
 	gateway.SubscriptionObserver
 	// CacheMissed is called when a client has subscribed to a cache channel that has no event.

@@ -18,7 +18,7 @@ import (
 //   - The client keeps the member "id" of its last events, and sends these IDs in gopush:resume
 //     before it subscribes. It gets each event exactly once.
 
-// gapEvent tells the subscribers of a channel that they may have lost events.
+// gapEvent warns the subscribers of a channel that they may have lost events.
 const gapEvent = "pusher:gap"
 
 // positionLifetime returns how long the position of a device is kept after its last connection. It
@@ -28,8 +28,8 @@ func positionLifetime(app *App) time.Duration { return app.Resume + 3*24*time.Ho
 
 const (
 	maxEarlierSockets = 10
-	// maxResumeBytes limits the memory for the IDs of gopush:resume. It is below the size at which the
-	// gateway would stop reading the connection's requests.
+	// maxResumeBytes limits the memory for the IDs of gopush:resume. It is below the size at which
+	// the gateway would stop reading the connection's requests.
 	maxResumeBytes = 120 << 10
 	// resumeOverhead is the memory, in bytes, that one ID needs besides the name of its channel.
 	resumeOverhead = 48

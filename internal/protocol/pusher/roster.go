@@ -85,7 +85,8 @@ func (p *Protocol) AppendChange(dst []byte, change *gateway.RosterChange) []byte
 		data := fmt.Appendf(nil, `{"events":[{"name":%q,"user_ids":[%s]}]}`, state, appendString(nil, idOfUser(change.Name)))
 		return append(openEvent(dst, "pusher_internal:watchlist_events", "", data), '}')
 	}
-	// If a reload has just removed the app, the channel is empty, and the client is about to be closed.
+	// If a reload has just removed the app, the channel is empty, and the client is about to be
+	// closed.
 	_, channel := p.cfg.Apps().Find(change.Name)
 	name, data := "pusher_internal:member_removed", appendString([]byte(`{"user_id":`), idOfUser(change.Member.User))
 	switch {

@@ -46,8 +46,8 @@ func overLimit(cause string) *refusal {
 	return &refusal{"LimitReached", http.StatusForbidden, cause, nil}
 }
 
-// appendRefusal reports a refused subscription twice: as Pusher does, and as an event of the channel.
-// Only the second form reaches the error handler of Laravel Echo.
+// appendRefusal reports a refused subscription twice: as Pusher does, and as an event of the
+// channel. Only the second form reaches the error handler of Laravel Echo.
 func appendRefusal(dst []byte, channel string, r *refusal) []byte {
 	dst = appendError(dst, noCode, "cannot subscribe to %.*q: %s", maxNameBytes, channel, r.cause)
 	if channel == "" || len(channel) > maxQuotedBytes {

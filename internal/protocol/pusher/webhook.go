@@ -29,7 +29,8 @@ import (
 //	client events, cache misses, counts ─> buffer ──────┘
 
 const (
-	// webhookGrace is how long a channel must be empty, or a member absent, before that is reported.
+	// webhookGrace is how long a channel must be empty, or a member absent, before that is
+	// reported.
 	webhookGrace = 3 * time.Second
 	// WebhookLifetime is how long an event stays in the store at most.
 	WebhookLifetime = 15 * time.Minute
@@ -41,8 +42,8 @@ type WebhookConfig struct {
 	Nodes   peers.Nodes
 	Items   store.Items
 	Rosters *roster.Service
-	// Admit charges a client for the bytes that its event takes in the store, or returns an error. It
-	// must not block.
+	// Admit charges a client for the bytes that its event takes in the store, or returns an error.
+	// It must not block.
 	Admit     func(by occupancy.Client, key string, bytes int) error
 	Timeout   time.Duration // limits each call of the store or of another node
 	UserAgent string

@@ -74,7 +74,7 @@ func (q *webhookQueue) put(ctx context.Context, items []store.Item) error {
 	for i := range items {
 		sets[items[i].Set] = true
 	}
-	_, _ = q.wake.CallLeader(ctx, events.Key, slices.Collect(maps.Keys(sets))) // The senders also poll.
+	_, _ = q.wake.CallLeader(ctx, events.Key, slices.Collect(maps.Keys(sets))) // Senders also poll.
 	return nil
 }
 
