@@ -156,6 +156,8 @@ func TestSDKReportsExpiredMessages(t *testing.T) {
 		p.awaitState("rows", "live 2")
 
 		// A device also learns of a gap from the time before the page was opened.
+		p.evaluate("gopush.close()")
+		pushExpired("inbox:%23ada")
 		s.open(p, "ada", "device: true", `watch("inbox", gopush.inbox("inbox:#ada"))`)
 		p.awaitState("inbox", "live [] unread=0 gap")
 	})

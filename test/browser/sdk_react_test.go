@@ -69,7 +69,15 @@ func installPackage(t *testing.T, dir string) {
 		cd "$1"
 		rm -r node_modules/gopush node_modules/.package-lock.json
 		npm install --offline --ignore-scripts --no-audit --no-fund "./$file"`, "sh", dir, sdkProject)
-	testkit.RunToEnd(t, cmd)
+	runBuildTool(t, cmd)
+}
+
+// runBuildTool is like testkit.RunToEnd, but has no timeout, which a busy machine could exceed.
+func runBuildTool(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, output)
+	}
 }
 
 // The project of the manual's page is built outside the checkout, from the file of "npm pack".
@@ -100,16 +108,19 @@ func TestDocsReact(t *testing.T) {
 		}
 		shell := func(script string) *exec.Cmd {
 			cmd := exec.Command("sh", "-ec", adapt.Replace(script))
-			cmd.Dir, cmd.Env = dir, append(os.Environ(), "NO_COLOR=1", "BINARY="+testkit.BinaryPath(),
+			cmd.Dir, cmd.Env = dir, append(os.Environ(), "BINARY="+testkit.BinaryPath(),
 				"PATH="+filepath.Join(root, "node_modules/.bin")+":"+os.Getenv("PATH"))
 			testkit.SetProcessGroup(cmd)
 			return cmd
 		}
-		build.Do(func() { testkit.RunToEnd(t, shell("tsc && vite build")) })
+		build.Do(func() { runBuildTool(t, shell("tsc && vite build")) })
 
 		testkit.StartProcess(t, shell(`exec "$BINARY" serve --config gopush.toml --public `+public+` --admin `+admin+
 			` --ops 127.0.0.1:0 --min-free-bytes 0 --store-timeout 1m --first-packet-timeout 1m`)).Await("Try in another terminal:")
-		testkit.StartProcess(t, shell(testkit.DocsBlock(t, reactPage, "sh start"))).Await("Local:")
+		testkit.StartProcess(t, shell(testkit.DocsBlock(t, reactPage, "sh start")))
+		if !pollBrowser(func() bool { return testkit.AcceptsConnections(site) }) {
+			t.Fatal("Vite does not listen")
+		}
 		p := b.browse(t, "http://"+site)
 		p.awaitText("#room", "Online: Ada")
 		testkit.RunToEnd(t, shell(testkit.DocsBlock(t, reactPage, "sh push")))
