@@ -89,20 +89,21 @@ type Config struct {
 	SubJWTUserClaim  string `group:"jwt" name:"subscription-jwt.user-claim" reload:"yes" placeholder:"NAME" help:"Like jwt.user_claim, for the tokens that the section subscription_jwt verifies."`
 
 	// Hooks, with which the node asks the backend about clients: docs/features/hooks.md.
-	HookConnect       string      `group:"hooks" name:"hooks.connect" reload:"yes" placeholder:"URL" help:"URL that the node asks who a client without a token is. If empty, such clients are anonymous."`
-	HookRefresh       string      `group:"hooks" name:"hooks.refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a Centrifuge connection may stay, at the time that the connect hook gave in expire_at."`
-	HookSubscribe     string      `group:"hooks" name:"hooks.subscribe" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a client may subscribe to a key of a namespace with subscribe = backend."`
-	HookSubRefresh    string      `group:"hooks" name:"hooks.sub-refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a subscription of a Centrifuge client may stay, at the time that the subscribe hook gave in expire_at."`
-	HookPublish       string      `group:"hooks" name:"hooks.publish" reload:"yes" placeholder:"URL" help:"URL that the node asks about each message that a client publishes to a key of a namespace with publish = backend."`
-	HookRPC           string      `group:"hooks" name:"hooks.rpc" reload:"yes" placeholder:"URL" help:"URL to which the node passes the calls (rpc) of Centrifuge clients. If empty, these calls fail."`
-	HookRPCByPrefix   []PrefixURL `group:"hooks" name:"hooks.rpc-by-prefix" reload:"yes" placeholder:"PREFIX=URL" help:"URLs that get the calls whose method begins with a prefix, instead of hooks.rpc. The longest prefix applies. Without a URL, such calls fail. With namespace_separator, hooks.rpc gets only the methods that name no namespace. Example: billing:=http://127.0.0.1:3001/rpc."`
-	HookTimeout       Duration    `group:"hooks" name:"hooks.timeout" default:"1s" min:"10ms" max:"1m" reload:"yes" help:"How long the node waits for the answer of a hook. After this time, the client gets a temporary error."`
-	HookHeaders       []string    `group:"hooks" name:"hooks.headers" default:"Cookie" reload:"yes" placeholder:"NAME" help:"Headers of the request with which a client connects that the node passes to all hooks."`
-	HookStaticHeaders []Header    `group:"hooks" name:"hooks.static-headers" reload:"yes" placeholder:"NAME:VALUE" help:"Headers that the node adds to every request to a hook, each as NAME:VALUE."`
-	HookSecret        Secret      `group:"hooks" name:"hooks.secret" reload:"yes" placeholder:"SECRET" help:"Secret that the node sends to hooks in the header Gopush-Secret, so that the backend can refuse other callers."`
-	HookSecretFile    string      `group:"hooks" name:"hooks.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of hooks.secret."`
-	HookMeta          bool        `group:"hooks" name:"hooks.include-meta" reload:"yes" help:"Send the meta of a connection, which comes from its JWT or from the connect hook, to the other hooks."`
-	HookBinary        bool        `group:"hooks" name:"hooks.binary" reload:"yes" help:"Always send the data of clients to hooks in base64, as b64data. By default, only data that is not JSON is sent in this way."`
+	HookConnect        string      `group:"hooks" name:"hooks.connect" reload:"yes" placeholder:"URL" help:"URL that the node asks who a client without a token is. If empty, such clients are anonymous."`
+	HookConnectDefault string      `group:"hooks" name:"hooks.connect-default" default:"refuse" oneof:"refuse,anonymous" reload:"yes" help:"What happens to a client if the answer of the connect hook has neither a result nor an error: it is refused, or it connects as an anonymous client."`
+	HookRefresh        string      `group:"hooks" name:"hooks.refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a Centrifuge connection may stay, at the time that the connect hook gave in expire_at."`
+	HookSubscribe      string      `group:"hooks" name:"hooks.subscribe" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a client may subscribe to a key of a namespace with subscribe = backend."`
+	HookSubRefresh     string      `group:"hooks" name:"hooks.sub-refresh" reload:"yes" placeholder:"URL" help:"URL that the node asks whether a subscription of a Centrifuge client may stay, at the time that the subscribe hook gave in expire_at."`
+	HookPublish        string      `group:"hooks" name:"hooks.publish" reload:"yes" placeholder:"URL" help:"URL that the node asks about each message that a client publishes to a key of a namespace with publish = backend."`
+	HookRPC            string      `group:"hooks" name:"hooks.rpc" reload:"yes" placeholder:"URL" help:"URL to which the node passes the calls (rpc) of Centrifuge clients. If empty, these calls fail."`
+	HookRPCByPrefix    []PrefixURL `group:"hooks" name:"hooks.rpc-by-prefix" reload:"yes" placeholder:"PREFIX=URL" help:"URLs that get the calls whose method begins with a prefix, instead of hooks.rpc. The longest prefix applies. Without a URL, such calls fail. With namespace_separator, hooks.rpc gets only the methods that name no namespace. Example: billing:=http://127.0.0.1:3001/rpc."`
+	HookTimeout        Duration    `group:"hooks" name:"hooks.timeout" default:"1s" min:"10ms" max:"1m" reload:"yes" help:"How long the node waits for the answer of a hook. After this time, the client gets a temporary error."`
+	HookHeaders        []string    `group:"hooks" name:"hooks.headers" default:"Cookie" reload:"yes" placeholder:"NAME" help:"Headers of the request with which a client connects that the node passes to all hooks."`
+	HookStaticHeaders  []Header    `group:"hooks" name:"hooks.static-headers" reload:"yes" placeholder:"NAME:VALUE" help:"Headers that the node adds to every request to a hook, each as NAME:VALUE."`
+	HookSecret         Secret      `group:"hooks" name:"hooks.secret" reload:"yes" placeholder:"SECRET" help:"Secret that the node sends to hooks in the header Gopush-Secret, so that the backend can refuse other callers."`
+	HookSecretFile     string      `group:"hooks" name:"hooks.secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of hooks.secret."`
+	HookMeta           bool        `group:"hooks" name:"hooks.include-meta" reload:"yes" help:"Send the meta of a connection, which comes from its JWT or from the connect hook, to the other hooks."`
+	HookBinary         bool        `group:"hooks" name:"hooks.binary" reload:"yes" help:"Always send the data of clients to hooks in base64, as b64data. By default, only data that is not JSON is sent in this way."`
 
 	// Events for the backend: docs/features/events.md.
 	Events               bool     `group:"events" help:"Store events for the backend, such as user.online, as messages of the key $gopush:events. Setting webhook.url also turns events on."`

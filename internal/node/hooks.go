@@ -44,7 +44,7 @@ func hookSettings(cfg *config.Config) hooks.Settings {
 		Timeout: time.Duration(cfg.HookTimeout), Forward: cfg.HookHeaders, Static: http.Header{},
 		ChecksOrigins: len(cfg.AllowedOrigins) > 0 && !slices.Contains(cfg.AllowedOrigins, "*"),
 		SendMeta:      cfg.HookMeta, Binary: cfg.HookBinary, MaxDataBytes: int(cfg.MaxMessageBytes),
-		Namespaces: newNamespaces(cfg), RPCURLs: map[string]string{},
+		Namespaces: newNamespaces(cfg), RPCURLs: map[string]string{}, AdmitsByDefault: cfg.HookConnectDefault == "anonymous",
 	}
 	for _, route := range cfg.HookRPCByPrefix {
 		s.RPCURLs[route.Prefix] = route.URL

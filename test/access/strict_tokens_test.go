@@ -50,6 +50,15 @@ func TestClientTokensAreCheckedOrRequired(t *testing.T) {
 	expectOutcome(t, "require_user", connectStrict(t, n, sign(t, claims{"sub": ""})).connected, "closed 3507")
 }
 
+func TestEmptyAnswerOfConnectHookAdmitsOnlyByChoice(t *testing.T) {
+	t.Parallel()
+	settings := fmt.Sprintf("client_tokens = 'checked'\nhooks.connect = %q\n", startBackend(t, func(string, string) string { return "{}" }))
+	n, reload := startWithConfig(t, settings)
+	expectOutcome(t, "by default", connectStrict(t, n, "").connected, "closed 3501")
+	reload(settings + "hooks.connect_default = 'anonymous'")
+	expectOutcome(t, "with connect_default", connectStrict(t, n, "").connected, "ok")
+}
+
 func TestCheckedTokenIsRefusedWithoutAKey(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--client-tokens", "required")

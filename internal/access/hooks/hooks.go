@@ -57,6 +57,9 @@ type Settings struct {
 	// Client.Forwarded.
 	ChecksOrigins bool
 
+	// AdmitsByDefault means that an empty answer of the connect hook admits an anonymous client.
+	AdmitsByDefault bool
+
 	SendMeta bool // requests include Caller.Meta
 	Binary   bool // requests always carry data in base64
 	// MaxDataBytes is the size of the largest message. It determines how large an answer may be.

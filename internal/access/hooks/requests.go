@@ -39,7 +39,9 @@ type Connected struct {
 func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (found Connected, err error) {
 	issuedAt, removals := time.Now().Unix(), c.Removals.Count()
 	err = c.call(ctx, Connect, &from, request{Name: r.Name, Version: r.Version, Data: r.Data, Channels: r.Channels}, func(r *result) (err error) {
-		if r == nil {
+		if r == nil && c.settings.Load().AdmitsByDefault {
+			return nil
+		} else if r == nil {
 			// Centrifugo treats an empty answer the same way.
 			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true}
 		}
