@@ -826,6 +826,10 @@ paths:
           in: query
           description: The name of the device, whose saved position the response starts after
           schema: {type: string}
+        - name: filter
+          in: query
+          description: Conditions on the tags of a message, such as ticker=AAPL
+          schema: {type: array, items: {type: string}}
         - name: join_leave
           in: query
           description: With 1, the response also has joins and leaves.
@@ -1005,6 +1009,10 @@ paths:
           in: query
           description: The name of the device, whose saved position the response starts after
           schema: {type: string}
+        - name: filter
+          in: query
+          description: Conditions on the tags of a message, such as ticker=AAPL
+          schema: {type: array, items: {type: string}}
         - name: join_leave
           in: query
           description: With 1, the response also has joins and leaves.

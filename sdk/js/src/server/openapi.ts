@@ -2554,6 +2554,8 @@ export interface operations {
                 after?: string;
                 /** @description The name of the device, whose saved position the response starts after */
                 device?: string;
+                /** @description Conditions on the tags of a message, such as ticker=AAPL */
+                filter?: string[];
                 /** @description With 1, the response also has joins and leaves. */
                 join_leave?: string;
                 /** @description With 1, the response also has notices of deleted messages. */
@@ -2796,6 +2798,8 @@ export interface operations {
                 after?: string[];
                 /** @description The name of the device, whose saved position the response starts after */
                 device?: string;
+                /** @description Conditions on the tags of a message, such as ticker=AAPL */
+                filter?: string[];
                 /** @description With 1, the response also has joins and leaves. */
                 join_leave?: string;
                 /** @description With 1, the response also has notices of deleted messages. */
