@@ -1,0 +1,127 @@
+package backends
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
+)
+
+const (
+	packageDir = "../../sdk/js"
+
+	apiKey        = "an-api-key-with-all-rights"
+	pushKey       = "an-api-key-that-only-pushes"
+	jwtSecret     = "the secret of these tests' JWTs"
+	webhookSecret = "whsec_dGhlIHNlY3JldCBvZiB0aGVzZSB0ZXN0cycgd2ViaG9va3M="
+
+	namespaces = `[
+		{"prefix": "room:", "subscribe": "users", "publish": "users", "presence": "users", "key_events": true},
+		{"prefix": "secret:", "subscribe": "token"},
+		{"prefix": "answer:", "stream_stop": true},
+		{"prefix": "live:", "expire": "0s"},
+		{"prefix": "many:", "max_stored": 10000}]`
+)
+
+// secretFlags returns the flags that give a node the API keys and the JWT secret of these tests.
+func secretFlags(t *testing.T) (flags []string) {
+	t.Helper()
+	for flag, secret := range map[string]string{
+		"--api-keys-file": "admin:" + apiKey, "--api-keys-push-file": "push:" + pushKey, "--jwt.hmac-secret-file": jwtSecret,
+	} {
+		flags = append(flags, flag, secretFile(t, secret))
+	}
+	return flags
+}
+
+func secretFile(t *testing.T, secret string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "secret")
+	testkit.WriteFile(t, name, []byte(secret))
+	return name
+}
+
+// describeNode returns what the JavaScript tests need to know about a node.
+func describeNode(n *testkit.Node, ownKeys ...string) map[string]any {
+	return map[string]any{"admin": n.AdminURL(""), "public": n.PublicURL(""), "pid": n.Process.PID(), "keys": ownKeys}
+}
+
+// needPackage returns the path of Node.js, or skips the test if the package has not been built.
+func needPackage(t *testing.T) string {
+	t.Helper()
+	node := testenv.Program(t, "node")
+	testenv.File(t, "the JavaScript package", packageDir+"/dist/server/index.js")
+	return node
+}
+
+// runJavaScript runs a test file of the package's server entry, and passes setup to it.
+func runJavaScript(t *testing.T, name string, setup map[string]any) {
+	t.Helper()
+	setup["apiKey"], setup["pushKey"], setup["jwtSecret"] = apiKey, pushKey, jwtSecret
+	encoded, err := json.Marshal(setup)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, needPackage(t), "--test-reporter=tap", packageDir+"/test/server/"+name+".test.js")
+	cmd.Env = append(os.Environ(), "TEST_SETUP="+string(encoded))
+	out, err := cmd.CombinedOutput()
+	if err != nil || !regexp.MustCompile(`# pass [1-9]\d*\n# fail 0\n# cancelled 0\n`).Match(out) {
+		t.Errorf("not all tests have passed (%v):\n%s", err, out)
+	}
+}
+
+func TestServerEntry(t *testing.T) {
+	t.Parallel()
+	needPackage(t)
+	manual := map[string]string{}
+	for _, block := range []string{"first", "stream", "webhook"} {
+		manual[block] = testkit.DocsBlock(t, "docs/reference/javascript-server.md", "js "+block)
+	}
+	for _, name := range []string{"push", "users", "writer", "webhook", "manual"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			backend := testenv.FreeAddress(t)
+			_, port, _ := net.SplitHostPort(backend)
+			n := testkit.StartNode(t, append(secretFlags(t), "--api-keys-on-loopback", "--namespace", namespaces,
+				"--webhook.url", "http://"+backend, "--webhook.secret-file", secretFile(t, webhookSecret))...)
+			runJavaScript(t, name, map[string]any{
+				"nodes": []any{describeNode(n)}, "closedURL": "http://" + testenv.FreeAddress(t),
+				"webhookPort": json.Number(port), "webhookSecret": webhookSecret, "manual": manual,
+			})
+		})
+	}
+}
+
+func TestServerEntrySurvivesKilledNode(t *testing.T) {
+	t.Parallel()
+	needPackage(t)
+	c := testkit.NewCluster(t, testkit.ClusterConfig{
+		Nodes: 2, Direct: true, Flags: secretFlags(t), Registry: func(*testkit.Cluster) string { return "store" },
+	})
+	var nodes []any
+	for _, m := range c.Members {
+		nodes = append(nodes, describeNode(m.Node, c.KeysOf(m, 3, c.Members...)...))
+	}
+	runJavaScript(t, "failover", map[string]any{"nodes": nodes})
+}
+
+func TestServerTypesAreCurrent(t *testing.T) {
+	t.Parallel()
+	const generator = packageDir + "/node_modules/.bin/openapi-typescript"
+	node := testenv.Program(t, "node")
+	testenv.File(t, "openapi-typescript", generator)
+	out, err := exec.CommandContext(t.Context(), node, generator, descriptionFile, "--check", "-o", packageDir+"/src/server/openapi.ts").CombinedOutput()
+	if err != nil {
+		t.Errorf(`%v; run "npm run generate" in sdk/js`+"\n%s", err, out)
+	}
+}
