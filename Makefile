@@ -85,7 +85,7 @@ GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 # The tests of these packages start servers. They run without the race detector, which the tests of
 # the other packages apply to the same code. The packages that take longest come first.
 SERVERS := ./test/cluster ./test/browser ./test/postgres ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
-	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps ./test/deploy ./test/streams ./test/pusher
+	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps ./test/deploy ./test/streams ./test/pusher ./test/backends
 
 # The conformance suite of Durable Streams checks expiry times to within half a second, so no other
 # package runs beside it.

@@ -5,6 +5,7 @@
 //	access   API keys, tokens, TLS, CORS and proxies
 //	admin    status, metrics, alerts, logs and "gopush why"
 //	apps     users, namespaces, presence, events, hooks, the server API, receipts and wake-ups
+//	backends the OpenAPI description, and the JavaScript package's entry for backends
 //	browser  the console, and everything else that needs a browser
 //	clients  the subscriber protocol, HTTP streams, Centrifuge and the Go package
 //	cluster  several nodes: membership, outages and rolling restarts
