@@ -64,8 +64,8 @@ export class Gopush {
    * Pushes any number of messages, and keeps the order of those with the same key. If a message
    * fails, it throws a BatchError that has the result of each message.
    */
-  async pushBatch<T>(
-    messages: readonly BatchMessage<T>[],
+  async pushBatch(
+    messages: readonly BatchMessage[],
     { signal }: CallOptions = {},
   ): Promise<Pushed[]> {
     const results = await pushAll(this.#transport, messages, signal);

@@ -21,7 +21,7 @@ export async function* iterate<T>(source: Source<T>, signal?: AbortSignal): Asyn
 }
 
 function toIterator<T>(source: Source<T>): AsyncIterator<T> {
-  if (!("getReader" in source)) return delegate(source);
+  if (typeof source !== "object" || !("getReader" in source)) return delegate(source);
   // Unlike the stream's own iterator, a reader can cancel while a read is waiting.
   const reader = source.getReader();
   return {

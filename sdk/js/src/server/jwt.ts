@@ -39,6 +39,7 @@ export async function signToken(secret: string, user: string, options: TokenOpti
   return `${signed}.${toBase64URL(new Uint8Array(signature))}`;
 }
 
+/** @internal */
 export function importHMACKey(bytes: Uint8Array<ArrayBuffer>, usage: "sign" | "verify") {
   return crypto.subtle.importKey("raw", bytes, { name: "HMAC", hash: "SHA-256" }, false, [usage]);
 }

@@ -20,10 +20,10 @@ export interface PushOptions {
   idempotencyKey?: string | undefined;
 }
 
-export interface BatchMessage<T = unknown> extends PushOptions {
+export interface BatchMessage extends PushOptions {
   key: string;
   /** A JSON value, or bytes. */
-  data: T;
+  data: unknown;
 }
 
 export type Pushed = { key: string } & Omit<Schemas["Pushed"], "warning">;

@@ -28,8 +28,8 @@ export interface Call extends CallOptions {
   method: string;
   /** The encoded path, with the query. */
   path: string;
-  headers?: HeadersInit | undefined;
-  body?: BodyInit | null | undefined;
+  headers?: RequestInit["headers"];
+  body?: RequestInit["body"];
 }
 
 /** A successful response, whose body has been read. */

@@ -31,11 +31,11 @@ const maxBodyBytes = 8 << 20;
 /**
  * Checks the signature and the age of a webhook, and returns its events. The secret is the setting
  * webhook.secret, or a list of secrets of which one must match. It throws a WebhookError if the
- * request is at fault, and a TypeError if the caller is.
+ * request is at fault, and a TypeError if the secret is missing or malformed.
  */
 export async function verifyWebhook(
   request: WebhookRequest,
-  secret: string | readonly string[],
+  secret: string | readonly string[] | undefined,
 ): Promise<GopushEvent[]> {
   const keys = await Promise.all([secret].flat().map(importSecret));
   const id = readHeader(request, "webhook-id");
