@@ -17,7 +17,7 @@ const noOrigin = "https://none.invalid"
 func (t *translation) translateClients() {
 	b := t.newBlock("Who may connect")
 	b.set("auth", "token")
-	if t.isOn("client.allow_anonymous_connect_without_token") || t.isInsecure {
+	if t.admitsAnonymous() {
 		b.set("client_tokens", "checked")
 	} else {
 		b.set("client_tokens", "required")
@@ -31,6 +31,12 @@ func (t *translation) translateClients() {
 		"client.insecure_skip_token_signature_verify")
 	t.advise("gopush does not take the user from a header. Add the header to hooks.headers, and set hooks.connect to a URL that answers with the user.",
 		"client.user_id_http_header")
+}
+
+// admitsAnonymous reports whether a client may connect although neither a token nor the connect
+// proxy identifies it.
+func (t *translation) admitsAnonymous() bool {
+	return t.isOn("client.allow_anonymous_connect_without_token") || t.isInsecure
 }
 
 // origins returns the value of allowed_origins.

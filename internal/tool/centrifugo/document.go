@@ -59,7 +59,11 @@ func parseYAML(text []byte) (document map[string]any, err error) {
 		if err := decoder.Decode(&value); errors.Is(err, io.EOF) {
 			return document, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("this is not valid YAML: %s", strings.TrimPrefix(err.Error(), "yaml: "))
+			message := strings.TrimPrefix(err.Error(), "yaml: ")
+			if bytes.Contains(text, []byte("\n\t")) {
+				message += "; indent with spaces, not with tabs"
+			}
+			return nil, errors.New("this is not valid YAML: " + message)
 		}
 		table, isTable := asTable(value)
 		switch {

@@ -38,9 +38,14 @@ func proxyOf5(event string) proxy {
 // translateProxies translates the proxies that do not belong to a namespace of channels.
 func (t *translation) translateProxies() {
 	t.proxies = proxies{names: t.tables("proxies"), isGranular: t.isOn(only5 + "granular_proxy_mode"), hooks: t.newBlock("Hooks, which Centrifugo calls proxies")}
-	for _, event := range []string{"connect", "refresh"} {
-		t.proxies.hooks.setText("hooks."+event, t.connectionHook(event))
+	b := t.proxies.hooks
+	if url := t.connectionHook("connect"); url != "" {
+		b.set("hooks.connect", url)
+		if t.admitsAnonymous() {
+			b.set("hooks.connect_default", "anonymous")
+		}
 	}
+	b.setText("hooks.refresh", t.connectionHook("refresh"))
 	t.translateRPC()
 }
 
