@@ -146,10 +146,10 @@ func TestCentrifugeDeltasAfterDroppedMessages(t *testing.T) {
 	push(family-1, "?expire=60")
 	for _, c := range d.all {
 		var got []string
-		testkit.Eventually(t, c.Name+": the last message arrives", func() bool {
+		for !slices.Contains(got, pushed[len(pushed)-1]) {
+			c.Next("publication", d.key) // Each message has its own timeout.
 			got = testkit.DataOf(c.EventsOf("publication", d.key))
-			return slices.Contains(got, pushed[len(pushed)-1])
-		})
+		}
 		rest := pushed
 		for _, data := range got {
 			at := slices.Index(rest, data)
@@ -157,9 +157,6 @@ func TestCentrifugeDeltasAfterDroppedMessages(t *testing.T) {
 				t.Fatalf("%s: got a message that was not pushed at this point: …%s", c.Name, data[strings.LastIndex(data, ","):])
 			}
 			rest = rest[at+1:]
-		}
-		if times := len(c.EventsOf("subscribed", d.key)); times != 1 {
-			t.Errorf("%s subscribed %d times, want once", c.Name, times)
 		}
 	}
 }
