@@ -122,6 +122,9 @@ func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, 
 	case Delivered:
 		return explainDelivered(m, d), ""
 	case Unknown:
+		if d.filtered != nil {
+			return "Not known: the client subscribed with a tag filter. It was sent the message only if the message's tags passed that filter, which the node does not record.", ""
+		}
 		if d.mayAlreadyHave(m) {
 			return fmt.Sprintf("Not known: the client's first recorded connection began %s after the push, with the ID of this message. The client either has the message or started its subscription after it.",
 				formatDuration(d.notRequested.Began.Sub(m.pushed))), ""

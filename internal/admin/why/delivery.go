@@ -38,6 +38,7 @@ type delivery struct {
 	unsent    *records.Record // connection that was open, but on which the message was not sent
 	skipped   *records.Record // connection that was so slow that unstored messages were dropped
 	uncertain *records.Record // connection that was open, but perhaps had not subscribed yet
+	filtered  *records.Record // connection whose filter may have left the message out
 }
 
 // traceClient follows the message through the connections of a client.
@@ -89,6 +90,8 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 		d.noteSent(r)
 	case r.After == records.AfterUnknown, r.After == records.AfterNothing && r.From == 0 && r.Sent > m.id && m.pushed.Sub(r.Began) < time.Millisecond:
 		d.uncertain = r
+	case r.Sent >= m.id && r.HasFilter:
+		d.filtered = r
 	case r.Sent >= m.id && r.Skipped && !m.isStored():
 		d.skipped = r
 	case r.Sent >= m.id:
@@ -149,6 +152,8 @@ func (d *delivery) decideOutcome(m *target) Outcome {
 		return Delivered
 	case d.received != nil:
 		return Late
+	case d.filtered != nil && d.sent == nil:
+		return Unknown // A position proves nothing, because it also moves past filtered messages.
 	case d.proof != nil:
 		return Delivered
 	case d.sent != nil:
