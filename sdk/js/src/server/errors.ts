@@ -1,21 +1,48 @@
-/** The codes that backends most often act on. The HTTP API has more, and may add others. */
+/** The codes of the requests that this entry sends. A node of a later version may send others. */
 export type ErrorCode =
   | "unreachable"
+  | "bad_response"
   | "unknown"
   | "unavailable"
   | "busy"
-  | "bad_response"
+  | "no_node"
+  | "internal"
+  | "old_nodes"
   | "api_key_missing"
   | "api_key_wrong"
   | "api_key_rights"
+  | "host"
+  | "origin"
+  | "forwarded"
+  | "not_found"
+  | "method"
+  | "bad_parameter"
+  | "bad_body"
+  | "bad_header"
+  | "bad_request"
   | "bad_key"
+  | "bad_user"
+  | "bad_id"
+  | "bad_token"
+  | "bad_idempotency_key"
+  | "bad_wake_after"
   | "too_large"
   | "skipped"
-  | "stream_stopped"
-  | "stream_abandoned"
-  | "stream_closed"
+  | "auth_none"
+  | "no_presence"
+  | "too_many_revocations"
+  | "is_stream"
+  | "not_a_stream"
+  | "content_type"
+  | "producer_gap"
+  | "too_many_producers"
+  | "stream_exists"
   | "stream_not_found"
-  | (string & {});
+  | "stream_deleted"
+  | "stream_full"
+  | "stream_closed"
+  | "stream_stopped"
+  | "stream_abandoned";
 
 /**
  * GopushError reports a request that has failed. The code "unknown" means that the request may or
@@ -41,7 +68,7 @@ export class GopushError extends Error {
   }
 }
 
-const temporaryCodes = ["unreachable", "unknown", "unavailable", "busy", "no_node"];
+const temporaryCodes: ErrorCode[] = ["unreachable", "unknown", "unavailable", "busy", "no_node"];
 
 /** Reports whether another attempt of the same request may succeed. */
 export function isTemporary(error: GopushError): boolean {

@@ -54,7 +54,11 @@ export class Gopush {
   }
 
   /** Pushes a JSON value, or the bytes of a Uint8Array. A string arrives as that string. */
-  async push<T>(key: string, data: T, options: PushOptions & CallOptions = {}): Promise<Pushed> {
+  async push<T>(
+    key: string,
+    data: Exclude<T, undefined>,
+    options: PushOptions & CallOptions = {},
+  ): Promise<Pushed> {
     const [result] = await pushAll(this.#transport, [{ ...options, key, data }], options.signal);
     if ("error" in result!) throw result.error;
     return result!;

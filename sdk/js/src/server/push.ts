@@ -1,5 +1,5 @@
 import { required, toBase64, toJSON } from "./encoding.js";
-import { GopushError, combine, isTemporary } from "./errors.js";
+import { type ErrorCode, GopushError, combine, isTemporary } from "./errors.js";
 import type { Schemas } from "./schemas.js";
 import { type Transport, jsonBody, parseAnswer } from "./transport.js";
 
@@ -134,7 +134,7 @@ async function attempt(transport: Transport, items: Item[], signal: AbortSignal 
     }
     const outcomes = results.map((result): Outcome => {
       const { error } = result;
-      return error ? new GopushError(error.code, error.message) : (result as Pushed);
+      return error ? new GopushError(error.code as ErrorCode, error.message) : (result as Pushed);
     });
     if (outcomes.some((o) => o instanceof GopushError && isTemporary(o))) transport.avoidNode(node);
     return outcomes;

@@ -1,5 +1,5 @@
 import { required } from "./encoding.js";
-import { GopushError, combine, isTemporary } from "./errors.js";
+import { type ErrorCode, GopushError, combine, isTemporary } from "./errors.js";
 import type { paths } from "./openapi.js";
 import { Backoff } from "./wait.js";
 
@@ -212,7 +212,7 @@ function refusal(url: string, { status, headers, text }: Answer): GopushError {
   const details = { status, retryAfter: seconds > 0 ? seconds : undefined };
   try {
     const { code, message } = JSON.parse(text).error;
-    if (typeof code === "string") return new GopushError(code, message, details);
+    if (typeof code === "string") return new GopushError(code as ErrorCode, message, details);
   } catch {
     // The response comes from a proxy, or is that to a HEAD request.
   }

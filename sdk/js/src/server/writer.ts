@@ -181,5 +181,6 @@ function pause(): Promise<void> {
 
 /** Returns the error for a closed stream, given the header Stream-Closed-Reason. */
 function endedError(reason: string | null): GopushError {
-  return new GopushError(`stream_${reason ?? "closed"}`, `the stream was ${reason ?? "closed"}`);
+  const end = reason === "stopped" || reason === "abandoned" ? reason : "closed";
+  return new GopushError(`stream_${end}`, `the stream was ${end}`);
 }
