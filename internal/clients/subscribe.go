@@ -205,7 +205,8 @@ func (sv *Service) askSubscribeHook(s gateway.Session, j *gateway.Join, sub *Sub
 // request describes the client as it is once it has subscribed.
 func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.Request) {
 	describeMember(j, &sub.options)
-	isRequested := originOf(j.Ref) == byClient && (sub.Recovery.IsRequested || sub.Device.Name != "")
+	isGranted := originOf(j.Ref) != byClient || client.Proof == message.BackendProof
+	isRequested := !isGranted && (sub.Recovery.IsRequested || sub.Device.Name != "")
 	sub.isLiveOnly = !sv.guard.Access().MayResume(client, isRequested, sub.options.Override.ForceRecovery)
 	client.Action, client.IsSubscribed = auth.Presence, true
 	switch force := sub.options.Override.ForcePushJoinLeave; {
@@ -213,6 +214,8 @@ func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.
 		j.Notices, j.Ref = true, j.Ref|forcedNotices
 	case force == nil && sv.guard.notifiesAll(j.Key):
 		j.Notices = true
+	// Under Centrifugo's rules, a backend that grants a subscription also decides about its notices.
+	case isGranted && sv.guard.Access().Namespaces.For(j.Key).Markers != namespace.MarkersDefault:
 	default:
 		j.Notices = sub.WantsNotices && sv.guard.Access().Decide(client) == auth.Allowed
 	}

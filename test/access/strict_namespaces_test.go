@@ -165,6 +165,20 @@ func TestJoinsWorkWithoutAListOfMembers(t *testing.T) {
 	expectOutcome(t, "/api/presence", callAPI(t, n, "presence", "room:1"), "108")
 }
 
+func TestGrantedSubscriptionCannotRequestJoins(t *testing.T) {
+	t.Parallel()
+	n, _ := startWithConfig(t, fmt.Sprintf(`hooks.subscribe = %q
+		namespace = [{prefix = "", subscribe = "backend", presence = "subscribers"}, {prefix = "strict:", subscribe_markers = "$"}]`,
+		startBackend(t, func(string, string) string { return `{"result":{}}` })))
+	c := connectAs(t, n, "42")
+	for _, key := range []string{"strict:1", "plain:1"} {
+		expectOutcome(t, key, c.ask("subscribe", `{"channel":%q,"join_leave":true}`, key), "ok")
+	}
+	c.expectPush(`"channel":"plain:1","join"`)
+	n.Push("strict:1", `"next"`, "")
+	c.expectPush(`"next"`)
+}
+
 func TestNamespacesAndMethodsHaveTheirOwnHooks(t *testing.T) {
 	t.Parallel()
 	backend := startBackend(t, func(path, _ string) string { return fmt.Sprintf(`{"result":{"data":%q}}`, path) })
