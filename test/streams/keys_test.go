@@ -1,9 +1,13 @@
 package streams
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/testkit"
 )
@@ -43,23 +47,24 @@ func TestDeletingTheKeyDeletesTheStream(t *testing.T) {
 func TestConsumerGroupsSkipControlMessages(t *testing.T) {
 	testkit.ForEachStore(t, []string{"pebble", "redis"}, func(t *testing.T, flags []string) {
 		n := testkit.StartNode(t, flags...)
-		ask := func(command string) string { return n.AskRedis(strings.Fields(command)...) }
+		client, ctx := n.RedisClient(t), t.Context()
 		for _, key := range []string{"a", "b", "c"} {
 			s := create(t, n, key)
 			s.append(`"one"`)
 			s.append("", "Stream-Closed", "true")
-			ask("XGROUP CREATE " + key + " g 0")
+			n.AskRedis("XGROUP", "CREATE", key, "g", "0")
 		}
-		for read, streams := range map[string]int{"BLOCK 1 STREAMS a >": 1, "STREAMS b c > >": 2} {
-			if got := ask("XREADGROUP GROUP g c COUNT 1 " + read); strings.Count(got, `"one"`) != streams {
-				t.Errorf("%s: the first read got %q, want the data", read, got)
+		for _, streams := range [][]string{{"a", ">"}, {"b", "c", ">", ">"}} {
+			read := &redis.XReadGroupArgs{Group: "g", Consumer: "c", Count: 1, Block: time.Millisecond, Streams: streams}
+			if got, err := client.XReadGroup(ctx, read).Result(); strings.Count(fmt.Sprint(got), `"one"`) != len(streams)/2 {
+				t.Errorf("the first read of %q got %v, %v, want the data", streams, got, err)
 			}
-			if got := ask("XREADGROUP GROUP g c COUNT 1 " + read); got != "*-1\r\n" {
-				t.Errorf("%s: the second read got %q, want nothing", read, got)
+			if got, err := client.XReadGroup(ctx, read).Result(); err != redis.Nil {
+				t.Errorf("the second read of %q got %v, %v, want nothing", streams, got, err)
 			}
 		}
-		if got := ask("XPENDING a g"); !strings.HasPrefix(got, "*4\r\n:1\r\n") {
-			t.Errorf("XPENDING replies %q, want one entry", got)
+		if got, err := client.XPending(ctx, "a", "g").Result(); err != nil || got.Count != 1 {
+			t.Errorf("XPENDING replies %+v, %v, want one entry", got, err)
 		}
 	})
 }
