@@ -33,8 +33,16 @@ func Parse(conditions []string) (*Filter, error) {
 
 // signs lists the signs of the comparisons. A sign comes before those that are a prefix of it.
 var signs = []struct{ text, cmp string }{
-	{"==", "in"}, {"!=", "nin"}, {"^=", "sw"}, {"$=", "ew"}, {"*=", "ct"},
-	{">=", "gte"}, {"<=", "lte"}, {"=", "in"}, {">", "gt"}, {"<", "lt"},
+	{"==", "in"},
+	{"!=", "nin"},
+	{"^=", "sw"},
+	{"$=", "ew"},
+	{"*=", "ct"},
+	{">=", "gte"},
+	{"<=", "lte"},
+	{"=", "in"},
+	{">", "gt"},
+	{"<", "lt"},
 }
 
 // The errors continue a sentence that begins with the condition.
