@@ -79,7 +79,7 @@ func (t *translation) nameForVersion(in5, in6 string) string {
 	return in6
 }
 
-// listenerTLS returns the part of an address that turns TLS on, or "" if the section is not enabled.
+// listenerTLS returns the part of an address that turns TLS on, or "" if the section is off.
 func (t *translation) listenerTLS(section, listener string) string {
 	if !t.isOn(section + "enabled") {
 		return ""
@@ -100,7 +100,8 @@ func (t *translation) listenerTLS(section, listener string) string {
 }
 
 // pemFile returns the name of the file in the option at path. gopush reads certificates only from
-// files, so if the option has the content itself, pemFile asks the operator to save it as substitute.
+// files, so if the option has the content itself, pemFile asks the operator to save it under the
+// name in "substitute".
 func (t *translation) pemFile(path, substitute string) string {
 	value := t.text(path)
 	decoded, _ := base64.StdEncoding.DecodeString(value)

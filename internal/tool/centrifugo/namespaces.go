@@ -97,7 +97,7 @@ func (t *translation) translateNamespace(section, prefix, comment string) {
 	c.advise(unusedProxy, c.paths("subscribe_stream_proxy_name subscribe_stream_proxy_bidirectional proxy_subscribe_stream_bidirectional")...)
 }
 
-// paths returns the paths of the namespace's options with the given names, which spaces separate.
+// paths returns the paths of the namespace's options. Spaces separate the names.
 func (c channelOptions) paths(names string) (paths []string) {
 	for name := range strings.FieldsSeq(names) {
 		paths = append(paths, c.section+name)
@@ -107,8 +107,8 @@ func (c channelOptions) paths(names string) (paths []string) {
 
 func (c channelOptions) has(name string) bool { return c.isOn(c.section + name) }
 
-// closeIfUnsupported closes a namespace whose kind of subscription gopush does not have, and reports
-// whether it did.
+// closeIfUnsupported closes a namespace whose kind of subscription gopush does not have, and
+// reports whether it did.
 func (c channelOptions) closeIfUnsupported() bool {
 	causes := c.active(c.paths(c.nameForVersion("proxy_subscribe_stream proxy_stream_subscribe subscribe_stream_proxy_name", "subscribe_stream_proxy_enabled"))...)
 	if kind := c.section + "subscription_type"; cmp.Or(c.text(kind), "stream") != "stream" {
@@ -233,8 +233,8 @@ func (c channelOptions) translateHistory() {
 
 const keptPositions = "gopush keeps the position of every channel and detects gaps by itself. Nothing to do."
 
-// checkReadLimits reports the limits of Centrifugo on the publications in one reply, where a history
-// of the given size exceeds them. The argument "class" says who may read the history.
+// checkReadLimits reports the limits of Centrifugo on the publications in one reply, where a
+// history of the given size exceeds them. The argument "class" says who may read the history.
 func (c channelOptions) checkReadLimits(size int64, class string, canRecover bool) {
 	const byDefault, recovery = 300, "client.recovery_max_publication_limit"
 	limit, cacheMode := cmp.Or(c.number(recovery), byDefault), c.text(c.section+"force_recovery_mode") == "cache"

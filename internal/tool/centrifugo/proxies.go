@@ -173,7 +173,7 @@ func (t *translation) switches(option, shared string) []bool {
 	return perProxy(t, shared, func(p proxy) (bool, string) { return t.isOn(p.common + option), p.common + option })
 }
 
-// translateHeaders translates the headers that hooks get from clients, and those that the node adds.
+// translateHeaders translates the headers that hooks get from clients and from the node.
 func (t *translation) translateHeaders(b *block) {
 	passed, static := map[string]bool{}, map[string]string{}
 	perProxy(t, "client's headers that any proxy got", func(p proxy) (string, string) {

@@ -45,8 +45,8 @@ var unsupported = []struct{ paths, advice string }{
 	},
 }
 
-// restrictionsOfPRO lists the options with which Centrifugo PRO restricts clients. Each is a pattern
-// of paths.
+// restrictionsOfPRO lists the options with which Centrifugo PRO restricts clients. Spaces
+// separate the paths.
 const restrictionsOfPRO = "client.rate_limit.* channel.patterns user_block.* token_revoke.* user_tokens_invalidate.* " +
 	"5:client_command_rate_limit* 5:user_command_rate_limit* 5:redis_user_command_rate_limit* 5:client_error_limits* " +
 	"5:user_block* 5:token_revoke* 5:user_tokens_invalidate*"
