@@ -152,7 +152,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.openRecords(cfg)
 	n.openReceipts(cfg)
-	n.openDeletions()
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}
@@ -166,6 +165,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openEvents(cfg)
 	n.openWake(cfg)
 	n.openStreams(cfg)
+	n.openDeletions()
 	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {
