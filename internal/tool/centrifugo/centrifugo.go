@@ -163,6 +163,11 @@ func (r *report) note(text string, names ...string) { r.notes = addNote(r.notes,
 
 func (r *report) fail(text string, names ...string) { r.failures = addNote(r.failures, text, names) }
 
+// hasFailed reports whether there is a failure about the named option.
+func (r *report) hasFailed(name string) bool {
+	return slices.ContainsFunc(r.failures, func(n Note) bool { return slices.Contains(n.Options, name) })
+}
+
 func addNote(notes []Note, text string, names []string) []Note {
 	for _, name := range names {
 		i := slices.IndexFunc(notes, func(n Note) bool { return n.Text == text })

@@ -168,6 +168,18 @@ func TestOtherOptionsAreListed(t *testing.T) {
 	}
 }
 
+func TestTranslatedOptionsAreNotCalledUnused(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		`{"granular_proxy_mode": true, "connect_proxy_name": "ab", "rpc_proxy_name": "ab", "proxies": [{"name": "ab", "endpoint": "http://b"}]}`,
+		`{"engine": {"type": "redis", "redis": {"address": "r:6379"}}, "http_api": {"external": true}}`,
+	} {
+		if notes := fmt.Sprint(importText(t, text).Notes); regexp.MustCompile("left out|does not use|Unknown").MatchString(notes) {
+			t.Errorf("%s has the notes %s", text, notes)
+		}
+	}
+}
+
 func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 	t.Parallel()
 	// The first option of each case is the one that the failure must name.
@@ -210,6 +222,14 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		if messages := fmt.Sprint(result.Failures, result.Notes); strings.Contains(messages, "hunter2") {
 			t.Errorf("%q: a message quotes a value: %s", text, messages)
 		}
+	}
+}
+
+func TestInvalidValueIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	result := importText(t, `{"history_size": 10, "history_ttl": 300}`)
+	if len(result.Failures) != 1 || slices.Contains(names(result.Notes), "history_ttl") {
+		t.Errorf("got the failures %v and the notes %v, want one failure", result.Failures, result.Notes)
 	}
 }
 

@@ -34,7 +34,8 @@ func (t *translation) translateListeners() {
 	internalHost, internalPort := cmp.Or(t.text("http_server.internal_address"), host), t.text("http_server.internal_port")
 	switch hasKey := t.translateAPIKey(b); {
 	case !hasKey:
-		t.advise("Without an API key, gopush serves the API only on 127.0.0.1:6970.", "http_server.internal_address", "http_server.internal_port")
+		t.advise("Without an API key, gopush serves the API only on 127.0.0.1:6970.",
+			"http_api.external", "http_server.internal_address", "http_server.internal_port")
 	case internalPort != "" && internalPort != port:
 		b.set("admin", []string{net.JoinHostPort(internalHost, internalPort) + tls})
 		t.advise("gopush serves the API only at the address in the setting admin. Point your backend to it.", "http_api.external")

@@ -200,10 +200,11 @@ func (c channelOptions) translateHistory() {
 	sizePath, ttlPath := c.section+"history_size", c.section+"history_ttl"
 	size, ttl, class := c.number(sizePath), c.duration(ttlPath), c.class("history", "nobody")
 	forced, allowed := c.has("force_recovery"), c.has("allow_recovery")
-	if size < 0 || ttl < 0 || (size == 0) != (ttl == 0) {
+	isComplete := size > 0 && ttl > 0
+	if !isComplete && (size != 0 || ttl != 0) && !c.hasFailed(c.nameOf(sizePath)) && !c.hasFailed(c.nameOf(ttlPath)) {
 		c.refuse("A history needs both a size and a lifetime above 0.", sizePath, ttlPath)
 	}
-	if size <= 0 {
+	if !isComplete {
 		c.set("history", "off")
 		c.set("expire", "0s")
 	} else {

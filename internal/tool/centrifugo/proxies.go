@@ -151,7 +151,7 @@ func (t *translation) translateProxyOptions() {
 			p.common+"http.tls.*")
 	}
 	t.advise(unusedProxy, "client.proxy.connect.*", "client.proxy.refresh.*", "channel.proxy.*", "rpc.proxy.*", "proxies[*",
-		only5+"proxy_*", only5+"connect_proxy_name", only5+"refresh_proxy_name", only5+"rpc_proxy_name")
+		only5+"proxy_*", only5+"connect_proxy_name*", only5+"refresh_proxy_name*", only5+"rpc_proxy_name*")
 }
 
 // perProxy returns the value that read finds for each proxy in use. If the values differ, it notes

@@ -28,7 +28,7 @@ func (t *translation) translateStore() {
 			"Several nodes need Redis or PostgreSQL: set store and cluster.registry.", path)
 	}
 	t.advise("gopush has one store for history, presence and the cluster, and does not use this option. Check the settings of that store.",
-		"engine.type", "engine.redis.*", "broker.type", "broker.redis*", "broker.nats.*", "broker.postgres.*", "presence_manager.*", "controller.*", only5+"tarantool_*")
+		"engine.type*", "engine.redis.*", "broker.type*", "broker.redis*", "broker.nats.*", "broker.postgres.*", "presence_manager.*", "controller.*", only5+"tarantool_*")
 }
 
 func (t *translation) joinCluster(b *block, path string) {

@@ -22,7 +22,7 @@ var unsupported = []struct{ paths, advice string }{
 	{"graphite.* opentelemetry.*", "gopush does not export this. Collect /metrics from the ops listener instead."},
 	{"log.file pid_file", "gopush logs to standard error and writes no such file. Leave this to your service manager."},
 	{"channel.history_meta_ttl client.channel_position_*", keptPositions},
-	{"channel.publication_data_format", "Every namespace has a format of its own, so this had no effect. Nothing to do."},
+	{"channel.publication_data_format*", "No open namespace uses this format, so it is left out. Nothing to do."},
 	{
 		"client.history_max_publication_limit client.recovery_max_publication_limit",
 		"gopush limits a reply by its size, with max_pending_bytes, and not by the number of publications. Clients that read the history should send a limit.",
