@@ -8,8 +8,8 @@ import (
 	"gopush/internal/message"
 )
 
-// openDeletions makes n.keys report the messages that backends delete. Call it before n.keys is
-// passed to the protocols.
+// openDeletions makes n.keys report the messages that backends delete. Call it after
+// openStreams, whose deletions would otherwise bypass it, and before the protocols get n.keys.
 func (n *Node) openDeletions() {
 	s := deletions.New(n.peers(), n.hub.NotifyDeleted)
 	s.RegisterMetrics(n.metrics)

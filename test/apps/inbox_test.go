@@ -262,3 +262,27 @@ func TestOnlyClientsThatAskAreToldOfDeletions(t *testing.T) {
 	otherKey.Expect("in:b", "6")
 	expectPresenceError(t, testkit.DoHTTP(t, "GET", n.PublicURL("/v1/sub/in:a?deletions=yes"), ""), 400, "deletions")
 }
+
+func TestSlowClientIsClosedInsteadOfMissingADeletion(t *testing.T) {
+	t.Parallel()
+	// With this policy, messages alone never close a client.
+	n := testkit.StartNode(t, "--store", "memory", "--max-pending-bytes", "1KiB", "--slow-consumers", "k=drop")
+	for _, query := range []string{"deletions=1", "deletions=0"} {
+		p := n.DialPublic()
+		p.SetReadBuffer(4 << 10)
+		p.Send("GET /v1/sub/k?" + query + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	}
+	hasSubscribers := func(count int) bool {
+		return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), "").Body, fmt.Sprintf(`"subscribers":%d`, count))
+	}
+	testkit.Eventually(t, "both clients have subscribed", func() bool { return hasSubscribers(2) })
+	testkit.Eventually(t, "a client is closed", func() bool {
+		n.Push("k", strings.Repeat("x", 512<<10), "")
+		n.DeleteMessages("k")
+		return !hasSubscribers(2)
+	})
+	n.ExpectClosed("slow", 1)
+	if !hasSubscribers(1) {
+		t.Error("the client that has not asked for notices was closed too")
+	}
+}
