@@ -3,8 +3,6 @@
 
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
-import { buildSync } from "esbuild";
 import { startGopush } from "../lib/gopush.js";
 import { HttpError, readJSON, serve } from "../lib/http.js";
 
@@ -30,33 +28,12 @@ function keyOf(kind, id) {
  */
 const parameter = (request, name) => new URLSearchParams(request.url?.split("?")[1]).get(name);
 
-/** @param {string} key */
-const writeUrl = (key) => `http://${gopush.settings.adminAddress}/v1/stream/${key}`;
-
 /**
- * Returns the URL at which a page reads a stream, with a token for only that key.
+ * Returns the URL at which the AI SDK's transport reads a stream, with a token for only that key.
  * @param {string} key
  */
 async function readUrl(key) {
-  const token = await gopush.signToken(user, { channel: key });
-  return `http://${gopush.settings.publicAddress}/v1/stream/${key}?token=${token}`;
-}
-
-/**
- * Creates a JSON stream (PUT), or appends a value to it (POST).
- * @param {"PUT" | "POST"} method
- * @param {string} key
- * @param {unknown} [value]
- */
-async function write(method, key, value) {
-  const response = await fetch(writeUrl(key), {
-    method,
-    headers: { Authorization: `Bearer ${gopush.settings.apiKey}`, "Content-Type": "application/json" },
-    body: JSON.stringify(value),
-  });
-  if (!response.ok) {
-    throw new Error(`gopush: ${method} ${key}: ${await response.text()}`);
-  }
+  return `${publicUrl}/v1/stream/${key}?token=${await gopush.signToken(user, { channel: key })}`;
 }
 
 // The answers are written by a process of their own, so that you can kill it and see what happens.
@@ -67,24 +44,16 @@ function startWriter() {
 }
 let writer = startWriter();
 
-const script = buildSync({
-  entryPoints: [fileURLToPath(new URL("public/main.js", import.meta.url))],
-  bundle: true,
-  format: "esm",
-  minify: true,
-  write: false,
-}).outputFiles[0].text;
-
 /** @type {Record<string, import("../lib/http.js").Route>} */
 const routes = {
-  "GET /bundle.js": async (_, response) => response.writeHead(200, { "Content-Type": "text/javascript" }).end(script),
-
-  "GET /api/model": async () => ({ model: process.env.MODEL_URL ? process.env.MODEL_NAME : null }),
-
   "POST /api/chat": async (request) => {
-    const key = keyOf("chat", (await readJSON(request)).chat);
-    await write("PUT", key);
-    return { streamUrl: await readUrl(key) };
+    await gopush.createStream(keyOf("chat", (await readJSON(request)).chat));
+    return { url: publicUrl, model: process.env.MODEL_URL ? process.env.MODEL_NAME : null };
+  },
+
+  "POST /api/token": async (request) => {
+    const [kind, id] = String((await readJSON(request)).key).split(":");
+    return { token: await gopush.signToken(user, { channel: keyOf(kind === "chat" ? "chat" : "answer", id) }) };
   },
 
   // The AI SDK's transport calls the next two routes, and then reads the stream at streamUrl.
@@ -98,9 +67,9 @@ const routes = {
     if (!writer.child.connected) writer = startWriter();
     const { child, ready } = writer;
     await ready;
-    await write("PUT", key);
-    await write("POST", chatKey, { id, question });
-    child.send({ writeUrl: writeUrl(key), apiKey: gopush.settings.apiKey, messages }, (error) => error && console.error(error));
+    await gopush.createStream(key);
+    await gopush.appendToStream(chatKey, { id, question });
+    child.send({ writeUrl: `${adminUrl}/v1/stream/${key}`, apiKey, messages }, (error) => error && console.error(error));
     return { streamUrl: await readUrl(key) };
   },
 
@@ -117,7 +86,7 @@ if (process.env.MODEL_URL && !process.env.MODEL_NAME) {
   console.error("MODEL_URL is set, so also set MODEL_NAME to the name of a model.");
   process.exit(2);
 }
-const gopush = await startGopush(new URL("gopush.toml", import.meta.url), {});
+const { gopush, publicUrl, adminUrl, apiKey } = await startGopush(new URL("gopush.toml", import.meta.url), {});
 const port = await serve(new URL("public/", import.meta.url), routes);
 console.log(`The answer page is at http://127.0.0.1:${port}`);
-console.log(`The console of its node is at http://${gopush.settings.adminAddress}`);
+console.log(`The console of its node is at ${adminUrl}`);

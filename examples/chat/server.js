@@ -56,13 +56,13 @@ const routes = {
   "GET /api/session": async (request) => ({
     user: sessions.get(sessionOf(request)) ?? null,
     rooms,
-    endpoint: `ws://${gopush.settings.publicAddress}/connection/websocket`,
+    url: publicUrl,
   }),
 
   // Other clients see the claim "info" in presence, and with each message of this user.
   "GET /api/token": async (request) => {
-    const user = requireUser(request);
-    return { token: await gopush.signToken(user.id, { info: { name: user.name, isModerator: user.isModerator } }) };
+    const user = sessions.get(sessionOf(request));
+    return { token: user ? await gopush.signToken(user.id, { info: { name: user.name, isModerator: user.isModerator } }) : null };
   },
 
   "POST /api/remove": async (request) => {
@@ -91,10 +91,10 @@ async function endSessions(user) {
       sessions.delete(session);
     }
   }
-  await gopush.call("DELETE", `/v1/users/${encodeURIComponent(user.id)}/tokens`);
+  await gopush.revokeUser(user.id);
 }
 
-const gopush = await startGopush(new URL("gopush.toml", import.meta.url), {});
+const { gopush, publicUrl, adminUrl } = await startGopush(new URL("gopush.toml", import.meta.url), {});
 const port = await serve(new URL("public/", import.meta.url), routes);
 console.log(`The chat is at http://127.0.0.1:${port}`);
-console.log(`The console of its node is at http://${gopush.settings.adminAddress}`);
+console.log(`The console of its node is at ${adminUrl}`);

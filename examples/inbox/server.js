@@ -2,9 +2,9 @@
 // when gopush reports that none of her devices has acknowledged one.
 
 import { randomBytes } from "node:crypto";
-import { Webhook } from "standardwebhooks";
+import { verifyWebhook } from "gopush/server";
 import { startGopush } from "../lib/gopush.js";
-import { HttpError, readBody, readJSON, serve } from "../lib/http.js";
+import { HttpError, readJSON, serve } from "../lib/http.js";
 
 // A real application takes the user from the session.
 const user = "ada";
@@ -20,35 +20,16 @@ const fallbacks = new Map();
  * @param {{id: string, message: string, time: string}} event
  */
 async function sendFallback(event) {
-  const { messages } = await gopush.call("GET", `/v1/keys/${encodeURIComponent(key)}/messages?reverse=1&limit=100`);
-  const text = messages.find((/** @type {{id: string}} */ message) => message.id === event.message)?.payload.text;
+  const { messages } = await gopush.messages(key, { reverse: true });
+  const { text } = Object(messages.find(({ id }) => id === event.message)?.data);
   if (!fallbacks.has(event.id)) {
     fallbacks.set(event.id, { text: text ?? "You have new notifications.", time: event.time });
   }
 }
 
-/**
- * Returns the events of a webhook request, after checking its signature.
- * @param {import("../lib/http.js").Request} request
- * @returns {Promise<any[]>}
- */
-async function readEvents(request) {
-  const body = await readBody(request);
-  try {
-    new Webhook(webhookSecret).verify(body, /** @type {Record<string, string>} */ (request.headers));
-  } catch {
-    throw new HttpError(401, "The signature is wrong.");
-  }
-  return JSON.parse(body).events;
-}
-
 /** @type {Record<string, import("../lib/http.js").Route>} */
 const routes = {
-  "GET /api/session": async () => ({
-    key,
-    token: await gopush.signToken(user),
-    endpoint: `ws://${gopush.settings.publicAddress}/connection/websocket`,
-  }),
+  "GET /api/session": async () => ({ key, url: publicUrl, token: await gopush.signToken(user) }),
 
   "POST /api/notify": async (request) => {
     const { text } = await readJSON(request);
@@ -59,7 +40,10 @@ const routes = {
   },
 
   "POST /webhook": async (request) => {
-    for (const event of await readEvents(request)) {
+    const events = await verifyWebhook(request, webhookSecret).catch((error) => {
+      throw new HttpError(400, error.message);
+    });
+    for (const event of events) {
       if (event.type === "message.unacknowledged") {
         await sendFallback(event);
       }
@@ -67,15 +51,15 @@ const routes = {
   },
 
   "GET /api/report": async () => {
-    const { receipts } = await gopush.call("GET", `/v1/keys/${encodeURIComponent(key)}/receipts`);
+    const { receipts } = await gopush.receipts(key);
     return { receipts, fallbacks: [...fallbacks.values()].slice(-20) };
   },
 };
 
 const port = await serve(new URL("public/", import.meta.url), routes);
-const gopush = await startGopush(new URL("gopush.toml", import.meta.url), {
+const { gopush, publicUrl, adminUrl } = await startGopush(new URL("gopush.toml", import.meta.url), {
   GOPUSH_WEBHOOK_URL: `http://127.0.0.1:${port}/webhook`,
   GOPUSH_WEBHOOK_SECRET: webhookSecret,
 });
 console.log(`The inbox is at http://127.0.0.1:${port}`);
-console.log(`The console of its node is at http://${gopush.settings.adminAddress}`);
+console.log(`The console of its node is at ${adminUrl}`);

@@ -1,5 +1,5 @@
 // Starts a gopush node for an example, so that the example needs only one command. A real
-// application runs gopush as a service of its own, and needs only the class Gopush.
+// application runs gopush as a service of its own, and only calls "new Gopush".
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,65 +8,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { SignJWT } from "jose";
-
-/** Gopush is the backend's view of a node: it signs tokens and calls the HTTP API. */
-export class Gopush {
-  /** @param {{publicAddress: string, adminAddress: string, apiKey: string, jwtSecret: string}} settings */
-  constructor(settings) {
-    this.settings = settings;
-  }
-
-  /**
-   * Returns a connection token for a user. It is valid for ten minutes, and the browser then asks
-   * the backend for the next one.
-   * @param {string} user
-   * @param {import("jose").JWTPayload} [claims]
-   */
-  signToken(user, claims = {}) {
-    return new SignJWT(claims)
-      .setProtectedHeader({ alg: "HS256" })
-      .setSubject(user)
-      .setIssuedAt()
-      .setExpirationTime("10m")
-      .sign(new TextEncoder().encode(this.settings.jwtSecret));
-  }
-
-  /**
-   * Calls the HTTP API and returns the response.
-   * @param {string} method
-   * @param {string} path
-   * @param {unknown} [body]
-   * @returns {Promise<any>}
-   */
-  async call(method, path, body) {
-    const response = await fetch(`http://${this.settings.adminAddress}${path}`, {
-      method,
-      headers: { Authorization: `Bearer ${this.settings.apiKey}`, "Content-Type": "application/json" },
-      body: body === undefined ? undefined : JSON.stringify(body),
-    });
-    if (!response.ok) {
-      throw new Error(`gopush: ${method} ${path}: ${await response.text()}`);
-    }
-    return response.json();
-  }
-
-  /**
-   * Pushes a message to a key.
-   * @param {string} key
-   * @param {unknown} message
-   */
-  push(key, message) {
-    return this.call("POST", `/v1/push/${encodeURIComponent(key)}`, message);
-  }
-}
+import { Gopush } from "gopush/server";
 
 /**
  * Starts a node on free ports, with new secrets and an empty data directory. The node and this
  * process end together. The variable EXAMPLE_GOPUSH names the binary, if it is not bin/gopush.
  * @param {URL} configFile
  * @param {Record<string, string>} variables further settings, as environment variables
- * @returns {Promise<Gopush>}
+ * @returns {Promise<{gopush: Gopush, publicUrl: string, adminUrl: string, apiKey: string}>}
  */
 export function startGopush(configFile, variables) {
   const binary = process.env.EXAMPLE_GOPUSH ?? fileURLToPath(new URL("../../bin/gopush", import.meta.url));
@@ -101,7 +50,8 @@ export function startGopush(configFile, variables) {
     createInterface(node.stderr).on("line", (line) => {
       const entry = line.startsWith("{") ? JSON.parse(line) : {};
       if (entry.msg === "ready") {
-        resolve(new Gopush({ publicAddress: entry.public[0], adminAddress: entry.admin[0], apiKey, jwtSecret }));
+        const adminUrl = `http://${entry.admin[0]}`;
+        resolve({ gopush: new Gopush({ url: adminUrl, apiKey, jwtSecret }), publicUrl: `http://${entry.public[0]}`, adminUrl, apiKey });
       } else if (entry.level !== "INFO") {
         console.error(line);
       }

@@ -1,13 +1,16 @@
 // A minimal web server for the examples. A real application uses its own framework instead.
 
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { extname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
 
 /** @typedef {import("node:http").IncomingMessage} Request */
 /** @typedef {import("node:http").ServerResponse} Response */
-/** @typedef {(request: Request, response: Response) => Promise<unknown>} Route returns the JSON to send, or ends the response */
+/** @typedef {(request: Request, response: Response) => Promise<unknown>} Route returns the JSON to send */
 
 /** HttpError is an error whose status and message are sent to the browser. */
 export class HttpError extends Error {
@@ -24,11 +27,12 @@ export class HttpError extends Error {
 const maxBodyBytes = 1 << 20;
 
 /**
- * Returns the body of a request, which must be JSON. Pages of other sites cannot send that type
- * without the server's permission.
+ * Returns the parsed body of a request, which must be JSON. Pages of other sites cannot send that
+ * type without the server's permission.
  * @param {Request} request
+ * @returns {Promise<Record<string, unknown>>}
  */
-export async function readBody(request) {
+export async function readJSON(request) {
   if (!request.headers["content-type"]?.startsWith("application/json")) {
     throw new HttpError(415, "Send JSON.");
   }
@@ -39,16 +43,6 @@ export async function readBody(request) {
       throw new HttpError(413, "The request is too large.");
     }
   }
-  return body;
-}
-
-/**
- * Returns the parsed body of a request.
- * @param {Request} request
- * @returns {Promise<Record<string, unknown>>}
- */
-export async function readJSON(request) {
-  const body = await readBody(request);
   try {
     return Object(JSON.parse(body));
   } catch {
@@ -59,21 +53,27 @@ export async function readJSON(request) {
 /** @type {Record<string, string>} */
 const contentTypes = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml" };
 
-// The browser's import map points to this path.
-const sdk = { path: "/centrifuge.js", file: new URL("../node_modules/centrifuge/build/index.mjs", import.meta.url) };
+/**
+ * Returns a script or a stylesheet together with everything that it imports.
+ * @param {URL} file
+ */
+async function bundle(file) {
+  const { outputFiles } = await build({ entryPoints: [fileURLToPath(file)], bundle: true, format: "esm", write: false });
+  return outputFiles[0].contents;
+}
 
 /**
- * Sends a file of the given directory, or the Centrifuge SDK.
+ * Sends a file of the given directory.
  * @param {URL} directory
  * @param {string} path
  * @param {Response} response
  */
 async function sendFile(directory, path, response) {
   const name = path === "/" ? "index.html" : /^\/([a-z-]+\.[a-z]+)$/.exec(path)?.[1];
-  const content = name && (await readFile(path === sdk.path ? sdk.file : new URL(name, directory)).catch(() => null));
-  if (!name || !content) {
+  if (!name || !existsSync(new URL(name, directory))) {
     throw new HttpError(404, "There is no such page.");
   }
+  const content = await (/\.(js|css)$/.test(name) ? bundle : readFile)(new URL(name, directory));
   response.writeHead(200, { "Content-Type": `${contentTypes[extname(name)]}; charset=utf-8` }).end(content);
 }
 
@@ -91,7 +91,7 @@ export async function serve(directory, routes) {
     const path = (request.url ?? "/").split("?")[0];
     const route = routes[`${request.method} ${path}`];
     try {
-      await (route ? route(request, response).then((body) => response.writableEnded || send(200, body ?? {})) : sendFile(directory, path, response));
+      await (route ? route(request, response).then((body) => send(200, body ?? {})) : sendFile(directory, path, response));
     } catch (error) {
       if (error instanceof HttpError) {
         send(error.status, { error: error.message });

@@ -50,11 +50,13 @@ func TestChatExample(t *testing.T) {
 		cleo.awaitText("#room-name", "design")
 		cleo.say("The new icons are ready.")
 		ada.awaitList("#rooms .badge", "1")
+		ada.navigate(url)
+		ada.awaitList("#rooms .badge", "1")
 		ada.awaitList("#messages .name", "Ada", "Ben", "Cleo", "Ben", "Ada")
 		ben.awaitTypingSeenBy(ada, "Ben is typing…")
 		ada.saveScreenshot("examples/chat/screenshot.png")
 
-		// A user who is offline leaves the list, and later gets exactly the missed messages.
+		// A user who is offline leaves the list, and later gets the missed messages.
 		ben.click("Go offline")
 		ada.awaitList("#members .name", "Ada", "Cleo")
 		ada.say("<b>one</b>")

@@ -18,30 +18,20 @@ export class Answer {
   problem = "";
   /** @type {"streaming" | "complete" | "stopped" | "abandoned" | "failed"} */
   state = "streaming";
-  #readUrl = "";
+  #stream;
   #transport;
 
   /**
-   * @param {string} id
-   * @param {string} question
+   * @param {import("gopush").Client} gopush
+   * @param {{id: string, question: string}} turn
    * @param {() => void} onChange is called when the text or the state has changed
    */
-  constructor(id, question, onChange) {
+  constructor(gopush, { id, question }, onChange) {
     this.id = id;
     this.question = question;
     this.onChange = onChange;
-    this.#transport = createDurableChatTransport({
-      api: "/api/answer",
-      reconnectApi: `/api/answer?id=${id}`,
-      // The transport does not reveal the stream's URL, which stop and #read need.
-      fetchClient: async (url, options) => {
-        const response = await fetch(url, options);
-        const { streamUrl, error } = await response.clone().json();
-        if (error) throw new Error(error);
-        this.#readUrl = streamUrl;
-        return response;
-      },
-    });
+    this.#stream = gopush.stream(`answer:${id}`);
+    this.#transport = createDurableChatTransport({ api: "/api/answer", reconnectApi: `/api/answer?id=${id}` });
   }
 
   /**
@@ -64,10 +54,8 @@ export class Answer {
   }
 
   /** Closes the stream for all readers. The node refuses the writer's next append. */
-  async stop() {
-    if (!this.#readUrl) return;
-    const response = await fetch(this.#readUrl, { method: "POST", headers: { "Stream-Stop": "true" } });
-    if (!response.ok) throw new Error("The answer could not be stopped. Please try again.");
+  stop() {
+    return this.#stream.stop();
   }
 
   /** @param {Promise<ReadableStream<import("ai").UIMessageChunk> | null>} chunks */
@@ -79,14 +67,16 @@ export class Answer {
         this.text = parts.map((part) => (part.type === "text" ? part.text : "")).join("");
         this.onChange();
       }
-      const response = await fetch(this.#readUrl, { method: "HEAD" });
-      if (!response.ok) throw new Error("The answer may be incomplete. Reload the page.");
-      const reason = response.headers.get("Stream-Closed-Reason");
-      this.state = reason === "stopped" || reason === "abandoned" ? reason : "complete";
+      this.state = await this.#findEnd();
     } catch (error) {
       this.state = "failed";
       this.problem = error instanceof Error ? error.message : String(error);
     }
     this.onChange();
+  }
+
+  /** @returns {Promise<import("gopush").StreamEnd>} why the stream has ended, which the transport does not say */
+  #findEnd() {
+    return new Promise((resolve, reject) => this.#stream.watch(({ status, end, error }) => (end ? resolve(end) : status === "failed" && reject(error))));
   }
 }

@@ -1,6 +1,7 @@
 // The page follows the questions of one chat, and shows the answer to each of them.
 
-import { stream } from "@durable-streams/client";
+import { connect } from "gopush";
+import { callBackend, showProblem } from "../../lib/public/page.js";
 import { Answer } from "./answer.js";
 import { element, Turn } from "./view.js";
 
@@ -14,21 +15,12 @@ const chat = location.hash.slice(1);
 addEventListener("hashchange", () => location.reload());
 element("#second-tab").setAttribute("href", location.href);
 
-/**
- * Sends JSON to the backend, and returns its response.
- * @param {string} path
- * @param {unknown} body
- */
-async function post(path, body) {
-  const response = await fetch(path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
-  if (!response.ok) throw new Error((await response.json()).error);
-  return response.json();
-}
-
-/** @param {unknown} error */
-function showProblem(error) {
-  element("#problem").textContent = error instanceof Error ? error.message : String(error);
-}
+const { url, model } = await callBackend("/api/chat", { chat }).catch((error) => {
+  showProblem(error);
+  throw error;
+});
+const gopush = connect({ url, keyToken: async (key) => (await callBackend("/api/token", { key })).token });
+element("#model").textContent = model ? `Answers come from ${model}` : "No model is set, so every answer is a fixed text";
 
 const unfinished = () => [...answers.values()].filter((answer) => answer.state === "streaming");
 
@@ -39,7 +31,7 @@ const unfinished = () => [...answers.values()].filter((answer) => answer.state =
  */
 function addAnswer(id, text) {
   const turn = new Turn(text);
-  const answer = new Answer(id, text, () => {
+  const answer = new Answer(gopush, { id, question: text }, () => {
     turn.show(answer);
     document.body.classList.toggle("streaming", unfinished().length > 0);
   });
@@ -54,27 +46,18 @@ element("#composer").addEventListener("submit", (event) => {
   const earlier = [...answers.values()];
   addAnswer(crypto.randomUUID(), question.value).ask(chat, earlier);
   question.value = "";
-  showProblem("");
+  showProblem(null);
 });
 element("#stop").addEventListener("click", () => unfinished().forEach((answer) => answer.stop().catch(showProblem)));
 element("#kill").addEventListener("click", async () => {
-  await post("/api/kill", {}).catch(showProblem);
+  await callBackend("/api/kill", {}).catch(showProblem);
   element("#killed").hidden = false;
 });
 
-async function followChat() {
-  const { model } = await (await fetch("/api/model")).json();
-  element("#model").textContent = model ? `Answers come from ${model}` : "No model is set, so every answer is a fixed text";
-
-  // The client calls the function before each request, so an expired token is replaced.
-  const locate = async () => new URL((await post("/api/chat", { chat })).streamUrl);
-  const token = async () => (await locate()).searchParams.get("token") ?? "";
-  const questions = await stream({ url: await locate(), params: { token }, live: "sse", json: true });
-  document.body.classList.add("ready");
-  for await (const entry of questions.jsonStream()) {
-    const { id, question } = /** @type {{id: string, question: string}} */ (entry);
-    if (!answers.has(id)) addAnswer(id, question).resume();
-  }
-}
-
-followChat().catch(showProblem);
+/** @type {import("gopush").Stream<{id: string, question: string}>} */
+const questions = gopush.stream(`chat:${chat}`);
+questions.watch(({ chunks, error }) => {
+  showProblem(error);
+  document.body.classList.toggle("ready", chunks !== undefined);
+  chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question).resume());
+});

@@ -1,31 +1,11 @@
 // Signs the user in, connects to gopush, and connects the rooms to the page.
 
-import { Centrifuge, UnauthorizedError } from "centrifuge";
+import { connect } from "gopush";
+import { byID, callBackend, showProblem } from "../../lib/public/page.js";
 import { Room } from "./room.js";
-import { byID, describePerson, drawMembers, drawMessages, drawRooms, drawTyping } from "./view.js";
+import { describePerson, drawMembers, drawMessages, drawRooms, drawTyping } from "./view.js";
 
 /** @typedef {{id: string, name: string, isModerator: boolean}} User */
-
-/**
- * Calls the chat's backend. A request with a body is a POST.
- * @param {string} path
- * @param {unknown} [body]
- */
-async function callBackend(path, body) {
-  const options = body ? { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) } : {};
-  const response = await fetch(path, options);
-  const result = await response.json();
-  if (!response.ok) {
-    // The SDK stops reconnecting after an UnauthorizedError.
-    throw response.status === 401 ? new UnauthorizedError(result.error) : new Error(result.error);
-  }
-  return result;
-}
-
-/** @param {unknown} error */
-function showProblem(error) {
-  byID("problem").textContent = Object(error).message ?? "";
-}
 
 /** @param {string} notice */
 function showSignIn(notice) {
@@ -45,24 +25,21 @@ function showSignIn(notice) {
 
 /**
  * Shows the state of the connection, and lets the user go offline and back.
- * @param {Centrifuge} client
+ * @param {import("gopush").Client} gopush
  */
-function manageConnection(client) {
-  let wantsOffline = false;
-  client.on("state", ({ newState }) => {
-    byID("connection").className = newState;
-    byID("connection").textContent = { connected: "Connected", connecting: "Connecting…", disconnected: "Offline" }[newState];
-    byID("send").toggleAttribute("disabled", newState !== "connected");
+function manageConnection(gopush) {
+  gopush.connection.watch(({ status, error }) => {
+    const isClosed = error?.code === "closed";
+    byID("connection").className = status;
+    byID("connection").textContent = status === "live" ? "Connected" : isClosed ? "Offline" : "Connecting…";
+    byID("send").toggleAttribute("disabled", status !== "live");
+    byID("toggle-connection").textContent = isClosed ? "Go online" : "Go offline";
+    byID("toggle-connection").onclick = () => (isClosed ? gopush.reconnect() : gopush.close());
+    // The client reconnects by itself, unless gopush or the backend has refused the user for good.
+    if (status === "failed" && !isClosed) showSignIn("You were signed out or removed from the chat.");
   });
-  // The SDK reconnects by itself, unless gopush or the backend has refused the user for good.
-  client.on("disconnected", () => wantsOffline || showSignIn("You were signed out or removed from the chat."));
-  byID("toggle-connection").onclick = () => {
-    wantsOffline = !wantsOffline;
-    byID("toggle-connection").textContent = wantsOffline ? "Go online" : "Go offline";
-    return wantsOffline ? client.disconnect() : client.connect();
-  };
   byID("sign-out").onclick = () => {
-    wantsOffline = true;
+    gopush.close();
     callBackend("/api/sign-out", {}).finally(() => location.reload());
   };
 }
@@ -81,17 +58,17 @@ function manageComposer(currentRoom) {
         () => showProblem(null),
         (error) => {
           input.value ||= text;
-          showProblem({ message: `The message was not sent: ${error.message}.` });
+          showProblem({ message: `The message was not sent: ${error.message}` });
         },
       );
     }
   };
 }
 
-/** @param {{user: User, rooms: {name: string, topic: string}[], endpoint: string}} session */
-function showChat({ user, rooms: descriptions, endpoint }) {
-  const client = new Centrifuge(endpoint, { getToken: async () => (await callBackend("/api/token")).token });
-  const rooms = descriptions.map((description) => new Room(client, description, { user: user.id, onChange: draw, onError: showProblem }));
+/** @param {{user: User, rooms: {name: string, topic: string}[], url: string}} session */
+function showChat({ user, rooms: descriptions, url }) {
+  const gopush = connect({ url, token: async () => (await callBackend("/api/token")).token });
+  const rooms = descriptions.map((description) => new Room(gopush, description));
   const currentRoom = () => rooms.find((room) => `#${room.name}` === location.hash) ?? rooms[0];
 
   /** @param {import("./room.js").Person} person */
@@ -101,21 +78,20 @@ function showChat({ user, rooms: descriptions, endpoint }) {
 
   function draw() {
     const room = currentRoom();
-    room.unread = 0;
+    room.markRead();
     drawRooms(rooms, room);
     drawMessages(room);
-    drawTyping(room.typists);
-    drawMembers(client.state === "connected" ? room.members : [], findRemove);
+    drawTyping([...room.typists.values()].map(({ name }) => name));
+    drawMembers(room.members, findRemove);
   }
 
   byID("chat").hidden = false;
   byID("me").replaceChildren(...describePerson(user));
-  byID("earlier").onclick = () => currentRoom().loadEarlier().catch(showProblem);
+  byID("earlier").onclick = () => currentRoom().inbox.loadMore();
   window.onhashchange = draw;
-  client.on("state", draw);
-  manageConnection(client);
+  rooms.forEach((room) => room.watch(user.id, draw));
+  manageConnection(gopush);
   manageComposer(currentRoom);
-  client.connect();
   byID("text").focus();
 }
 

@@ -1,13 +1,10 @@
 // Draws the chat. Names and messages are always inserted as text, never as HTML.
 
+import { byID } from "../../lib/public/page.js";
+
 /** @typedef {import("./room.js").Room} Room */
 /** @typedef {import("./room.js").Person} Person */
 /** @typedef {import("./room.js").Message} Message */
-
-/** @param {string} id */
-export function byID(id) {
-  return /** @type {HTMLElement} */ (document.getElementById(id));
-}
 
 /**
  * @param {string} tag
@@ -61,9 +58,10 @@ function drawList(id, state, createItems) {
  * @param {Room} current
  */
 export function drawRooms(rooms, current) {
-  drawList("rooms", [current.name, rooms.map((room) => room.unread)], () =>
-    rooms.map((room) => {
-      const link = element("a", "", element("span", "hash", "#"), room.name, room.unread > 0 ? element("span", "badge", String(room.unread)) : "");
+  const unread = rooms.map((room) => room !== current && room.inbox.state.unread);
+  drawList("rooms", [current.name, unread], () =>
+    rooms.map((room, i) => {
+      const link = element("a", "", element("span", "hash", "#"), room.name, unread[i] ? element("span", "badge", String(unread[i])) : "");
       link.setAttribute("href", `#${room.name}`);
       link.ariaCurrent = room === current ? "page" : null;
       return element("li", "", link);
@@ -118,7 +116,7 @@ function messageItem({ text, sender, time }, previous) {
   return element("li", "", avatar(sender.name), element("div", "", element("span", "name", sender.name), clock), element("p", "", text));
 }
 
-/** @type {{room?: Room, firstID?: number}} */
+/** @type {{room?: Room, firstID?: string}} */
 let drawn = {};
 
 /**
@@ -133,7 +131,7 @@ export function drawMessages(room) {
   const isAtEnd = fromEnd - scroller.clientHeight < 40;
   byID("earlier").hidden = !room.hasEarlier;
   byID("beginning").hidden = room.hasEarlier;
-  drawList("messages", [room.name, messages.length, messages[0]?.id], () => messages.map((message, i) => messageItem(message, messages[i - 1])));
+  drawList("messages", [room.name, messages.map(({ id }) => id)], () => messages.map((message, i) => messageItem(message, messages[i - 1])));
   if (isAtEnd || room !== drawn.room) {
     scroller.scrollTop = scroller.scrollHeight;
   } else if (messages[0]?.id !== drawn.firstID) {

@@ -1,25 +1,12 @@
 // The overview: it sends notifications through the backend, shows what the backend knows about
 // them, and opens and closes the two apps.
 
-import { byID, listItem, showProblem } from "./dom.js";
-
-/**
- * @param {string} path
- * @param {RequestInit} [options]
- */
-async function callBackend(path, options) {
-  const response = await fetch(path, options);
-  const result = await response.json();
-  if (!response.ok) {
-    throw new Error(result.error);
-  }
-  return result;
-}
+import { byID, callBackend, showProblem } from "../../lib/public/page.js";
+import { listItem } from "./list.js";
 
 byID("notify").onsubmit = (event) => {
   event.preventDefault();
-  const body = JSON.stringify({ text: /** @type {HTMLInputElement} */ (byID("text")).value });
-  callBackend("/api/notify", { method: "POST", headers: { "Content-Type": "application/json" }, body }).then(() => showProblem(null), showProblem);
+  callBackend("/api/notify", { text: /** @type {HTMLInputElement} */ (byID("text")).value }).then(() => showProblem(null), showProblem);
 };
 
 /**

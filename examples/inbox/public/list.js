@@ -1,8 +1,3 @@
-/** @param {string} id */
-export function byID(id) {
-  return /** @type {HTMLElement} */ (document.getElementById(id));
-}
-
 /**
  * Returns a list item with a text and a smaller detail.
  * @param {string} text
@@ -16,9 +11,4 @@ export function listItem(text, detail, className = "") {
     Object.assign(document.createElement("small"), { textContent: detail }),
   );
   return item;
-}
-
-/** @param {unknown} error null removes the previous problem */
-export function showProblem(error) {
-  byID("problem").textContent = Object(error).message ?? "";
 }
