@@ -161,9 +161,9 @@ func TestAnswerExampleSaysThatItsTextIsFixed(t *testing.T) {
 func TestAnswerRecipe(t *testing.T) {
 	const page = "docs/recipes/answer.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s, model := newShop(t), newMockModel(t)
+		s, model := newRecipeShop(t), newMockModel(t)
 		s.env = append(s.env, model.variables()...)
-		s.save(page, "toml gopush.toml", "js answer.mjs", "js page.mjs", "html public/ask.html", "html public/answer.html")
+		s.save(page, "toml gopush.toml", "js answer.mjs", "js public/answer.js", "html public/ask.html", "html public/answer.html")
 		s.startNode(tutorialPage)
 		s.startBackend(page)
 		p := s.signIn(b, "ada")

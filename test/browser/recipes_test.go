@@ -33,7 +33,7 @@ func (s *shop) holdResponses(path string, held *atomic.Int32) (proxyURL string, 
 func TestLiveRowsRecipe(t *testing.T) {
 	const page = "docs/recipes/live-rows.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newShop(t)
+		s := newRecipeShop(t)
 		db := server.SharedPostgres(t).NewDatabase()
 		// commit returns when the node has pushed the messages of the statements.
 		commit := func(sql string) {
@@ -47,7 +47,7 @@ func TestLiveRowsRecipe(t *testing.T) {
 		commit(s.block(page, "sql schema"))
 		s.startBackend(page)
 
-		// A row changes after the backend has read the rows, and before the page subscribes.
+		// A row changes after the backend has read the rows, and before the page has them.
 		var loads atomic.Int32
 		proxyURL, release := s.holdResponses("/orders", &loads)
 		p := s.signIn(b, "ada")
@@ -100,15 +100,16 @@ func TestInboxRecipe(t *testing.T) {
 	const page = "docs/recipes/inbox.md"
 	const confirmed, onItsWay, today = "Thank you for your order.", "Your parcel is on its way.", "Your parcel arrives today."
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newShop(t)
-		s.save(page, "html public/inbox.html")
+		s := newRecipeShop(t)
+		s.save(page, "jsx inbox.jsx", "html public/inbox.html")
+		s.run(page, "sh build")
 		s.startNode(tutorialPage)
 		s.startBackend(tutorialPage)
 		laptop, phone := s.signIn(b, "ada"), s.signIn(b, "ada")
 		expect := func(badge string, unread, read []string) {
 			t.Helper()
 			for _, p := range []*tab{laptop, phone} {
-				p.awaitList("#badge:not([hidden])", badge)
+				p.awaitList("#badge", badge)
 				p.awaitList("li.unread", unread...)
 				p.awaitList("li:not(.unread)", read...)
 			}
@@ -133,17 +134,23 @@ func TestInboxRecipe(t *testing.T) {
 
 		s.whileOffline(laptop, func() { s.pushText("personal:#ada", "missed") })
 		expect("3", []string{"missed", today, onItsWay}, []string{confirmed})
+		laptop.awaitList("#state", "live")
 		laptop.click("Mark all as read")
 		expect("", nil, []string{"missed", today, onItsWay, confirmed})
 		reload()
 		expect("", nil, []string{"missed", today, onItsWay, confirmed})
+
+		s.pushText("personal:#ada", "withdrawn")
+		expect("1", []string{"withdrawn"}, []string{"missed", today, onItsWay, confirmed})
+		testkit.DoHTTP(t, "DELETE", s.node.AdminURL("/v1/keys/personal:%23ada/messages"), "")
+		expect("", nil, nil)
 	})
 }
 
 func TestChatRecipe(t *testing.T) {
 	const page = "docs/recipes/chat.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newShop(t)
+		s := newRecipeShop(t)
 		s.save(page, "toml gopush.toml", "html public/chat.html")
 		s.startNode(tutorialPage)
 		s.startBackend(tutorialPage)

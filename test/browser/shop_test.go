@@ -13,7 +13,10 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-const tutorialPage = "docs/start/tutorial.md"
+const (
+	tutorialPage = "docs/start/tutorial.md"
+	recipesPage  = "docs/recipes/README.md"
+)
 
 // shellFunctions precedes the commands of a page. Its npm needs no network: it links the packages
 // that the command names, so a package that the page forgets to install is missing.
@@ -68,11 +71,22 @@ func newShop(t *testing.T) *shop {
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+admin, "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0",
 		"GOPUSH_STORE_TIMEOUT="+testkit.WaitTimeout.String(), "GOPUSH_FIRST_PACKET_TIMEOUT="+browserTimeout.String())
 	s.adapt = strings.NewReplacer("127.0.0.1:6969", s.network.Addr(), "127.0.0.1:6970", admin, "3000", port,
-		`/websocket", {`, `/websocket", { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500,`)
+		`/websocket", {`, `/websocket", { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500,`,
+		"connect({ url:", "connect({ centrifuge: { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500 }, url:")
 
 	s.run(tutorialPage, "sh setup")
 	s.dir = filepath.Join(s.dir, "shop")
 	s.save(tutorialPage, "toml gopush.toml", "js token.mjs", "js server.mjs", "js public/client.js", "html public/index.html", "css public/style.css")
+	return s
+}
+
+// newRecipeShop is like newShop, and also adds the JavaScript package, as all recipes ask.
+func newRecipeShop(t *testing.T) *shop {
+	t.Helper()
+	s := newShop(t)
+	s.env = append(s.env, "PACKAGE=gopush")
+	s.save(recipesPage, "js gopush.mjs")
+	s.run(recipesPage, "sh package")
 	return s
 }
 
@@ -141,7 +155,7 @@ func (s *shop) signIn(b *browser, user string) *tab {
 func (s *shop) whileOffline(p *tab, f func()) {
 	s.t.Helper()
 	s.network.Cut()
-	p.awaitList("#state", "connecting")
+	p.awaitText("#state", "connecting") // The pages of the recipes say "reconnecting".
 	f()
 	s.network.Release()
 }
