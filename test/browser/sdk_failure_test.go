@@ -79,12 +79,14 @@ func TestSDKCatchesUpAfterNetworkDrops(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startSDKSite(t)
 		p := s.openWatchers(b)
+		p.evaluate(`listen("unresumable", "live:1"); 0`)
 		s.network.Cut()
 		p.awaitWatchers("reconnecting offline")
 		p.evaluate(`watch("late", gopush.inbox("news:1")); 0`)
 		p.awaitState("late", "loading offline")
 		s.expectCatchUp(p, s.network.Release)
 		p.awaitState("late", "live [] unread=0")
+		p.awaitState("unresumable", "live (gap)")
 	})
 }
 

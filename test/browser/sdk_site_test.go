@@ -35,6 +35,7 @@ first_packet_timeout = "1m"
 namespace = [
 	{prefix = "room:", subscribe = "users", publish = "users", presence = "users"},
 	{prefix = "news:", subscribe = "users"},
+	{prefix = "live:", resume = "requested"},
 	{prefix = "answer:", subscribe = "users", stream_stop = true},
 ]
 `
@@ -101,7 +102,8 @@ func startSDKSite(t *testing.T, flags ...string) *sdkSite {
 	return s
 }
 
-// serveToken signs a token for the parameter "user", and for the parameter "key" if there is one.
+// serveToken signs a token for the parameter "user", and for the parameter "key" if there is one. A
+// connection token subscribes to live:1, where such a subscription cannot resume.
 func (s *sdkSite) serveToken(w http.ResponseWriter, r *http.Request) {
 	if status := s.tokenStatus.Load(); status != 0 {
 		w.WriteHeader(int(status))
@@ -111,6 +113,8 @@ func (s *sdkSite) serveToken(w http.ResponseWriter, r *http.Request) {
 	claims := jwt.MapClaims{"sub": r.FormValue("user"), "iat": now, "exp": now + cmp.Or(s.tokenLifetime.Load(), 3600)}
 	if key := r.FormValue("key"); key != "" {
 		claims["channel"] = key
+	} else {
+		claims["channels"] = []string{"live:1"}
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(sdkSecret))
 	if err != nil {

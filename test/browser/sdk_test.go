@@ -39,9 +39,9 @@ func TestSDKInboxStaysRightInTwoTabsAndAfterReload(t *testing.T) {
 		s.ask("POST", "/v1/keys/inbox:%23ada/receipts?user=ada", "")
 		first.awaitState("inbox", "live [e d c b a] unread=0")
 
-		deleted := s.node.PushNumbered("inbox:%23ada", 1, "")
+		deleted := s.push(key, "f")
 		first.await("inbox.state.unread === 1")
-		s.node.DeleteMessages("inbox:%23ada", deleted...)
+		s.ask("DELETE", "/v1/keys/inbox:%23ada/messages?id="+deleted, "")
 		first.awaitState("inbox", "live [e d c b a] unread=0")
 		first.expectNever("inbox", "[]")
 		s.node.DeleteMessages("inbox:%23ada")

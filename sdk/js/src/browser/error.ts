@@ -51,6 +51,7 @@ const centrifugeCodes: Record<number, ErrorCode> = {
   2000: "unsubscribed",
   3500: "unauthorized",
   3503: "disconnected",
+  3507: "unauthorized",
 };
 
 /** Converts an error of the Centrifuge SDK. The subject says what has failed. */

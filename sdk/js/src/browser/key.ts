@@ -27,7 +27,10 @@ export class Key {
   #state: State = loading;
   #subscription?: Subscription;
   #hasJoins = false;
-  /** The position of the last message. It is undefined until the first subscription has begun. */
+  /**
+   * The position of the last message. It is undefined until the first subscription has begun, and
+   * its epoch is empty if a subscription cannot resume from it.
+   */
   #position?: StreamPosition;
   /** Counts the attempts to subscribe, so that an attempt can notice that it is outdated. */
   #attempt = 0;
@@ -78,7 +81,7 @@ export class Key {
 
   handleSubscribed({ recovered, wasRecovering, streamPosition }: SubscribedContext): void {
     const hasGap = !recovered && (wasRecovering || !!this.#position);
-    this.#position = streamPosition;
+    this.#position = streamPosition ?? { offset: 0, epoch: "" };
     this.#setState({ status: "live" }, hasGap);
   }
 
@@ -119,6 +122,7 @@ export class Key {
     this.#subscription = centrifuge.newSubscription(name, {
       token: token ?? "",
       getToken: token ? async () => (await options.keyToken?.(name)) ?? "" : undefined,
+      recoverable: true,
       joinLeave: this.#hasJoins,
       since: this.#position?.epoch ? this.#position : undefined,
     });

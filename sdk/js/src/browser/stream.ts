@@ -1,5 +1,5 @@
 import { stream, type BackoffOptions } from "@durable-streams/client";
-import { GopushError, wrapError } from "./error.js";
+import { wrapError } from "./error.js";
 import { authorize } from "./http.js";
 import { backoff, interrupted, type State } from "./live.js";
 import { resolveURL, type Options } from "./options.js";
@@ -72,13 +72,12 @@ export async function readStream(options: Options, key: string, set: (state: Str
       const { headers } = await request(url, { method: "HEAD", signal });
       return set({ status: "ended", end: (headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd, ...data! });
     } catch (cause) {
-      let error = wrapError("offline", cause);
-      // A token that has worked before may have expired, so a new token gets one attempt.
-      if (failures === 0 && (error.code === "forbidden" || error.code === "unauthorized")) {
-        error = new GopushError("token_failed", error.message, error);
+      const error = wrapError("offline", cause);
+      // A token that has worked before may have expired, so a refusal counts only if it repeats.
+      if (error.temporary || failures > 0) {
+        set({ ...interrupted(!!data, error), ...data } as StreamState);
+        if (!error.temporary) return;
       }
-      set({ ...interrupted(!!data, error), ...data } as StreamState);
-      if (!error.temporary) return;
       await new Promise((resolve) => setTimeout(resolve, backoff(failures)));
     }
   }
