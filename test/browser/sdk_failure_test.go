@@ -93,11 +93,14 @@ func TestSDKCatchesUpAfterNetworkDrops(t *testing.T) {
 func TestSDKReplacesExpiredTokens(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startSDKSite(t)
-		s.tokenLifetime.Store(3)
+		s.tokenLifetime.Store(8)
 		p := s.openWatchers(b)
 		issued := s.tokenCount.Load()
-		testkit.Eventually(t, "the page fetches new tokens", func() bool { return s.tokenCount.Load() >= issued+2 })
+		if !pollBrowser(func() bool { return s.tokenCount.Load() >= issued+2 }) {
+			t.Fatal("the page has fetched no new tokens")
+		}
 		p.awaitWatchers("live")
+		p.expectNever("answer", "token_failed")
 
 		s.tokenStatus.Store(http.StatusInternalServerError)
 		p.awaitWatchers("reconnecting token_failed")

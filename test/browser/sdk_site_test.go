@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -186,13 +187,18 @@ func (p *tab) expectValue(expression, want string) {
 	}
 }
 
+// networkError matches the errors that Firefox itself logs when it cannot reach the node.
+var networkError = regexp.MustCompile(`^(Firefox can.t establish|The connection to ws:|Cross-Origin Request Blocked)`)
+
 // expectNoErrors checks that the page has had no uncaught exception, and has logged no error.
 func (p *tab) expectNoErrors() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, text := range p.errors {
-		p.t.Errorf("in the page: %s", text)
+		if !networkError.MatchString(text) {
+			p.t.Errorf("in the page: %s", text)
+		}
 	}
 }
 
