@@ -142,7 +142,7 @@ lint: docs ## Build the website, check the formatting, and run go vet for three 
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js .
 	tools/js/node_modules/.bin/tsc --project sdk/js --noEmit
 	tools/js/node_modules/.bin/publint --strict sdk/js
-	tools/js/node_modules/.bin/attw --pack sdk/js --profile esm-only
+	tools/js/node_modules/.bin/attw --pack sdk/js
 	tools/js/node_modules/.bin/tsc --project examples
 	tools/js/node_modules/.bin/tsc --project tools/site
 

@@ -88,7 +88,7 @@ modules() {
 # buildSDK compiles the JavaScript package, unless its output is newer than its source.
 buildSDK() {
 	modules sdk/js "the dependencies of the JavaScript package"
-	output=$sdk/dist/browser/index.js
+	output=$sdk/dist/cjs/package.json # the build writes this file last
 	if [ -f "$output" ] && [ -z "$(find "$sdk/src" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
 		echo "found    $sdk/dist (the JavaScript package)"
 		return
