@@ -87,7 +87,12 @@ func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 // protocols could not tell a client that its position was ignored.
 func (g *Guard) checkResume(joins []gateway.Join) {
 	for i := range joins {
-		if j := &joins[i]; j.Why == 0 && (j.Resume && !j.Now || j.Device != "") && !g.MayResume(j.Key, j.Pass()) {
+		switch j := &joins[i]; {
+		case j.Why != 0, !j.Resume && j.Device == "", g.MayResume(j.Key, j.Pass()):
+		case j.Now && j.Device == "":
+			// The ID that stands for the present can be lower than the IDs of the latest messages.
+			j.Resume, j.Now = false, false
+		default:
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: auth.ErrResume}
 		}
 	}
