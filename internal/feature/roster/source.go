@@ -35,7 +35,8 @@ type source struct {
 	round   chan struct{}               // closed after the next request; nil if no client waits
 }
 
-// follow makes the next request follow or drop a roster. The caller must hold Service.mu.
+// follow records that the next request must subscribe to a roster if isNeeded is set, and otherwise
+// unsubscribe from it. The caller must hold Service.mu.
 func (src *source) follow(name gateway.RosterName, isNeeded bool) {
 	if src.pending != nil {
 		src.pending[name] = isNeeded

@@ -57,7 +57,7 @@ func encodeJSON(v any) string {
 	return string(text)
 }
 
-// share is what one answer says about one roster.
+// share is the part of another node's response that describes one roster.
 type share struct {
 	entries    []gateway.RosterEntry
 	isComplete bool

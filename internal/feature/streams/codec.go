@@ -85,7 +85,7 @@ func (c *codec) duration(d *time.Duration) {
 	}
 }
 
-// length handles the length of a list, and makes the list when it is read.
+// length encodes or decodes the length of a list. Decoding also allocates the list.
 func length[T any](c *codec, list *[]T) {
 	n := len(*list)
 	switch number(c, &n); {

@@ -191,7 +191,7 @@ func (s *Service) awaitReplicas(ctx context.Context, key string) error {
 	return nil
 }
 
-// head is like newest for a reader, to which an ordinary key is not a stream.
+// head is like newest, but treats an ordinary key as a missing stream.
 func (s *Service) head(ctx context.Context, key string) (r record, id int64, err error) {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return r, 0, err

@@ -70,8 +70,8 @@ func (s *State) IsClosed() bool { return s.Ending != Open }
 
 // Origin is the place at which a fork has left its source.
 type Origin struct {
-	Key       string // the key of the source
-	ID        int64  // State.ID of the source
+	Key       string // the key of the stream that was forked
+	ID        int64  // State.ID of that stream
 	Offset    int64
 	SubOffset int64
 }

@@ -96,7 +96,7 @@ func (s *Server) PublicRoutes(ln *gateway.Listener) []web.Route {
 func (s *Server) handler(ln *gateway.Listener, serve func(*request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		setCommonHeaders(w.Header())
-		// A subscription keeps the key, which must not keep the rest of the request line alive.
+		// Clone the key, so that a subscription does not retain the whole request line.
 		key := strings.Clone(r.PathValue("key"))
 		if err := message.CheckKey(key, s.cfg.Settings().MaxKeyBytes); err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 const (
 	// pageBytes limits the stored data in one response, unless a single append is larger.
 	pageBytes = 1 << 20
-	// pagesBytes limits the memory of the reads from one address. Further reads wait.
+	// pagesBytes limits the memory of concurrent reads from one IP address. Further reads wait.
 	pagesBytes = 128 << 20
 	// pageTimeout is the time within which a client must read a page.
 	pageTimeout = time.Minute
