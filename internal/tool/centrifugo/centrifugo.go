@@ -25,7 +25,7 @@ import (
 
 // Source is a configuration of Centrifugo.
 type Source struct {
-	FileName string // its end selects the format
+	FileName string // its extension selects the format
 	Content  []byte // empty if the variables are the whole configuration
 	Environ  []string
 	Version  int // 5 or 6; with 0, the names of the options decide

@@ -14,8 +14,8 @@ import (
 	"gopush/internal/base/charset"
 )
 
-// parseDocument parses a configuration file. Like Centrifugo, it takes the format from the end of
-// the file's name. If the name does not tell the format, the content does.
+// parseDocument parses a configuration file. Like Centrifugo, it takes the format from the file's
+// extension. If the name does not tell the format, the content does.
 func parseDocument(name string, content []byte) (map[string]any, error) {
 	text, err := charset.Decode(content)
 	if err != nil {

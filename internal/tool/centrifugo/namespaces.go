@@ -51,7 +51,8 @@ func (t *translation) requireSeparator(path, want string, matters bool) {
 	}
 }
 
-// translatePersonalChannel reports whether each user has a personal channel.
+// translatePersonalChannel translates the options for personal channels, and reports whether these
+// channels are enabled.
 func (t *translation) translatePersonalChannel(b *block, names []string, boundary string) bool {
 	const namespace = personalChannel + "personal_channel_namespace"
 	if !t.isOn(personalChannel + "enabled") {
@@ -281,7 +282,7 @@ func (c channelOptions) translateDelivery() {
 	}
 }
 
-// formatDuration returns a duration without units whose number is zero, such as 5m for 5m0s.
+// formatDuration formats a duration and omits trailing zero components: 5m, not 5m0s.
 func formatDuration(d time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }

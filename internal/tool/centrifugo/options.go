@@ -26,8 +26,8 @@ type option struct {
 type options struct {
 	report
 	all        []*option          // in the order in which they were added
-	byPath     map[string]*option // the file, and the variables of Centrifugo 5
-	byVariable map[string]*option // the variables of Centrifugo 6
+	byPath     map[string]*option // options in the file; in version 5, also environment variables
+	byVariable map[string]*option // in version 6, the environment variables by name
 	paths      map[*option]string
 	// custom holds the variables CENTRIFUGO_VAR_…, to which the values of headers may refer.
 	custom map[string]string

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// logLevels maps the levels of Centrifugo to those of gopush.
+// logLevels maps Centrifugo's log levels to those of gopush.
 var logLevels = map[string]string{"trace": "debug", "debug": "debug", "warn": "warn", "error": "error", "fatal": "error", "none": "error"}
 
 // translateProcess translates the name, the log and the shutdown of a node.

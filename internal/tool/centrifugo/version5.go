@@ -8,7 +8,8 @@ import (
 // only5 begins the paths of those options of Centrifugo 5 that have no path in version 6.
 const only5 = "5:"
 
-// renamed maps options of Centrifugo 5 to their paths, where renamedGroups has no rule.
+// renamed maps options of version 5 to their paths in version 6. It has the options for which
+// renamedGroups has no rule.
 var renamed = map[string]string{
 	"name": "node.name", "engine": "engine.type", "broker": "broker.type",
 	"namespaces": "channel.namespaces", "global_history_meta_ttl": "channel.history_meta_ttl",
