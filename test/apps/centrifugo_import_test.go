@@ -268,7 +268,9 @@ func (s *importedServer) connect(channel string) *importedClient {
 		if s.oneIn(12) {
 			token.secret = cmp.Or(s.model.subscriptionSecret, testkit.OtherSecret)
 		}
-		if s.oneIn(6) {
+		// For a token that is both anonymous and for an unknown channel, gopush and Centrifugo give
+		// different reasons for refusing it.
+		if s.oneIn(6) && (user != "" || !s.model.noAnonymousTokens) {
 			token.channels = []string{channel}
 		}
 	}
