@@ -9,6 +9,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // Guard admits the clients that send their credential together with a key: those of the subscriber
@@ -87,6 +88,12 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 		return message.VerifiedToken{}, nil
 	}
 	a := g.Access()
+	if a.ChecksTokens {
+		// The token is bound to a Centrifuge connection, whose tokens AuthorizeSecret checks.
+		if claims, _ := g.peekClaims(token); claims.Key != "" && claims.Client != "" {
+			return message.VerifiedToken{}, auth.ErrOtherClient
+		}
+	}
 	if a.OpenByDefault && a.IsDefault(key) {
 		return g.identifyIfPossible(ctx, key, token)
 	}
@@ -158,10 +165,24 @@ func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (pass me
 	return pass, err
 }
 
-// MayResume reports whether a subscriber of key with the given pass may read the stored messages
-// that it has missed.
-func (g *Guard) MayResume(key string, pass message.VerifiedToken) bool {
-	return g.Access().MayResume(auth.Request{Key: key, User: pass.User(), Proof: pass.Proof()}, true, nil)
+// MayResume reports whether the client c, which has sent token for key, may read the stored
+// messages that it has missed.
+func (g *Guard) MayResume(key, token string, c auth.Admitted) bool {
+	a := g.Access()
+	if a.Namespaces.For(key).Resume == namespace.ResumeDefault {
+		return true
+	}
+	if c.Pass.Proof() == message.TokenProof {
+		claims, _ := g.peekClaims(token)
+		c.ForceRecovery = claims.Override.ForceRecovery
+	}
+	// Only Centrifuge clients can get the right to resume from an override.
+	if c.ForceRecovery != nil && *c.ForceRecovery {
+		c.ForceRecovery = nil
+	}
+	r := auth.Request{Key: key, User: c.Pass.User(), Proof: c.Pass.Proof()}
+	// A key that the client could not subscribe to by itself counts as the server's subscription.
+	return a.MayResume(r, !c.IsListed || g.Allows(key, c.Pass), c.ForceRecovery)
 }
 
 // AskSubscribe asks the subscribe hook whether a client may read key. It blocks, and returns the

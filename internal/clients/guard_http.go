@@ -27,7 +27,9 @@ func (g *Guard) CheckClient(r *http.Request, address fair.Address, key, token st
 	case auth.Allowed:
 		return c, nil
 	case auth.AskBackend:
-		c.Pass, _, err = g.AskSubscribe(ctx, from, key, token, c.Pass)
+		var options auth.Options
+		c.Pass, options, err = g.AskSubscribe(ctx, from, key, token, c.Pass)
+		c.ForceRecovery = options.Override.ForceRecovery
 		return c, err
 	default:
 		return auth.Admitted{}, verdict.Err()

@@ -87,15 +87,24 @@ func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 // protocols could not tell a client that its position was ignored.
 func (g *Guard) checkResume(joins []gateway.Join) {
 	for i := range joins {
-		switch j := &joins[i]; {
-		case j.Why != 0, !j.Resume && j.Device == "", g.MayResume(j.Key, j.Pass()):
-		case j.Now && j.Device == "":
-			// The ID that stands for the present can be lower than the IDs of the latest messages.
-			j.Resume, j.Now = false, false
-		default:
+		if j := &joins[i]; j.Why == 0 && !g.limitResume(j, auth.Admitted{Pass: j.Pass()}) {
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: auth.ErrResume}
 		}
 	}
+}
+
+// limitResume keeps earlier messages from j if its client c may not resume. It returns false if j
+// must be refused for that.
+func (g *Guard) limitResume(j *gateway.Join, c auth.Admitted) bool {
+	switch {
+	case !j.Resume && j.Device == "", g.MayResume(j.Key, j.Token, c):
+		return true
+	case j.Now && j.Device == "":
+		// The ID that stands for the present can be lower than the IDs of the latest messages.
+		j.Resume, j.Now = false, false
+		return true
+	}
+	return false
 }
 
 var (
@@ -224,6 +233,9 @@ func (q *question) ask(ctx context.Context, j *gateway.Join) error {
 		)
 		if pass, options, err = q.guard.AskSubscribe(ctx, q.from, j.Key, j.Token, pass); err != nil {
 			return explain(j, err)
+		}
+		if !q.guard.limitResume(j, auth.Admitted{Pass: pass, ForceRecovery: options.Override.ForceRecovery}) {
+			return explain(j, auth.ErrResume)
 		}
 		describeMember(j, &options)
 	}

@@ -11,6 +11,7 @@ func TestMistakesInAccessSettingsAreReported(t *testing.T) {
 		`namespace_separator = "\n"`:                                      "no key contains this separator",
 		`namespace = [{prefix = "a:", key_pattern = "("}]`:                "missing closing )",
 		`namespace = [{prefix = "a:", subscribe = "subscribers"}]`:        "everybody",
+		`client_tokens = "required"`:                                      `auth = "token"`,
 		`namespace = [{prefix = "a:", subscribe_markers = "#"}]`:          "$#",
 		`namespace = [{prefix = "a:", publish_hook = "backend/publish"}]`: "publish_hook",
 		`hooks.rpc_by_prefix = ["http://backend/rpc"]`:                    "PREFIX=URL",

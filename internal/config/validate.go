@@ -193,6 +193,9 @@ func (c *Config) checkProxies(add func(name, text string)) {
 // checkExposure refuses listeners that are accidentally open to other machines. See
 // docs/operate/security.md.
 func (c *Config) checkExposure(add func(name, text string)) {
+	if c.ClientTokens == "required" && c.Auth == "none" {
+		add("client_tokens", `required needs auth = "token", because with auth = "none" the node does not check all tokens`)
+	}
 	if c.APIKeysOnLoopback && !c.HasAPIKeys() {
 		add("api_keys", "missing: api_keys_on_loopback = true asks every program for one; set api_keys or api_keys_file to NAME:SECRET")
 	}

@@ -41,7 +41,8 @@ func (d *devices) Prepare(l *loop, c *conn, joins []Join) (mustRead bool) {
 		if j.isTemporary() {
 			mustRead = mustRead || needsPosition(j)
 		}
-		if j.Why != 0 || j.holder != nil || j.Device == "" && !j.DefaultDevice {
+		// With a filter, the default device would acknowledge messages that the user has not seen.
+		if j.Why != 0 || j.holder != nil || j.Device == "" && (!j.DefaultDevice || j.Filter != nil) {
 			continue
 		}
 		switch holder, err := (Session{l, c}).holderOf(j.pass, j.deviceName()); {

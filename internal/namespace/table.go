@@ -78,6 +78,11 @@ func (e *entry) apply(n *Namespace) {
 	}
 	e.policy.apply(n)
 	e.policy.Access = e.access.withDefaultHistory()
+	// With these markers, the class of subscribe includes clients that may not subscribe to a
+	// reserved key.
+	if e.policy.Markers != MarkersDefault && e.access.History.Class == Unset && e.access.Subscribe.Class != Nobody {
+		e.policy.Access.History.Class = Subscribers
+	}
 	e.policy.WithRules = e.rules.withDefaultHistory().merge(e.policy.Access)
 }
 

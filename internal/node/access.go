@@ -69,9 +69,9 @@ func (n *Node) recordHistoryRead(r *http.Request, user, key string, first, last 
 // checkReader is like checkClient, for a request that reads stored messages. The client must also
 // be allowed to resume.
 func (n *Node) checkReader(r *http.Request, key string) (message.VerifiedToken, error) {
-	pass, err := n.checkClient(r, key)
-	if err == nil && !n.access.guard.MayResume(key, pass) {
+	client, err := n.admitClient(r, key)
+	if err == nil && !n.access.guard.MayResume(key, web.ClientToken(r), client) {
 		return message.VerifiedToken{}, auth.ErrResume
 	}
-	return pass, err
+	return client.Pass, err
 }

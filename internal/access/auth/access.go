@@ -161,6 +161,8 @@ type Admitted struct {
 	// IsListed means that the client's connection token, or the connect hook, has the key in
 	// "channels" or "subs". That holds for as long as Pass is valid.
 	IsListed bool
+	// ForceRecovery is the override of the subscribe hook, or nil; see Access.MayResume.
+	ForceRecovery *bool
 }
 
 // Standing is what a client has shown for a key.
