@@ -214,7 +214,8 @@ func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.
 		j.Notices, j.Ref = true, j.Ref|forcedNotices
 	case force == nil && sv.guard.notifiesAll(j.Key):
 		j.Notices = true
-	// Under Centrifugo's rules, a backend that grants a subscription also decides about its notices.
+	// Under Centrifugo's rules, a backend that grants a subscription also decides about its
+	// notices.
 	case isGranted && sv.guard.Access().Namespaces.For(j.Key).Markers != namespace.MarkersDefault:
 	default:
 		j.Notices = sub.WantsNotices && sv.guard.Access().Decide(client) == auth.Allowed
