@@ -61,7 +61,7 @@ func TestEmptyAnswerOfConnectHookAdmitsOnlyByChoice(t *testing.T) {
 
 func TestCheckedTokenIsRefusedWithoutAKey(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t, "--client-tokens", "required")
+	n := testkit.StartNode(t, "--auth", "token", "--client-tokens", "required")
 	expectOutcome(t, "connecting", connectStrict(t, n, sign(t, claims{"sub": "42"})).connected, "closed 3500")
 	n.ExpectTokenRejected("k", "any", "-a\r\n")
 }
