@@ -174,14 +174,14 @@ func awaitPublishReply(ctx context.Context, conn *websocket.Conn, id int) error 
 }
 
 // pushOnAllPaths starts a push to another key of the victim on each path. The returned function
-// checks that all of them succeed and reach the subscribers.
+// checks that all of them succeed, and that the stored ones reach the subscribers.
 func (f *failover) pushOnAllPaths() (check func()) {
 	var pushing sync.WaitGroup
-	var keys []string
+	keys := map[string]string{} // by the name of the path
 	ctx := testkit.TimeoutContext(f.t)
 	for name, push := range f.pushPaths() {
 		key := f.takeKey()
-		keys = append(keys, key)
+		keys[name] = key
 		pushing.Go(func() {
 			if err := push(ctx, key); err != nil {
 				f.t.Errorf("%s: %v", name, err)
@@ -190,16 +190,18 @@ func (f *failover) pushOnAllPaths() (check func()) {
 	}
 	f.t.Cleanup(pushing.Wait)
 	if db := f.Postgres; db != nil {
-		keys = append(keys, f.takeKey())
+		keys["outbox"] = f.takeKey()
 		db.WaitFor("SELECT to_regclass('" + db.Schema + ".outbox') IS NOT NULL")
-		db.Exec(fmt.Sprintf("SELECT %s.push('%s', '1')", db.Schema, keys[len(keys)-1]))
+		db.Exec(fmt.Sprintf("SELECT %s.push('%s', '1')", db.Schema, keys["outbox"]))
 	}
 	return func() {
 		if pushing.Wait(); f.t.Failed() {
 			return
 		}
-		for _, key := range keys {
-			f.t.Log("waiting for the message of", key)
+		// Clients can miss an unstored message that is pushed just after its key has moved.
+		delete(keys, "PUBLISH")
+		for name, key := range keys {
+			f.t.Log("waiting for the message of the path", name)
 			f.subscribers[key].Next()
 		}
 	}
