@@ -40,6 +40,8 @@ func run(args []string) error {
 	flags.StringVar(&c.redis, "redis", "", "address of the Redis server for the broker and the history; without it, they are in memory")
 	flags.IntVar(&c.history, "history", maxStored, "number of pushed messages that a key keeps")
 	flags.StringVar(&c.secret, "secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
+	flags.StringVar(&c.tlsCert, "tls-cert", "", `file with a certificate; with it, clients use TLS, and pushes go to the address that is printed as "admin ADDRESS"`)
+	flags.StringVar(&c.tlsKey, "tls-key", "", "file with the private key of the certificate")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}

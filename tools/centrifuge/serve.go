@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type config struct {
 	secret  string
 	redis   string // address of Redis; without it, messages are kept in memory
 	history int    // number of pushed messages that a key keeps
+	tlsCert string // file with the certificate; without it, clients do not use TLS
+	tlsKey  string // file with the private key
 }
 
 // writeTimeout is how long a write to a WebSocket may take. The library's default of one second
@@ -53,8 +56,34 @@ func serve(c config) error {
 	if err != nil {
 		return err
 	}
+	if c.tlsCert != "" {
+		return serveTLS(listener, handler(node, c), c)
+	}
 	fmt.Println("public", listener.Addr())
 	return http.Serve(listener, handler(node, c))
+}
+
+// serveTLS serves h with TLS on public, with the same TLS settings as a gopush node. It also serves
+// h without TLS on a free loopback port, because a node in a benchmark gets its pushes without TLS.
+func serveTLS(public net.Listener, h http.Handler, c config) error {
+	pair, err := tls.LoadX509KeyPair(c.tlsCert, c.tlsKey)
+	if err != nil {
+		return err
+	}
+	admin, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	public = tls.NewListener(public, &tls.Config{
+		Certificates: []tls.Certificate{pair}, NextProtos: []string{"http/1.1"}, DynamicRecordSizingDisabled: true,
+	})
+	fmt.Println("admin", admin.Addr())
+	fmt.Println("public", public.Addr())
+	failed := make(chan error, 2)
+	for _, listener := range []net.Listener{admin, public} {
+		go func() { failed <- http.Serve(listener, h) }()
+	}
+	return <-failed
 }
 
 // useRedis gives node the Redis broker with the library's defaults: history in streams, and

@@ -65,10 +65,14 @@ func unicastMetrics() []metric {
 	return []metric{cpuPerMessage, messageRate, medianLatency, p99Latency}
 }
 
+func connectMetrics() []metric {
+	return []metric{cpuPerConnection, perSecond("connections_per_second", "Connections"), millis("latency.p99_us", "p99 time to subscribe", 0)}
+}
+
 // sections returns everything that is measured. The loads are sized so that a run lasts a few
 // seconds.
 func sections() []section {
-	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), idleSection(), connectSection(), resumeSection()}, redisSections(), clusterSections())
+	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, redisSections(), clusterSections())
 }
 
 // workloads returns the workloads of all sections.
@@ -134,8 +138,19 @@ func idleSection() section {
 func connectSection() section {
 	return section{
 		id: "connect", base: baseline,
-		metrics:   []metric{cpuPerConnection, perSecond("connections_per_second", "Connections"), millis("latency.p99_us", "p99 time to subscribe", 0)},
+		metrics:   connectMetrics(),
 		workloads: []workload{{"connect", "10,000 connections", "connect -n 10000", append([]subject{baseline, gopushTCP, gopushWS, gopushTLS}, brokers()...)}},
+	}
+}
+
+func connectSDKSection() section {
+	both := []subject{gopush, centrifugeLibrary}
+	return section{
+		id: "connect-sdk", base: centrifugeLibrary, metrics: connectMetrics(),
+		workloads: []workload{
+			{"connect-sdk", "Without TLS", "connect -n 5000 --protocol presence", both},
+			{"connect-sdk-tls", "With TLS", "connect -n 5000 --protocol presence-tls", both},
+		},
 	}
 }
 

@@ -26,6 +26,7 @@ func summaryRows() []summaryRow {
 		{"Idle TCP connection", idleID, bytesPerConnection, gopushTCP, brokers()},
 		{"Idle Centrifuge client", idleID, bytesPerConnection, gopushSDK, sdk},
 		{"Connect and subscribe", "connect", cpuPerConnection, gopushTCP, brokers()},
+		{"Connect and subscribe a Centrifuge client with a JWT and presence, over TLS", "connect-sdk-tls", cpuPerConnection, gopush, sdk},
 		{"One subscriber per key, HTTP publishers", "unicast-http", messageRate, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, HTTP publishers", "unicast-http", p99Latency, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", cpuPerMessage, gopushTCP, brokers()},

@@ -105,6 +105,8 @@ const (
 	Presence Protocol = "presence" // the keys have presence
 	Joins    Protocol = "joins"    // like Presence, and subscribers ask for joins and leaves
 	Devices  Protocol = "devices"  // subscribers name a device, so that their pongs acknowledge
+	// PresenceTLS is like Presence, and subscribers connect over TLS.
+	PresenceTLS Protocol = "presence-tls"
 
 	// The following protocols are Centrifuge, for one shared key and one message per push.
 	Deltas  Protocol = "deltas"  // subscribers ask for patches; see codec_delta.go

@@ -14,17 +14,8 @@ import (
 	"time"
 )
 
-// usesTLS reports whether subscribers use TLS.
-func (g *gopush) usesTLS() bool { return g.protocol == TLS || g.protocol == WSS }
-
-// usesTLS reports whether the subscribers of s use TLS.
-func usesTLS(s subject) bool {
-	if r, ok := s.(externalSubject); ok {
-		s = r.subject
-	}
-	g, ok := s.(*gopush)
-	return ok && g.usesTLS()
-}
+// usesTLS reports whether the subscribers of the protocol use TLS.
+func (p Protocol) usesTLS() bool { return p == TLS || p == WSS || p == PresenceTLS }
 
 // addCertificate writes a new ECDSA P-256 certificate and its private key to dir. It returns addr
 // with the listener options that name these files.

@@ -19,7 +19,9 @@ const (
 )
 
 // HasUsers reports whether each subscriber of the protocol has a JWT that names a user.
-func (p Protocol) HasUsers() bool { return p == Presence || p == Joins || p == Devices }
+func (p Protocol) HasUsers() bool {
+	return p == Presence || p == PresenceTLS || p == Joins || p == Devices
+}
 
 // userSettings returns the flags that a node needs for a protocol with credentials.
 func (p Protocol) userSettings() []string {

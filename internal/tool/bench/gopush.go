@@ -32,7 +32,7 @@ func (g *gopush) start(ctx context.Context, opts serverOptions) (*process, error
 func (g *gopush) startIn(ctx context.Context, dir string, opts serverOptions) (_ *process, err error) {
 	const free = "127.0.0.1:0"
 	public := free
-	if g.usesTLS() {
+	if g.protocol.usesTLS() {
 		if public, err = addCertificate(free, dir); err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return newWebSocketSubscriber(t.Public)
 	case Events, Lines:
 		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
-	case Centrifuge, Presence, Joins, Devices, Deltas, Filters:
+	case Centrifuge, Presence, PresenceTLS, Joins, Devices, Deltas, Filters:
 		return newCentrifugeFor(t.Public, g.protocol)
 	case Pusher:
 		return newPusherSubscriber(t.Public)

@@ -1,8 +1,10 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -10,7 +12,7 @@ import (
 // centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
 type centrifugeServer struct {
-	protocol Protocol // Presence, Joins, Deltas or Filters; empty for plain clients
+	protocol Protocol // Presence, PresenceTLS, Joins, Deltas or Filters; empty for plain clients
 }
 
 func (s centrifugeServer) name() string { return strings.TrimSpace("centrifuge " + string(s.protocol)) }
@@ -36,11 +38,24 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 			args = append(args, "-history", strconv.Itoa(opts.maxStored))
 		}
 	}
+	return startInTempDir("gopush-bench-centrifuge-", func(dir string) (*process, error) {
+		return s.startIn(ctx, dir, program, args)
+	})
+}
+
+// startIn runs the program with args. If subscribers use TLS, it writes a certificate to dir.
+func (s centrifugeServer) startIn(ctx context.Context, dir, program string, args []string) (*process, error) {
+	if s.protocol.usesTLS() {
+		if err := writeCertificate(dir); err != nil {
+			return nil, err
+		}
+		args = append(args, "-tls-cert", filepath.Join(dir, "cert.pem"), "-tls-key", filepath.Join(dir, "key.pem"))
+	}
 	p, err := start(ctx, "public", program, args...)
 	if err != nil {
 		return nil, err
 	}
-	p.Admin = p.Public
+	p.Admin = cmp.Or(p.Admin, p.Public) // Only a server with TLS has a separate address for pushes.
 	return p, nil
 }
 

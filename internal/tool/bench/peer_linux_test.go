@@ -61,3 +61,18 @@ func TestPipelinedUnicastWithPeers(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectToCentrifugeLibraryWithAndWithoutTLS(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "centrifuge")
+	report, err := bench.Connect(t.Context(), bench.ConnectConfig{
+		Config:      bench.Config{Subjects: []string{"centrifuge presence", "centrifuge presence-tls"}},
+		Connections: 10,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := (bench.Tally{Received: 20}); report.Tally != want {
+		t.Errorf("counted %+v, want %+v", report.Tally, want)
+	}
+}

@@ -148,8 +148,10 @@ type push struct {
 
 func (c *Config) allSubjects() []subject {
 	all := []subject{&baseline{program: c.Baseline}, redis(), redisStreams(), nats(), mosquitto(), nchan()}
-	all = append(all, centrifugeServer{}, centrifugeServer{Presence}, centrifugeServer{Joins}, centrifugeServer{Deltas}, centrifugeServer{Filters})
-	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, Joins, Devices, Deltas, Filters, Pusher, Redis, Streams} {
+	for _, p := range []Protocol{"", Presence, PresenceTLS, Joins, Deltas, Filters} {
+		all = append(all, centrifugeServer{p})
+	}
+	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, PresenceTLS, Joins, Devices, Deltas, Filters, Pusher, Redis, Streams} {
 		all = append(all, &gopush{binary: c.Binary, protocol: p})
 	}
 	for _, p := range []Protocol{TCP, WebSocket, Centrifuge, Redis, Streams} {

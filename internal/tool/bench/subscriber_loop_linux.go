@@ -150,7 +150,7 @@ func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	return &subscriberLoop{
 		plan: p, clock: clock, epoll: epoll, wake: wake,
 		servers: servers, fallbackServers: fallbackServers, codec: d, poller: a, interactive: t,
-		hasFilters: protocolOf(subject) == Filters, usesTLS: usesTLS(subject), handshakes: make(chan handshakeResult, maxConnecting),
+		hasFilters: protocolOf(subject) == Filters, usesTLS: protocolOf(subject).usesTLS(), handshakes: make(chan handshakeResult, maxConnecting),
 		stats: newStats(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
 	}, nil
 }

@@ -217,7 +217,7 @@ func (s *subscriberLoop) requestNext(i int) error {
 
 // write writes text, which must be short, to connection i.
 func (s *subscriberLoop) write(i int, text []byte) error {
-	if n, err := unix.Write(s.subscribers[i].fd, text); n != len(text) && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET) {
+	if n, err := s.subscribers[i].write(text); n != len(text) && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET) {
 		// EPIPE and ECONNRESET are ignored here, because the next read detects the closed
 		// connection.
 		return fmt.Errorf("answer the server: %w", err)

@@ -150,3 +150,11 @@ func (c *subscriber) read(buf []byte) (n int, more bool, err error) {
 	}
 	return n, false, err
 }
+
+// write writes text to the connection, through TLS if the connection uses it.
+func (c *subscriber) write(text []byte) (n int, err error) {
+	if c.tlsConn == nil {
+		return unix.Write(c.fd, text)
+	}
+	return c.tlsConn.Write(text)
+}
