@@ -24,12 +24,13 @@ type benchKeysCmd struct {
 func (*benchKeysCmd) Help() string {
 	return `Publishers push over HTTP to random keys that have no subscribers. By default, the server stores the messages in a new redis-server without persistence. --delay simulates the network between the server and its store. At the end, the stored messages of each key are counted and compared with the acknowledged pushes.
 
-With --store postgres, each run also writes the same load with plain INSERTs, through the same delay. Each INSERT has --batch rows, or 64 rows if the pushes are not batched.
+With --store postgres, each run also writes the same load with plain INSERTs, through the same delay. Each INSERT has --batch rows, or 64 rows if the pushes are not batched. With --in-flight 1, each INSERT has one row, and the run also measures unstored pushes. It then compares the median reply time of a stored push with the sum of those of an INSERT and of an unstored push.
 
     gopush bench keys --delay 1ms --subject gopush,centrifuge
     gopush bench keys --delay 1ms --subject gopush,cluster-spread
     gopush bench keys --delay 5ms --in-flight 1024
     gopush bench keys --delay 1ms --in-flight 512 --batch 64 --store postgres
+    gopush bench keys --in-flight 1 --pause 2ms --store postgres
     gopush bench keys --in-flight 1 --pause 2ms --subject gopush,other --other /usr/bin/gopush
 `
 }

@@ -27,6 +27,7 @@ case "$*" in
 *--expire*) echo '{"runs":[{"cpu_us_per_delivery":30,"read_back":{"received":15,"lost":5}}],"tally":{"received":20}}'; exit 1 ;;
 *redis*) echo '{"runs":[{"cpu_us_per_delivery":8,"latency":{"p99_us":4000}}],"tally":{"received":20,"lost":3}}'; exit 1 ;;
 *nats*) echo "gopush: bench: nats: start nats-server: it ended" >&2; exit 1 ;;
+*keys*postgres*) echo '{"runs":[{"answered":{"p50_us":900},"baseline":{"answered":{"p50_us":400}},"unstored":{"answered":{"p50_us":200}},"insert_plus_unstored_us":600,"reply_by_insert_plus_unstored":1.5}]}' ;;
 *keys*--subject\ gopush*) echo '{"runs":[{"pushes_per_second":105,"answered":{"p50_us":200}}]}' ;;
 *keys*) echo '{"runs":[{"pushes_per_second":100,"answered":{"p50_us":500}}]}' ;;
 *idle*mosquitto*) echo '{"runs":[{"bytes_per_connection":100}]}' ;;
@@ -75,7 +76,9 @@ func TestRunAndRender(t *testing.T) {
 		"| Redis | 100 | 1.00 | 5.00 |",
 		"| gopush | 200 | 0.40 |",
 		"| gopush, TCP | 300 | 286 |",
+		"| gopush | 900 | 400 | 200 | 1.50 |",
 		// These are rows of the summary.
+		"| Median reply time (µs) | 900 | " + insertPlusUnstored.label + ": 600 | 1.50 |",
 		"| Pushes per second | 200 | Redis: 100 | 2.00 | gopush |",
 		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
 		"| Pushes per second | 105 | Centrifuge library: 100 | 1.05 | about equal |",

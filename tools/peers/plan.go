@@ -54,6 +54,8 @@ var (
 	medianLatency      = millis("latency.p50_us", "Median latency", 2)
 	p99Latency         = millis("latency.p99_us", "p99 latency", 2)
 	medianReply        = millis("answered.p50_us", "Median reply time", 2)
+	singleReply        = cost("answered.p50_us", "Median reply time (µs)", 0)
+	redisBytesPerKey   = cost("redis_bytes_per_key", "Redis memory per key (bytes)", 0)
 	p99Reply           = millis("answered.p99_us", "p99 reply time", 2)
 )
 

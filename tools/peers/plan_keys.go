@@ -1,9 +1,11 @@
 package main
 
 // keySections returns the tables in which gopush and the Centrifuge library store messages in
-// Redis. "make bench-keys" selects their workloads by the prefix "keys-".
+// Redis, and the table of a single push to PostgreSQL. "make bench-keys" selects their workloads by the
+// prefix "keys-".
 func keySections() []section {
 	const million = "keys -k 1000000"
+	const single = million + " -p 1 --pause 2ms --duration 2s"
 	threeNodes := cluster("cluster-spread", "gopush, three nodes")
 	onLoopback := subject{id: "gopush loopback", label: "gopush without the delay", flags: gopush.flags, isGopush: true}
 	return []section{
@@ -12,7 +14,7 @@ func keySections() []section {
 			metrics: []metric{
 				pushRate, cost(cpuPerPush.name, "Server CPU time per push (µs)", 1),
 				cost("redis_cpu_us_per_push", "Redis CPU time per push (µs)", 1),
-				cost("redis_bytes_per_key", "Redis memory per key (bytes)", 0),
+				redisBytesPerKey,
 				millis("delay_us", "Measured delay", 1),
 			},
 			workloads: []workload{
@@ -26,8 +28,18 @@ func keySections() []section {
 			},
 		},
 		{
-			id: "keys-single", base: centrifugeLibrary, metrics: []metric{cost(medianReply.name, "Median reply time (µs)", 0)},
-			workloads: []workload{{"keys-single", "One push at a time", million + " -p 1 --pause 2ms --duration 2s", []subject{gopush, centrifugeLibrary}}},
+			id: "keys-single", base: centrifugeLibrary, metrics: []metric{singleReply},
+			workloads: []workload{{"keys-single", "One push at a time", single, []subject{gopush, centrifugeLibrary}}},
+		},
+		{
+			id: "keys-single-postgres",
+			metrics: []metric{
+				cost(singleReply.name, "Stored push (µs)", 0),
+				cost("baseline."+singleReply.name, "Plain `INSERT` (µs)", 0),
+				cost("unstored."+singleReply.name, "Unstored push (µs)", 0),
+				cost("reply_by_insert_plus_unstored", "Ratio", 2),
+			},
+			workloads: []workload{{"keys-single-postgres", "One push at a time", single + " --store postgres", []subject{gopush}}},
 		},
 		{
 			id: "keys-resume", base: centrifugeLibrary, metrics: []metric{resumeSeconds},

@@ -7,12 +7,15 @@ type subject struct {
 	flags    string // select it in gopush bench
 	env      string // is a variable for gopush bench, or ""
 	isGopush bool   // is true for this version of gopush
+	// figure is set for a rival in the summary that is measured within the runs of gopush. It names
+	// the figure of these runs that takes the place of the row's metric.
+	figure string
 }
 
 // node returns a gopush node whose clients use the given protocol. The engine is set so that a
 // run fails, instead of measuring epoll, where io_uring is not available.
 func node(protocol, label string) subject {
-	return subject{"gopush " + protocol, label, "--subject gopush --protocol " + protocol, "GOPUSH_ENGINE=io_uring", true}
+	return subject{id: "gopush " + protocol, label: label, flags: "--subject gopush --protocol " + protocol, env: "GOPUSH_ENGINE=io_uring", isGopush: true}
 }
 
 // peer returns a server other than gopush.
@@ -46,7 +49,7 @@ var (
 	gopushSDK     = node("centrifuge", "gopush")
 	gopushPubSub  = node("redis", "gopush")
 	gopushStreams = node("streams", "gopush")
-	gopushEpoll   = subject{"gopush epoll", "gopush, TCP without io_uring", "--subject gopush", "GOPUSH_ENGINE=epoll", true}
+	gopushEpoll   = subject{id: "gopush epoll", label: "gopush, TCP without io_uring", flags: "--subject gopush", env: "GOPUSH_ENGINE=epoll", isGopush: true}
 	gopush        = subject{id: "gopush", label: "gopush", flags: "--subject gopush", isGopush: true}
 
 	baseline          = peer("floor", "Baseline")
@@ -56,6 +59,8 @@ var (
 	mosquitto         = peer("mosquitto", "Mosquitto")
 	nchan             = peer("nchan", "Nchan")
 	centrifugeLibrary = peer("centrifuge", "Centrifuge library")
+
+	insertPlusUnstored = subject{id: gopush.id, label: "Plain `INSERT` plus unstored push", figure: "insert_plus_unstored_us"}
 )
 
 // brokers returns the other servers that have a protocol of their own.

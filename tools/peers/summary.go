@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -33,6 +34,9 @@ func summaryRows() []summaryRow {
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", messageRate, gopushTCP, brokers()},
 		{"A million keys stored in Redis, no delay", "keys-million", pushRate, gopush, sdk},
 		{"A million keys stored in Redis, 1 ms delay", "keys-1ms", pushRate, gopush, sdk},
+		{"A million keys stored in Redis, one message each", "keys-million", redisBytesPerKey, gopush, sdk},
+		{"A single push stored in Redis", "keys-single", singleReply, gopush, sdk},
+		{"A single push stored in PostgreSQL", "keys-single-postgres", singleReply, gopush, []subject{insertPlusUnstored}},
 		{"4,000 Centrifuge clients resume from Redis", "keys-resume", resumeSeconds, gopush, sdk},
 		{"`XADD` on disk, 1 push in flight", "redis-disk-1", pushRate, gopushStreams, streams},
 		{"`XADD` on disk, 512 pushes in flight", "redis-disk-512", pushRate, gopushStreams, streams},
@@ -52,12 +56,12 @@ func summary(outcomes map[string]*workloadResult) string {
 
 // cells returns the medians of gopush and of its best rival, their ratio, and the better server.
 func (h summaryRow) cells(o *workloadResult) []string {
-	measured := slices.DeleteFunc(slices.Clone(h.competitors), func(s subject) bool { return len(h.metric.valuesOf(o.seriesOf(s.id))) == 0 })
+	measured := slices.DeleteFunc(slices.Clone(h.competitors), func(s subject) bool { return len(h.valuesOf(o, s)) == 0 })
 	ours := o.seriesOf(h.subject.id)
 	if len(measured) == 0 || len(h.metric.valuesOf(ours)) == 0 {
 		return []string{"–", "–", "–", "not measured"}
 	}
-	value := func(s subject) float64 { return median(h.metric.valuesOf(o.seriesOf(s.id))) }
+	value := func(s subject) float64 { return median(h.valuesOf(o, s)) }
 	best := measured[0]
 	for _, s := range measured {
 		if h.metric.isBetter(value(s), value(best)) {
@@ -78,6 +82,13 @@ func (h summaryRow) cells(o *workloadResult) []string {
 		best.label + ": " + formatNumber(value(best), h.metric.digits) + o.seriesOf(best.id).describeFailures(),
 		formatNumber(ratio, 2), better,
 	}
+}
+
+// valuesOf returns the figures of all runs of s that the row compares.
+func (h summaryRow) valuesOf(o *workloadResult, s subject) []float64 {
+	m := h.metric
+	m.name = cmp.Or(s.figure, m.name)
+	return m.valuesOf(o.seriesOf(s.id))
 }
 
 // isBetter reports whether a is a better value than b.

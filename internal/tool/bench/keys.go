@@ -54,6 +54,13 @@ type KeysRun struct {
 	// Baseline is the result of writing the same load with plain INSERTs instead of pushes. It is
 	// nil unless the store is PostgreSQL.
 	Baseline *KeysRun `json:"baseline,omitempty"`
+	// Unstored is the result of the same load with unstored pushes. It and the following fields are
+	// set only if the store is PostgreSQL and one push is in flight.
+	Unstored *KeysRun `json:"unstored,omitempty"`
+	// sum of the median reply times of Baseline and Unstored, in microseconds
+	ReplySum float64 `json:"insert_plus_unstored_us,omitempty"`
+	// median reply time of the stored pushes, divided by ReplySum
+	ReplyRatio float64 `json:"reply_by_insert_plus_unstored,omitempty"`
 }
 
 // ratio returns the rate of the pushes divided by the rate of the baseline.
@@ -68,17 +75,34 @@ func (r *KeysReport) WriteTable(w io.Writer) error {
 		if run.Baseline != nil {
 			rows = append(rows, *run.Baseline)
 		}
+		if run.Unstored != nil {
+			rows = append(rows, *run.Unstored)
+		}
 	}
 	subject := func(run KeysRun) string { return run.Subject }
 	if err := writeTable(w, subject, rows, r.columns()); err != nil {
 		return err
 	}
 	if r.Store == InPostgres {
-		if err := writeTable(w, subject, r.Runs, []column[KeysRun]{{"ratio to plain INSERTs", "%.2f", KeysRun.ratio}}); err != nil {
+		if err := writeTable(w, subject, r.Runs, r.baselineColumns()); err != nil {
 			return err
 		}
 	}
 	return writeTally(w, "counted in "+r.Store.label(), r.Tally)
+}
+
+// baselineColumns returns the columns that compare pushes to PostgreSQL with their baselines.
+func (r *KeysReport) baselineColumns() []column[KeysRun] {
+	all := []column[KeysRun]{{"ratio to plain INSERTs", "%.2f", KeysRun.ratio}}
+	if r.InFlight > 1 {
+		return all
+	}
+	return append(all, []column[KeysRun]{
+		{"answer p50 µs", "%.0f", func(run KeysRun) float64 { return run.ReplyTime.P50 }},
+		{"of an INSERT", "%.0f", func(run KeysRun) float64 { return run.Baseline.ReplyTime.P50 }},
+		{"of an unstored push", "%.0f", func(run KeysRun) float64 { return run.Unstored.ReplyTime.P50 }},
+		{"ratio to their sum", "%.2f", func(run KeysRun) float64 { return run.ReplyRatio }},
+	}...)
 }
 
 // columns returns the columns that apply to the store of the report.

@@ -12,8 +12,9 @@ import (
 const neverTrimmed = 1 << 24
 
 // Keys measures stored pushes over HTTP to many keys without subscribers. The default store is
-// Redis. With PostgreSQL, each run also measures the same load as plain INSERTs. Afterwards Keys
-// counts the stored messages of each key. The report is also returned if the error wraps ErrFailed.
+// Redis. With PostgreSQL, each run also measures the same load as plain INSERTs and, if one push
+// is in flight, as unstored pushes. Afterwards Keys counts the stored messages of each key. The
+// report is also returned if the error wraps ErrFailed.
 func Keys(ctx context.Context, cfg KeysConfig) (*KeysReport, error) {
 	if cfg.Store == "" || cfg.Store == DefaultStore {
 		cfg.Store = InRedis
@@ -101,20 +102,30 @@ func (cfg *KeysConfig) measure(ctx context.Context, t *trial, l *keysLoad) (Keys
 	return l.measure(ctx, t, cfg.Duration/5, cfg.Duration)
 }
 
-// compareWithInserts measures pushes and their baseline. The number of the round decides which of
-// the two comes first.
+// compareWithInserts measures pushes and their baseline. If one push is in flight, it also measures
+// unstored pushes, because a single stored push needs at least the time of an INSERT and of an
+// unstored push. The number of the round decides the order of the loads.
 func (cfg *KeysConfig) compareWithInserts(ctx context.Context, t *trial, acknowledged keyCounts, round int) (KeysRun, error) {
-	var run, baseline KeysRun
-	err := alternate(round,
-		func() (err error) {
-			run, err = cfg.measure(ctx, t, cfg.pushLoad(t, t.layout.expire, acknowledged))
+	var run, baseline, unstored KeysRun
+	step := func(result *KeysRun, l *keysLoad) func() error {
+		return func() (err error) {
+			*result, err = cfg.measure(ctx, t, l)
 			return err
-		},
-		func() (err error) {
-			baseline, err = cfg.measure(ctx, t, cfg.insertLoad(t))
-			return err
-		})
+		}
+	}
+	steps := []func() error{step(&run, cfg.pushLoad(t, t.layout.expire, acknowledged)), step(&baseline, cfg.insertLoad(t))}
+	isSingle := cfg.InFlight == 1
+	if isSingle {
+		l := cfg.pushLoad(t, 0, make(keyCounts, cfg.Keys))
+		l.name += ", unstored"
+		steps = append(steps, step(&unstored, l))
+	}
+	err := alternate(round, steps...)
 	run.Baseline = &baseline
+	if isSingle {
+		run.Unstored, run.ReplySum = &unstored, baseline.ReplyTime.P50+unstored.ReplyTime.P50
+		run.ReplyRatio = divide(run.ReplyTime.P50, run.ReplySum)
+	}
 	return run, err
 }
 
