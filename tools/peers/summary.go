@@ -30,6 +30,7 @@ func summaryRows() []summaryRow {
 		{"Connect and subscribe a Centrifuge client with a JWT and presence, over TLS", "connect-sdk-tls", cpuPerConnection, gopush, sdk},
 		{"One subscriber per key, HTTP publishers", "unicast-http", messageRate, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, HTTP publishers", "unicast-http", p99Latency, gopushTCP, []subject{nchan}},
+		{"One subscriber per key, HTTP publishers, 10,000 messages per second", "unicast-rate", p99Latency, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", cpuPerMessage, gopushTCP, brokers()},
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", messageRate, gopushTCP, brokers()},
 		{"A million keys stored in Redis, no delay", "keys-million", pushRate, gopush, sdk},
