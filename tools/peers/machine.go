@@ -60,6 +60,8 @@ func versions(root string) (all []string) {
 		{"nginx", `nginx/([0-9.]+)`, "nginx -v"},
 		{"Nchan", `[0-9]+\.[0-9.]+`, "dpkg-query -f ${Version} -W libnginx-mod-nchan"},
 		{"Centrifuge library", `centrifugal/centrifuge\s+v(\S+)`, "go version -m " + filepath.Join(root, "bin", "centrifuge")},
+		{"`@durable-streams/server`", `"version": "(.*)"`, "cat " + filepath.Join(root, "tools/durablestreams/node_modules/@durable-streams/server/package.json")},
+		{"Caddy plugin", `caddy-plugin\s+v\S*-(\w+)\s`, "go version -m " + filepath.Join(root, "bin", "durable-streams-caddy")},
 	} {
 		all = append(all, v.name+" "+version(v.pattern, v.command))
 	}

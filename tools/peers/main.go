@@ -21,7 +21,7 @@ import (
 
 const usage = `usage: peers [flags] run|render
 
-  run     measure each load, save it in bench/results, and render (about 20 minutes)
+  run     measure each load, save it in bench/results, and render (about 25 minutes)
   render  write the tables of docs/internals/benchmarks.md and docs/internals/plots from bench/results
 
 `

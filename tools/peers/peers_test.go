@@ -27,6 +27,8 @@ case "$*" in
 *--expire*) echo '{"runs":[{"cpu_us_per_delivery":30,"read_back":{"received":15,"lost":5}}],"tally":{"received":20}}'; exit 1 ;;
 *redis*) echo '{"runs":[{"cpu_us_per_delivery":8,"latency":{"p99_us":4000}}],"tally":{"received":20,"lost":3}}'; exit 1 ;;
 *nats*) echo "gopush: bench: nats: start nats-server: it ended" >&2; exit 1 ;;
+*streams\ read*caddy*) echo '{"runs":[{"figures":{"short_ms":1,"long_ms":2}}]}' ;;
+*streams\ read*) echo '{"runs":[{"figures":{"short_ms":3,"long_ms":6}}]}' ;;
 *keys*postgres*) echo '{"runs":[{"answered":{"p50_us":900},"baseline":{"answered":{"p50_us":400}},"unstored":{"answered":{"p50_us":200}},"insert_plus_unstored_us":600,"reply_by_insert_plus_unstored":1.5}]}' ;;
 *keys*--subject\ gopush*) echo '{"runs":[{"pushes_per_second":105,"answered":{"p50_us":200}}]}' ;;
 *keys*) echo '{"runs":[{"pushes_per_second":100,"answered":{"p50_us":500}}]}' ;;
@@ -54,7 +56,7 @@ func TestRunAndRender(t *testing.T) {
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
 	r := runner{root: root, results: results, rounds: 2, out: &progress}
-	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single"))
+	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single|streams-read"))
 	if want := "broadcast-1, redis (6 lost, 40 messages received)"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("run returned %v, want an error with %q", err, want)
 	}
@@ -77,7 +79,9 @@ func TestRunAndRender(t *testing.T) {
 		"| gopush | 200 | 0.40 |",
 		"| gopush, TCP | 300 | 286 |",
 		"| gopush | 900 | 400 | 200 | 1.50 |",
+		"| Caddy plugin | 1.00 | 2.00 |",
 		// These are rows of the summary.
+		"| 6.00 | Caddy plugin: 2.00 | 3.00 | Caddy plugin |",
 		"| Median reply time (µs) | 900 | " + insertPlusUnstored.label + ": 600 | 1.50 |",
 		"| Pushes per second | 200 | Redis: 100 | 2.00 | gopush |",
 		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
@@ -111,6 +115,23 @@ func TestSummaryDoesNotCreditGopushWhenItLosesMessages(t *testing.T) {
 	cells := summaryRow{metric: pushRate, subject: gopush, competitors: []subject{centrifugeLibrary}}.cells(o)
 	if got := cells[len(cells)-1]; got != "gopush failed" {
 		t.Errorf("the summary says %q, want %q", got, "gopush failed")
+	}
+}
+
+func TestSummaryNamesOnlySubjectsThatAreMeasured(t *testing.T) {
+	t.Parallel()
+	measured := map[[2]string]bool{}
+	for _, w := range workloads() {
+		for _, s := range w.subjects {
+			measured[[2]string{w.id, s.id}] = true
+		}
+	}
+	for _, row := range summaryRows() {
+		for _, s := range append(row.competitors, row.subject) {
+			if !measured[[2]string{row.workload, s.id}] {
+				t.Errorf("the row %q needs %q in the workload %q, which the plan lacks", row.title, s.id, row.workload)
+			}
+		}
 	}
 }
 

@@ -74,7 +74,7 @@ func connectMetrics() []metric {
 // sections returns everything that is measured. The loads are sized so that a run lasts a few
 // seconds.
 func sections() []section {
-	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, redisSections(), clusterSections())
+	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, protocolSections(), redisSections(), clusterSections())
 }
 
 // workloads returns the workloads of all sections.
@@ -95,7 +95,7 @@ func broadcastSection() section {
 	return section{
 		id: "broadcast", plot: "Broadcast to 10,000 subscribers (lower is better)", metrics: broadcastMetrics(), base: baseline,
 		workloads: []workload{
-			{"broadcast-1", "1 message in flight", broadcastOneInFlight, append([]subject{baseline, gopushTCP, gopushWS, gopushTLS, gopushEpoll}, brokers()...)},
+			{"broadcast-1", "1 message in flight", broadcastOneInFlight, append([]subject{baseline, gopushTCP, gopushWS, gopushSSE, gopushTLS, gopushEpoll}, brokers()...)},
 			{"broadcast-8", "8 messages in flight", broadcastEightInFlight, append([]subject{baseline, gopushTCP, gopushWS}, brokers()...)},
 		},
 	}

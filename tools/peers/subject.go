@@ -46,6 +46,8 @@ var (
 	gopushWS      = node("ws", "gopush, WebSocket")
 	gopushTLS     = node("tls", "gopush, TCP with TLS")
 	gopushWSS     = node("wss", "gopush, WebSocket with TLS")
+	gopushSSE     = node("sse", "gopush, Server-Sent Events")
+	gopushPusher  = node("pusher", "gopush, Pusher protocol")
 	gopushSDK     = node("centrifuge", "gopush")
 	gopushPubSub  = node("redis", "gopush")
 	gopushStreams = node("streams", "gopush")
@@ -60,6 +62,7 @@ var (
 	nchan             = peer("nchan", "Nchan")
 	centrifugeLibrary = peer("centrifuge", "Centrifuge library")
 
+	libraryOwnProtocol = centrifugeLibrary.withLabel("Centrifuge library with its own protocol")
 	insertPlusUnstored = subject{id: gopush.id, label: "Plain `INSERT` plus unstored push", figure: "insert_plus_unstored_us"}
 )
 
