@@ -24,7 +24,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-render packages FORCE
+.PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-release bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -196,6 +196,10 @@ bench-cluster: build bin/peers ## Run only the cluster part of bench-peers (abou
 bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis or PostgreSQL (about 5 minutes)
 	bin/peers -runs $(RUNS) -only '^keys-' run
 
+bench-release: RUNS = 5
+bench-release: build bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes)
+	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
+
 bench-render: bin/peers ## Write the tables and plots of docs/internals/benchmarks.md from bench/results
 	bin/peers render
 
@@ -219,6 +223,14 @@ bin/durable-streams-reference: tools/durablestreams/package-lock.json | bin
 bin/durable-streams-caddy:
 	GOBIN=$(CURDIR)/bin CGO_ENABLED=0 $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
 	mv bin/caddy $@
+
+# The default is the release with which the tests check compatibility.
+RELEASE ?= $(shell awk -F '"' '$$1 ~ /releasedCommit +=/ { print $$2 }' internal/testkit/server/build.go)
+
+bin/gopush-release: FORCE | bin
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
+		git archive -o "$$source/source.tar" '$(RELEASE)' && tar -C "$$source" -xf "$$source/source.tar" && \
+		CGO_ENABLED=0 $(GO) -C "$$source" build -trimpath -o "$(CURDIR)/$@" ./cmd/gopush
 
 bin/peers: FORCE
 	$(GO) -C tools build -o ../bin/peers ./peers

@@ -3,8 +3,9 @@
 //
 //	plan.go ──> run ── gopush bench --json ──> bench/results/*.json ──> render ──> tables, plots
 //
-// "make bench-peers" runs all steps, and "make bench-render" only the last one. The command depends
-// on the flags and the output of "gopush bench", but imports no package of the product.
+// "make bench-peers" runs all steps, and "make bench-render" only the last one. "make
+// bench-release" instead compares gopush with its last release, and saves nothing. The command
+// depends on the flags and the output of "gopush bench", but imports no package of the product.
 package main
 
 import (
@@ -19,10 +20,11 @@ import (
 	"syscall"
 )
 
-const usage = `usage: peers [flags] run|render
+const usage = `usage: peers [flags] run|render|release FILE
 
-  run     measure each load, save it in bench/results, and render (about 25 minutes)
-  render  write the tables of docs/internals/benchmarks.md and docs/internals/plots from bench/results
+  run      measure each load, save it in bench/results, and render (about 25 minutes)
+  render   write the tables of docs/internals/benchmarks.md and docs/internals/plots from bench/results
+  release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
 `
 
@@ -58,7 +60,12 @@ func run(ctx context.Context, args []string) error {
 		return errors.Join(r.run(ctx, chosen), render(*root, results))
 	case "render":
 		return render(*root, results)
+	case "release":
+		if flags.NArg() != 2 {
+			return errors.New("release needs one argument: the binary of the release")
+		}
+		return r.compareWithRelease(ctx, flags.Arg(1), chosen.MatchString, os.Stdout)
 	}
 	flags.Usage()
-	return fmt.Errorf("unknown command %q: want run or render", flags.Arg(0))
+	return fmt.Errorf("unknown command %q: want run, render or release", flags.Arg(0))
 }

@@ -44,7 +44,11 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 			if !chosen.MatchString(w.id) {
 				continue
 			}
-			o, err := r.measure(ctx, w, func(what string, f figures, err error) {
+			concurrency := 1
+			if w.id == idleID {
+				concurrency = idleConcurrency
+			}
+			o, err := r.measure(ctx, w, concurrency, func(what string, f figures, err error) {
 				fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, s.metrics[0].formatRun(f, err))
 			})
 			if err != nil {
@@ -67,17 +71,13 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 	return errors.Join(faults...)
 }
 
-// measure runs each subject of w once per round. A failed run is part of the outcome. The error
-// is only set if ctx ends.
-func (r *runner) measure(ctx context.Context, w workload, report func(what string, f figures, err error)) (*workloadResult, error) {
+// measure runs each subject of w once per round, and up to concurrency subjects at the same time. A
+// failed run is part of the outcome. The error is only set if ctx ends.
+func (r *runner) measure(ctx context.Context, w workload, concurrency int, report func(what string, f figures, err error)) (*workloadResult, error) {
 	o := &workloadResult{Taken: time.Now().UTC().Format(time.DateTime), Args: w.args}
 	subjects := slices.Clone(w.subjects)
 	for _, s := range subjects {
 		o.Series = append(o.Series, series{Subject: s.id, Command: strings.TrimSpace(s.env + " gopush bench " + w.args + " " + s.flags)})
-	}
-	concurrency := 1
-	if w.id == idleID {
-		concurrency = idleConcurrency
 	}
 	for round := range r.rounds {
 		for batch := range slices.Chunk(subjects, concurrency) {
