@@ -18,9 +18,10 @@ const (
 )
 
 // compareClocks fetches the reports of all nodes every clockCheckInterval until ctx ends.
-// fetchReports compares the clocks in those reports.
+// fetchReports compares the clocks in those reports. There is no fetch at the start, because its
+// result would stay in the cache, and show a node as not ready after it has joined the cluster.
 func (c *healthService) compareClocks(ctx context.Context) {
-	for range sleep.NowAndTicks(ctx, clockCheckInterval) {
+	for range sleep.Ticks(ctx, clockCheckInterval) {
 		c.fetchReports(ctx)
 	}
 }
