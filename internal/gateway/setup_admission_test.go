@@ -128,7 +128,9 @@ func TestLongAdmissionWaitGivesRetryTime(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		var worst atomic.Int64
 		g := start(t, engine, func(cfg *gateway.Config) {
-			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 2, 10*time.Millisecond
+			// The quick steps of TLS handshakes count as jobs, and lower the estimated wait to a few
+			// milliseconds. The limit must be far below that.
+			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 2, time.Microsecond
 			checkSlowly(cfg, &worst)
 		})
 		webs, resps := connectMany(t, g.addr, 100)
