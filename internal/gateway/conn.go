@@ -26,6 +26,7 @@ type conn struct {
 	reportFlags               // what has been reported to package records
 	isPinged     bool         // pongs acknowledge the messages of some subscriptions; see devices_pings.go
 	hadViews     bool         // some subscription is or was in a view; see views.go
+	ignoresInput bool         // epoll does not report when the socket is readable
 	in           *buffer      // incomplete or postponed input; may be nil
 	out          *outputQueue // output that could not be written at once; may be nil
 	aux          *aux         // rarely needed state; may be nil

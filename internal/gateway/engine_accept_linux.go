@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/gateway/poll"
 )
 
 // epollListener is a listening socket that all loops watch. The kernel wakes one loop for each new
@@ -18,6 +20,8 @@ type epollListener struct {
 	fd    int
 	event uint32       // identifies the listener in epoll events; starts at 1
 	users atomic.Int32 // number of loops that watch the socket; the last one closes it
+	// hasUserTimeout means that accepted sockets inherit TCP_USER_TIMEOUT from this socket.
+	hasUserTimeout bool
 }
 
 // listenEpoll makes all loops accept connections from the socket until the returned function is
@@ -37,7 +41,7 @@ func (ln *Listener) listenEpoll(socket net.Listener) (stop func(), err error) {
 		unix.Close(fd)
 		return nil, err
 	}
-	s := &epollListener{Listener: ln, fd: fd, event: uint32(ln.number) + 1}
+	s := &epollListener{Listener: ln, fd: fd, event: uint32(ln.number) + 1, hasUserTimeout: setUserTimeout(fd)}
 	s.users.Store(int32(len(ln.g.loops)))
 	for _, l := range ln.g.loops {
 		l.do(func(l *loop) { l.poll.(*epoll).listen(s) })
@@ -98,10 +102,12 @@ func (e *epoll) accept(l *loop, s *epollListener) {
 			l.wakeAt(time.Now().Add(acceptPause))
 			return
 		}
-		fd, from, err := unix.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		fd, from, err := poll.Accept(s.fd)
 		switch {
 		case err == nil:
-			setUserTimeout(fd)
+			if !s.hasUserTimeout {
+				setUserTimeout(fd)
+			}
 			s.assign(l, fd, from)
 		case err == unix.EAGAIN:
 			return
@@ -121,8 +127,8 @@ func (e *epoll) suspend(s *epollListener) {
 }
 
 // assign gives an accepted socket to the loop with the fewest connections. On a tie it prefers l.
-func (s *epollListener) assign(l *loop, fd int, from unix.Sockaddr) {
-	o, first, ok := s.g.limiter.Admit(s.kind, addrPortOf(from))
+func (s *epollListener) assign(l *loop, fd int, from netip.AddrPort) {
+	o, first, ok := s.g.limiter.Admit(s.kind, from)
 	if !ok {
 		unix.Close(fd)
 		return
@@ -137,15 +143,4 @@ func (s *epollListener) assign(l *loop, fd int, from unix.Sockaddr) {
 		s.addTo(l, fd, nil, o, first)
 		l.g.limiter.Assigning.Add(-1)
 	})
-}
-
-// addrPortOf converts a peer's socket address. The result is invalid if sa is not an IP address.
-func addrPortOf(sa unix.Sockaddr) netip.AddrPort {
-	switch sa := sa.(type) {
-	case *unix.SockaddrInet4:
-		return netip.AddrPortFrom(netip.AddrFrom4(sa.Addr), uint16(sa.Port))
-	case *unix.SockaddrInet6:
-		return netip.AddrPortFrom(netip.AddrFrom16(sa.Addr).Unmap(), uint16(sa.Port))
-	}
-	return netip.AddrPort{}
 }

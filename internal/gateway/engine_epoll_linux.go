@@ -19,38 +19,31 @@ import (
 
 // With the epoll engine, a loop watches its sockets itself, and reads and writes them without
 // blocking. An idle connection has no goroutine, no buffer and no timer.
-//
-// The loop's goroutine waits for the epoll descriptor in Go's own poller. That needs half as many
-// context switches as a thread that blocks in epoll_wait.
 
 const haveEpoll = true
 
 const (
-	maxEvents  = 256
 	maxAccepts = 16 // connections accepted in a row before other events are handled
 	maxIovecs  = 64 // buffers in one writev call
 )
 
 // epoll watches the sockets of one loop.
 type epoll struct {
-	file *os.File        // the epoll descriptor, registered with Go's poller
-	raw  syscall.RawConn // raw access to the field "file"
-	fd   int             // the number of the epoll descriptor
+	fd     int // the epoll descriptor
+	waiter *poll.Waiter
 
 	wakePending atomic.Bool // the eventfd has been written to and not read yet
 	wakeMu      sync.Mutex  // prevents writing to the eventfd while it is being closed
 	wakeFD      int         // eventfd that wakes the loop; -1 after it is closed
 
-	events    [maxEvents]unix.EpollEvent
-	numEvents int // number of valid entries in events
+	events []unix.EpollEvent // events that are not dispatched yet
 	// suspended holds the listeners that are temporarily removed from the epoll set. A listener is
 	// removed until the next tick if accepting failed, or briefly if limiter.MayAccept returned
 	// false.
 	suspended []*epollListener
-	paused    bool               // some listeners are suspended because of limiter.MayAccept
-	nextTick  time.Time          // when the loop must next wake up to check deadlines
-	ticked    bool               // a tick has passed since the last dispatch
-	pollFunc  func(uintptr) bool // calls poll; the callback for raw.Read
+	paused    bool      // some listeners are suspended because of limiter.MayAccept
+	nextTick  time.Time // when the loop must next wake up to check deadlines
+	ticked    bool      // a tick has passed since the last dispatch
 
 	ring  *poll.Ring[sendInfo] // io_uring for sending; if nil, each send is a system call
 	log   *slog.Logger
@@ -65,21 +58,19 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 	if err != nil {
 		return nil, fmt.Errorf("epoll_create1: %w", err)
 	}
-	if err := unix.SetNonblock(fd, true); err != nil {
+	waiter, err := poll.NewWaiter(fd)
+	if err != nil {
 		unix.Close(fd)
 		return nil, err
 	}
 	wakeFD, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
+		waiter.Close()
 		unix.Close(fd)
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	e := &epoll{fd: fd, wakeFD: wakeFD, file: os.NewFile(uintptr(fd), "epoll"), listeners: make(map[uint32]*epollListener), log: cfg.Log, rings: rings}
-	e.pollFunc = func(uintptr) bool { return e.poll() }
-	if e.raw, err = e.file.SyscallConn(); err == nil {
-		err = e.control(unix.EPOLL_CTL_ADD, wakeFD, unix.EPOLLIN, id{})
-	}
-	if err == nil {
+	e := &epoll{fd: fd, wakeFD: wakeFD, waiter: waiter, listeners: make(map[uint32]*epollListener), log: cfg.Log, rings: rings}
+	if err = e.control(unix.EPOLL_CTL_ADD, wakeFD, unix.EPOLLIN, id{}); err == nil {
 		err = e.openRing(cfg.Engine)
 	}
 	if err != nil {
@@ -92,25 +83,15 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 // control calls epoll_ctl. Events for fd will carry id, which normally identifies a connection. If
 // id.index is 0, id.gen is the number of a listener, or 0 for the eventfd e.wakeFD.
 func (e *epoll) control(op, fd int, events uint32, id id) error {
-	return unix.EpollCtl(e.fd, op, fd, &unix.EpollEvent{Events: events, Fd: int32(id.index), Pad: int32(id.gen)})
+	return poll.Control(e.fd, op, fd, unix.EpollEvent{Events: events, Fd: int32(id.index), Pad: int32(id.gen)})
 }
 
 func (e *epoll) wait(block bool) {
 	if now := time.Now(); !now.Before(e.nextTick) {
 		e.nextTick, e.ticked, block = now.Add(tick), true, false
-		e.file.SetReadDeadline(e.nextTick)
+		e.waiter.SetDeadline(e.nextTick)
 	}
-	if !block {
-		e.poll()
-		return
-	}
-	_ = e.raw.Read(e.pollFunc) // The only possible error is the deadline, which is the next tick.
-}
-
-// poll looks for events without waiting.
-func (e *epoll) poll() bool {
-	e.numEvents = poll.Events(e.fd, e.events[:])
-	return e.numEvents > 0
+	e.events = e.waiter.Wait(block)
 }
 
 func (e *epoll) dispatch(l *loop) {
@@ -120,7 +101,7 @@ func (e *epoll) dispatch(l *loop) {
 	} else if e.paused {
 		l.wakeAt(time.Now().Add(acceptPause))
 	}
-	for i := range e.numEvents {
+	for i := range e.events {
 		ev := &e.events[i]
 		if ev.Fd != 0 {
 			if c := l.find(id{uint32(ev.Fd), uint32(ev.Pad)}); c != nil {
@@ -133,7 +114,7 @@ func (e *epoll) dispatch(l *loop) {
 			e.clearWakeup()
 		}
 	}
-	e.numEvents = 0
+	e.events = nil
 }
 
 func (e *epoll) wake() {
@@ -177,7 +158,8 @@ func (e *epoll) openRing(engine Engine) (err error) {
 // end closes the descriptors. It holds e.wakeMu while it closes the eventfd, so that wake cannot
 // write to a descriptor number that has been reused.
 func (e *epoll) end() {
-	e.file.Close()
+	e.waiter.Close()
+	unix.Close(e.fd)
 	if e.ring != nil {
 		e.ring.Close()
 	}
@@ -214,6 +196,8 @@ func (l *loop) handleSocketEvents(c *conn, e *epoll, events uint32) {
 	if c.flags&paused != 0 {
 		if events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
 			l.close(c, Failed)
+		} else {
+			e.updateEvents(c) // See updateReading.
 		}
 		return
 	}
@@ -272,13 +256,20 @@ func (e *epoll) flush(l *loop, c *conn) {
 	}
 }
 
-func (e *epoll) updateReading(c *conn) { e.updateEvents(c) }
+// updateReading makes epoll report the input of c again after a pause. At the start of a pause it
+// does nothing: most paused clients wait for an answer and send nothing, so handleSocketEvents
+// turns the reports off only if input arrives.
+func (e *epoll) updateReading(c *conn) {
+	if c.flags&paused == 0 && c.ignoresInput {
+		e.updateEvents(c)
+	}
+}
 
 // updateEvents updates the epoll events of c to match its flags. It cannot fail, because the socket
 // is in the epoll set.
 func (e *epoll) updateEvents(c *conn) {
 	var events uint32
-	if c.flags&paused == 0 {
+	if c.ignoresInput = c.flags&paused != 0; !c.ignoresInput {
 		events |= unix.EPOLLIN
 	}
 	if c.flags&watchesWritable != 0 {
@@ -343,10 +334,10 @@ const (
 )
 
 // setUserTimeout makes the kernel close the connection if sent data stays unacknowledged for
-// userTimeout seconds. Setting this socket option fails for multipath TCP, on the listening
-// socket too. Such connections rely on heartbeats and timeouts.
-func setUserTimeout(fd int) {
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout*1000)
+// userTimeout seconds, and reports whether the socket accepts that option. It fails for multipath
+// TCP, on the listening socket too. Such connections rely on heartbeats and timeouts.
+func setUserTimeout(fd int) bool {
+	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout*1000) == nil
 }
 
 // setUserTimeoutNet is like setUserTimeout for the engine "net".

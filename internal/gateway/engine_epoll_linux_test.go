@@ -36,7 +36,7 @@ func TestWakeupIsNeverLost(t *testing.T) {
 			e.clearWakeup()
 		}
 		wakers.Wait()
-		if e.wake(); !e.poll() {
+		if e.wake(); len(e.waiter.Wait(false)) == 0 {
 			t.Fatalf("round %d: the loop was not woken, and never will be", round)
 		}
 	}

@@ -93,10 +93,12 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 // possibleConnections returns the number of connections that the file descriptor limit allows.
 func possibleConnections() int {
 	limit := descriptorLimit()
-	return max(limit-reservedDescriptors, limit/2)
+	// By default, there is an event loop for every two cores, and each loop has four descriptors.
+	reserved := max(reservedDescriptors, reservedDescriptors/2+2*runtime.GOMAXPROCS(0))
+	return max(limit-reserved, limit/2)
 }
 
-// reservedDescriptors is the number of file descriptors that are kept for the store, the listeners
-// and everything else that is not a connection. If the process has only few descriptors, half of
-// them are kept instead.
+// reservedDescriptors is the least number of file descriptors that are kept for the store, the
+// listeners and everything else that is not a connection. If the process has only few descriptors,
+// half of them are kept instead.
 const reservedDescriptors = 256

@@ -55,25 +55,58 @@ func Unacknowledged(fd int32) int {
 	return int(n)
 }
 
+// Control calls epoll_ctl.
+func Control(epoll, op, fd int, event unix.EpollEvent) error {
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_CTL, uintptr(epoll), uintptr(op), uintptr(fd), uintptr(unsafe.Pointer(&event)), 0, 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+// Accept accepts a connection from a non-blocking listener. It returns a non-blocking socket and
+// the address of its peer. Unlike unix.Accept4, it makes only one system call.
+func Accept(listener int) (fd int, peer netip.AddrPort, err error) {
+	var addr socketAddr
+	size := uint32(unsafe.Sizeof(addr))
+	const flags = unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
+	n, _, errno := unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(listener), uintptr(unsafe.Pointer(&addr)), uintptr(unsafe.Pointer(&size)), flags, 0, 0)
+	if errno != 0 {
+		return -1, peer, errno
+	}
+	return int(n), addr.addrPort(), nil
+}
+
 // PeerAddr returns the remote address of a socket. The result is invalid if the socket is no
 // longer connected.
 func PeerAddr(fd int32) netip.AddrPort {
-	var addr struct { // covers both sockaddr_in and sockaddr_in6
-		family uint16
-		port   [2]byte
-		ipv4   [4]byte // the IPv4 address; for IPv6, the unused flow information
-		ipv6   [16]byte
-		scope  uint32
-	}
+	var addr socketAddr
 	size := uint32(unsafe.Sizeof(addr))
 	_, _, errno := unix.RawSyscall(unix.SYS_GETPEERNAME, uintptr(fd), uintptr(unsafe.Pointer(&addr)), uintptr(unsafe.Pointer(&size)))
-	port := binary.BigEndian.Uint16(addr.port[:])
-	switch {
-	case errno != 0:
-	case addr.family == unix.AF_INET:
-		return netip.AddrPortFrom(netip.AddrFrom4(addr.ipv4), port)
-	case addr.family == unix.AF_INET6:
-		return netip.AddrPortFrom(netip.AddrFrom16(addr.ipv6), port)
+	if errno != 0 {
+		return netip.AddrPort{}
+	}
+	return addr.addrPort()
+}
+
+// socketAddr covers both struct sockaddr_in and struct sockaddr_in6.
+type socketAddr struct {
+	family uint16
+	port   [2]byte
+	ipv4   [4]byte // the IPv4 address; for IPv6, the unused flow information
+	ipv6   [16]byte
+	_      uint32 // the IPv6 scope
+}
+
+// addrPort converts the address. An IPv4-mapped address becomes an IPv4 address. The result is
+// invalid if the address is not an IP address.
+func (a *socketAddr) addrPort() netip.AddrPort {
+	port := binary.BigEndian.Uint16(a.port[:])
+	switch a.family {
+	case unix.AF_INET:
+		return netip.AddrPortFrom(netip.AddrFrom4(a.ipv4), port)
+	case unix.AF_INET6:
+		return netip.AddrPortFrom(netip.AddrFrom16(a.ipv6).Unmap(), port)
 	}
 	return netip.AddrPort{}
 }
