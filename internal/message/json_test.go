@@ -119,6 +119,14 @@ func TestAppendJSONAgreesWithEncodingJSON(t *testing.T) {
 	})
 }
 
+func TestAppendJSONHandlesDeepNesting(t *testing.T) {
+	t.Parallel()
+	for _, depth := range []int{1000, 1001, 9000, 500_000} {
+		checkJSON(t, []byte(strings.Repeat("[ ", depth)+strings.Repeat("]", depth)))
+		checkJSON(t, []byte(strings.Repeat("[", depth)))
+	}
+}
+
 func FuzzAppendJSON(f *testing.F) {
 	for _, seed := range []string{
 		`{"a":1}`, " [1 , 2] ", `"\u00e9"`, "\"\xff\"", "text\x00\xfe", `1 2`, ``, "\u2028\ufffd", `{"a":1,"a":2}`, `[[[[]]]]`, `"\\ufffd"`,
