@@ -22,8 +22,7 @@ import (
 // originalID returns the ID of the original message if err is a *store.DuplicateError, and
 // otherwise 0.
 func originalID(err error) (original int64) {
-	var d *store.DuplicateError
-	if err != nil && errors.As(err, &d) {
+	if d, ok := errors.AsType[*store.DuplicateError](err); ok {
 		return d.ID
 	}
 	return 0

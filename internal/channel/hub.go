@@ -83,6 +83,9 @@ type Hub struct {
 	appender appender     // stores pushes
 	reader   reader       // reads the store, mainly for clients that resume
 	relays   relayTracker // handles keys that other nodes own
+
+	// spareExtras holds empty values of the type *extra. A channel needs one for each stored push.
+	spareExtras sync.Pool
 }
 
 // Open returns a hub that uses cfg.Store. Pushes whose messages must be stored complete only while

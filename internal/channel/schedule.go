@@ -14,7 +14,13 @@ import (
 func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 	c := at.channel
 	p.arrived = now
+	if c.extra == nil {
+		c.extra, _ = h.spareExtras.Get().(*extra)
+	}
 	x := c.ensureExtra()
+	if x.queue == nil {
+		x.queue = p.queueArray[:0]
+	}
 	x.queue = append(x.queue, p)
 	if c.state&scheduled == 0 {
 		next := &h.loader.queue
@@ -112,7 +118,11 @@ func (h *Hub) unschedule(at location) (touched SinkSet) {
 	if c.state&(needsSync|outcomeUnknown) != 0 {
 		h.loader.retryLater(h, c)
 	}
-	c.freeExtraIfEmpty()
+	x := c.extra
+	if c.freeExtraIfEmpty(); x != nil && c.extra == nil {
+		*x = extra{}
+		h.spareExtras.Put(x)
+	}
 	at.bucket.releaseIfUnused(at.hash, c)
 	return touched
 }

@@ -274,7 +274,7 @@ func (r *record) between(from, to int64, reverse bool, now time.Time) iter.Seq[m
 			if reverse {
 				m = &r.messages[end-1-n]
 			}
-			if m.Expires.After(now) && !yield(*m) {
+			if m.Expires.After(now) && !yield(m.withKey(r.key)) {
 				return
 			}
 		}
@@ -313,7 +313,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 		return s.remove(ctx, key, true, s.deleteKey)
 	}
 	return s.remove(ctx, key, false, func(r *record) {
-		r.dropIf(func(m *message.Message) bool { return slices.Contains(ids, m.ID) })
+		r.dropIf(func(m *storedMessage) bool { return slices.Contains(ids, m.ID) })
 	})
 }
 

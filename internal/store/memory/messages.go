@@ -8,6 +8,23 @@ import (
 	"gopush/internal/message"
 )
 
+// storedMessage is a message without its key. Most messages then have only one pointer that the
+// garbage collector must follow, which is the payload.
+type storedMessage struct {
+	Payload  []byte
+	Meta     *message.Meta
+	Expires  time.Time // in UTC, which needs no pointer to a location
+	ID, Prev int64
+	GID      int
+	Form     message.Form
+	Text     bool
+}
+
+// withKey returns the complete message.
+func (m *storedMessage) withKey(key string) message.Message {
+	return message.Message{Key: key, ID: m.ID, Prev: m.Prev, GID: m.GID, Expires: m.Expires, Form: m.Form, Text: m.Text, Payload: m.Payload, Meta: m.Meta}
+}
+
 // messageList contains the messages of a key, oldest first. Appending a message and dropping the
 // oldest take amortized constant time. messages is a window that slides through an array, and is
 // copied back to the start when it reaches the end.
@@ -15,10 +32,10 @@ import (
 //	array    |               |          (len 0)
 //	messages |    |a b c d e |
 type messageList struct {
-	messages       []message.Message // sorted by ID
-	array          []message.Message // empty slice at the start of the array of messages
-	hasMixedExpiry bool              // some message may expire before an older one
-	// no message expires before this time; valid only with hasMixedExpiry
+	messages       []storedMessage // sorted by ID
+	array          []storedMessage // empty slice at the start of the array of messages
+	hasMixedExpiry bool            // some message may expire before an older one
+	// earliest is a time before which no message expires. With it, a sweep need not read the messages.
 	earliest time.Time
 	bytes    int // sum of sizeOf over all messages
 }
@@ -28,12 +45,13 @@ const minShrinkCapacity = 64
 
 // add appends m.
 func (k *messageList) add(m *message.Message) {
-	k.bytes += sizeOf(m)
+	stored := storedMessage{ID: m.ID, Prev: m.Prev, GID: m.GID, Expires: m.Expires.UTC(), Form: m.Form, Text: m.Text, Payload: m.Payload, Meta: m.Meta}
+	k.bytes += sizeOf(&stored)
 	if n := len(k.messages); n > 0 && m.Expires.Before(k.messages[n-1].Expires) {
-		k.earliest, k.hasMixedExpiry = k.firstExpiry(), true
+		k.hasMixedExpiry = true
 	}
-	if k.hasMixedExpiry && m.Expires.Before(k.earliest) {
-		k.earliest = m.Expires
+	if len(k.messages) == 0 || m.Expires.Before(k.earliest) {
+		k.earliest = stored.Expires
 	}
 	if n := len(k.messages); n == cap(k.messages) && 4*n <= 3*cap(k.array) {
 		moved := append(k.array, k.messages...)
@@ -41,7 +59,7 @@ func (k *messageList) add(m *message.Message) {
 		k.messages = moved
 	}
 	grows := len(k.messages) == cap(k.messages)
-	k.messages = append(k.messages, *m)
+	k.messages = append(k.messages, stored)
 	if grows {
 		k.array = k.messages[:0]
 	}
@@ -55,7 +73,7 @@ func (k *messageList) dropOldest(keep int) { k.dropFirst(max(0, len(k.messages)-
 
 // dropBelow drops the messages with an ID below id.
 func (k *messageList) dropBelow(id int64) {
-	if len(k.messages) > 0 && k.messages[0].ID < id {
+	if id > 0 && len(k.messages) > 0 && k.messages[0].ID < id {
 		k.dropFirst(k.search(id))
 	}
 }
@@ -71,8 +89,8 @@ func (k *messageList) dropFirst(n int) {
 }
 
 // dropIf drops the messages for which f returns true.
-func (k *messageList) dropIf(f func(*message.Message) bool) {
-	k.messages = slices.DeleteFunc(k.messages, func(m message.Message) bool {
+func (k *messageList) dropIf(f func(*storedMessage) bool) {
+	k.messages = slices.DeleteFunc(k.messages, func(m storedMessage) bool {
 		drop := f(&m)
 		if drop {
 			k.bytes -= sizeOf(&m)
@@ -84,31 +102,22 @@ func (k *messageList) dropIf(f func(*message.Message) bool) {
 
 // dropExpired drops the expired messages.
 func (k *messageList) dropExpired(now time.Time) {
-	if k.firstExpiry().After(now) {
+	if len(k.messages) == 0 || k.earliest.After(now) {
 		return
 	}
-	expired := func(m *message.Message) bool { return !m.Expires.After(now) }
+	expired := func(m *storedMessage) bool { return !m.Expires.After(now) }
 	if !k.hasMixedExpiry {
 		n := 0
 		for n < len(k.messages) && expired(&k.messages[n]) {
 			n++
 		}
-		k.dropFirst(n)
+		if k.dropFirst(n); len(k.messages) > 0 {
+			k.earliest = k.messages[0].Expires
+		}
 		return
 	}
 	k.dropIf(expired)
 	k.recomputeExpiry()
-}
-
-// firstExpiry returns a time before which no message expires.
-func (k *messageList) firstExpiry() time.Time {
-	switch {
-	case k.hasMixedExpiry:
-		return k.earliest
-	case len(k.messages) > 0:
-		return k.messages[0].Expires
-	}
-	return message.Never
 }
 
 // recomputeExpiry recomputes hasMixedExpiry and earliest.
@@ -127,7 +136,7 @@ func (k *messageList) recomputeExpiry() {
 // messages have the same lifetime, the oldest expires first, so no scan is needed.
 func (k *messageList) limitTo(n int, now time.Time) {
 	for len(k.messages) > n {
-		if k.messages[0].Expires.After(now) && !k.firstExpiry().After(now) {
+		if k.messages[0].Expires.After(now) && !k.earliest.After(now) {
 			k.dropExpired(now)
 			continue
 		}
@@ -137,7 +146,7 @@ func (k *messageList) limitTo(n int, now time.Time) {
 
 // search returns the index of the first message with an ID of at least id.
 func (k *messageList) search(id int64) int {
-	i, _ := slices.BinarySearchFunc(k.messages, id, func(m message.Message, id int64) int { return cmp.Compare(m.ID, id) })
+	i, _ := slices.BinarySearchFunc(k.messages, id, func(m storedMessage, id int64) int { return cmp.Compare(m.ID, id) })
 	return i
 }
 

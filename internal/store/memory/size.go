@@ -3,7 +3,6 @@ package memory
 import (
 	"fmt"
 
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -20,16 +19,16 @@ const (
 const defaultMaxBytes = 1 << 30
 
 // sizeOf returns the approximate memory use of m in bytes.
-func sizeOf(m *message.Message) int {
+func sizeOf(m *storedMessage) int {
 	if m.Meta != nil {
-		return messageBytes + metaBytes + len(m.Key) + m.Size()
+		return messageBytes + metaBytes + m.Meta.Size() + len(m.Payload)
 	}
-	return messageBytes + len(m.Key) + len(m.Payload)
+	return messageBytes + len(m.Payload)
 }
 
 // size returns the approximate memory use of all messages, records, idempotency keys and items.
 func (s *Store) size() int64 {
-	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.idemKeys.len())*idemBytes + s.items.bytes
+	return s.bytes + s.table.bytes + int64(s.idemKeys.len())*idemBytes + s.items.bytes
 }
 
 // checkSpace returns an error if the store has reached MaxBytes.

@@ -13,6 +13,7 @@ type table struct {
 	lastSeq    int64  // last number assigned
 	emptySlots int    // slots without a record
 	existing   int    // keys that exist, see store.Info
+	bytes      int64  // approximate memory use of the records and their keys, without messages
 }
 
 // slot is the position of a record in the table.
@@ -26,6 +27,7 @@ func (t *table) add(r *record) {
 	t.lastSeq++
 	r.seq = t.lastSeq
 	t.byKey[r.key] = r
+	t.bytes += int64(recordBytes + len(r.key))
 	t.slots = append(t.slots, slot{r.seq, r})
 }
 
@@ -33,6 +35,7 @@ func (t *table) add(r *record) {
 func (t *table) remove(r *record) {
 	t.setExists(r, false)
 	delete(t.byKey, r.key)
+	t.bytes -= int64(recordBytes + len(r.key))
 	t.slots[t.indexAfter(r.seq-1)].record = nil
 	if t.emptySlots++; 2*t.emptySlots > len(t.slots) {
 		t.slots = slices.DeleteFunc(t.slots, func(p slot) bool { return p.record == nil })
