@@ -50,6 +50,20 @@ DECLARE
     -- The keys that have to be trimmed.
     v_full bytea[]; v_keeps bigint[]; v_min_ids bigint[];
 BEGIN
+    IF cardinality(p_mids) = 1 AND p_counts[1] = 1 AND p_expires[1] < c_never
+        AND gopush.stream_kind_v1(p_metas[1]) = 0
+    THEN
+        prevs := ARRAY[gopush.append_one_v1(
+            p_now, p_idempotency_expires, p_keys[1], p_prevs[1], p_earliest[1], p_owners[1],
+            p_epochs[1], p_generations[1], p_mids[1], p_expires[1], p_gids[1], p_sizes[1],
+            p_forms[1], p_payloads[1], p_metas[1], p_keeps[1], p_min_ids[1], p_names[1])];
+        IF prevs[1] IS NOT NULL THEN
+            stored := '{1}';
+            locked_out_by := '{0}';
+            RETURN;
+        END IF;
+    END IF;
+
     PERFORM gopush.lock_keys_v1(p_keys, p_now, p_earliest);
     SELECT * INTO STRICT v_meta FROM gopush.meta WHERE one;
 
