@@ -25,7 +25,7 @@ type Monitor interface {
 	// Space returns who uses the store.
 	Space() *Space
 
-	// Risks returns the problems that come from unsafe settings.
+	// Risks returns the problems that come from unsafe or wasteful settings.
 	Risks() []health.Problem
 }
 

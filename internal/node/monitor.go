@@ -81,7 +81,13 @@ func newDependency(name, text string, err error) admin.Dependency {
 func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report()) }
 
 // Risks implements admin.Monitor.
-func (m *monitor) Risks() []health.Problem { return m.jwt.risks() }
+func (m *monitor) Risks() []health.Problem {
+	problems := m.jwt.risks()
+	if s, ok := m.storage.store.(interface{ WastesMemory() bool }); ok && s.WastesMemory() {
+		problems = append(problems, health.RedisWastesMemory(m.started))
+	}
+	return problems
+}
 
 // slowClientsTimeout limits the time for counting slow clients. It is half the interval of the
 // health check.

@@ -57,3 +57,10 @@ func TestStartReportsMissingRedisRights(t *testing.T) {
 	testkit.StartWithoutRedis(t, []string{"NOPERM this user has no permissions to run the 'evalsha' command; the rights that gopush needs are in packaging/redis-user.conf\n"},
 		"--redis.address", r.Addr, "--redis.username", "weak", "--redis.password", "secret")
 }
+
+// The Redis user of version 0.3.0 lacks the right to run COPY.
+func TestStatusReportsThatRedisWastesMemory(t *testing.T) {
+	t.Parallel()
+	r := server.StartRedis(t, "--user", "default", "on", "nopass", "~*", "&*", "+@all", "-copy")
+	testkit.StartNode(t, "--store", "redis", "--redis.address", r.Addr).ExpectProblems("redis_wastes_memory")
+}

@@ -104,6 +104,16 @@ func RiskySetting(since time.Time, setting, risk, advice string) Problem {
 	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), advice}
 }
 
+// RedisWastesMemory returns the problem for a Redis on which the node cannot keep short mailboxes
+// small. There is no Prometheus alert for this problem, because it arises only when an operator
+// configures Redis.
+func RedisWastesMemory(since time.Time) Problem {
+	return Problem{
+		"redis_wastes_memory", Note, since, "Redis reserves up to 4 kB for each key, because it does not allow gopush the command COPY.",
+		"Give the Redis user the right +copy, or set stream-node-max-bytes to 512 in Redis. Either applies to new keys at once. This note remains until the nodes restart.",
+	}
+}
+
 // NoStatus returns the problem for a node that is connected but does not report its status.
 func NoStatus(since time.Time) Problem {
 	return Problem{
@@ -116,7 +126,7 @@ func NoStatus(since time.Time) Problem {
 func Compare(a, b Problem) int {
 	// The order of the codes is their order of importance. "down" comes second, after
 	// "store_unhealthy", because a failed store is worse: no message can be stored at all.
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting")
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting", "redis_wastes_memory")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),

@@ -91,6 +91,7 @@ func (m *monitor) checkServer(ctx context.Context) error {
 		return describeOpenError(m.cfg, m.addMissingRights(ctx, err))
 	}
 	m.checkRights(ctx)
+	m.wastesMemory = m.isCopyRefused(ctx) && !m.hasSmallStreamNodes(ctx)
 	for addr, node := range m.pool.Nodes() {
 		m.checkSettings(ctx, addr, node)
 	}

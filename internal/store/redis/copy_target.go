@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	importScript   = newWriter("record", "group", "import")
+	importScript   = newWriter("record", "group", "compact", "import")
 	setSinceScript = newWriter("setsince")
 )
 

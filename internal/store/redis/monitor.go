@@ -24,6 +24,8 @@ type monitor struct {
 	redis    *caller
 	data     *dataTracker
 	epochs   *epochStore
+
+	wastesMemory bool // see WastesMemory; set by Open
 }
 
 // watchHealth checks the health of Redis periodically until ctx ends.

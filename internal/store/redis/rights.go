@@ -14,9 +14,8 @@ var directCommands = []string{
 	"EVAL", "EVALSHA", "EXISTS", "HGET", "HMGET", "HVALS", "PING", "SCAN", "SET", "WAIT", "XRANGE", "XREVRANGE",
 }
 
-// scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO,
-// which is optional: if the Redis user may not run INFO, no script calls it, and setMasters logs a
-// warning.
+// scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO
+// and COPY, which are optional: a script calls them only if the Redis user may run them.
 func scriptCommands() (commands []string) {
 	files, _ := luaFiles.ReadDir("lua")
 	for _, file := range files {
@@ -26,7 +25,7 @@ func scriptCommands() (commands []string) {
 		}
 	}
 	slices.Sort(commands)
-	return slices.DeleteFunc(slices.Compact(commands), func(c string) bool { return c == "INFO" })
+	return slices.DeleteFunc(slices.Compact(commands), func(c string) bool { return c == "INFO" || c == "COPY" })
 }
 
 var calledCommand = regexp.MustCompile(`call\('([A-Z]+)'(?:, '([A-Z]+)')?`)

@@ -22,7 +22,7 @@ var luaFiles embed.FS
 //     messages to consumer groups. If a failover loses a delivery, the messages are delivered
 //     again.
 var (
-	appendScript     = newWriter("record", "owner", "remove", "append")
+	appendScript     = newWriter("record", "owner", "remove", "compact", "append")
 	ownScript        = newWriter("record", "owner", "own", "info")
 	infoScript       = newReader("record", "info")
 	deleteScript     = newRemover("record", "remove", "delete")
@@ -34,6 +34,7 @@ var (
 	beginEpochScript = newWriter("epoch", "beginepoch")
 	setFormatScript  = newWriter("setformat")
 	rightsScript     = newReader("rights")
+	mayCopyScript    = newReader("maycopy")
 	dummyWriteScript = newRemover("touch")
 	announceScript   = newPresenceScript("announce")
 	leaveScript      = newPresenceScript("leave")

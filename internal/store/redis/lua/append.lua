@@ -56,7 +56,8 @@ local function put(i, limit, meta)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
-  if not rec then make(m) end
+  local isNew = not rec
+  if isNew then make(m) end
   local rec = rec -- a local is faster than an upvalue
   local expires = ARGV[i + 2] + 0
   if expires < rec.x then
@@ -70,14 +71,17 @@ local function put(i, limit, meta)
   if limit and limit ~= '' then most = limit + 0 else most, limit = usual, ARGV[3] end
   -- If the oldest message also expires first, XADD can apply the limit.
   local full = most > 0 and not rec.early and rec.added >= most
+  -- An existing key has no stream if all its messages have expired or were deleted.
+  local isFirst = not rec.early and (isNew or rec.sd < now + MINUTE and call('EXISTS', S) == 0)
+  local add = isFirst and addFirst or addNext
   if meta and meta ~= '' then
     local size, name = match(meta, '^(%d+)(.*)$')
-    call('XADD', S, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5], name, size)
+    add(ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5], name, size)
     if full then call('XTRIM', S, 'MAXLEN', '=', limit) end
-  elseif full then
+  elseif full and not isFirst then
     call('XADD', S, 'MAXLEN', '=', limit, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   else
-    call('XADD', S, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
+    add(ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   end
   rec.last, rec.added = m, rec.added + 1
   return true

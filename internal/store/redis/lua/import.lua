@@ -7,17 +7,19 @@
 
 local replies = {}
 local steps = {} -- the number of arguments and the function of each step
+local isNew -- whether the current key has just been created, and has no stream yet
 
 steps.key = { 5, function(last, added, from, exists, whole)
   R, S, X, G, C = unpack(KEYS, 6 * #replies + 1, 6 * #replies + 5)
   rec = nil
   load()
-  if not rec then make() end
+  isNew = not rec
+  if isNew then make() end
   rec.last, rec.added, rec.since, rec.exists, rec.whole = last, added + 0, from, exists == '1', whole == '1'
 end }
 
 steps.group = { 4, function(group, last, read, consumers)
-  name = group
+  name, isNew = group, false
   call('XGROUP', 'CREATE', S, name, id(last), 'MKSTREAM')
   put({ last = last, read = read + 0, consumers = consumers + 0 })
   rec.groups = rec.groups + 1
@@ -37,10 +39,12 @@ steps.message = { 8, function(i, prev, expires, gid, form, payload, meta, size)
   else
     rec.x = expires + 0
   end
+  local add = isNew and not rec.early and addFirst or addNext
+  isNew = false
   if meta == '' then
-    call('XADD', S, i, 'p', prev, 'x', expires, 'g', gid, 'f', form, 'v', payload)
+    add(i, 'p', prev, 'x', expires, 'g', gid, 'f', form, 'v', payload)
   else
-    call('XADD', S, i, 'p', prev, 'x', expires, 'g', gid, 'f', form, 'v', payload, meta, size)
+    add(i, 'p', prev, 'x', expires, 'g', gid, 'f', form, 'v', payload, meta, size)
   end
 end }
 

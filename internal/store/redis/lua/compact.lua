@@ -1,0 +1,24 @@
+-- Redis reserves stream-node-max-bytes, by default 4 kB, for the first entries of a stream. Most
+-- keys have only a few short messages, so that would be most of their memory. A copy of a stream
+-- has no such reserve, and grows as needed.
+
+local mayCopy -- whether the Redis user may run COPY; nil until that has been checked
+
+-- addFirst creates the stream S with one entry, given as the arguments of XADD after the key. It
+-- builds the stream under the name X and copies it from there, so neither S nor X may exist.
+local function addFirst(...)
+  if mayCopy == nil then
+    -- While a slot is moving, the function is missing (see migrationPrelude), and COPY is not used.
+    local ok, allowed = pcall(redis.acl_check_cmd, 'COPY', X, S)
+    mayCopy = ok and allowed or false
+  end
+  if mayCopy then
+    call('XADD', X, ...)
+    mayCopy = redis.pcall('COPY', X, S) == 1
+    call('DEL', X)
+  end
+  if not mayCopy then call('XADD', S, ...) end
+end
+
+-- addNext adds an entry to the stream S. It takes the same arguments as addFirst.
+local function addNext(...) call('XADD', S, ...) end
