@@ -117,8 +117,8 @@ func unicastSection() section {
 		id: "unicast", plot: "Messages to 2,000 keys with one subscriber each (lower is better)", metrics: unicastMetrics(),
 		workloads: []workload{
 			{"unicast-http", "4 HTTP publishers", "unicast -n 2000 -m 40000", []subject{gopushTCP, gopushWS, nchan}},
-			{"unicast-rate", "4 HTTP publishers, 10,000 messages per second", "unicast -n 2000 -m 40000 --rate 10000", []subject{gopushTCP, gopushWS, nchan}},
-			{"unicast-pipelined", "1 pipelined publisher", "unicast -n 2000 -m 100000 -p 1 --pipelined", append([]subject{gopushTCP, gopushWS}, brokers()...)},
+			{"unicast-rate", "4 HTTP publishers, 5,000 messages per second", "unicast -n 2000 -m 25000 --rate 5000", []subject{gopushTCP, gopushWS, nchan}},
+			{"unicast-pipelined", "1 pipelined publisher", "unicast -n 2000 -m 100000 -p 1 --pipelined", append([]subject{gopushTCP, gopushWS, gopushPubSub.withLabel("gopush, Redis protocol")}, brokers()...)},
 			{"unicast-stored", "64 HTTP publishers, stored on disk", "unicast -n 2000 -m 40000 -p 64 --expire 3600", []subject{gopushTCP}},
 		},
 	}
