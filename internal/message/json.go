@@ -2,14 +2,10 @@ package message
 
 import (
 	"bytes"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/tidwall/gjson"
-	"github.com/tidwall/pretty"
 )
 
 // AppendJSON appends m in the form that subscribers over TCP and WebSocket receive, without spaces
@@ -147,25 +143,6 @@ func appendValue(dst, payload []byte, isUTF8 bool) []byte {
 		return appendUTF8(dst, bytes.Clone(value))
 	}
 	return out
-}
-
-// maxRecursion limits the nesting of the JSON that gjson validates, because gjson uses the stack
-// for each level.
-const maxRecursion = 1000
-
-// appendCompact appends text without the white space between its tokens, and reports whether text
-// is one JSON value. It has the same result as json.Compact, but is several times faster.
-func appendCompact(dst, text []byte) (out []byte, ok bool) {
-	if len(text) > maxRecursion && bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxRecursion {
-		buf := bytes.NewBuffer(dst)
-		err := json.Compact(buf, text)
-		return buf.Bytes(), err == nil
-	}
-	if !gjson.ValidBytes(text) {
-		return dst, false
-	}
-	out = append(dst, text...)
-	return out[:len(dst)+len(pretty.UglyInPlace(out[len(dst):]))], true
 }
 
 // mayBeJSON reports whether the first byte after white space can begin a JSON value. This avoids

@@ -121,7 +121,7 @@ func TestAppendJSONAgreesWithEncodingJSON(t *testing.T) {
 
 func TestAppendJSONHandlesDeepNesting(t *testing.T) {
 	t.Parallel()
-	for _, depth := range []int{1000, 1001, 9000, 500_000} {
+	for _, depth := range []int{64, 65, 9000, 500_000} {
 		checkJSON(t, []byte(strings.Repeat("[ ", depth)+strings.Repeat("]", depth)))
 		checkJSON(t, []byte(strings.Repeat("[", depth)))
 	}
@@ -130,6 +130,7 @@ func TestAppendJSONHandlesDeepNesting(t *testing.T) {
 func FuzzAppendJSON(f *testing.F) {
 	for _, seed := range []string{
 		`{"a":1}`, " [1 , 2] ", `"\u00e9"`, "\"\xff\"", "text\x00\xfe", `1 2`, ``, "\u2028\ufffd", `{"a":1,"a":2}`, `[[[[]]]]`, `"\\ufffd"`,
+		`{ "a" : [ true , false , null , { } , [ ] , -0.5E+3 , "\/\n" ] }`, `[1,]`, `{"a":1,}`, `{"a"}`, `[1}`, `01`, `1.`, `1e`, `-`, `"\u12g4"`, `"\x"`, "\"\n\"", `tru`,
 	} {
 		f.Add([]byte(seed))
 	}
