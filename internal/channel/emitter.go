@@ -139,7 +139,7 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if hasGap {
+	if hasGap || c.isAfterEarlyResume(found[0].Prev) {
 		touched |= e.disconnectForGap(c)
 	}
 	for i := range found {
@@ -162,7 +162,7 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if hasGap {
+	if hasGap || c.isAfterEarlyResume(last) {
 		touched |= e.disconnectForGap(c)
 	}
 	c.lastStored = max(c.lastStored, last)
@@ -171,7 +171,7 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 		c.extra.mustReadAgain = false
 		return touched, true
 	}
-	c.state = c.state&^needsSync | loaded
+	c.state = c.state&^(needsSync|resumedEarly) | loaded
 	if isConclusive {
 		c.resolveUnknown()
 	}

@@ -465,3 +465,38 @@ func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 		s.checkLateAppend(t, sink, c, "1livelate")
 	})
 }
+
+// A client resumes while the channel has not read the store yet. An append from before a restart is
+// stored afterwards, with an ID below the client's start ID. The client must resume again.
+func TestLateAppendAfterEarlyResumeDisconnects(t *testing.T) {
+	t.Parallel()
+	for _, isStored := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &lateAppendStore{faultyStore: newFaultyStore()}
+			before, _ := openSingleNode(t, s)
+			publish(t, before, push("k", "0", time.Hour))
+			pushWithUnknownOutcome(t, before, time.Hour)
+
+			a, sink := openSingleNode(t, s)
+			publish(t, a, push("k", "raises the start ID", 0))
+			subscribe(t, a, sink, "k", 1)
+			s.failInfo.Store(true)
+			a.Resync("k")
+			synctest.Wait()
+			s.failInfo.Store(false)
+			if page, err := a.Resume(t.Context(), "k", 0, true); err != nil || len(page.Messages) != 1 {
+				t.Fatalf("Resume returned %+v, %v; want one message", page, err)
+			}
+			if isStored {
+				if err := s.applyDelayed(t); err != nil {
+					t.Fatal(err)
+				}
+			}
+			publish(t, a, push("k", "next", time.Hour))
+			synctest.Wait()
+			if got := len(sink.kicked) > 0; got != isStored {
+				t.Errorf("the late append is stored: %v; the subscriber is disconnected: %v", isStored, got)
+			}
+		})
+	}
+}

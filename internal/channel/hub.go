@@ -84,7 +84,7 @@ type Hub struct {
 	reader   reader       // reads the store, mainly for clients that resume
 	relays   relayTracker // handles keys that other nodes own
 
-	// spareExtras holds empty values of the type *extra. A channel needs one for each stored push.
+	// spareExtras holds empty *extra values. A channel needs one while it has queued pushes.
 	spareExtras sync.Pool
 }
 

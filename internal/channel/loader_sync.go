@@ -85,6 +85,22 @@ func (c *Channel) readPosition() int64 {
 	return c.highWater
 }
 
+// noteEarlyResume records that a client has read the store up to the ID "last", before c has read
+// the store itself. A delayed append may still store a message between that ID and c.highWater,
+// which the channel would not emit. The caller holds the bucket's lock.
+func (c *Channel) noteEarlyResume(last int64) {
+	if c.state&resumedEarly == 0 || last < c.lastStored {
+		c.lastStored = last
+	}
+	c.state |= resumedEarly
+}
+
+// isAfterEarlyResume reports whether the message with the given ID was stored after a client had
+// read the store; see noteEarlyResume. The caller holds the bucket's lock.
+func (c *Channel) isAfterEarlyResume(id int64) bool {
+	return c.state&(resumedEarly|loaded) == resumedEarly && id > c.lastStored
+}
+
 // readMissed emits the key's stored messages whose IDs are above the argument "from". Either
 // another node appended these messages, or this node did and got no confirmation from the store. If
 // some of the messages no longer exist, the subscribers are disconnected, and get a gap notice when
@@ -200,7 +216,7 @@ func (l *loader) retryLater(h *Hub, c *Channel) {
 	case c.listeners() == 0 && c.state&needsSync == 0:
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:
-		c.state &^= needsSync | loaded
+		c.state &^= needsSync | loaded | resumedEarly
 		return
 	}
 	if c.ensureExtra().isRetryPending {

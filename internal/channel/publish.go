@@ -32,7 +32,7 @@ type pendingPush struct {
 	id        int64            // message ID; 0 until it is assigned
 	wakeAfter time.Duration    // the time until the message's deadline, or 0 if it has none
 	stream    *streamRequest   // nil unless Streams.Prepare has made the push
-	// queueArray is the array of the channel's queue if this push is the only one in the queue.
+	// queueArray is the backing array of the channel's queue while that holds only this push.
 	queueArray [1]*pendingPush
 	// isForPatternsOnly means that the message goes only to clients that subscribe to a pattern
 	// that matches the key. It is set only for a message that needs no storing and got its ID while

@@ -147,6 +147,8 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
+	case c.state&(needsSync|relayed) == needsSync && stored < c.highWater:
+		c.noteEarlyResume(stored)
 	}
 	// Do not raise the result "upTo" to bucket.lastID, the last ID that the bucket has assigned to
 	// any key. That result promises that all future messages of the key have higher IDs. But a
