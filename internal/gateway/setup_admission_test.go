@@ -128,8 +128,8 @@ func TestLongAdmissionWaitGivesRetryTime(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		var worst atomic.Int64
 		g := start(t, engine, func(cfg *gateway.Config) {
-			// The quick steps of TLS handshakes count as jobs, and lower the estimated wait to a few
-			// milliseconds. The limit must be far below that.
+			// The gateway estimates the wait from all setup work. TLS handshakes are quick, and lower
+			// the estimate to a few milliseconds, so JoiningWait must be far below that.
 			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 2, time.Microsecond
 			checkSlowly(cfg, &worst)
 		})

@@ -14,8 +14,8 @@ import (
 // for concurrent use.
 //
 // Go's poller wakes an idle thread for every event, even while the goroutine is busy and does not
-// wait. So the poller watches a second epoll descriptor, which passes the events on only as long as
-// the goroutine needs that.
+// wait. So the poller watches a second epoll descriptor, which stops passing the events on while the
+// goroutine is busy.
 //
 //	sockets ─> inner epoll ─(muted while busy)─> outer epoll ─> Go's poller
 type Waiter struct {
@@ -86,7 +86,7 @@ func (w *Waiter) try(uintptr) bool {
 		w.forward(unix.EPOLLIN)
 	}
 	w.busyCalls = 0
-	// A kernel need not wake Go's poller while the outer descriptor still lists the inner one as
+	// A kernel might not wake Go's poller while the outer descriptor still lists the inner one as
 	// ready. This call removes such an entry, or finds an event that has arrived in the meantime.
 	return Events(w.outer, w.events[:1]) > 0 && w.try(0)
 }

@@ -35,7 +35,7 @@ type messageList struct {
 	messages       []storedMessage // sorted by ID
 	array          []storedMessage // empty slice at the start of the array of messages
 	hasMixedExpiry bool            // some message may expire before an older one
-	// earliest is a time before which no message expires. With it, a sweep need not read the messages.
+	// earliest is a time before which no message expires. Until then, sweeps skip the list.
 	earliest time.Time
 	bytes    int // sum of sizeOf over all messages
 }

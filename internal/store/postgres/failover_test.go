@@ -88,6 +88,13 @@ func TestAsynchronousFailoverIsLoss(t *testing.T) {
 	if owned, ok := errors.AsType[*store.OwnedError](err); !ok || owned.Epoch <= epoch.Number {
 		t.Errorf("a claim in the lost epoch %d gets %v, want an OwnedError with a later epoch", epoch.Number, err)
 	}
+	for _, key := range []string{"k", "without a row"} {
+		m := message.Message{Key: key, ID: limit + message.IDStep, Prev: store.AnyPrev, Expires: time.Now().Add(time.Hour)}
+		err := s.Append(ctx, []store.Entry{{Message: m, Owner: &store.Owner{Name: "n", Epoch: epoch.Number}}})[0]
+		if !errors.As(err, new(*store.OwnedError)) {
+			t.Errorf("an append to %q in the lost epoch gets %v, want an OwnedError", key, err)
+		}
+	}
 	if got, err := s.SetLimitIn(ctx, epoch.Number, "n", limit); got.Number <= epoch.Number || got.LowerBound < limit || err != nil {
 		t.Errorf("SetLimitIn = %+v, %v; want an epoch after %d, above the ID %d", got, err, epoch.Number, limit)
 	}

@@ -10,7 +10,7 @@ import (
 const smallStreamNode = 512
 
 // WastesMemory reports whether Redis reserves much more memory for a key than a few messages need.
-// The result describes the time at which the store was opened.
+// This is checked only once, when the store is opened.
 func (m *monitor) WastesMemory() bool { return m.wastesMemory }
 
 // isCopyRefused reports whether Redis says that its user may not run COPY, or that there is no such

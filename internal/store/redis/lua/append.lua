@@ -72,7 +72,7 @@ local function put(i, limit, meta)
   -- If the oldest message also expires first, XADD can apply the limit.
   local full = most > 0 and not rec.early and rec.added >= most
   -- An existing key has no stream if all its messages have expired or were deleted.
-  local isFirst = not rec.early and (isNew or rec.sd < now + MINUTE and call('EXISTS', S) == 0)
+  local isFirst = not rec.early and (isNew or rec.sd < now + MINUTE and call('EXISTS', S) + call('EXISTS', X) == 0)
   local add = isFirst and addFirst or addNext
   if meta and meta ~= '' then
     local size, name = match(meta, '^(%d+)(.*)$')

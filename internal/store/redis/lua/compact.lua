@@ -5,10 +5,11 @@
 local mayCopy -- whether the Redis user may run COPY; nil until that has been checked
 
 -- addFirst creates the stream S with one entry, given as the arguments of XADD after the key. It
--- builds the stream under the name X and copies it from there, so neither S nor X may exist.
+-- borrows the name of the sorted set X for a temporary stream, and copies that stream to S. So
+-- neither S nor X may exist.
 local function addFirst(...)
   if mayCopy == nil then
-    -- While a slot is moving, the function is missing (see migrationPrelude), and COPY is not used.
+    -- While a slot is moving, migrationPrelude hides redis.acl_check_cmd, so COPY is not used.
     local ok, allowed = pcall(redis.acl_check_cmd, 'COPY', X, S)
     mayCopy = ok and allowed or false
   end

@@ -1,9 +1,10 @@
 -- append_one_v1 is a shortcut of append_v2 for a single message that is not part of a stream. The
--- statements of append_v2 work on arrays, and starting them takes longer than storing one message.
+-- statements of append_v2 work on arrays, and PostgreSQL needs longer to set up their plans than to
+-- store one message. The parameters are the elements of those arrays.
 --
 -- The function returns the Prev of the stored message. It returns null and stores no message if the
--- append needs any other decision, for example a refusal. append_v2 then makes that decision. The
--- parameters are the elements of the arrays of append_v2.
+-- append may have to be refused, if the key may be a stream, or if the key needs an earlier sweep.
+-- The general statements of append_v2 then handle the message.
 CREATE OR REPLACE FUNCTION gopush.append_one_v1(
     p_now bigint, p_idempotency_expires bigint, p_key bytea, p_prev bigint, p_earliest bigint,
     p_owner bytea, p_epoch bigint, p_generation bigint, p_mid bigint, p_expires bigint,
@@ -15,8 +16,9 @@ DECLARE
     r gopush.keys; -- the key's record
     v_first bigint;
 BEGIN
-    -- This statement locks or creates the key's row, as lock_keys_v1 does. It returns only a new
-    -- row. For an owner from a lost epoch, neither this statement nor the next one finds a row.
+    -- This statement locks or creates the key's row, as lock_keys_v1 does. It returns the row only
+    -- if it has created it. For an owner from a lost epoch, neither this statement nor the next one
+    -- finds a row.
     INSERT INTO gopush.keys (key, since, sweep_at)
     SELECT p_key, gopush.unknown_since_v1(created, dropped, p_now),
            least(p_earliest, p_now + 7 * 86400000)
