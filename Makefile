@@ -184,7 +184,7 @@ measure: build bin/floor ## Run the main loads of "gopush bench" on a single nod
 grow: build ## Measure whether a node slows down as its embedded store grows (about 10 minutes, 8 GiB of disk)
 	bin/gopush bench grow
 
-bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 25 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 45 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
 bench-redis: build bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
