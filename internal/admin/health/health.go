@@ -109,8 +109,8 @@ func RiskySetting(since time.Time, setting, risk, advice string) Problem {
 // configures Redis.
 func RedisWastesMemory(since time.Time) Problem {
 	return Problem{
-		"redis_wastes_memory", Note, since, "Redis reserves up to 4 kB for each key, because it does not allow gopush the command COPY.",
-		"Give the Redis user the right +copy, or set stream-node-max-bytes to 512 in Redis. Either applies to new keys at once. This note remains until the nodes restart.",
+		"redis_wastes_memory", Note, since, "Redis may reserve 4 kB for each key, because it does not allow gopush the command COPY.",
+		"Add +copy to the Redis user, or set stream-node-max-bytes to 512 in Redis. Either applies to new keys at once. This note remains until the nodes restart. If Redis refuses CONFIG GET, the nodes cannot see the setting, so ignore this note once you have set it.",
 	}
 }
 
