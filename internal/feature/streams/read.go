@@ -1,11 +1,13 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // replicatedAfter is the age at which a message is assumed to have reached the store's replicas.
@@ -56,13 +58,28 @@ func (s *Service) readPage(ctx context.Context, key string, st *State, offset in
 		offset = st.Tail
 	}
 	if offset < 0 || offset > st.Tail {
-		return Page{State: *st}, fmt.Errorf("%w: it is beyond the end", ErrOffset)
+		return Page{State: *st}, cmp.Or(s.confirmMissing(ctx, key, offset), fmt.Errorf("%w: it is beyond the end", ErrOffset))
 	}
 	p := pageReader{Page: Page{State: *st, Next: offset}, service: s, budget: max(maxBytes, 1)}
 	if err := p.read(ctx, key, st, st.Tail); err != nil {
 		return Page{State: *st}, err
 	}
 	return p.Page, nil
+}
+
+// confirmMissing returns nil if the key certainly has no chunk with the given ID, which an earlier
+// read has not found. After a failover, the old master can still answer reads for a moment.
+// ErrOffset makes a reader give up, so it must not rest on such an answer.
+func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
+	durable, ok := s.cfg.Store.(store.DurableReader)
+	if !ok || id <= 0 {
+		return nil
+	}
+	found, err := durable.RangeDurable(ctx, key, id, 1)
+	if len(found) > 0 && found[0].ID == id && !found[0].IsControl() {
+		return fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
+	}
+	return err
 }
 
 // A pageReader fills a page from a stream, and from the streams from which that one inherits.
@@ -87,7 +104,7 @@ func (p *pageReader) read(ctx context.Context, key string, st *State, upTo int64
 			return err
 		}
 		if len(found) == 0 {
-			return errBroken
+			return cmp.Or(p.service.confirmMissing(ctx, key, upTo), errBroken)
 		}
 		if err := p.add(found); err != nil {
 			return err

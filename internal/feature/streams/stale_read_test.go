@@ -1,0 +1,46 @@
+package streams_test
+
+import (
+	"context"
+	"math"
+	"testing"
+
+	"gopush/internal/feature/streams"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// staleStore answers some reads like a master that was replaced while it was halted.
+type staleStore struct {
+	store.Backend
+	lastID       int64 // the newest message that the old master has
+	isStateStale bool  // the old master also answers the read of the newest message
+}
+
+func (s *staleStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if !reverse || s.isStateStale {
+		to = min(to, s.lastID)
+	}
+	return s.Backend.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func (s *staleStore) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+	return s.Backend.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
+}
+
+func TestStaleReadDoesNotRefuseValidOffset(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	first := f.append("s", text("1"), nil).Tail
+	second := f.append("s", text("2"), nil).Tail
+	stale := &staleStore{Backend: f.store, lastID: first}
+	s := streams.New(streams.Config{Store: stale, Now: f.now})
+
+	_, err := s.Read(f.ctx, "s", first, 100)
+	f.wantError("read with stale data", err, store.ErrUnavailable)
+	stale.isStateStale = true
+	_, err = s.Read(f.ctx, "s", second, 100)
+	f.wantError("read with a stale state", err, store.ErrUnavailable)
+	_, err = s.Read(f.ctx, "s", second+message.IDStep, 100)
+	f.wantError("read beyond the end", err, streams.ErrOffset)
+}
