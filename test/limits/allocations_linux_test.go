@@ -36,8 +36,10 @@ func TestAllocationsOnMainPaths(t *testing.T) {
 		{"delivery to a Centrifuge client", "broadcast -n 500 -m 60 --protocol centrifuge", 30000, 0.1},
 		{"delivery to a Pusher client", "broadcast -n 500 -m 60 --protocol pusher", 30000, 0.15},
 		{"delivery as a Server-Sent Event", "broadcast -n 500 -m 60 --protocol sse", 30000, 0.1},
-		{"connection over TCP", "connect -n 4000", 4000, 11},
-		{"connection with a JWT and presence", "connect -n 2000 --protocol presence", 2000, 104},
+		// These two counts depend on how many connections arrive at once, so their limits have more
+		// room. The first count is between 8 and 14, and the second between 99 and 105.
+		{"connection over TCP", "connect -n 4000", 4000, 18},
+		{"connection with a JWT and presence", "connect -n 2000 --protocol presence", 2000, 120},
 	} {
 		t.Run(row.operation, func(t *testing.T) {
 			switch {
