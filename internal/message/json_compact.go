@@ -7,8 +7,8 @@ import (
 )
 
 // appendCompact appends text without the white space between its tokens, and reports whether text
-// is one JSON value. It has the same result as json.Compact, but is several times faster. It uses no
-// library, because package client imports this package and must have no dependencies.
+// is one JSON value. It has the same result as json.Compact, but is several times faster. It uses
+// no library, because package client imports this package and must have no dependencies.
 func appendCompact(dst, text []byte) (out []byte, ok bool) {
 	c := compactor{out: dst, text: text}
 	if c.scanValue(maxQuickDepth) && c.at == len(text) {

@@ -14,8 +14,8 @@ import (
 // for concurrent use.
 //
 // Go's poller wakes an idle thread for every event, even while the goroutine is busy and does not
-// wait. So the poller watches a second epoll descriptor, which stops passing the events on while the
-// goroutine is busy.
+// wait. So the poller watches a second epoll descriptor, which stops passing the events on while
+// the goroutine is busy.
 //
 //	sockets ─> inner epoll ─(muted while busy)─> outer epoll ─> Go's poller
 type Waiter struct {
