@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"gopush/internal/message"
-	"gopush/internal/store"
 )
 
 // replicatedAfter is the age at which a message is assumed to have reached the store's replicas.
@@ -65,21 +64,6 @@ func (s *Service) readPage(ctx context.Context, key string, st *State, offset in
 		return Page{State: *st}, err
 	}
 	return p.Page, nil
-}
-
-// confirmMissing returns nil if the key certainly has no chunk with the given ID, which an earlier
-// read has not found. After a failover, the old master can still answer reads for a moment.
-// ErrOffset makes a reader give up, so it must not rest on such an answer.
-func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
-	durable, ok := s.cfg.Store.(store.DurableReader)
-	if !ok || id <= 0 {
-		return nil
-	}
-	found, err := durable.RangeDurable(ctx, key, id, 1)
-	if len(found) > 0 && found[0].ID == id && !found[0].IsControl() {
-		return fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
-	}
-	return err
 }
 
 // A pageReader fills a page from a stream, and from the streams from which that one inherits.

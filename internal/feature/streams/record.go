@@ -3,7 +3,6 @@ package streams
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 
 	"gopush/internal/message"
@@ -191,12 +190,12 @@ func (s *Service) awaitReplicas(ctx context.Context, key string) error {
 	return nil
 }
 
-// head is like newest, but treats an ordinary key as a missing stream.
+// head is like newestConfirmed, but treats an ordinary key as a missing stream.
 func (s *Service) head(ctx context.Context, key string) (r record, id int64, err error) {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return r, 0, err
 	}
-	if r, id, err = s.newest(ctx, key, math.MaxInt64); err == ErrOrdinaryKey {
+	if r, id, err = s.newestConfirmed(ctx, key); err == ErrOrdinaryKey {
 		err = fmt.Errorf("%w: %v", ErrNotFound, err)
 	}
 	return r, id, err

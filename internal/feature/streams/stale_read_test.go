@@ -44,3 +44,36 @@ func TestStaleReadDoesNotRefuseValidOffset(t *testing.T) {
 	_, err = s.Read(f.ctx, "s", second+message.IDStep, 100)
 	f.wantError("read beyond the end", err, streams.ErrOffset)
 }
+
+func TestStaleReadDoesNotDenyNewStream(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	s := streams.New(streams.Config{Store: &staleStore{Backend: f.store, isStateStale: true}, Now: f.now})
+
+	_, err := s.Read(f.ctx, "s", 0, 100)
+	f.wantError("read of a stream that the old master lacks", err, store.ErrUnavailable)
+	_, _, err = s.Check(f.ctx, "s", nil)
+	f.wantError("check of a stream that the old master lacks", err, store.ErrUnavailable)
+	_, err = s.Read(f.ctx, "other", 0, 100)
+	f.wantError("read of a missing stream", err, streams.ErrNotFound)
+}
+
+// racingStore calls a function before each durable read.
+type racingStore struct {
+	store.Backend
+	before func()
+}
+
+func (s racingStore) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+	s.before()
+	return s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
+}
+
+func TestReadFindsStreamThatIsCreatedMeanwhile(t *testing.T) {
+	f := newFixture(t)
+	create := func() { f.create("s", plainStream(), nil) }
+	s := streams.New(streams.Config{Store: racingStore{f.store, create}, Now: f.now})
+
+	_, err := s.Read(f.ctx, "s", 0, 100)
+	f.wantError("read", err, nil)
+}
