@@ -34,7 +34,7 @@ var (
 	beginEpochScript = newWriter("epoch", "beginepoch")
 	setFormatScript  = newWriter("setformat")
 	rightsScript     = newReader("rights")
-	mayCopyScript    = newReader("maycopy")
+	mayCopyScript    = newReader("compact", "maycopy")
 	dummyWriteScript = newRemover("touch")
 	announceScript   = newPresenceScript("announce")
 	leaveScript      = newPresenceScript("leave")

@@ -52,7 +52,8 @@ end
 
 -- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
 -- reports whether the entry was stored. limit and meta are from the options, and may be nil.
-local function put(i, limit, meta)
+-- hasStream is true if the stream S is known to exist.
+local function put(i, limit, meta, hasStream)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
@@ -72,7 +73,8 @@ local function put(i, limit, meta)
   -- If the oldest message also expires first, XADD can apply the limit.
   local full = most > 0 and not rec.early and rec.added >= most
   -- An existing key has no stream if all its messages have expired or were deleted.
-  local isFirst = not rec.early and (isNew or rec.sd < now + MINUTE and call('EXISTS', S) + call('EXISTS', X) == 0)
+  local isFirst = not hasStream and not rec.early and
+    (isNew or rec.sd < now + MINUTE and call('EXISTS', S) + call('EXISTS', X) == 0)
   local add = isFirst and addFirst or addNext
   if meta and meta ~= '' then
     local size, name = match(meta, '^(%d+)(.*)$')
@@ -131,7 +133,7 @@ local function append(owner, from, to, k, refused)
       reply[#reply + 1], reply[#reply + 2] = (i - from) / ENTRY + 1, first
     elseif i == from and not refused and not fits(kind) then
       refused, before = true, -1
-    elseif not refused and put(i, limit, meta) then
+    elseif not refused and put(i, limit, meta, stored > 0) then
       stored, lastKind = stored + 1, kind
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then

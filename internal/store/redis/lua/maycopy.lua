@@ -3,5 +3,4 @@
 -- KEYS: any Redis key that gopush uses.
 -- Reply: 1 if the command exists and the calling Redis user may run it, otherwise 0.
 
-local ok, allowed = pcall(redis.acl_check_cmd, 'COPY', KEYS[1], KEYS[1])
-return ok and allowed and 1 or 0
+return isCopyAllowed(KEYS[1], KEYS[1]) and 1 or 0
