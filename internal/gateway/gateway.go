@@ -63,7 +63,7 @@ func New(cfg Config) (*Gateway, error) {
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Minute)
 	g := newGateway(cfg)
 	g.spare.Reserve()
-	for range loopCount(cfg.Loops) {
+	for range LoopCount(cfg.Loops) {
 		l, err := newLoop(g)
 		if err != nil {
 			g.closeLoops()

@@ -85,7 +85,8 @@ type parts struct {
 	rosters      rosters
 }
 
-func loopCount(n int) int {
+// LoopCount returns the number of event loops that a Gateway runs if Config.Loops is n.
+func LoopCount(n int) int {
 	if n == 0 {
 		n = runtime.GOMAXPROCS(0) / 2
 	}

@@ -15,12 +15,12 @@ import (
 func TestLoopCount(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[int]int{1: 1, 3: 3, 1000: channel.MaxSinks - 1} {
-		if got := loopCount(n); got != want {
-			t.Errorf("loopCount(%d) = %d, want %d", n, got, want)
+		if got := LoopCount(n); got != want {
+			t.Errorf("LoopCount(%d) = %d, want %d", n, got, want)
 		}
 	}
-	if got := loopCount(0); got < 1 || got > channel.MaxSinks {
-		t.Errorf("loopCount(0) = %d, want 1 to %d", got, channel.MaxSinks)
+	if got := LoopCount(0); got < 1 || got > channel.MaxSinks {
+		t.Errorf("LoopCount(0) = %d, want 1 to %d", got, channel.MaxSinks)
 	}
 }
 

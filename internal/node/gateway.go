@@ -85,16 +85,17 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 		}
 	}
 	if l.MaxConnections == 0 {
-		l.MaxConnections = possibleConnections()
+		l.MaxConnections = possibleConnections(cfg.Loops)
 	}
 	return l
 }
 
 // possibleConnections returns the number of connections that the file descriptor limit allows.
-func possibleConnections() int {
+// The argument is the value of the setting "loops".
+func possibleConnections(loops int) int {
 	limit := descriptorLimit()
-	// By default, there is an event loop for every two cores, and each loop has four descriptors.
-	reserved := max(reservedDescriptors, reservedDescriptors/2+2*runtime.GOMAXPROCS(0))
+	// Each event loop has four descriptors.
+	reserved := max(reservedDescriptors, reservedDescriptors/2+4*gateway.LoopCount(loops))
 	return max(limit-reserved, limit/2)
 }
 

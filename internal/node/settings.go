@@ -144,7 +144,7 @@ func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
 // maxConnections returns the effective connection limit: max_connections, or less if the file
 // descriptor limit is too low.
 func (s *settings) maxConnections() int {
-	wanted, possible := s.config().MaxConnections, possibleConnections()
+	wanted, possible := s.config().MaxConnections, possibleConnections(s.config().Loops)
 	if wanted == 0 {
 		return possible
 	}
