@@ -197,7 +197,8 @@ bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers w
 	bin/peers -runs $(RUNS) -only '^keys-' run
 
 bench-release: RUNS = 5
-bench-release: build bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes)
+bench-release: build bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
+	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
 
 bench-render: bin/peers ## Write the tables and plots of docs/internals/benchmarks.md from bench/results

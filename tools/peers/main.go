@@ -53,8 +53,11 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
+	if *rounds < 1 {
+		return fmt.Errorf("-runs is %d, want at least 1", *rounds)
+	}
 	results := filepath.Join(*root, "bench", "results")
-	r := runner{root: *root, results: results, rounds: max(1, *rounds), out: os.Stderr}
+	r := runner{root: *root, results: results, rounds: *rounds, out: os.Stderr}
 	switch flags.Arg(0) {
 	case "run":
 		return errors.Join(r.run(ctx, chosen), render(*root, results))

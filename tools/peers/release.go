@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 )
 
@@ -39,9 +40,11 @@ func releaseLoads() []releaseLoad {
 func (r *runner) compareWithRelease(ctx context.Context, release string, isChosen func(id string) bool, w io.Writer) error {
 	old := subject{id: "release", flags: "--subject other --other " + release}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "Load\tFigure\tThis version\tRelease\tRatio\tResult")
+	fmt.Fprintln(table, "Load\tFigure\tWorking tree\tRelease\tRatio\tResult")
 	var faults []error
+	var names []string
 	for _, l := range releaseLoads() {
+		names = append(names, l.id)
 		if !isChosen(l.id) {
 			continue
 		}
@@ -62,8 +65,10 @@ func (r *runner) compareWithRelease(ctx context.Context, release string, isChose
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", l.id, l.cpu.title, cell(gopush), cell(old), formatRange(ratios, 2), result)
 	}
 	if len(faults) == 0 {
-		return errors.New("no load has a name that matches -only")
+		return fmt.Errorf("no load has a name that matches -only: the loads are %s", strings.Join(names, ", "))
 	}
+	fmt.Fprintf(table, "\nA cell shows the median and the range of the rounds. Each round gives one ratio, and a load fails\n"+
+		"if the median of its ratios is above %.2f.\n", slowdownLimit)
 	return errors.Join(table.Flush(), errors.Join(faults...))
 }
 

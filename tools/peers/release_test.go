@@ -67,3 +67,15 @@ func TestOneSlowRoundIsNoRegression(t *testing.T) {
 		t.Errorf("checkRelease returned %v, want nil", err)
 	}
 }
+
+func TestReleaseRefusesBadFlags(t *testing.T) {
+	for flag, want := range map[string]string{
+		"-runs=0":      "want at least 1",
+		"-only=nosuch": "the loads are broadcast, unicast-http",
+	} {
+		err := run(t.Context(), []string{"-root", t.TempDir(), flag, "release", "old"})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the error %v, want one that contains %q", flag, err, want)
+		}
+	}
+}

@@ -37,6 +37,7 @@ func summaryRows() []summaryRow {
 		{"One subscriber per key, HTTP publishers", "unicast-http", messageRate, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, HTTP publishers", "unicast-http", p99Latency, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, HTTP publishers, 5,000 messages per second", "unicast-rate", p99Latency, gopushTCP, []subject{nchan}},
+		{"One subscriber per key, HTTP publishers, 5,000 messages per second", "unicast-rate", cpuPerMessage, gopushTCP, []subject{nchan}},
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", cpuPerMessage, gopushTCP, brokers()},
 		{"One subscriber per key, pipelined publisher", "unicast-pipelined", messageRate, gopushTCP, brokers()},
 		{"The same with the Redis protocol instead of HTTP", "unicast-pipelined", messageRate, gopushPubSub, brokers()},
@@ -48,6 +49,7 @@ func summaryRows() []summaryRow {
 		{"4,000 Centrifuge clients resume from Redis", "keys-resume", resumeSeconds, gopush, sdk},
 		{"`XADD` on disk, 1 push in flight", "redis-disk-1", pushRate, gopushStreams, streams},
 		{"`XADD` on disk, 512 pushes in flight", "redis-disk-512", pushRate, gopushStreams, streams},
+		{"`XADD` on disk, 512 pushes in flight", "redis-disk-512", cpuPerPush, gopushStreams, streams},
 		{"`XADD` in memory, 512 pushes in flight", "redis-memory-512", pushRate, gopushStreams, streams},
 	}
 }
