@@ -61,7 +61,7 @@
 // count. The position and counters of a group are stored separately, because Redis returns them
 // only for all groups at once.
 //
-// Each idempotency key is stored as a Redis key with a TTL, and takes 196 bytes of memory. A
+// Each idempotency key is stored as a Redis key with a TTL, and takes about 200 bytes of memory. A
 // million pushes a day need 190 MiB. Shorten idempotency_window if that is too much. The owner of a
 // key is kept for a week.
 //
