@@ -139,7 +139,7 @@ func (s *Service) Serve(ctx context.Context, push *message.Push, store func(mess
 func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store func(message.Push) message.Receipt) (r message.Receipt, again bool) {
 	w := s.prepareCached(slot, q)
 	if w == nil {
-		before, err := s.load(ctx, slot.key)
+		before, err := s.loadConfirmed(ctx, slot.key, q)
 		if slot.snapshot = before; err != nil {
 			if err == ErrOrdinaryKey && q.op != opCreate {
 				err = fmt.Errorf("%w: %v", ErrNotFound, err)

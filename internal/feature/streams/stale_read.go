@@ -1,10 +1,13 @@
 package streams
 
-// After a failover of the store, the old master can still answer reads for a moment. ErrOffset and
-// ErrNotFound make a reader give up, and ErrNotFound also ends the checks of a stream. So a durable
-// read, which the old master cannot complete, must confirm that the data is missing.
+// After a failover, the old Redis master can still answer reads for a moment. ErrOffset and
+// ErrNotFound make a client give up, and after ErrNotFound the Scheduler no longer checks the
+// stream for expiry. So a durable read confirms that a chunk or a key is missing. If the store
+// waits for replicas, the old master cannot complete that read. The expiry of a stream is not
+// confirmed in this way.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -14,8 +17,7 @@ import (
 
 var errStaleRead = fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
 
-// confirmMissing returns nil if the key certainly has no chunk with the given ID, which an earlier
-// read has not found.
+// confirmMissing returns nil if a durable read does not find the chunk with the given ID either.
 func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
 	durable, ok := s.cfg.Store.(store.DurableReader)
 	if !ok || id <= 0 {
@@ -28,23 +30,44 @@ func (s *Service) confirmMissing(ctx context.Context, key string, id int64) erro
 	return err
 }
 
-// newestConfirmed returns the record in the newest message of key. Unlike newest, it fails with
-// ErrNotFound only if the key certainly has no message.
-func (s *Service) newestConfirmed(ctx context.Context, key string) (r record, id int64, err error) {
-	r, id, err = s.newest(ctx, key, math.MaxInt64)
+// confirmEmpty returns nil if a durable read finds no message of key, and errStaleRead if it does.
+func (s *Service) confirmEmpty(ctx context.Context, key string) error {
 	durable, ok := s.cfg.Store.(store.DurableReader)
-	if !ok || err != ErrNotFound {
+	if !ok {
+		return nil
+	}
+	found, err := durable.RangeDurable(ctx, key, 0, 1)
+	if len(found) > 0 {
+		return errStaleRead
+	}
+	return err
+}
+
+// newestConfirmed returns the record in the newest message of key. Unlike newest, it fails with
+// ErrNotFound only if a durable read finds no message either.
+func (s *Service) newestConfirmed(ctx context.Context, key string) (r record, id int64, err error) {
+	if r, id, err = s.newest(ctx, key, math.MaxInt64); err != ErrNotFound {
 		return r, id, err
 	}
-	switch found, err := durable.RangeDurable(ctx, key, 0, 1); {
-	case err != nil:
-		return r, 0, err
-	case len(found) == 0:
-		return r, 0, ErrNotFound
+	if err := s.confirmEmpty(ctx, key); err != errStaleRead {
+		return r, 0, cmp.Or(err, ErrNotFound)
 	}
 	// The stream may simply have been created between the two reads.
 	if r, id, err = s.newest(ctx, key, math.MaxInt64); err == ErrNotFound {
 		err = errStaleRead
 	}
 	return r, id, err
+}
+
+// loadConfirmed is like load, but loads a missing key again if a durable read finds messages. A
+// request to create the stream needs no such read, because the store checks that the key is new.
+func (s *Service) loadConfirmed(ctx context.Context, key string, q *request) (snapshot, error) {
+	loaded, err := s.load(ctx, key)
+	if err != nil || loaded.condition != absent || q.op == opCreate {
+		return loaded, err
+	}
+	if err := s.confirmEmpty(ctx, key); err != errStaleRead {
+		return loaded, err
+	}
+	return s.load(ctx, key)
 }

@@ -77,3 +77,30 @@ func TestReadFindsStreamThatIsCreatedMeanwhile(t *testing.T) {
 	_, err := s.Read(f.ctx, "s", 0, 100)
 	f.wantError("read", err, nil)
 }
+
+// lateStore denies that a key exists, until a durable read has reached the new master.
+type lateStore struct {
+	racingStore
+	hasNewMaster bool
+}
+
+func (s *lateStore) Info(ctx context.Context, key string) (store.Info, error) {
+	if !s.hasNewMaster {
+		return store.Info{}, nil
+	}
+	return s.Backend.Info(ctx, key)
+}
+
+func TestStaleReadDoesNotRefuseAppend(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	late := new(lateStore)
+	late.racingStore = racingStore{f.store, func() { late.hasNewMaster = true }}
+	f.hub.SetStreams(streams.New(streams.Config{
+		Store: late, Publish: f.hub.Publish, Now: f.now,
+		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return nil },
+	}))
+
+	f.append("s", text("1"), nil)
+	f.append("other", text("1"), streams.ErrNotFound)
+}
