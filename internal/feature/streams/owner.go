@@ -180,7 +180,7 @@ func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 	if err == nil {
 		// The answer may say that an append is stored, although its first attempt has had no
 		// answer.
-		err = s.awaitReplicas(ctx, key)
+		err = s.confirmStored(ctx, key, id)
 	}
 	if err != nil {
 		return snapshot{}, err

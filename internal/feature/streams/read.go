@@ -21,6 +21,15 @@ func (s *Service) State(ctx context.Context, key string) (State, error) {
 
 // live returns the record of a stream that can be read, without its tables.
 func (s *Service) live(ctx context.Context, key string) (record, error) {
+	r, err := s.readLive(ctx, key)
+	if err == errStaleRead {
+		// The node has now found the new master, or the stream was deleted between two reads.
+		return s.readLive(ctx, key)
+	}
+	return r, err
+}
+
+func (s *Service) readLive(ctx context.Context, key string) (record, error) {
 	r, id, err := s.head(ctx, key)
 	if err != nil {
 		return record{}, err
@@ -33,7 +42,7 @@ func (s *Service) live(ctx context.Context, key string) (record, error) {
 	case r.IsDeleted || isDue(expiry, now):
 		return record{}, r.goneError()
 	case now.Sub(message.IDTime(id)) < replicatedAfter:
-		err = s.awaitReplicas(ctx, key)
+		err = s.confirmStored(ctx, key, id)
 	}
 	return r, err
 }

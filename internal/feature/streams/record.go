@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"gopush/internal/message"
-	"gopush/internal/store"
 )
 
 // record is the complete state of a stream. Copies of a record share its tables, so a table is
@@ -180,14 +179,6 @@ func (s *Service) loadTables(ctx context.Context, key string, r *record, id int6
 	}
 	r.tables = sum.tables
 	return err
-}
-
-// awaitReplicas waits until a failover of the store cannot lose what has been read of key.
-func (s *Service) awaitReplicas(ctx context.Context, key string) error {
-	if replicated, ok := s.cfg.Store.(store.Replicated); ok {
-		return replicated.AwaitReplicas(ctx, key)
-	}
-	return nil
 }
 
 // head is like newestConfirmed, but treats an ordinary key as a missing stream.

@@ -17,6 +17,24 @@ import (
 
 var errStaleRead = fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
 
+// confirmStored waits until a failover cannot lose the message with the given ID, which an earlier
+// read has found. Waiting for the replicas is not enough: an old master may have answered that read
+// with an append that no other server has, and the wait would then succeed on the new master.
+func (s *Service) confirmStored(ctx context.Context, key string, id int64) error {
+	replicated, ok := s.cfg.Store.(interface {
+		store.Replicated
+		store.DurableReader
+	})
+	if !ok {
+		return nil
+	}
+	found, err := replicated.RangeDurable(ctx, key, id, 1)
+	if err == nil && (len(found) == 0 || found[0].ID != id) {
+		return errStaleRead
+	}
+	return err
+}
+
 // confirmMissing returns nil if a durable read does not find the chunk with the given ID either.
 func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
 	durable, ok := s.cfg.Store.(store.DurableReader)

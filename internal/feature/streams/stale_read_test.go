@@ -2,6 +2,7 @@ package streams_test
 
 import (
 	"context"
+	"errors"
 	"math"
 	"testing"
 
@@ -103,4 +104,50 @@ func TestStaleReadDoesNotRefuseAppend(t *testing.T) {
 
 	f.append("s", text("1"), nil)
 	f.append("other", text("1"), streams.ErrNotFound)
+}
+
+// splitStore sends some reads to an old master, which has an append that the new master lacks.
+type splitStore struct {
+	store.Backend               // the old master
+	current       store.Backend // the new master
+	oldReads      int           // the number of calls of Range that the old master still answers
+}
+
+func (s *splitStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if s.oldReads--; s.oldReads >= 0 {
+		return s.Backend.Range(ctx, key, from, to, reverse, limit, maxBytes)
+	}
+	return s.current.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func (s *splitStore) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+	return s.current.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
+}
+
+// AwaitReplicas succeeds, because it reaches the new master.
+func (s *splitStore) AwaitReplicas(context.Context, string) error { return nil }
+
+func TestAppendThatOnlyTheOldMasterHasIsNotReported(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	kept := f.append("s", text("1"), nil).Tail
+	lost := text("2")
+	lost.Producer = streams.Producer{ID: "p"}
+	f.append("s", lost, nil)
+	split := &splitStore{Backend: f.store, current: &staleStore{Backend: f.store, lastID: kept, isStateStale: true}}
+	s := streams.New(streams.Config{
+		Store: split, Publish: f.hub.Publish, Now: f.now,
+		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return nil },
+	})
+
+	split.oldReads = 1
+	if page, err := s.Read(f.ctx, "s", kept, 100); err != nil || page.Tail != kept || len(page.Chunks) > 0 {
+		t.Errorf("Read returned %d chunks, the tail %d and the error %v, want only the tail %d", len(page.Chunks), page.Tail, err, kept)
+	}
+	split.oldReads = math.MaxInt
+	if _, err := s.Read(f.ctx, "s", kept, 100); !errors.Is(err, store.ErrUnavailable) {
+		t.Errorf("Read from the old master returned the error %v, want %v", err, store.ErrUnavailable)
+	}
+	f.hub.SetStreams(s)
+	f.append("s", lost, store.ErrUnavailable)
 }
