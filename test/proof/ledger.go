@@ -113,6 +113,13 @@ func (l *Ledger) recordHealed(number int) {
 	l.faults[number].to = l.now()
 }
 
+// hadFaultSince reports whether a fault of the given kind has been active since the given time.
+func (l *Ledger) hadFaultSince(kind string, since time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.faults, func(f faultRecord) bool { return f.kind == kind && (f.to == 0 || f.to >= since) })
+}
+
 // activeFaults returns the faults that have not been healed yet.
 func (l *Ledger) activeFaults() []faultRecord {
 	l.mu.Lock()

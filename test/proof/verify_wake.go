@@ -8,7 +8,7 @@ import (
 // checkWakeUps checks the events of all conversations.
 func (r *run) checkWakeUps(report *Report) {
 	// A clock that is set forward makes deadlines pass early.
-	wasClockSet := slices.ContainsFunc(r.ledger.faults, func(f faultRecord) bool { return f.kind == SetClock(0).Name })
+	wasClockSet := r.ledger.hadFaultSince(SetClock(0).Name, 0)
 	for _, c := range r.wake.conversations {
 		events := r.wake.events[c.key]
 		addFinding := func(v Violation, format string, args ...any) {
@@ -33,11 +33,12 @@ func (r *run) checkWakeUps(report *Report) {
 	}
 }
 
-// findUnwoken returns the IDs of the messages for which no event wakes the sleeper.
+// findUnwoken returns the IDs of the messages for which no event wakes the sleeper. A wake-up also
+// covers earlier messages, but only a wrong clock lets the deadlines here pass out of order.
 func (c *conversation) findUnwoken(events []wakeEvent) []int64 {
 	return slices.DeleteFunc(slices.Clone(c.pushed), func(id int64) bool {
 		return slices.ContainsFunc(events, func(e wakeEvent) bool {
-			return e.message <= id && id <= e.last && slices.Contains(e.users, sleeper)
+			return (e.message <= id || c.wasClockSet) && id <= e.last && slices.Contains(e.users, sleeper)
 		})
 	})
 }

@@ -34,6 +34,9 @@ type conversation struct {
 	// readInTime is the ID that the reader has acknowledged before any deadline can have passed. It
 	// is 0 if the reader was not that fast.
 	readInTime int64
+	// wasClockSet means that a node had a wrong clock during the pushes. A later message may then
+	// have the earlier deadline.
+	wasClockSet bool
 }
 
 // wakeEvent is an event of the type message.unacknowledged.
@@ -73,6 +76,7 @@ func (r *run) converse(ctx context.Context, c *conversation, rng *rand.Rand) {
 	started := r.ledger.now()
 	for i := range 1 + rng.IntN(3) {
 		id := r.pushForWake(ctx, c.key, 1+i, wakeAfter, rng)
+		c.wasClockSet = r.ledger.hadFaultSince(SetClock(0).Name, started)
 		if id == 0 {
 			return
 		}
