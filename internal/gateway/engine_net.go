@@ -184,16 +184,18 @@ func (l *loop) addNet(from *Listener, nc net.Conn) *conn {
 // serve reads from the connection and passes the data to the loop, until the connection ends or is
 // handed over.
 func (n *netConn) serve(l *loop) {
+	// A connection from net/http can have buffered input that hands it back at once. So the first
+	// read also waits for the loop.
+	l.do(n.continueReader)
 	buf := make([]byte, netReadBuffer)
-	for {
-		k, err := n.nc.Read(buf)
+	var err error
+	for ended := <-n.processed; !ended && err == nil; ended = <-n.processed {
+		var k int
+		k, err = n.nc.Read(buf)
 		l.do(func(l *loop) {
 			l.handleNetRead(n, buf[:k], err)
 			n.continueReader(l)
 		})
-		if ended := <-n.processed; ended || err != nil {
-			return
-		}
 	}
 }
 
