@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -38,16 +39,24 @@ case "$*" in
 *) echo '{"runs":[{"cpu_us_per_delivery":3,"latency":{"p99_us":2000}}],"tally":{"received":20}}' ;;
 esac
 `
-	for name, text := range map[string]string{"docs/internals/benchmarks.md": page, "bin/gopush": script} {
-		file := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
+	writeFile(t, filepath.Join(root, "docs", "internals", "benchmarks.md"), page)
+	writeFile(t, filepath.Join(root, "bin", "gopush"), script)
 	return root
+}
+
+// writeFile writes an executable file, and creates its directory.
+func writeFile(t *testing.T, file, text string) {
+	t.Helper()
+	// A process that a parallel test forks during the write would inherit the open file. Running
+	// the file could then fail with "text file busy". See https://go.dev/issue/22315.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestRunAndRender(t *testing.T) {

@@ -75,10 +75,14 @@ func (r *runner) compareWithRelease(ctx context.Context, release string, isChose
 // checkRelease returns an error if a run in o has failed or lost messages, or if the median of the
 // ratios, of which each round has one, is above slowdownLimit.
 func checkRelease(o *workloadResult, ratios []float64) error {
+	var failures []string
 	for _, s := range o.Series {
 		if text := s.describeFailures(); text != "" {
-			return errors.New(s.Subject + text)
+			failures = append(failures, s.Subject+text)
 		}
+	}
+	if len(failures) > 0 {
+		return errors.New(strings.Join(failures, ", "))
 	}
 	if len(ratios) == 0 {
 		return errors.New("gopush bench reported no CPU time")

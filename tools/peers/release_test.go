@@ -1,8 +1,8 @@
 package main
 
 import (
+	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -42,9 +42,7 @@ func TestCompareWithRelease(t *testing.T) {
 	} {
 		t.Run(tt.load, func(t *testing.T) {
 			root := newRepository(t)
-			if err := os.WriteFile(filepath.Join(root, "bin", "gopush"), []byte(fakeComparison), 0o755); err != nil {
-				t.Fatal(err)
-			}
+			writeFile(t, filepath.Join(root, "bin", "gopush"), fakeComparison)
 			if err := unix.Mkfifo(filepath.Join(root, "pipe"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -77,5 +75,16 @@ func TestReleaseRefusesBadFlags(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want one that contains %q", flag, err, want)
 		}
+	}
+}
+
+func TestFailuresOfBothBinariesAreReported(t *testing.T) {
+	t.Parallel()
+	o := &workloadResult{Series: []series{{Subject: "gopush"}, {Subject: "release"}}}
+	o.seriesOf("gopush").add(nil, errors.New("it hung"))
+	o.seriesOf("release").add(nil, errors.New("it did not start"))
+	err := checkRelease(o, nil)
+	if err == nil || !strings.Contains(err.Error(), "it hung") || !strings.Contains(err.Error(), "it did not start") {
+		t.Errorf("checkRelease returned %v, want both failures", err)
 	}
 }
