@@ -12,9 +12,10 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// fakePodman is a script that replaces podman. For build, it checks that the files exist. For run,
-// it validates the variables with gopush check-config. For exec, it checks the command line.
-const fakePodman = `#!/bin/sh -e
+// fakePodman is a shell function that replaces podman. For build, it checks that the files exist.
+// For run, it validates the variables with gopush check-config. For exec, it checks the command
+// line.
+const fakePodman = `podman() (
 verb=$1; shift
 case $verb in
 build)
@@ -31,6 +32,7 @@ exec)
 *)
 	exit 1;;
 esac
+)
 `
 
 // TestCommandsOfTheContainerfile runs the commands in the comments of the Containerfile with a fake
@@ -48,13 +50,8 @@ func TestCommandsOfTheContainerfile(t *testing.T) {
 			commands.WriteString(command)
 		}
 	}
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "podman"), []byte(fakePodman), 0o700); err != nil {
-		t.Fatal(err)
-	}
 	shell := exec.Command("sh", "-e")
-	shell.Dir, shell.Stdin = "../..", strings.NewReader(commands.String())
-	shell.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	shell.Dir, shell.Stdin = "../..", strings.NewReader(fakePodman+commands.String())
 	output, err := shell.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s%v\n%s", &commands, err, output)
