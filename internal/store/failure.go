@@ -24,6 +24,10 @@ type Replicated interface {
 	// it returns nil at once. The key may also be the name of a set of items. The wait then covers
 	// the writes and deletions of items that earlier reads of that set have seen.
 	AwaitReplicas(ctx context.Context, key string) error
+
+	// WaitsForReplicas reports whether appends wait for replicas, or have done so since the store
+	// was opened. If not, an ordinary read is as safe as an acknowledged append.
+	WaitsForReplicas() bool
 }
 
 // Health is implemented by a store that can report why it refuses pushes.

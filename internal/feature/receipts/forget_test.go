@@ -7,6 +7,9 @@ import (
 	"gopush/internal/message"
 )
 
+// WaitsForReplicas implements store.Replicated.
+func (*fixture) WaitsForReplicas() bool { return true }
+
 // AwaitReplicas implements store.Replicated.
 func (f *fixture) AwaitReplicas(context.Context, string) error {
 	if f.failsWrites.Load() {

@@ -70,15 +70,20 @@ func (f *fixture) start() *fixture {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.Service = streams.New(streams.Config{
-		Store: f.store, Publish: f.hub.Publish, Now: f.now,
-		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return f.old },
-	})
+	f.Service = f.newService(f.store)
 	f.hub.SetStreams(f.Service)
 	var running sync.WaitGroup
 	running.Go(func() { f.hub.Run(f.ctx) })
 	f.t.Cleanup(running.Wait)
 	return f
+}
+
+// newService returns a service that reads from backend, and writes through the fixture's hub.
+func (f *fixture) newService(backend store.Backend) *streams.Service {
+	return streams.New(streams.Config{
+		Store: backend, Publish: f.hub.Publish, Now: f.now,
+		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return f.old },
+	})
 }
 
 func (f *fixture) now() time.Time          { return time.Now().Add(time.Duration(f.ahead.Load())) }

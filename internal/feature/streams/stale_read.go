@@ -17,18 +17,28 @@ import (
 
 var errStaleRead = fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
 
-// confirmStored waits until a failover cannot lose the message with the given ID, which an earlier
-// read has found. Waiting for the replicas is not enough: an old master may have answered that read
-// with an append that no other server has, and the wait would then succeed on the new master.
-func (s *Service) confirmStored(ctx context.Context, key string, id int64) error {
+// replicatedStore returns the store if it waits for replicas, and nil otherwise. Without that wait,
+// an old master answers durable reads too, so a second read would confirm nothing.
+func (s *Service) replicatedStore() store.DurableReader {
 	replicated, ok := s.cfg.Store.(interface {
 		store.Replicated
 		store.DurableReader
 	})
-	if !ok {
+	if !ok || !replicated.WaitsForReplicas() {
 		return nil
 	}
-	found, err := replicated.RangeDurable(ctx, key, id, 1)
+	return replicated
+}
+
+// confirmStored waits until a failover cannot lose the message with the given ID, which an earlier
+// read has found. Waiting for the replicas is not enough: an old master may have answered that read
+// with an append that no other server has, and the wait would then succeed on the new master.
+func (s *Service) confirmStored(ctx context.Context, key string, id int64) error {
+	durable := s.replicatedStore()
+	if durable == nil {
+		return nil
+	}
+	found, err := durable.RangeDurable(ctx, key, id, 1)
 	if err == nil && (len(found) == 0 || found[0].ID != id) {
 		return errStaleRead
 	}
@@ -36,6 +46,7 @@ func (s *Service) confirmStored(ctx context.Context, key string, id int64) error
 }
 
 // confirmMissing returns nil if a durable read does not find the chunk with the given ID either.
+// It reads again from any store that has durable reads, because it only runs before a rare error.
 func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
 	durable, ok := s.cfg.Store.(store.DurableReader)
 	if !ok || id <= 0 {
@@ -50,8 +61,8 @@ func (s *Service) confirmMissing(ctx context.Context, key string, id int64) erro
 
 // confirmEmpty returns nil if a durable read finds no message of key, and errStaleRead if it does.
 func (s *Service) confirmEmpty(ctx context.Context, key string) error {
-	durable, ok := s.cfg.Store.(store.DurableReader)
-	if !ok {
+	durable := s.replicatedStore()
+	if durable == nil {
 		return nil
 	}
 	found, err := durable.RangeDurable(ctx, key, 0, 1)

@@ -11,8 +11,17 @@ import (
 	"gopush/internal/store"
 )
 
+// replicas implements store.Replicated.
+type replicas struct{ isAsynchronous bool }
+
+func (r replicas) WaitsForReplicas() bool { return !r.isAsynchronous }
+
+// AwaitReplicas succeeds, because it reaches the new master.
+func (replicas) AwaitReplicas(context.Context, string) error { return nil }
+
 // staleStore answers some reads like a master that was replaced while it was halted.
 type staleStore struct {
+	replicas
 	store.Backend
 	lastID       int64 // the newest message that the old master has
 	isStateStale bool  // the old master also answers the read of the newest message
@@ -35,7 +44,7 @@ func TestStaleReadDoesNotRefuseValidOffset(t *testing.T) {
 	first := f.append("s", text("1"), nil).Tail
 	second := f.append("s", text("2"), nil).Tail
 	stale := &staleStore{Backend: f.store, lastID: first}
-	s := streams.New(streams.Config{Store: stale, Now: f.now})
+	s := f.newService(stale)
 
 	_, err := s.Read(f.ctx, "s", first, 100)
 	f.wantError("read with stale data", err, store.ErrUnavailable)
@@ -49,7 +58,7 @@ func TestStaleReadDoesNotRefuseValidOffset(t *testing.T) {
 func TestStaleReadDoesNotDenyNewStream(t *testing.T) {
 	f := newFixture(t)
 	f.create("s", plainStream(), nil)
-	s := streams.New(streams.Config{Store: &staleStore{Backend: f.store, isStateStale: true}, Now: f.now})
+	s := f.newService(&staleStore{Backend: f.store, isStateStale: true})
 
 	_, err := s.Read(f.ctx, "s", 0, 100)
 	f.wantError("read of a stream that the old master lacks", err, store.ErrUnavailable)
@@ -61,6 +70,7 @@ func TestStaleReadDoesNotDenyNewStream(t *testing.T) {
 
 // racingStore calls a function before each durable read.
 type racingStore struct {
+	replicas
 	store.Backend
 	before func()
 }
@@ -73,10 +83,22 @@ func (s racingStore) RangeDurable(ctx context.Context, key string, from int64, m
 func TestReadFindsStreamThatIsCreatedMeanwhile(t *testing.T) {
 	f := newFixture(t)
 	create := func() { f.create("s", plainStream(), nil) }
-	s := streams.New(streams.Config{Store: racingStore{f.store, create}, Now: f.now})
+	s := f.newService(racingStore{Backend: f.store, before: create})
 
 	_, err := s.Read(f.ctx, "s", 0, 100)
 	f.wantError("read", err, nil)
+}
+
+func TestStoreThatWaitsForNoReplicaIsNotReadTwice(t *testing.T) {
+	f := newFixture(t)
+	f.create("s", plainStream(), nil)
+	fail := func() { t.Error("the service made a durable read") }
+	s := f.newService(racingStore{replicas: replicas{isAsynchronous: true}, Backend: f.store, before: fail})
+
+	_, err := s.Read(f.ctx, "s", 0, 100)
+	f.wantError("read of a new stream", err, nil)
+	_, err = s.Read(f.ctx, "other", 0, 100)
+	f.wantError("read of a missing stream", err, streams.ErrNotFound)
 }
 
 // lateStore denies that a key exists, until a durable read has reached the new master.
@@ -96,11 +118,8 @@ func TestStaleReadDoesNotRefuseAppend(t *testing.T) {
 	f := newFixture(t)
 	f.create("s", plainStream(), nil)
 	late := new(lateStore)
-	late.racingStore = racingStore{f.store, func() { late.hasNewMaster = true }}
-	f.hub.SetStreams(streams.New(streams.Config{
-		Store: late, Publish: f.hub.Publish, Now: f.now,
-		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return nil },
-	}))
+	late.racingStore = racingStore{Backend: f.store, before: func() { late.hasNewMaster = true }}
+	f.hub.SetStreams(f.newService(late))
 
 	f.append("s", text("1"), nil)
 	f.append("other", text("1"), streams.ErrNotFound)
@@ -108,6 +127,7 @@ func TestStaleReadDoesNotRefuseAppend(t *testing.T) {
 
 // splitStore sends some reads to an old master, which has an append that the new master lacks.
 type splitStore struct {
+	replicas
 	store.Backend               // the old master
 	current       store.Backend // the new master
 	oldReads      int           // the number of calls of Range that the old master still answers
@@ -124,9 +144,6 @@ func (s *splitStore) RangeDurable(ctx context.Context, key string, from int64, m
 	return s.current.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
 }
 
-// AwaitReplicas succeeds, because it reaches the new master.
-func (s *splitStore) AwaitReplicas(context.Context, string) error { return nil }
-
 func TestAppendThatOnlyTheOldMasterHasIsNotReported(t *testing.T) {
 	f := newFixture(t)
 	f.create("s", plainStream(), nil)
@@ -135,10 +152,7 @@ func TestAppendThatOnlyTheOldMasterHasIsNotReported(t *testing.T) {
 	lost.Producer = streams.Producer{ID: "p"}
 	f.append("s", lost, nil)
 	split := &splitStore{Backend: f.store, current: &staleStore{Backend: f.store, lastID: kept, isStateStale: true}}
-	s := streams.New(streams.Config{
-		Store: split, Publish: f.hub.Publish, Now: f.now,
-		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return nil },
-	})
+	s := f.newService(split)
 
 	split.oldReads = 1
 	if page, err := s.Read(f.ctx, "s", kept, 100); err != nil || page.Tail != kept || len(page.Chunks) > 0 {

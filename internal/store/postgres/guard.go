@@ -66,8 +66,9 @@ type guard struct {
 	now  func() time.Time
 	log  *slog.Logger
 
-	term     atomic.Pointer[term] // nil until enter has succeeded
-	entering chan struct{}        // held during enter; a channel, so that waiting can be canceled
+	term           atomic.Pointer[term] // nil until enter has succeeded
+	wasSynchronous atomic.Bool          // this term or an earlier one had a synchronous standby
+	entering       chan struct{}        // held during enter; a channel, so that waiting can be canceled
 
 	mu      sync.Mutex
 	latest  commit
@@ -179,6 +180,9 @@ func (g *guard) findTerm(ctx context.Context) (*term, error) {
 	var isLost bool
 	err := g.side.WriteLocal(ctx, pg.Into(&t.id, &t.isSynchronous, &loss, &isLost), enterTermSQL,
 		message.IDAt(g.now()), latest.term, latest.number, highest)
+	if t.isSynchronous {
+		g.wasSynchronous.Store(true)
+	}
 	if err == nil && loss != "" {
 		g.log.Warn("postgres may have lost messages: clients that resume get gap notices", "reason", loss)
 	}

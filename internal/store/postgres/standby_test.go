@@ -55,6 +55,9 @@ func TestUnreplicatedCommitIsNotConfirmed(t *testing.T) {
 	}
 	s.wantNoLoss(e) // The message is visible, although the standby does not have it.
 
+	if !s.WaitsForReplicas() {
+		t.Error("WaitsForReplicas = false with a synchronous standby")
+	}
 	confirmations := map[string]func(context.Context) error{
 		"RangeDurable":  func(ctx context.Context) error { _, err := s.RangeDurable(ctx, "k", e.ID, 0); return err },
 		"AwaitReplicas": func(ctx context.Context) error { return s.AwaitReplicas(ctx, "k") },

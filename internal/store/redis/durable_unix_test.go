@@ -135,6 +135,9 @@ func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 		found, err := s.RangeDurable(ctx, "k", 1, 0)
 		return len(found), err
 	}
+	if !s.WaitsForReplicas() {
+		t.Error("WaitsForReplicas = false, want true")
+	}
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
 		t.Errorf("RangeDurable = %d messages, %v, want 1", n, err)
 	}

@@ -164,6 +164,9 @@ func (s *messageStore) remove(ctx context.Context, action string, sc script, key
 	return int(n), err
 }
 
+// WaitsForReplicas implements store.Replicated.
+func (s *messageStore) WaitsForReplicas() bool { return s.redis.waitsForReplicas() }
+
 // AwaitReplicas implements store.Replicated.
 func (s *messageStore) AwaitReplicas(ctx context.Context, key string) error {
 	if !s.redis.waitsForReplicas() {
