@@ -4,7 +4,8 @@ package streams
 // ErrNotFound make a client give up, and after ErrNotFound the Scheduler no longer checks the
 // stream for expiry. So a durable read confirms that a chunk or a key is missing. If the store
 // waits for replicas, the old master cannot complete that read. The expiry of a stream is not
-// confirmed in this way.
+// confirmed in this way. If the store does not wait for its replicas, only a missing chunk is read
+// again.
 
 import (
 	"cmp"
@@ -17,25 +18,22 @@ import (
 
 var errStaleRead = fmt.Errorf("%w: a server with outdated data has answered", store.ErrUnavailable)
 
-// replicatedStore returns the store if it waits for replicas, and nil otherwise. Without that wait,
-// an old master answers durable reads too, so a second read would confirm nothing.
-func (s *Service) replicatedStore() store.DurableReader {
-	replicated, ok := s.cfg.Store.(interface {
-		store.Replicated
-		store.DurableReader
-	})
-	if !ok || !replicated.WaitsForReplicas() {
-		return nil
-	}
-	return replicated
+// isAsynchronous reports whether the store can have replicas but does not wait for them. An old
+// master then answers durable reads too, so a second read guarantees nothing.
+func (s *Service) isAsynchronous() bool {
+	replicated, ok := s.cfg.Store.(store.Replicated)
+	return ok && !replicated.WaitsForReplicas()
 }
 
 // confirmStored waits until a failover cannot lose the message with the given ID, which an earlier
 // read has found. Waiting for the replicas is not enough: an old master may have answered that read
 // with an append that no other server has, and the wait would then succeed on the new master.
 func (s *Service) confirmStored(ctx context.Context, key string, id int64) error {
-	durable := s.replicatedStore()
-	if durable == nil {
+	durable, ok := s.cfg.Store.(interface {
+		store.Replicated
+		store.DurableReader
+	})
+	if !ok || s.isAsynchronous() {
 		return nil
 	}
 	found, err := durable.RangeDurable(ctx, key, id, 1)
@@ -46,7 +44,7 @@ func (s *Service) confirmStored(ctx context.Context, key string, id int64) error
 }
 
 // confirmMissing returns nil if a durable read does not find the chunk with the given ID either.
-// It reads again from any store that has durable reads, because it only runs before a rare error.
+// It reads even from an asynchronous store: the read may reach the new master, and it is rare.
 func (s *Service) confirmMissing(ctx context.Context, key string, id int64) error {
 	durable, ok := s.cfg.Store.(store.DurableReader)
 	if !ok || id <= 0 {
@@ -61,8 +59,8 @@ func (s *Service) confirmMissing(ctx context.Context, key string, id int64) erro
 
 // confirmEmpty returns nil if a durable read finds no message of key, and errStaleRead if it does.
 func (s *Service) confirmEmpty(ctx context.Context, key string) error {
-	durable := s.replicatedStore()
-	if durable == nil {
+	durable, ok := s.cfg.Store.(store.DurableReader)
+	if !ok || s.isAsynchronous() {
 		return nil
 	}
 	found, err := durable.RangeDurable(ctx, key, 0, 1)
@@ -73,7 +71,7 @@ func (s *Service) confirmEmpty(ctx context.Context, key string) error {
 }
 
 // newestConfirmed returns the record in the newest message of key. Unlike newest, it fails with
-// ErrNotFound only if a durable read finds no message either.
+// ErrNotFound only if confirmEmpty agrees.
 func (s *Service) newestConfirmed(ctx context.Context, key string) (r record, id int64, err error) {
 	if r, id, err = s.newest(ctx, key, math.MaxInt64); err != ErrNotFound {
 		return r, id, err

@@ -101,6 +101,20 @@ func TestStoreThatWaitsForNoReplicaIsNotReadTwice(t *testing.T) {
 	f.wantError("read of a missing stream", err, streams.ErrNotFound)
 }
 
+// failedDisk refuses durable reads, like the embedded store after a failed write.
+type failedDisk struct{ store.Backend }
+
+func (failedDisk) RangeDurable(context.Context, string, int64, int) ([]message.Message, error) {
+	return nil, store.ErrUnavailable
+}
+
+// The stream may exist when the store is opened again.
+func TestFailedDiskDoesNotDenyStream(t *testing.T) {
+	f := newFixture(t)
+	_, err := f.newService(failedDisk{f.store}).Read(f.ctx, "s", 0, 100)
+	f.wantError("read", err, store.ErrUnavailable)
+}
+
 // lateStore denies that a key exists, until a durable read has reached the new master.
 type lateStore struct {
 	racingStore
