@@ -82,7 +82,7 @@ func checkRelease(o *workloadResult, ratios []float64) error {
 		}
 	}
 	if len(failures) > 0 {
-		return errors.New(strings.Join(failures, ", "))
+		return errors.New(strings.Join(failures, "; "))
 	}
 	if len(ratios) == 0 {
 		return errors.New("gopush bench reported no CPU time")
