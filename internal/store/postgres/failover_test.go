@@ -46,7 +46,11 @@ func TestSynchronousFailoverLosesNothing(t *testing.T) {
 	p.store.wantNoLoss(second)
 	other.wantNoLoss(first)
 	p.store.wantNoLoss(p.store.push("a"))
-	openWatched(t, p.url).wantNoLoss(second)
+	late := openWatched(t, p.url)
+	late.wantNoLoss(second)
+	if before, after := p.store.WaitsForReplicas(), late.WaitsForReplicas(); !before || after {
+		t.Errorf("WaitsForReplicas = %v for a store opened before the failover and %v for one opened after it, want true and false", before, after)
+	}
 	if got, err := p.store.SetLimitIn(t.Context(), epoch.Number, "n", 1); got != epoch || err != nil {
 		t.Errorf("SetLimitIn = %+v, %v; want the unchanged epoch %+v", got, err, epoch)
 	}

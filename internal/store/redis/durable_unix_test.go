@@ -135,8 +135,8 @@ func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 		found, err := s.RangeDurable(ctx, "k", 1, 0)
 		return len(found), err
 	}
-	if !s.WaitsForReplicas() {
-		t.Error("WaitsForReplicas = false, want true")
+	if !s.WaitsForReplicas() || mustOpen(t, redis.Config{Addresses: []string{master.Addr}}).WaitsForReplicas() {
+		t.Error("WaitsForReplicas does not follow Config.WaitReplicas")
 	}
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
 		t.Errorf("RangeDurable = %d messages, %v, want 1", n, err)
