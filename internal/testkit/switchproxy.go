@@ -14,6 +14,8 @@ type SwitchProxy struct {
 	Target atomic.Pointer[string] // address of the node
 	// SentToClients counts the bytes that the proxy has passed on to all clients.
 	SentToClients atomic.Int64
+	// OnRequest, if set, is called with the bytes from a client before they are passed on.
+	OnRequest atomic.Pointer[func([]byte)]
 
 	Stall sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
 	mu    sync.Mutex
@@ -63,10 +65,20 @@ func (p *SwitchProxy) serve(c net.Conn) {
 	p.conns = append(p.conns, c, n)
 	p.mu.Unlock()
 	p.done.Go(func() {
-		_, _ = io.Copy(n, c)
+		_, _ = io.Copy(p.toNode(n), c)
 		n.Close()
 	})
 	_, _ = io.Copy(p.toClient(c), n)
+}
+
+// toNode returns a writer to n that first calls p.OnRequest.
+func (p *SwitchProxy) toNode(n net.Conn) io.Writer {
+	return writerFunc(func(b []byte) (int, error) {
+		if observe := p.OnRequest.Load(); observe != nil {
+			(*observe)(b)
+		}
+		return n.Write(b)
+	})
 }
 
 // toClient returns a writer to c that blocks while p.Stall is locked.

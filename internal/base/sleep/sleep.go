@@ -1,4 +1,5 @@
-// Package sleep provides pauses and periodic loops that end early when a context ends.
+// Package sleep provides pauses and periodic loops that end early when a context ends. It also
+// detects that the whole process was paused.
 package sleep
 
 import (

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
 )
@@ -100,12 +101,15 @@ func (m *monitor) watch(ctx context.Context) {
 	}
 }
 
-// probe makes a durable write, records the result, and logs any change.
+// probe makes a durable write, records the result, and logs any change. It does not record a
+// failure if this process was frozen meanwhile, because the server may have answered in time.
 func (m *monitor) probe(ctx context.Context) error {
 	m.probing.Lock()
 	defer m.probing.Unlock()
+	freeze := sleep.WatchFreeze()
+	defer freeze.Stop()
 	err := m.tryWrite(ctx)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || err != nil && freeze.WasFrozen() {
 		return err
 	}
 	if missing, ok := errors.AsType[standbyError](err); ok {
