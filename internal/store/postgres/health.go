@@ -106,10 +106,9 @@ func (m *monitor) watch(ctx context.Context) {
 func (m *monitor) probe(ctx context.Context) error {
 	m.probing.Lock()
 	defer m.probing.Unlock()
-	freeze := sleep.WatchFreeze()
-	defer freeze.Stop()
-	err := m.tryWrite(ctx)
-	if ctx.Err() != nil || err != nil && freeze.WasFrozen() {
+	var err error
+	wasFrozen := sleep.FrozenDuring(func() { err = m.tryWrite(ctx) })
+	if ctx.Err() != nil || err != nil && wasFrozen {
 		return err
 	}
 	if missing, ok := errors.AsType[standbyError](err); ok {

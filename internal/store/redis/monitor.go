@@ -38,13 +38,14 @@ func (m *monitor) watchHealth(ctx context.Context) {
 // checkHealth runs one health check, records its result, and logs any change. It ignores a failure
 // if this process was frozen during the check, because Redis may have answered in time.
 func (m *monitor) checkHealth(ctx context.Context) {
-	freeze := sleep.WatchFreeze()
-	defer freeze.Stop()
-	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	err := m.probeServers(probeCtx)
+	var err error
+	wasFrozen := sleep.FrozenDuring(func() {
+		probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		err = m.probeServers(probeCtx)
+	})
 	m.pool.reconnectIfReplica(err)
-	if ctx.Err() != nil || err != nil && freeze.WasFrozen() {
+	if ctx.Err() != nil || err != nil && wasFrozen {
 		return
 	}
 	switch hadFailed := m.redis.setHealth(err); {
