@@ -187,15 +187,19 @@ func (n *netConn) serve(l *loop) {
 	// A connection from net/http can have buffered input that hands it back at once. So the first
 	// read also waits for the loop.
 	l.do(n.continueReader)
+	if ended := <-n.processed; ended {
+		return
+	}
 	buf := make([]byte, netReadBuffer)
-	var err error
-	for ended := <-n.processed; !ended && err == nil; ended = <-n.processed {
-		var k int
-		k, err = n.nc.Read(buf)
+	for {
+		k, err := n.nc.Read(buf)
 		l.do(func(l *loop) {
 			l.handleNetRead(n, buf[:k], err)
 			n.continueReader(l)
 		})
+		if ended := <-n.processed; ended || err != nil {
+			return
+		}
 	}
 }
 

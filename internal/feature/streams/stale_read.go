@@ -29,14 +29,14 @@ func (s *Service) isAsynchronous() bool {
 // read has found. Waiting for the replicas is not enough: an old master may have answered that read
 // with an append that no other server has, and the wait would then succeed on the new master.
 func (s *Service) confirmStored(ctx context.Context, key string, id int64) error {
-	durable, ok := s.cfg.Store.(interface {
+	replicated, ok := s.cfg.Store.(interface {
 		store.Replicated
 		store.DurableReader
 	})
-	if !ok || s.isAsynchronous() {
+	if !ok || !replicated.WaitsForReplicas() {
 		return nil
 	}
-	found, err := durable.RangeDurable(ctx, key, id, 1)
+	found, err := replicated.RangeDurable(ctx, key, id, 1)
 	if err == nil && (len(found) == 0 || found[0].ID != id) {
 		return errStaleRead
 	}

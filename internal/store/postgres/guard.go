@@ -68,7 +68,8 @@ type guard struct {
 
 	term           atomic.Pointer[term] // nil until enter has succeeded
 	wasSynchronous atomic.Bool          // this term or an earlier one had a synchronous standby
-	entering       chan struct{}        // held during enter; a channel, so that waiting can be canceled
+
+	entering chan struct{} // held during enter; a channel, so that waiting can be canceled
 
 	mu      sync.Mutex
 	latest  commit
