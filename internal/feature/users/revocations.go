@@ -141,14 +141,21 @@ func (rs *revocations) create(ctx context.Context, r revocation) (revocation, er
 // maxAge is the age at which this node's copy counts as outdated, for example after a freeze.
 const maxAge = 3 * syncInterval
 
-// syncIfOutdated is like sync, but does nothing if the copy is recent.
+// syncIfOutdated is like sync, but does nothing if the copy is recent. If the node is frozen during
+// the read, the result is outdated when it arrives, so the age is checked a second time.
 func (rs *revocations) syncIfOutdated(ctx context.Context) error {
 	if !rs.cfg.IsShared {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
-	defer cancel()
-	return rs.syncSince(ctx, time.Now().Add(-maxAge))
+	for range 2 {
+		ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
+		err := rs.syncSince(ctx, time.Now().Add(-maxAge))
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // load brings the copy up to date. It keeps trying while a shared store does not answer.

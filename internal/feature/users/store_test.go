@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/message"
@@ -21,6 +22,8 @@ type fixture struct {
 	cfg      Config
 	now      time.Time
 	failures int // number of further calls that fail
+
+	afterList func() // if set, it is called once, before ListItems returns
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -45,6 +48,10 @@ func (f *fixture) ListItems(ctx context.Context, set, from, to string, limit int
 	if f.failures > 0 {
 		f.failures--
 		return nil, message.ErrUnavailable
+	}
+	if after := f.afterList; after != nil {
+		f.afterList = nil
+		defer after()
 	}
 	return f.Items.ListItems(ctx, set, from, to, limit)
 }
@@ -102,6 +109,21 @@ func TestStartingNodeWaitsUntilItHasReadAllRevocations(t *testing.T) {
 	if err := starting.load(t.Context()); err != nil || starting.count() != count {
 		t.Errorf("the node has read %d revocations, error %v; want %d", starting.count(), err, count)
 	}
+}
+
+func TestNodeFrozenWhileReadingRevocationsReadsThemAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		other, frozen := newRevocations(&f.cfg), newRevocations(&f.cfg)
+		f.afterList = func() {
+			time.Sleep(10 * time.Second)
+			mustRevoke(t, other, "a")
+		}
+		if err := frozen.syncIfOutdated(t.Context()); err != nil || !frozen.covers("a", 0) {
+			t.Errorf("the node has missed a revocation that was made during its read, error %v", err)
+		}
+	})
 }
 
 func TestNodeReadsRevocationsThatItMissedDuringAnOutage(t *testing.T) {
