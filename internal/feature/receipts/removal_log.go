@@ -86,7 +86,18 @@ func (l *removalLog) run(ctx context.Context) {
 
 // catchUp applies the new removals in the log, unless the last read is younger than removalsMaxAge.
 func (l *removalLog) catchUp(ctx context.Context) error {
-	isYoung := func() bool { return time.Since(*l.readAt.Load()) < removalsMaxAge }
+	if err := l.readIfOld(ctx); err != nil {
+		return err
+	}
+	// If the node was frozen during that read, its result is already too old. There is no third
+	// read, because a store that is always slow must not keep positions from being written.
+	return l.readIfOld(ctx)
+}
+
+// readIfOld reads the log, unless a successful read began at most removalsMaxAge before the call.
+func (l *removalLog) readIfOld(ctx context.Context) error {
+	oldest := time.Now().Add(-removalsMaxAge)
+	isYoung := func() bool { return l.readAt.Load().After(oldest) }
 	if peers.IsSingle(l.cfg.Nodes) || isYoung() {
 		return nil
 	}

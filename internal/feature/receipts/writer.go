@@ -199,17 +199,46 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 
 // writeBatch calls write with those positions of batch that have not been removed meanwhile.
 func (w *writer) writeBatch(ctx context.Context, batch []update, write func(context.Context, []update) error) error {
+	began := time.Now()
 	if err := w.removalLog.catchUp(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
+	writeCtx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
 	defer cancel()
 	w.mu.Lock()
 	if len(w.discarded) > 0 {
 		batch = slices.DeleteFunc(slices.Clone(batch), w.isDiscarded)
 	}
 	w.mu.Unlock()
-	return write(ctx, batch)
+	err := write(writeCtx, batch)
+	if time.Since(began) < removalsMaxAge {
+		return err
+	}
+	// The node may have been frozen, so that the write reached the store after a removal. Even a
+	// write that has failed may have reached it.
+	return cmp.Or(err, w.deleteRemoved(ctx, batch))
+}
+
+// deleteRemoved deletes those positions of batch that were removed while they were being written.
+// It keeps a position that has moved further, because its user must have returned.
+func (w *writer) deleteRemoved(ctx context.Context, batch []update) error {
+	if err := w.removalLog.catchUp(ctx); err != nil {
+		return err
+	}
+	var items []store.Item
+	w.mu.Lock()
+	for _, u := range batch {
+		if w.isDiscarded(u) && !u.holder.IsTemporary() {
+			items = append(items, newItem(u.slot, u.position, time.Time{}))
+		}
+	}
+	w.mu.Unlock()
+	if len(items) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
+	defer cancel()
+	return w.cfg.Store.DeleteItems(ctx, items)
 }
 
 // classify divides positions into those that are known to be registered, those that are checked in

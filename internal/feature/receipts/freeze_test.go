@@ -1,0 +1,132 @@
+package receipts
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/peers"
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+)
+
+// unreachableNode is a node of a cluster that gets no requests from the other nodes.
+type unreachableNode struct{ peers.Single }
+
+// pausingStore calls functions at the moments at which a test delays a node.
+type pausingStore struct {
+	Store
+	afterLogRead, beforeWrite func()
+	written                   []string // the names of the items
+}
+
+func (s *pausingStore) ListItems(ctx context.Context, set, from, to string, limit int) ([]store.Item, error) {
+	if set == removalsSet && s.afterLogRead != nil {
+		defer s.afterLogRead()
+	}
+	return s.Store.ListItems(ctx, set, from, to, limit)
+}
+
+func (s *pausingStore) PutItems(ctx context.Context, items []store.Item) error {
+	if s.beforeWrite != nil {
+		s.beforeWrite()
+	}
+	for i := range items {
+		s.written = append(s.written, items[i].Name)
+	}
+	// A write that is on its way arrives even if its context has ended.
+	return s.Store.PutItems(context.WithoutCancel(ctx), items)
+}
+
+// freezeFixture has two nodes that share a store. On the node "frozen", the position 1 waits to be
+// written for the users "removed" and "stays".
+type freezeFixture struct {
+	pausingStore
+	t             *testing.T
+	frozen, other *Service
+	wasFrozen     bool
+}
+
+func runWithFreezeFixture(t *testing.T, test func(f *freezeFixture)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		shared := memory.New(memory.Config{})
+		defer shared.Close()
+		newNode := func(s Store) *Service {
+			return New(Config{
+				Nodes: unreachableNode{}, Store: s, StoreTimeout: 2 * time.Second, Quota: fakeQuota{new(atomic.Bool)},
+				Limits: func() Limits { return Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4} },
+			})
+		}
+		f := &freezeFixture{pausingStore: pausingStore{Store: shared}, t: t, other: newNode(shared)}
+		f.frozen = newNode(&f.pausingStore)
+		for _, user := range []string{"removed", "stays"} {
+			if _, err := f.frozen.Acknowledge(t.Context(), Ack{Key: "k", Holder: device(user, "phone")}); err != nil {
+				t.Fatal(err)
+			}
+			f.frozen.Confirm("k", device(user, "phone"), 1)
+		}
+		f.written = nil
+		time.Sleep(removalsMaxAge)
+		test(f)
+	})
+}
+
+// freezeOnce lets a minute pass, in which the other node erases the user "removed".
+func (f *freezeFixture) freezeOnce() {
+	if f.wasFrozen {
+		return
+	}
+	f.wasFrozen = true
+	time.Sleep(10 * time.Second)
+	if deleted, _, err := f.other.Erase(f.t.Context(), "removed"); deleted != 1 || err != nil {
+		f.t.Errorf("Erase deleted %d positions, error %v; want 1", deleted, err)
+	}
+	time.Sleep(50 * time.Second)
+}
+
+// writeAndExpect writes the waiting positions, and checks which users then have the position 1.
+func (f *freezeFixture) writeAndExpect(want ...string) {
+	f.t.Helper()
+	if err := f.frozen.writer.writeAll(f.t.Context()); err != nil {
+		f.t.Fatal(err)
+	}
+	items, err := f.ListItems(f.t.Context(), keySet("k"), "", "", 0)
+	var got []string
+	for i := range items {
+		if h, _ := parseName(items[i].Name); items[i].Version == 1 {
+			got = append(got, h.User)
+		}
+	}
+	if !slices.Equal(got, want) || err != nil {
+		f.t.Errorf("the store has the new positions of %q, error %v; want %q", got, err, want)
+	}
+}
+
+func TestNodeFrozenWhileReadingRemovalsDoesNotWriteARemovedPosition(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		f.afterLogRead = f.freezeOnce
+		f.writeAndExpect("stays")
+		if slices.Contains(f.written, itemName(device("removed", "phone"))) {
+			f.t.Error("the position of the removed user was written")
+		}
+	})
+}
+
+func TestNodeFrozenWhileWritingDeletesARemovedPositionAgain(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		f.beforeWrite = f.freezeOnce
+		f.writeAndExpect("stays")
+	})
+}
+
+func TestPositionsAreWrittenToASlowStore(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		delay := func() { time.Sleep(3 * removalsMaxAge / 2) }
+		f.afterLogRead, f.beforeWrite = delay, delay
+		f.writeAndExpect("removed", "stays")
+	})
+}
