@@ -15,7 +15,7 @@ func xack(c *call) {
 		return
 	}
 	ids, ok := parseMessageIDs(c.args[3:])
-	receipts := c.server.cfg.Receipts
+	receipts, removals := c.server.cfg.Receipts, c.server.cfg.Removals
 	holder, hasHolder := c.holderOf(&g)
 	c.schedule(func(ctx context.Context, r *reply) {
 		switch {
@@ -24,6 +24,7 @@ func xack(c *call) {
 		case len(ids) == 0:
 			r.int(0)
 		default:
+			before := removals.Count()
 			if hasHolder {
 				defer receipts.Hold(g.key, holder.User)()
 			}
@@ -32,7 +33,10 @@ func xack(c *call) {
 				n, err = 0, nil
 			}
 			if hasHolder && n > 0 && err == nil {
-				receipts.Confirm(g.key, holder, g.highestAcknowledged(ctx, ids, n))
+				// A removal does not wait for the hold of a node that is frozen or cut off.
+				if id := g.highestAcknowledged(ctx, ids, n); !removals.Since(before, holder.User, g.key) {
+					receipts.Confirm(g.key, holder, id)
+				}
 			}
 			r.intOrError(n, err)
 		}
