@@ -2,12 +2,14 @@ package receipts
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
@@ -19,11 +21,15 @@ type unreachableNode struct{ peers.Single }
 // pausingStore calls functions at the moments at which a test delays a node.
 type pausingStore struct {
 	Store
-	afterLogRead, beforeWrite func()
-	written                   []string // the names of the items
+	afterLogRead, beforeWrite   func()
+	written                     []string // the names of the items
+	refusesReads, refusesWrites bool
 }
 
 func (s *pausingStore) ListItems(ctx context.Context, set, from, to string, limit int) ([]store.Item, error) {
+	if s.refusesReads {
+		return nil, store.ErrUnavailable
+	}
 	if set == removalsSet && s.afterLogRead != nil {
 		defer s.afterLogRead()
 	}
@@ -34,6 +40,9 @@ func (s *pausingStore) PutItems(ctx context.Context, items []store.Item) error {
 	if s.beforeWrite != nil {
 		s.beforeWrite()
 	}
+	if s.refusesWrites {
+		return store.ErrUnavailable
+	}
 	for i := range items {
 		s.written = append(s.written, items[i].Name)
 	}
@@ -41,8 +50,8 @@ func (s *pausingStore) PutItems(ctx context.Context, items []store.Item) error {
 	return s.Store.PutItems(context.WithoutCancel(ctx), items)
 }
 
-// freezeFixture has two nodes that share a store. On the node "frozen", the position 1 waits to be
-// written for the users "removed" and "stays".
+// freezeFixture has two nodes that share a store. The node "frozen" has queued position 1 for the
+// users "removed" and "stays".
 type freezeFixture struct {
 	pausingStore
 	t             *testing.T
@@ -56,13 +65,20 @@ func runWithFreezeFixture(t *testing.T, test func(f *freezeFixture)) {
 		shared := memory.New(memory.Config{})
 		defer shared.Close()
 		newNode := func(s Store) *Service {
+			removals := new(message.Removals)
 			return New(Config{
 				Nodes: unreachableNode{}, Store: s, StoreTimeout: 2 * time.Second, Quota: fakeQuota{new(atomic.Bool)},
-				Limits: func() Limits { return Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4} },
+				Limits:   func() Limits { return Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4} },
+				Removals: removals,
+				Detach: func(_ context.Context, key, user string) error {
+					removals.Add(message.Removal{User: user, Key: key})
+					return nil
+				},
 			})
 		}
 		f := &freezeFixture{pausingStore: pausingStore{Store: shared}, t: t, other: newNode(shared)}
 		f.frozen = newNode(&f.pausingStore)
+		go f.frozen.flusher.run(t.Context())
 		for _, user := range []string{"removed", "stays"} {
 			if _, err := f.frozen.Acknowledge(t.Context(), Ack{Key: "k", Holder: device(user, "phone")}); err != nil {
 				t.Fatal(err)
@@ -88,7 +104,7 @@ func (f *freezeFixture) freezeOnce() {
 	time.Sleep(50 * time.Second)
 }
 
-// writeAndExpect writes the waiting positions, and checks which users then have the position 1.
+// writeAndExpect writes the waiting positions, and checks which users then have a position above 0.
 func (f *freezeFixture) writeAndExpect(want ...string) {
 	f.t.Helper()
 	if err := f.frozen.writer.writeAll(f.t.Context()); err != nil {
@@ -97,7 +113,7 @@ func (f *freezeFixture) writeAndExpect(want ...string) {
 	items, err := f.ListItems(f.t.Context(), keySet("k"), "", "", 0)
 	var got []string
 	for i := range items {
-		if h, _ := parseName(items[i].Name); items[i].Version == 1 {
+		if h, _ := parseName(items[i].Name); items[i].Version > 0 {
 			got = append(got, h.User)
 		}
 	}
@@ -120,6 +136,49 @@ func TestNodeFrozenWhileWritingDeletesARemovedPositionAgain(t *testing.T) {
 	runWithFreezeFixture(t, func(f *freezeFixture) {
 		f.beforeWrite = f.freezeOnce
 		f.writeAndExpect("stays")
+	})
+}
+
+func TestRestoredPositionIsDeletedWhenTheStoreIsBack(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		f.beforeWrite = func() {
+			f.freezeOnce()
+			f.refusesReads = true
+		}
+		if err := f.frozen.writer.writeAll(f.t.Context()); !errors.Is(err, store.ErrUnavailable) {
+			f.t.Fatalf("writeAll = %v, want the error of the store", err)
+		}
+		f.refusesReads = false
+		f.writeAndExpect("stays")
+	})
+}
+
+func TestUserWhoReturnedDuringAFreezeKeepsAHigherPosition(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		f.beforeWrite = func() {
+			f.freezeOnce()
+			f.other.Confirm("k", device("removed", "phone"), 2)
+			if err := f.other.writer.writeAll(f.t.Context()); err != nil {
+				f.t.Error(err)
+			}
+		}
+		f.writeAndExpect("removed", "stays")
+	})
+}
+
+func TestFailedRegistrationIsNotQueuedAfterARemoval(t *testing.T) {
+	runWithFreezeFixture(t, func(f *freezeFixture) {
+		f.refusesWrites = true
+		f.beforeWrite = func() {
+			f.freezeOnce()
+			if err := f.frozen.CatchUp(f.t.Context()); err != nil {
+				f.t.Error(err)
+			}
+		}
+		_, err := f.frozen.Position(f.t.Context(), "k", device("removed", "tablet"))
+		if queued := f.frozen.writer.unwritten(); !errors.Is(err, message.ErrRemoved) || queued != 1 {
+			f.t.Errorf("Position returned %v and left %d positions queued; want ErrRemoved and 1", err, queued)
+		}
 	})
 }
 

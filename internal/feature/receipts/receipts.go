@@ -173,8 +173,14 @@ func (s *Service) Position(ctx context.Context, key string, h message.Holder) (i
 	if err != nil {
 		return 0, err
 	}
-	if _, isStored := owned[h]; !isStored && s.registry.register(ctx, at, current, len(owned) == 0) != nil {
-		s.writer.add(at, current) // The writer tries again, and reports what fails.
+	if _, isStored := owned[h]; !isStored {
+		err := s.registry.register(ctx, at, current, len(owned) == 0)
+		if s.isRemovedSince(removals, at) {
+			return 0, errRemoved // Queue nothing, because the queue may have been cleared already.
+		}
+		if err != nil {
+			s.writer.add(at, current) // The writer tries again, and reports what fails.
+		}
 	}
 	s.renew(at, owned)
 	return current.id, nil

@@ -171,14 +171,18 @@ func (s *Service) checkNotRemoved(ctx context.Context, at slot, count uint64) er
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	if at.holder.User != "" && s.cfg.Removals.Since(count, at.holder.User, at.key) {
+	if s.isRemovedSince(count, at) {
 		return errRemoved
 	}
 	return nil
 }
 
+func (s *Service) isRemovedSince(count uint64, at slot) bool {
+	return at.holder.User != "" && s.cfg.Removals.Since(count, at.holder.User, at.key)
+}
+
 // CatchUp applies the removals that this node has missed because it was frozen or cut off. It reads
-// the store at most once a second.
+// the store only if the last read began more than a second ago.
 func (s *Service) CatchUp(ctx context.Context) error {
 	return s.removalLog.catchUp(ctx)
 }

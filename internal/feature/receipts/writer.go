@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/peers"
 	"gopush/internal/store"
 )
 
@@ -47,6 +48,7 @@ type writer struct {
 	unchecked map[message.Holder]int // the number of unchecked positions in pending, by slot.owner
 	discarded []removal              // the removals that concern the write in progress
 	written   chan struct{}          // closed when that write has ended
+	late      []latePosition         // see writer_late.go; only run changes the length
 }
 
 type update struct {
@@ -103,6 +105,11 @@ func (w *writer) discard(r removal) (written <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.pending, func(at slot, _ position) bool { return r.includes(at) })
+	for i := range w.late {
+		if r.includes(w.late[i].slot) {
+			w.late[i].isRemoved = true
+		}
+	}
 	for at := range w.writing {
 		if r.includes(at) {
 			w.discarded = append(w.discarded, r)
@@ -189,6 +196,9 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 	// Write these positions first, because the unchecked ones take longer.
 	writeBatches(checked, w.write)
 	writeBatches(unchecked, w.checkAndWrite)
+	if err == nil && len(w.late) > 0 {
+		err = w.applyRemovals(ctx)
+	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -200,45 +210,21 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 // writeBatch calls write with those positions of batch that have not been removed meanwhile.
 func (w *writer) writeBatch(ctx context.Context, batch []update, write func(context.Context, []update) error) error {
 	began := time.Now()
-	if err := w.removalLog.catchUp(ctx); err != nil {
+	if err := w.applyRemovals(ctx); err != nil {
 		return err
 	}
-	writeCtx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
 	defer cancel()
 	w.mu.Lock()
 	if len(w.discarded) > 0 {
 		batch = slices.DeleteFunc(slices.Clone(batch), w.isDiscarded)
 	}
 	w.mu.Unlock()
-	err := write(writeCtx, batch)
-	if time.Since(began) < removalsMaxAge {
-		return err
+	err := write(ctx, batch)
+	if time.Since(began) >= removalsMaxAge && !peers.IsSingle(w.cfg.Nodes) {
+		w.markLate(batch) // Even a write that has failed may have reached the store.
 	}
-	// The node may have been frozen, so that the write reached the store after a removal. Even a
-	// write that has failed may have reached it.
-	return cmp.Or(err, w.deleteRemoved(ctx, batch))
-}
-
-// deleteRemoved deletes those positions of batch that were removed while they were being written.
-// It keeps a position that has moved further, because its user must have returned.
-func (w *writer) deleteRemoved(ctx context.Context, batch []update) error {
-	if err := w.removalLog.catchUp(ctx); err != nil {
-		return err
-	}
-	var items []store.Item
-	w.mu.Lock()
-	for _, u := range batch {
-		if w.isDiscarded(u) && !u.holder.IsTemporary() {
-			items = append(items, newItem(u.slot, u.position, time.Time{}))
-		}
-	}
-	w.mu.Unlock()
-	if len(items) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
-	defer cancel()
-	return w.cfg.Store.DeleteItems(ctx, items)
+	return err
 }
 
 // classify divides positions into those that are known to be registered, those that are checked in
