@@ -148,8 +148,12 @@ func (rs *revocations) syncIfOutdated(ctx context.Context) error {
 		return nil
 	}
 	for range 2 {
+		since := time.Now().Add(-maxAge)
+		if rs.isSyncedSince(since) {
+			return nil
+		}
 		ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
-		err := rs.syncSince(ctx, time.Now().Add(-maxAge))
+		err := rs.syncSince(ctx, since)
 		cancel()
 		if err != nil {
 			return err
@@ -175,10 +179,15 @@ func (rs *revocations) load(ctx context.Context) error {
 // sync makes one attempt to bring the copy up to date, and logs if it fails.
 func (rs *revocations) sync(ctx context.Context) error { return rs.syncSince(ctx, time.Now()) }
 
+// isSyncedSince reports whether a successful read has begun after the given time.
+func (rs *revocations) isSyncedSince(since time.Time) bool {
+	at := rs.syncedAt.Load()
+	return at != nil && at.After(since)
+}
+
 // syncSince reads the newest revocations, unless a successful read has begun after the given time.
 func (rs *revocations) syncSince(ctx context.Context, since time.Time) error {
-	isCurrent := func() bool { at := rs.syncedAt.Load(); return at != nil && at.After(since) }
-	if isCurrent() {
+	if rs.isSyncedSince(since) {
 		return nil
 	}
 	select {
@@ -187,7 +196,7 @@ func (rs *revocations) syncSince(ctx context.Context, since time.Time) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if isCurrent() {
+	if rs.isSyncedSince(since) {
 		return nil
 	}
 	began, beganAt := rs.cfg.Now(), time.Now()
