@@ -14,9 +14,10 @@ var ErrRemoved = errors.New("the client was unsubscribed while its request was i
 // existing subscriptions by itself. Removals is for the permissions that it cannot find: those of
 // requests in progress, and those that a connection remembers for later requests.
 //
-// Its size is fixed, so Since can report a removal that concerned another user or key. The
-// backend is then asked again, or one XACK does not move its position. The zero value is ready to
-// use, and a nil *Removals has no removals. It is safe for concurrent use.
+// Its size is fixed, so Since can report a removal that concerned another user or key. After such a
+// false positive, the backend is asked again, or one XACK command does not advance the device's
+// position. The zero value is ready to use, and a nil *Removals has no removals. It is safe for
+// concurrent use.
 type Removals struct {
 	count atomic.Uint64
 	// latest has, for each hash of a user and a key, the value of count after the latest removal.

@@ -18,7 +18,8 @@ import (
 // unreachableNode is a node of a cluster that gets no requests from the other nodes.
 type unreachableNode struct{ peers.Single }
 
-// pausingStore calls functions at the moments at which a test delays a node.
+// pausingStore is a Store with hooks that let a test pause a node after it reads the removal log or
+// before it writes.
 type pausingStore struct {
 	Store
 	afterLogRead, beforeWrite   func()

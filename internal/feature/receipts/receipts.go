@@ -176,7 +176,7 @@ func (s *Service) Position(ctx context.Context, key string, h message.Holder) (i
 	if _, isStored := owned[h]; !isStored {
 		err := s.registry.register(ctx, at, current, len(owned) == 0)
 		if s.isRemovedSince(removals, at) {
-			return 0, errRemoved // Queue nothing, because the queue may have been cleared already.
+			return 0, errRemoved // Queuing the position now could undo the removal.
 		}
 		if err != nil {
 			s.writer.add(at, current) // The writer tries again, and reports what fails.

@@ -48,7 +48,7 @@ type writer struct {
 	unchecked map[message.Holder]int // the number of unchecked positions in pending, by slot.owner
 	discarded []removal              // the removals that concern the write in progress
 	written   chan struct{}          // closed when that write has ended
-	late      []latePosition         // see writer_late.go; only run changes the length
+	late      []latePosition         // positions of slow writes; only run changes the length
 }
 
 type update struct {

@@ -8,14 +8,15 @@ import (
 	"gopush/internal/store"
 )
 
-// A latePosition belongs to a write that took long. The node may have been frozen or cut off, so the
-// write may have restored a position that another node had removed in the meantime.
+// A latePosition is a position whose write took removalsMaxAge or longer. The node may have been
+// frozen or cut off, so the write may have restored a position that another node had removed.
 type latePosition struct {
 	update
 	isRemoved bool
 }
 
-// markLate remembers a batch of the write in progress until applyRemovals succeeds.
+// markLate adds the positions of batch to w.late, where they stay until applyRemovals succeeds. The
+// batch must be part of the write in progress.
 func (w *writer) markLate(batch []update) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -29,8 +30,8 @@ func (w *writer) markLate(batch []update) {
 }
 
 // applyRemovals reads the removals that this node has missed, and deletes the late positions that
-// were removed. If the user has returned, the device keeps its new position only if that is higher,
-// because the late write has replaced any other.
+// they cover from the store. If a removed user has subscribed again, the device's new position is
+// kept only if it is higher than the late one; otherwise the late write has overwritten it.
 func (w *writer) applyRemovals(ctx context.Context) error {
 	if err := w.removalLog.catchUp(ctx); err != nil {
 		return err

@@ -36,8 +36,8 @@ func (m *monitor) watchHealth(ctx context.Context) {
 }
 
 // checkHealth runs one health check, records its result, and logs any change. It ignores a failure
-// if this process was frozen during the check, because Redis may have answered in time. An outage
-// of a Redis Cluster is recorded nevertheless, until the next check.
+// if this process was frozen during the check, because Redis may have answered in time. Even then,
+// a Redis Cluster outage that findOutage has recorded stays in effect until the next check.
 func (m *monitor) checkHealth(ctx context.Context) {
 	var err error
 	wasFrozen := sleep.FrozenDuring(func() {

@@ -33,7 +33,8 @@ func xack(c *call) {
 				n, err = 0, nil
 			}
 			if hasHolder && n > 0 && err == nil {
-				// A removal does not wait for the hold of a node that is frozen or cut off.
+				// The user may have been removed despite the call to Hold, because a removal does
+				// not wait for a node that is frozen or cut off.
 				if id := g.highestAcknowledged(ctx, ids, n); !removals.Since(before, holder.User, g.key) {
 					receipts.Confirm(g.key, holder, id)
 				}
