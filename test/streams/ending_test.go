@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -35,6 +36,20 @@ func TestDeletionEndsLiveReads(t *testing.T) {
 	create(t, n, "answer").append(`"of another stream"`)
 	expectEnd(t, events)
 	expect(t, receive(c), http.StatusNotFound, "stream_not_found")
+}
+
+// The deletion can happen before the poll has read the stream, before it has subscribed, during its
+// catch-up, or afterwards. Many attempts reach all of these moments.
+func TestLongPollThatRacesWithADeletionGetsAnError(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	for i := range 200 {
+		s, c, backend := create(t, n, fmt.Sprint("answer", i)), n.DialPublic(), testkit.Dial(t, n.Admin[0])
+		backend.Send("DELETE " + s.path() + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		c.Send("GET " + s.path() + "?offset=now&live=long-poll HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		expect(t, receive(backend), http.StatusNoContent, "")
+		expect(t, receive(c), http.StatusNotFound, "stream_not_found")
+	}
 }
 
 func TestWriterTimeoutClosesTheStreamAndTellsTheBackend(t *testing.T) {

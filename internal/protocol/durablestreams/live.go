@@ -77,9 +77,10 @@ func (s *Server) subscribe(r *request, rd *reader) error {
 	_ = r.w.Header().Write(&headers) // Writing to a strings.Builder cannot fail.
 	rd.headers = unique.Make(headers.String())
 	rd.start.wasRemoved = func() bool { return s.wasRemoved(r) }
+	protocol := live{s.cfg.Streams}
 	// A long poll is too short to count as a member of the key.
 	join := gateway.Join{
-		Key: r.key, Encoding: live{}, Resume: true, After: max(rd.offset, rd.streamID-1), Relay: true,
+		Key: r.key, Encoding: protocol, Resume: true, After: max(rd.offset, rd.streamID-1), Relay: true,
 		Watch: !r.isPublic, Unlisted: rd.isPoll, Unannounced: rd.isPoll,
 	}
 	join.Admit(r.pass)
@@ -89,7 +90,7 @@ func (s *Server) subscribe(r *request, rd *reader) error {
 		rd.isAllowed, sent = web.AccessCheck(sent), sent.Clone(sent.Context())
 		sent.Header.Del("Origin")
 	}
-	err := r.listener.Subscribe(r.w, sent, live{}, rd, []gateway.Join{join})
+	err := r.listener.Subscribe(r.w, sent, protocol, rd, []gateway.Join{join})
 	if refusal, ok := errors.AsType[*gateway.Refusal](err); ok {
 		return refusal
 	}

@@ -1,6 +1,7 @@
 package durablestreams
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strconv"
@@ -56,7 +57,7 @@ type start struct {
 
 // live is the gateway's protocol for live reads, and also the encoding of their subscriptions. Each
 // reader gets bytes of its own, which are all in the prefix of a message.
-type live struct{}
+type live struct{ streams *streams.Service }
 
 // Name returns the name of the protocol in records and in the admin API.
 func (live) Name(bool) string { return "stream" }
@@ -193,6 +194,14 @@ func (rd *reader) appendEnd(dst []byte, e *web.Error) []byte {
 	return rd.appendPollResponse(dst, nil, position{offset: rd.offset, isUpToDate: true})
 }
 
+// end completes the response as appendEnd does, unless it is already complete.
+func (rd *reader) end(s gateway.Session, do *gateway.Step, e *web.Error) {
+	if !rd.isDone {
+		do.Reply = rd.appendEnd(do.Reply, e)
+		rd.finish(s, do)
+	}
+}
+
 // finish ends the subscription of a complete response.
 func (rd *reader) finish(s gateway.Session, do *gateway.Step) {
 	if s.UnsubscribeAll(); rd.mustClose {
@@ -213,13 +222,34 @@ func (live) Read(s gateway.Session, in []byte, do *gateway.Step) (used int) {
 	return len(in)
 }
 
-// Gap ends the response, because a reader must not skip data.
-func (live) Gap(s gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, stays bool) {
-	if rd := s.State().(*reader); !rd.isDone {
-		dst = rd.appendEnd(dst, nil)
-		s.DoLater(rd.finish)
-	}
+// Gap ends the response, because a reader must not skip data. A stream that is deleted during the
+// catch-up looks like a gap, too, so a long poll first asks the store why the data is missing.
+func (l live) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
+	s.DoLater(func(s gateway.Session, do *gateway.Step) {
+		rd := s.State().(*reader)
+		if rd.hasBegun {
+			rd.end(s, do, nil)
+			return
+		}
+		streamID, offset := rd.streamID, rd.offset
+		do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+			refusal := l.explainGap(ctx, gap.Key, streamID, offset)
+			return dst, func(s gateway.Session) {
+				s.DoLater(func(s gateway.Session, do *gateway.Step) { rd.end(s, do, refusal) })
+			}
+		}
+	})
 	return dst, true
+}
+
+// explainGap returns the error that a new request for the given offset of a stream would get, or
+// nil if there is no such error or the store does not answer.
+func (l live) explainGap(ctx context.Context, key string, streamID, offset int64) *web.Error {
+	page, err := l.streams.Read(ctx, key, offset, 1)
+	if page.ID != 0 && page.ID != streamID {
+		err = streams.ErrNotFound // Another stream has taken the name.
+	}
+	return findRefusal(err)
 }
 
 // Ended closes the connection.
@@ -240,8 +270,7 @@ func (live) Due(s gateway.Session, do *gateway.Step) {
 	case s.UnreadFor() > maxUnreadTime:
 		do.Close = gateway.Slow
 	case rd.remaining == 0:
-		do.Reply = rd.appendEnd(do.Reply, nil)
-		rd.finish(s, do)
+		rd.end(s, do, nil)
 	default:
 		if !rd.isPoll && s.UnreadFor() == 0 {
 			s.ResetIdle() // The client has read everything, so it counts as alive.
