@@ -68,6 +68,11 @@ needTestTools() {
 	need "rpm package" rpm rpm
 }
 
+# npmInstall DIR installs the packages of a lock file. Those in npm's cache need no network.
+npmInstall() {
+	npm ci --prefix "$1" --prefer-offline --ignore-scripts --no-audit --no-fund --silent
+}
+
 # modules installs the npm packages of a folder of the repository, as their lock file says.
 modules() {
 	clients=$(dirname "$0")/../$1
@@ -75,7 +80,7 @@ modules() {
 		echo "found    $clients/node_modules ($2)"
 	else
 		echo "install  $clients/node_modules ($2)"
-		npm ci --prefix "$clients" --ignore-scripts --no-audit --no-fund --silent
+		npmInstall "$clients"
 	fi
 	# npm copies the JavaScript package only when it installs, so the copy may be outdated.
 	copy=$clients/node_modules/gopush
@@ -96,6 +101,24 @@ buildSDK() {
 	echo "build    $sdk/dist (the JavaScript package)"
 	rm -rf "$sdk/dist"
 	npm run --prefix "$sdk" --silent build >&2
+}
+
+# buildReleasedSDK builds the JavaScript package of the latest release in bin, from the git history.
+# It also installs that release's test project, which uses the package.
+buildReleasedSDK() {
+	root=$(dirname "$0")/..
+	commit=$(awk -F '"' '$1 ~ /releasedCommit +=/ { print $2 }' "$root/internal/testkit/server/build.go")
+	released=bin/js-$commit
+	if [ -f "$root/$released/test/clients/sdk/node_modules/.package-lock.json" ]; then
+		echo "found    $released (the released JavaScript package)"
+		return
+	fi
+	echo "build    $released (the released JavaScript package)"
+	mkdir -p "$root/$released"
+	git -C "$root" archive "$commit" sdk/js test/clients/sdk | tar -x -C "$root/$released"
+	npmInstall "$root/$released/sdk/js"
+	npm run --prefix "$root/$released/sdk/js" --silent build >&2
+	npmInstall "$root/$released/test/clients/sdk"
 }
 
 # fromCondaForge WHY PACKAGE PROGRAM installs into bin a program that Debian lacks.
@@ -158,6 +181,7 @@ tests)
 	modules test/clients/sdk "React and Vite, for the tests of the JavaScript package"
 	modules test/clients/axe "axe-core, which checks the console"
 	modules test/clients/durablestreams "the conformance suite of Durable Streams"
+	buildReleasedSDK
 	fromCondaForge "the Helm chart" kubernetes-helm helm
 	fromCondaForge "the Compose file" docker-compose docker-compose
 	;;

@@ -150,7 +150,7 @@ func TestInboxAcrossNodesWithAKeyOfAReleasedNode(t *testing.T) {
 		cfg.Idle, cfg.Flags = true, deviceFlags("--namespace", `[{"prefix":"","subscribe":"users"}]`)
 		c := testkit.NewCluster(t, cfg)
 		old, backend, front := c.Members[0], c.Members[1], c.Members[2]
-		old.Binary = server.Released(t)
+		old.Binary = server.ThirdRelease(t)
 		c.StartAll()
 		key := c.KeysOf(old, 1, c.Members...)[0]
 		checkInbox(t, backend.Node, front.Node, key)

@@ -243,7 +243,7 @@ func TestErasureRemovesTheDataOfOneUser(t *testing.T) {
 
 func TestEndOfAccessNamesNodesOfTheReleasedVersion(t *testing.T) {
 	t.Parallel()
-	released := server.Released(t)
+	released := server.ThirdRelease(t)
 	r := startWebhookReceiver(t)
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: removalFlags(r.flags("5s")...), Idle: true})
 	current, old := c.Members[0], c.Members[1]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
 )
 
@@ -62,8 +63,8 @@ func needPackage(t *testing.T) string {
 	return node
 }
 
-// runJavaScript runs a test file of the package's server entry, and passes setup to it.
-func runJavaScript(t *testing.T, name string, setup map[string]any) {
+// runJavaScript runs a test file of the server entry of the package in dir, and passes setup to it.
+func runJavaScript(t *testing.T, dir, name string, setup map[string]any) {
 	t.Helper()
 	setup["apiKey"], setup["pushKey"], setup["jwtSecret"] = apiKey, pushKey, jwtSecret
 	encoded, err := json.Marshal(setup)
@@ -72,7 +73,7 @@ func runJavaScript(t *testing.T, name string, setup map[string]any) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, needPackage(t), "--test-reporter=tap", packageDir+"/test/server/"+name+".test.js")
+	cmd := exec.CommandContext(ctx, needPackage(t), "--test-reporter=tap", dir+"/test/server/"+name+".test.js")
 	cmd.Env = append(os.Environ(), "TEST_SETUP="+string(encoded))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !regexp.MustCompile(`# pass [1-9]\d*\n# fail 0\n# cancelled 0\n`).Match(out) {
@@ -87,14 +88,27 @@ func TestServerEntry(t *testing.T) {
 	for _, block := range []string{"first", "stream", "webhook"} {
 		manual[block] = testkit.DocsBlock(t, "docs/reference/javascript-server.md", "js "+block)
 	}
-	for _, name := range []string{"push", "users", "writer", "webhook", "manual"} {
+	checkServerEntry(t, packageDir, manual, "push", "users", "writer", "webhook", "manual")
+}
+
+// The package of the latest release must pass its own tests with the current node.
+func TestReleasedServerEntry(t *testing.T) {
+	t.Parallel()
+	needPackage(t)
+	checkServerEntry(t, filepath.Join(server.ReleasedJavaScript(t), "sdk/js"), nil, "push", "users", "writer", "webhook")
+}
+
+// checkServerEntry runs the named test files of the package in dir, each with a new node. The map
+// "manual" has the manual's code blocks by name.
+func checkServerEntry(t *testing.T, dir string, manual map[string]string, names ...string) {
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			backend := testenv.FreeAddress(t)
 			_, port, _ := net.SplitHostPort(backend)
 			n := testkit.StartNode(t, append(secretFlags(t), "--api-keys-on-loopback", "--namespace", namespaces,
 				"--webhook.url", "http://"+backend, "--webhook.secret-file", secretFile(t, webhookSecret))...)
-			runJavaScript(t, name, map[string]any{
+			runJavaScript(t, dir, name, map[string]any{
 				"nodes": []any{describeNode(n)}, "closedURL": "http://" + testenv.FreeAddress(t),
 				"webhookPort": json.Number(port), "webhookSecret": webhookSecret, "manual": manual,
 			})
@@ -112,7 +126,7 @@ func TestServerEntrySurvivesKilledNode(t *testing.T) {
 	for _, m := range c.Members {
 		nodes = append(nodes, describeNode(m.Node, c.KeysOf(m, 3, c.Members...)...))
 	}
-	runJavaScript(t, "failover", map[string]any{"nodes": nodes})
+	runJavaScript(t, packageDir, "failover", map[string]any{"nodes": nodes})
 }
 
 func TestServerTypesAreCurrent(t *testing.T) {

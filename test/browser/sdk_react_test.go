@@ -24,38 +24,40 @@ func (p *tab) awaitLine(id, text string) {
 }
 
 func TestSDKHooksHydrateInStrictModeAndShareOneConnection(t *testing.T) {
-	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := startSDKSite(t)
-		html := testkit.RunToEnd(t, exec.Command("node", sdkProject+"/render.js"))
-		if !strings.Contains(html, `<p id="first">loading</p>`) {
-			t.Fatalf("the server has rendered %s, want a loading inbox", html)
-		}
-		s.push("inbox:#ada", "a", "b")
-		s.write("PUT", "answer:1", "Hello")
-		p := s.open(b.newTab(t), "ada", "", `sockets = 0;
-			WebSocket = class extends WebSocket { constructor(...args) { super(...args); sockets++ } };
-			hydrate(`+quoteJS(html)+`)`)
-		p.awaitLine("connection", "live")
-		p.awaitLine("answer", "live Hello")
-		p.awaitLine("second", "live 2")
-		p.awaitLine("first", "live 2")
-		p.click("Read first")
-		p.awaitLine("second", "live 0")
+	forEachBrowser(t, func(t *testing.T, b *browser) { checkHooks(t, b, startSDKSite(t)) })
+}
 
-		p.awaitLine("room", "live | | 0 1 loaded room:1")
-		s.push("room:1", "a")
-		p.awaitLine("room", "live a | room:1=a | 1 1 a")
-		p.evaluate(`setRoom("room:2")`)
-		p.awaitLine("room", "live | room:1=a | 0 1 loaded room:2")
-		s.push("room:1", "b")
-		s.push("room:2", "c")
-		p.awaitLine("room", "live c | room:1=a room:2=c | 1 1 c")
-		p.evaluate(`setRoom(null)`)
-		p.awaitLine("room", "loading | room:1=a room:2=c |")
-		p.await("Object.keys(gopush.centrifuge.subscriptions()).length === 0")
-		p.expectValue("sockets", "1")
-		p.expectNoErrors()
-	})
+// checkHooks renders the site's app, which uses every hook, and hydrates it in a new tab.
+func checkHooks(t *testing.T, b *browser, s *sdkSite) {
+	html := testkit.RunToEnd(t, exec.Command("node", s.project+"/render.js"))
+	if !strings.Contains(html, `<p id="first">loading</p>`) {
+		t.Fatalf("the server has rendered %s, want a loading inbox", html)
+	}
+	s.push("inbox:#ada", "a", "b")
+	s.write("PUT", "answer:1", "Hello")
+	p := s.open(b.newTab(t), "ada", "", `sockets = 0;
+		WebSocket = class extends WebSocket { constructor(...args) { super(...args); sockets++ } };
+		hydrate(`+quoteJS(html)+`)`)
+	p.awaitLine("connection", "live")
+	p.awaitLine("answer", "live Hello")
+	p.awaitLine("second", "live 2")
+	p.awaitLine("first", "live 2")
+	p.click("Read first")
+	p.awaitLine("second", "live 0")
+
+	p.awaitLine("room", "live | | 0 1 loaded room:1")
+	s.push("room:1", "a")
+	p.awaitLine("room", "live a | room:1=a | 1 1 a")
+	p.evaluate(`setRoom("room:2")`)
+	p.awaitLine("room", "live | room:1=a | 0 1 loaded room:2")
+	s.push("room:1", "b")
+	s.push("room:2", "c")
+	p.awaitLine("room", "live c | room:1=a room:2=c | 1 1 c")
+	p.evaluate(`setRoom(null)`)
+	p.awaitLine("room", "loading | room:1=a room:2=c |")
+	p.await("Object.keys(gopush.centrifuge.subscriptions()).length === 0")
+	p.expectValue("sockets", "1")
+	p.expectNoErrors()
 }
 
 // installPackage packs the JavaScript package, and installs the file in dir. The other packages are

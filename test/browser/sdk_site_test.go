@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -41,16 +40,13 @@ namespace = [
 ]
 `
 
-var bundleSDKPage = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command(sdkProject+"/node_modules/.bin/esbuild", "--bundle", "--format=esm", sdkProject+"/page.js").Output()
-})
-
 // sdkSite is a node, and a web site whose page uses the JavaScript package.
 type sdkSite struct {
-	t     *testing.T
-	url   string
-	node  *testkit.Node
-	flags []string // the flags of the node
+	t       *testing.T
+	project string // sdkProject, or its copy from the latest release
+	url     string
+	node    *testkit.Node
+	flags   []string // the flags of the node
 
 	// Pages reach the node through the network and then through the balancer.
 	network  *testkit.FaultProxy
@@ -69,19 +65,25 @@ func needSDKProject(t *testing.T) {
 
 func startSDKSite(t *testing.T, flags ...string) *sdkSite {
 	t.Helper()
+	return startSDKSiteFrom(t, sdkProject, flags...)
+}
+
+// startSDKSiteFrom is like startSDKSite, but takes the page and the package from the given project.
+func startSDKSiteFrom(t *testing.T, project string, flags ...string) *sdkSite {
+	t.Helper()
 	needSDKProject(t)
-	script, err := bundleSDKPage()
+	script, err := exec.Command(project+"/node_modules/.bin/esbuild", "--bundle", "--format=esm", project+"/page.js").Output()
 	if err != nil {
 		t.Fatalf("bundle page.js: %v", err)
 	}
-	worker, err := os.ReadFile("../../sdk/js/service-worker.js")
+	worker, err := os.ReadFile(project + "/node_modules/gopush/service-worker.js")
 	if err != nil {
 		t.Fatal(err)
 	}
 	config, secret := filepath.Join(t.TempDir(), "gopush.toml"), filepath.Join(t.TempDir(), "secret")
 	testkit.WriteFile(t, secret, []byte(sdkSecret))
 	testkit.WriteFile(t, config, fmt.Appendf(nil, "jwt.hmac_secret_file = %q%s", secret, sdkConfig))
-	s := &sdkSite{t: t, flags: append(flags, "--config", config)}
+	s := &sdkSite{t: t, project: project, flags: append(flags, "--config", config)}
 	s.node = testkit.StartNode(t, s.flags...)
 	s.balancer = testkit.NewSwitchProxy(t, s.node.Public[0])
 	s.network = testkit.NewFaultProxy(t, s.balancer.Addr())

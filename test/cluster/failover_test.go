@@ -283,7 +283,7 @@ func TestCrashIsLeftToRegistryNextToReleasedNode(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true, Direct: true, Registry: storeRegistry})
 	entry, victim := c.Members[0], c.Members[2]
-	c.Members[1].Binary = server.Released(t)
+	c.Members[1].Binary = server.ThirdRelease(t)
 	c.StartAll()
 	key := c.KeyOf(victim)
 	victim.Kill()

@@ -268,7 +268,7 @@ func TestFrozenNodeOfReleasedVersionStaysMissing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	c := startWithUsers(t, testkit.ClusterConfig{Registry: storeRegistry}, func(_ *testkit.Cluster, last *testkit.Member) {
-		last.Binary = server.Released(t)
+		last.Binary = server.ThirdRelease(t)
 	})
 	current, old := c.Members[0], c.Members[1]
 	deleteEverywhere(current.Node, "/v1/users/42/connections")

@@ -57,7 +57,7 @@ func TestProducerIsKnownToTheNextOwner(t *testing.T) {
 
 func TestStreamsWaitForTheLastOldNode(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		released := server.Released(t)
+		released := server.ThirdRelease(t)
 		cfg.Nodes, cfg.Idle, cfg.Flags = 2, true, testkit.FaultFreeConfig().Flags
 		c := testkit.NewCluster(t, cfg)
 		old, upgraded := c.Members[0], c.Members[1]

@@ -36,7 +36,7 @@ const largeTable = 40_000
 func TestMigrationBesideReleasedNode(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
-	released, role := server.Released(t), db.NewRole("secret")
+	released, role := server.ThirdRelease(t), db.NewRole("secret")
 	db.Exec(testkit.RunToEnd(t, exec.Command(released, "postgres", "sql", "--node-role", role)))
 	addKeys(db, 0, largeTable)
 	flags := []string{"--postgres.outbox", "--cluster.registry", "store"}
@@ -75,7 +75,7 @@ func TestMigrationByHand(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
 	role := db.NewRole("secret")
-	db.Exec(testkit.RunToEnd(t, exec.Command(server.Released(t), "postgres", "sql", "--node-role", role)))
+	db.Exec(testkit.RunToEnd(t, exec.Command(server.ThirdRelease(t), "postgres", "sql", "--node-role", role)))
 	addKeys(db, 0, largeTable)
 	applySQL(t, db, "--node-role", role)
 	n := startNode(t, db, "--postgres.url", db.URLFor(role, "secret"))
@@ -91,13 +91,13 @@ func TestMigrationByHand(t *testing.T) {
 func TestSharedIDsAreRepaired(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
-	old := startProgram(t, server.Released(t), db)
+	old := startProgram(t, server.ThirdRelease(t), db)
 	fillKeys(old, "alice")
 	fillKeys(old, "safe")
 	must(t, old.Stop())
 	db.Exec(`SELECT setval('gopush.keys_id_seq', id, false), setval('gopush.consumers_id_seq', 1, false), gopush.declare_loss()
 		FROM gopush.keys WHERE key = 'alice0'`)
-	old = startProgram(t, server.Released(t), db)
+	old = startProgram(t, server.ThirdRelease(t), db)
 	old.Push("bob", `"bob"`, "?expire=600")
 	old.Push("alice0", `"more"`, "?expire=600")
 	old.AskRedis("XREADGROUP", "GROUP", "g", "tablet", "STREAMS", "alice0", ">")
@@ -148,7 +148,7 @@ func TestMigrationOfLargeTable(t *testing.T) {
 		return // This is a measurement, which needs -migration-rows.
 	}
 	p := server.StartPostgres(t, "shared_buffers=512MB", "max_wal_size=8GB")
-	old := startProgram(t, server.Released(t), p.Database, "--cluster.registry", "store", "--node", "old", "--postgres.outbox")
+	old := startProgram(t, server.ThirdRelease(t), p.Database, "--cluster.registry", "store", "--node", "old", "--postgres.outbox")
 	conn := p.Connect()
 	for first := 0; first < *migrationRows; first += largeTable * 10 {
 		addKeys(p.Database, first, min(first+largeTable*10, *migrationRows))

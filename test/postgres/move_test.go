@@ -41,7 +41,7 @@ func TestMoveToAnotherServer(t *testing.T) {
 			t.Parallel()
 			from, program := server.StartPostgres(t, "wal_level=logical"), testkit.BinaryPath()
 			if test.isReleased {
-				program = server.Released(t)
+				program = server.ThirdRelease(t)
 			}
 			n := startProgram(t, program, from.Database, "--postgres.outbox")
 			waitForOutbox(from.Database)
@@ -206,7 +206,7 @@ func moveByUpgrade(t *testing.T, from *server.Postgres, lastWrites func()) *serv
 func TestDumpOfReleasedVersionReplacesMigratedSchema(t *testing.T) {
 	t.Parallel()
 	db, dir := server.SharedPostgres(t).NewDatabase(), newProgramDir(t, server.NeedPostgres(t))
-	old := startProgram(t, server.Released(t), db, "--postgres.outbox")
+	old := startProgram(t, server.ThirdRelease(t), db, "--postgres.outbox")
 	waitForOutbox(db)
 	fillKeys(old, "old")
 	must(t, old.Stop())

@@ -123,7 +123,7 @@ func TestBuildWithBrokenBansIsCaught(t *testing.T) {
 func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	binary := server.Released(t)
+	binary := server.ThirdRelease(t)
 	for _, test := range []struct {
 		bug       string
 		start     startFunc

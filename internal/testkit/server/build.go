@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	releasedCommit      = "2a458791" // 0.3.0
+	releasedCommit      = "7b3f6f3e" // 0.4.0
+	thirdReleaseCommit  = "2a458791" // 0.3.0
 	secondReleaseCommit = "37447db"  // 0.2.0
 	firstReleaseCommit  = "5edee43"  // 0.1.0
 )
@@ -27,6 +28,7 @@ var (
 	centrifugeBinary    = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./centrifuge") })
 	packagesBinary      = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./packages") })
 	releasedBinary      = sync.OnceValues(func() (string, error) { return buildCommit(releasedCommit) })
+	thirdReleaseBinary  = sync.OnceValues(func() (string, error) { return buildCommit(thirdReleaseCommit) })
 	secondReleaseBinary = sync.OnceValues(func() (string, error) { return buildCommit(secondReleaseCommit) })
 	firstReleaseBinary  = sync.OnceValues(func() (string, error) { return buildCommit(firstReleaseCommit) })
 )
@@ -68,6 +70,28 @@ func Released(t testing.TB) string {
 	t.Helper()
 	needCommit(t, releasedCommit)
 	return mustBuild(t, releasedBinary)
+}
+
+// ReleasedJavaScript returns a folder that has sdk/js and test/clients/sdk of the latest release,
+// built and with their dependencies. "make deps" creates it.
+func ReleasedJavaScript(t testing.TB) string {
+	t.Helper()
+	root, err := repositoryRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(root, "bin", "js-"+releasedCommit)
+	testenv.File(t, "the released JavaScript package", filepath.Join(dir, "test/clients/sdk/node_modules/gopush/dist"))
+	return dir
+}
+
+// ThirdRelease returns the path of gopush 0.3.0, which it builds from the git history. It is the
+// first release with PostgreSQL, and the last one without streams. The current version must be able
+// to open its data.
+func ThirdRelease(t testing.TB) string {
+	t.Helper()
+	needCommit(t, thirdReleaseCommit)
+	return mustBuild(t, thirdReleaseBinary)
 }
 
 // SecondRelease returns the path of gopush 0.2.0, which it builds from the git history. It is the
