@@ -56,11 +56,15 @@ const webSite = "site.example"
 // browser.
 const browserTimeout = 6 * testkit.WaitTimeout
 
-// forEachBrowser runs test in each browser, in parallel with other tests.
+// forEachBrowser runs test in each browser, in parallel with other tests. The runs after the first
+// browser count as repetitions.
 func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 	t.Parallel()
 	for _, b := range browsers {
 		t.Run(b.name, func(t *testing.T) {
+			if b != browsers[0] {
+				testenv.Repetition(t)
+			}
 			launch := b.command(t)
 			t.Parallel()
 			if b.once.Do(func() { b.startErr = b.start(launch) }); b.startErr != nil {

@@ -1,7 +1,12 @@
-// Runner runs a "go test -json" command for the Makefile. It prints what a plain "go test" prints,
-// and ends with the tests that did not run, grouped by reason.
+// Runner runs one stage of the checks for the Makefile, and reports where the time goes.
 //
-//	go run ./test/runner [-left-out FILE] go test -json ./...
+//	runner [FLAGS] STAGE COMMAND [ARGUMENTS]
+//	runner -times FILE
+//
+// If the command is "go test -json", the runner prints what a plain "go test" prints. It ends with
+// the slowest packages and tests, and with the tests that did not run, grouped by reason. The output
+// of any other command is printed unchanged. The second form prints the time of every stage that
+// was run with the same flag -times.
 package main
 
 import (
@@ -9,36 +14,31 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 )
 
 func main() {
-	leftOut := flag.String("left-out", "", "write a pattern for \"go test -run\" that matches the left-out tests to this `file`")
+	var s stage
+	flag.StringVar(&s.timesFile, "times", "", "add the time of the stage to this `file`")
+	flag.StringVar(&s.leftOutFile, "left-out", "", "list the tests that were left out in this `file`")
+	flag.StringVar(&s.onlyFile, "only", "", "run only the tests in this `file`, which -left-out has written")
+	flag.DurationVar(&s.limit, "limit", 0, "fail if a test takes longer than this, even when it runs alone")
+	isWrapper := flag.Bool(wrapperFlag, false, "run a test binary and print its processor time; for \"go test -exec\"")
 	flag.Parse()
-	if err := run(flag.Args(), *leftOut); err != nil {
+
+	var err error
+	switch args := flag.Args(); {
+	case *isWrapper:
+		os.Exit(runTestBinary(args))
+	case len(args) == 0 && s.timesFile != "":
+		err = printStages(os.Stdout, s.timesFile)
+	case len(args) < 2:
+		err = errors.New("want the name of a stage and its command")
+	default:
+		s.name, s.command, s.out = args[0], args[1:], os.Stdout
+		err = s.run()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
 		os.Exit(1)
 	}
-}
-
-func run(argv []string, leftOutFile string) error {
-	if len(argv) == 0 {
-		return errors.New("no command was given")
-	}
-	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Stderr = os.Stderr
-	events, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	r := newReport(os.Stdout)
-	err = errors.Join(r.read(events), cmd.Wait())
-	r.summarize()
-	if err != nil || leftOutFile == "" {
-		return err
-	}
-	return os.WriteFile(leftOutFile, []byte(r.leftOutPattern()), 0o644)
 }

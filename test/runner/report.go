@@ -10,15 +10,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"gopush/internal/testkit/testenv"
 )
 
 // test identifies a test. Its name is empty for the package as a whole.
-type test struct{ pkg, name string }
+type test struct{ Package, Name string }
+
+func (t test) String() string { return t.Package + " " + t.Name }
 
 // event is a line of "go test -json". See "go doc test2json".
-type event struct{ Action, Package, Test, Output string }
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // in seconds
+}
 
 // report prints the results of tests as they arrive, and collects them for a summary.
 type report struct {
@@ -28,10 +34,14 @@ type report struct {
 	failed  []test
 	leftOut map[string][]test // the tests that were left out of this run, by reason
 	skipped map[string][]test // the skipped tests, by reason
+	times   times
 }
 
 func newReport(w io.Writer) *report {
-	return &report{w: w, output: map[test][]string{}, leftOut: map[string][]test{}, skipped: map[string][]test{}}
+	return &report{
+		w: w, output: map[test][]string{}, leftOut: map[string][]test{}, skipped: map[string][]test{},
+		times: times{map[string]usage{}, map[test]time.Duration{}},
+	}
 }
 
 // read handles events until the stream ends. It prints lines that are not events unchanged.
@@ -69,11 +79,12 @@ func (r *report) handle(e event) {
 			delete(r.output, t)
 		}
 	case "output":
-		if !strings.HasPrefix(e.Output, "=== ") {
+		if !strings.HasPrefix(e.Output, "=== ") && !r.times.recordProcessorTime(e.Package, e.Output) {
 			r.output[t] = append(r.output[t], e.Output)
 		}
 	case "pass", "fail", "skip":
-		if t.name == "" {
+		r.times.record(t, e.Elapsed)
+		if t.Name == "" {
 			r.endPackage(t, e.Action)
 		} else {
 			r.endTest(t, e.Action)
@@ -102,7 +113,7 @@ func (r *report) endTest(t test, result string) {
 // keepLateOutput adds the lines that follow the "--- PASS" line of t to its package's output. They
 // come from other tests or from the runtime, such as the stacks that a killed process prints.
 func (r *report) keepLateOutput(t test) {
-	output, pkg := r.output[t], test{pkg: t.pkg}
+	output, pkg := r.output[t], test{Package: t.Package}
 	if i := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- PASS: ") }); i >= 0 {
 		r.output[pkg] = append(r.output[pkg], output[i+1:]...)
 	}
@@ -118,12 +129,12 @@ func (r *report) endPackage(pkg test, result string) {
 	}
 	// After a panic or a timeout, the cause is in the output of a test that never ended.
 	for _, t := range slices.SortedFunc(maps.Keys(r.output), compareTests) {
-		if t.pkg == pkg.pkg && t != pkg {
+		if t.Package == pkg.Package && t != pkg {
 			r.fail(t)
 		}
 	}
 	fmt.Fprint(r.w, strings.Join(output, ""))
-	if !slices.ContainsFunc(r.failed, func(t test) bool { return t.pkg == pkg.pkg }) {
+	if !slices.ContainsFunc(r.failed, func(t test) bool { return t.Package == pkg.Package }) {
 		r.failed = append(r.failed, pkg)
 	}
 }
@@ -132,8 +143,8 @@ func (r *report) endPackage(pkg test, result string) {
 func (r *report) fail(t test) {
 	r.failed = append(r.failed, t)
 	output := r.output[t]
-	heading := fmt.Sprintf("--- FAIL: %s (did not end)\n", t.name)
-	if i := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- FAIL: "+t.name+" ") }); i >= 0 {
+	heading := fmt.Sprintf("--- FAIL: %s (did not end)\n", t.Name)
+	if i := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- FAIL: "+t.Name+" ") }); i >= 0 {
 		heading = output[i]
 		output = slices.Delete(output, i, i+1)
 	}
@@ -153,18 +164,5 @@ func skipReason(output []string) string {
 }
 
 func compareTests(a, b test) int {
-	return cmp.Or(cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.name, b.name))
-}
-
-// leftOutPattern returns a pattern for "go test -run" that matches every top-level test that was
-// left out, wholly or in part.
-func (r *report) leftOutPattern() string {
-	names := map[string]bool{}
-	for _, tests := range r.leftOut {
-		for _, t := range tests {
-			top, _, _ := strings.Cut(t.name, "/")
-			names[top] = true
-		}
-	}
-	return "^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$"
+	return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Name, b.Name))
 }

@@ -7,7 +7,7 @@ import (
 
 const events = `{"Action":"output","Package":"a","Test":"TestGood","Output":"=== RUN   TestGood\n"}
 {"Action":"output","Package":"a","Test":"TestGood","Output":"    a_test.go:1: not of interest\n"}
-{"Action":"pass","Package":"a","Test":"TestGood"}
+{"Action":"pass","Package":"a","Test":"TestGood","Elapsed":1.5}
 {"Action":"output","Package":"a","Test":"TestStores/redis","Output":"    a_test.go:2: left out: needs redis-server\n"}
 {"Action":"output","Package":"a","Test":"TestStores/redis","Output":"--- SKIP: TestStores/redis (0.00s)\n"}
 {"Action":"skip","Package":"a","Test":"TestStores/redis"}
@@ -16,14 +16,15 @@ const events = `{"Action":"output","Package":"a","Test":"TestGood","Output":"===
 {"Action":"output","Package":"a","Test":"TestProc","Output":"    a_test.go:4: reads /proc\n"}
 {"Action":"skip","Package":"a","Test":"TestProc"}
 {"Action":"output","Package":"a","Output":"PASS\n"}
+{"Action":"output","Package":"a","Output":"processor time of the package: 700ms\n"}
 {"Action":"output","Package":"a","Output":"ok  \ta\t0.1s\n"}
-{"Action":"pass","Package":"a"}
+{"Action":"pass","Package":"a","Elapsed":2}
 {"Action":"output","Package":"b","Test":"TestBad","Output":"    b_test.go:1: got 1, want 2\n"}
 {"Action":"output","Package":"b","Test":"TestBad","Output":"--- FAIL: TestBad (0.00s)\n"}
-{"Action":"fail","Package":"b","Test":"TestBad"}
+{"Action":"fail","Package":"b","Test":"TestBad","Elapsed":3}
 {"Action":"output","Package":"b","Test":"TestHangs","Output":"panic: test timed out\n"}
 {"Action":"output","Package":"b","Output":"FAIL\tb\t9s\n"}
-{"Action":"fail","Package":"b"}
+{"Action":"fail","Package":"b","Elapsed":9}
 {"Action":"build-output","ImportPath":"c","Output":"c.go:1: syntax error\n"}
 {"Action":"output","Package":"c","Output":"FAIL\tc [build failed]\n"}
 {"Action":"fail","Package":"c"}
@@ -49,14 +50,24 @@ Left out (needs redis-server):
 Left out (slow):
   a: TestLong
 
+Slowest tests:
+     3.0s  b TestBad
+     1.5s  a TestGood
+
+Slowest packages:
+  elapsed processor
+     9.0s      0.0s  b
+     2.0s      0.7s  a
+     0.0s      0.0s  c
+
 Failed:
   b: TestBad TestHangs
 ` + "  c: \n" + `
 Tests and subtests: 1 passed, 3 failed, 1 skipped, 2 left out.
-"make test-all" also runs the tests that were left out, those of the tools module, and the race detector.
+"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.
 `
 
-func TestReportShowsFailuresAndWhatDidNotRun(t *testing.T) {
+func TestReportShowsFailuresTimesAndWhatDidNotRun(t *testing.T) {
 	var out strings.Builder
 	r := newReport(&out)
 	if err := r.read(strings.NewReader(events)); err != nil {
@@ -66,14 +77,8 @@ func TestReportShowsFailuresAndWhatDidNotRun(t *testing.T) {
 	if out.String() != printed {
 		t.Errorf("the report is\n%s\nwant\n%s", &out, printed)
 	}
-	if got, want := r.leftOutPattern(), "^(TestLong|TestStores)$"; got != want {
+	if got, want := patternOf(r.leftOutTests()), "^TestLong$|^TestStores$/^redis$"; got != want {
 		t.Errorf("the pattern of left-out tests is %q, want %q", got, want)
-	}
-}
-
-func TestRunFailsIfTheCommandFails(t *testing.T) {
-	if err := run([]string{"go", "no-such-command"}, ""); err == nil {
-		t.Error("run returned no error for a command that failed")
 	}
 }
 

@@ -9,17 +9,22 @@ import (
 
 const lineWidth = 120
 
-// summarize prints the tests that were skipped, left out or failed, and the totals.
+// summarize prints the tests that were skipped or left out, the slowest ones, the failed ones, and
+// the totals. It prints nothing if the command has tested no package.
 func (r *report) summarize() {
+	if len(r.times.packages) == 0 {
+		return
+	}
 	skipped := r.printGroups("Skipped", r.skipped)
 	leftOut := r.printGroups("Left out", r.leftOut)
+	r.times.print(r.w)
 	if len(r.failed) > 0 {
 		fmt.Fprintln(r.w, "\nFailed:")
 		r.printTests(r.failed)
 	}
 	fmt.Fprintf(r.w, "\nTests and subtests: %d passed, %d failed, %d skipped, %d left out.\n", r.passed, len(r.failed), skipped, leftOut)
 	if leftOut > 0 {
-		fmt.Fprintln(r.w, `"make test-all" also runs the tests that were left out, those of the tools module, and the race detector.`)
+		fmt.Fprintln(r.w, `"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.`)
 	}
 }
 
@@ -37,7 +42,7 @@ func (r *report) printGroups(title string, byReason map[string][]test) (count in
 func (r *report) printTests(tests []test) {
 	byPackage := map[string][]string{}
 	for _, t := range tests {
-		byPackage[t.pkg] = append(byPackage[t.pkg], t.name)
+		byPackage[t.Package] = append(byPackage[t.Package], t.Name)
 	}
 	for _, pkg := range slices.Sorted(maps.Keys(byPackage)) {
 		line := "  " + pkg + ":"

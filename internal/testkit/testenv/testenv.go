@@ -3,9 +3,10 @@
 //
 // The environment variable TESTENV decides what happens to such a test:
 //
-//	quick  The test is left out, even if its dependency is installed. "make test" sets this.
-//	all    The test runs, and fails if its dependency is missing. "make test-all" sets this.
-//	unset  The test runs if it can, and is skipped otherwise. This is a plain "go test".
+//	quick    The test is left out, even if its dependency is installed. "make test" sets this.
+//	all      The test runs, and fails if its dependency is missing. "make test-all" sets this.
+//	release  As with all, but repetitions run too. "make check-release" sets this.
+//	unset    The test runs if it can, and is skipped otherwise. This is a plain "go test".
 //
 // Call t.Skip directly only if a test does not apply, for example to another operating system.
 package testenv
@@ -18,22 +19,33 @@ import (
 	"testing"
 )
 
-// Variable is the environment variable that selects the tests. Quick and All are its values.
+// Variable is the environment variable that selects the tests. The other constants are its values.
 // Its name has no GOPUSH_ prefix, because a node refuses such a variable unless it is a setting.
 const (
 	Variable = "TESTENV"
 	Quick    = "quick"
 	All      = "all"
+	Release  = "release"
 )
 
-// LeftOut begins the skip message of a test that the quick run leaves out. The reason follows it.
+// LeftOut begins the skip message of a test that a run leaves out. The reason follows it.
 const LeftOut = "left out: "
 
 // Slow leaves the test out of the quick run. Use it for a test that takes more than about two
-// seconds of processor time, or that waits for more than about ten seconds.
+// seconds of processor time, or that waits for more than about five seconds. "make test-all" fails
+// if a quick test takes more than ten seconds on its own.
 func Slow(t testing.TB) {
 	t.Helper()
 	leaveOut(t, "slow")
+}
+
+// Repetition declares that the test only repeats another test, for example in a second browser, with
+// an older release or with a further seed. Of the targets of make, only "check-release" runs it.
+func Repetition(t testing.TB) {
+	t.Helper()
+	if mode := os.Getenv(Variable); mode == Quick || mode == All {
+		t.Skip(LeftOut + "repetition")
+	}
 }
 
 // Need declares a dependency, such as "the git history". The function "check" returns an error if
@@ -45,7 +57,7 @@ func Need(t testing.TB, what string, check func() error) {
 	if err == nil {
 		return
 	}
-	if os.Getenv(Variable) == All {
+	if mode := os.Getenv(Variable); mode == All || mode == Release {
 		t.Fatalf("this test needs %s: %v", what, err)
 	}
 	t.Skipf("needs %s (\"make deps\" installs programs): %v", what, err)

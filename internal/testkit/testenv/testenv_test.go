@@ -23,15 +23,17 @@ func (r *recorder) Fatalf(string, ...any) { r.end("failed") }
 
 func TestVariableSelectsSkipOrFailure(t *testing.T) {
 	declarations := map[string]func(testing.TB){
-		"slow":      testenv.Slow,
-		"installed": func(t testing.TB) { testenv.Need(t, "x", func() error { return nil }) },
-		"missing":   func(t testing.TB) { testenv.Need(t, "x", func() error { return errors.New("no x") }) },
-		"program":   func(t testing.TB) { testenv.Program(t, "no-such-program") },
+		"slow":       testenv.Slow,
+		"repetition": testenv.Repetition,
+		"installed":  func(t testing.TB) { testenv.Need(t, "x", func() error { return nil }) },
+		"missing":    func(t testing.TB) { testenv.Need(t, "x", func() error { return errors.New("no x") }) },
+		"program":    func(t testing.TB) { testenv.Program(t, "no-such-program") },
 	}
 	for mode, outcomes := range map[string]map[string]string{
-		testenv.Quick: {"slow": "left out", "installed": "left out", "missing": "left out", "program": "left out"},
-		testenv.All:   {"slow": "ran", "installed": "ran", "missing": "failed", "program": "failed"},
-		"":            {"slow": "ran", "installed": "ran", "missing": "skipped", "program": "skipped"},
+		testenv.Quick:   {"slow": "left out", "repetition": "left out", "installed": "left out", "missing": "left out", "program": "left out"},
+		testenv.Release: {"slow": "ran", "repetition": "ran", "installed": "ran", "missing": "failed", "program": "failed"},
+		testenv.All:     {"slow": "ran", "repetition": "left out", "installed": "ran", "missing": "failed", "program": "failed"},
+		"":              {"slow": "ran", "repetition": "ran", "installed": "ran", "missing": "skipped", "program": "skipped"},
 	} {
 		t.Setenv(testenv.Variable, mode)
 		for name, want := range outcomes {

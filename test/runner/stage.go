@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+)
+
+// stage is one command of the checks. The flags of the runner explain its files and its limit.
+type stage struct {
+	name    string
+	command []string
+	out     io.Writer
+
+	timesFile, leftOutFile, onlyFile string
+	limit                            time.Duration
+}
+
+// run runs the command, prints its report, and writes the stage's files.
+func (s *stage) run() error {
+	var only []test
+	var flags []string
+	if s.onlyFile != "" {
+		if err := readJSON(s.onlyFile, &only); err != nil {
+			return err
+		}
+		flags = []string{"-run", patternOf(only)}
+	}
+	r := newReport(s.out)
+	used, err := execute(r, s.withFlags(flags...))
+	r.summarize()
+	if err == nil {
+		err = errors.Join(r.checkHasRun(only), s.checkLimit(r))
+	}
+	if err == nil && s.leftOutFile != "" {
+		err = writeJSON(s.leftOutFile, r.leftOutTests())
+	}
+	fmt.Fprintf(s.out, "The stage %q took %v.\n\n", s.name, used)
+	if s.timesFile != "" {
+		err = errors.Join(err, recordStage(s.timesFile, stageTime{s.name, used}))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.name, err)
+	}
+	return nil
+}
+
+// withFlags returns the command of the stage. If that is "go test", it has the given flags, and
+// makes each test binary print its processor time.
+func (s *stage) withFlags(flags ...string) []string {
+	if len(s.command) < 2 || s.command[1] != "test" {
+		return s.command
+	}
+	if self, err := os.Executable(); err == nil {
+		flags = append(flags, "-exec", fmt.Sprintf("'%s' -%s", self, wrapperFlag))
+	}
+	return slices.Concat(s.command[:2], flags, s.command[2:])
+}
+
+// execute runs a command and passes its output to r.
+func execute(r *report, argv []string) (usage, error) {
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return usage{}, err
+	}
+	began := time.Now()
+	if err := cmd.Start(); err != nil {
+		return usage{}, err
+	}
+	err = errors.Join(r.read(events), cmd.Wait())
+	return usage{time.Since(began), processorTime(cmd)}, err
+}
+
+// checkLimit returns an error for each test of r that exceeds the limit of the stage. A test can
+// also be slow because others keep the machine busy, so only the time that it takes alone counts.
+func (s *stage) checkLimit(r *report) (err error) {
+	if s.limit == 0 {
+		return nil
+	}
+	for _, t := range r.times.testsSlowerThan(s.limit) {
+		alone := newReport(io.Discard)
+		_, failure := execute(alone, []string{s.command[0], "test", "-json", "-count=1", "-vet=off", "-run", patternOf([]test{t}), t.Package})
+		if took := alone.times.tests[t]; failure != nil {
+			err = errors.Join(err, fmt.Errorf("%v fails when it runs alone: %w", t, failure))
+		} else if took > s.limit {
+			err = errors.Join(err, fmt.Errorf("%v takes %v alone, and the limit is %v; make it faster, or call testenv.Slow", t, took, s.limit))
+		}
+	}
+	return err
+}
