@@ -16,6 +16,9 @@ SEED     ?= $(shell date +%s)
 PACKAGES ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
 ATONCE   ?= 4
 
+# With -trimpath, the build cache does not depend on the folder of the clone, so all clones share it.
+export GOFLAGS := -trimpath $(filter-out -trimpath,$(shell $(GO) env GOFLAGS))
+
 # Without this, each process with the race detector waits for a second before it ends. Tests start hundreds.
 export GORACE := atexit_sleep_ms=0 $(GORACE)
 
@@ -24,7 +27,7 @@ export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check lint race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-release bench-render packages FORCE
+.PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check check-release lint stages race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-release bench-render packages FORCE
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -74,13 +77,21 @@ packages: bin/packages ## Build the packages, archives, container directory and 
 	@rm -rf dist
 	bin/packages dist
 
-deps: bin/nats-server bin/centrifuge ## List and install the programs that the tests need besides Go
+# RELEASES has the commits of the released versions, newest first.
+RELEASES := $(shell awk -F '"' '$$1 ~ /Commit +=/ { print $$2 }' internal/testkit/server/build.go)
+
+deps: bin/nats-server bin/centrifuge $(RELEASES:%=bin/gopush-%) ## List and install the programs that the tests need besides Go
 	@sh tools/deps.sh
 
-# RUN prints what "go test" prints, and then which tests did not run. Results are never cached,
-# because the tests of the built binary do not name its sources. "make lint" runs vet.
-RUN    := $(GO) run ./test/runner
+# STAGE runs a command under a name, and reports its time; see "go doc ./test/runner". The results
+# of tests are never cached, because the tests of the built binary do not name its sources.
+# "make lint" runs vet.
+STAGE  := bin/runner -times bin/times.json
 GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
+
+stages: | bin
+	@$(GO) build -o bin/runner ./test/runner
+	@rm -f bin/times.json
 
 # The tests of these packages start servers. They run without the race detector, which the tests of
 # the other packages apply to the same code. The packages that take longest come first.
@@ -102,31 +113,44 @@ QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./
 # These packages run fewer rounds with the race detector, so they run without it too.
 FULL := ./internal/store/pebble
 
-test: ## Run the quick tests, which need only Go, and list the tests that were left out
-	TESTENV=quick $(RUN) $(RUN_FLAGS) $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
+test: stages ## Run the quick tests, which need only Go, and list the tests that were left out
+	TESTENV=quick $(STAGE) $(QUICK_FLAGS) 'quick tests' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
 
 # The tests of the load generator find the servers that it measures in bin.
 test-all race: export PATH := $(PATH):$(CURDIR)/bin
-test-all race: export TESTENV := all
+test-all race: export TESTENV = $(SELECTION)
+SELECTION := all
 
-# The tests that the quick run leaves out start clusters and browsers, so only about three of them
-# per core run at once.
-test-all: RUN_FLAGS := -left-out bin/left-out
-test-all: bin test deps others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
-	$(RUN) $(GOTEST) -p 3 -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(filter-out $(ALONE),$(SERVERS)) $(FULL)
-	$(RUN) $(GOTEST) -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(ALONE)
-	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
+test-all: QUICK_FLAGS := -left-out bin/left-out.json -limit 10s
+test-all: REST := $(STAGE) -only bin/left-out.json
+test-all: test others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
+	$(STAGE) dependencies $(MAKE) --no-print-directory deps
+	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL)
+	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
+	@RAPID_CHECKS=25 $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
+	@$(STAGE)
 
-others:
-	$(GO) test -race -count=1 -tags proof ./internal/testkit/fault
-	$(GO) -C tools test -race ./...
+others: stages
+	$(STAGE) 'fault injection' $(GOTEST) -race -tags proof ./internal/testkit/fault
+	$(STAGE) 'tools module' $(GO) -C tools test -race ./...
 
 check: lint test-all ## Run all checks that must pass before you push
+
+check-release: SELECTION := release
+check-release: check ## Run "make check" with its repetitions: Firefox, older releases and further seeds
 
 # Packages with files for make proof alone.
 PROOF := ./internal/testkit/fault ./internal/node
 
-lint: docs ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, ESLint, tsc and the checks of the npm package
+lint: stages ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, ESLint, tsc and the checks of the npm package
+	@$(STAGE) website $(MAKE) --no-print-directory docs
+	@$(STAGE) 'go vet' $(MAKE) --no-print-directory lint-vet
+	@$(STAGE) staticcheck $(MAKE) --no-print-directory lint-staticcheck
+	@$(STAGE) 'checks of JavaScript' $(MAKE) --no-print-directory lint-js
+
+.PHONY: lint-vet lint-staticcheck lint-js
+
+lint-vet:
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
 		{ echo "run 'go tool -modfile=tools/go.mod gofumpt -w .' for:" $$unformatted; exit 1; }
 	$(GO) vet ./...
@@ -134,10 +158,14 @@ lint: docs ## Build the website, check the formatting, and run go vet for three 
 	for os in darwin windows; do export GOOS=$$os; \
 		$(GO) vet $$($(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit 1; \
 	done # where something differs there; what they import is compiled
+	$(GO) -C tools vet ./...
+
+lint-staticcheck:
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags proof $(PROOF)
-	$(GO) -C tools vet ./...
 	$(GO) -C tools tool staticcheck ./...
+
+lint-js:
 	@sh tools/deps.sh lint
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js .
 	tools/js/node_modules/.bin/tsc --project sdk/js --noEmit
@@ -147,8 +175,8 @@ lint: docs ## Build the website, check the formatting, and run go vet for three 
 	tools/js/node_modules/.bin/tsc --project tools/site
 
 race: deps others ## Run all tests with the race detector, including those that start servers (about 30 minutes)
-	$(RUN) $(GOTEST) -race -timeout 45m ./...
-	$(RUN) $(GOTEST) $(FULL)
+	$(STAGE) 'race detector' $(GOTEST) -race -timeout 45m ./...
+	$(STAGE) 'embedded store' $(GOTEST) $(FULL)
 
 redis-next: ## Run the tests of the Redis store on the newest Redis and Valkey (or GOPUSH_TEST_REDIS_SERVER=/path/to/redis-server)
 	@GO="$(GO)" GOPUSH_TEST_REDIS_SERVER="$(GOPUSH_TEST_REDIS_SERVER)" sh tools/redis-next.sh
@@ -226,12 +254,19 @@ bin/durable-streams-caddy:
 	mv bin/caddy $@
 
 # The default is the release with which the tests check compatibility.
-RELEASE ?= $(shell awk -F '"' '$$1 ~ /releasedCommit +=/ { print $$2 }' internal/testkit/server/build.go)
+RELEASE ?= $(firstword $(RELEASES))
+
+# BUILD_COMMIT builds the target from the commit that is its argument.
+BUILD_COMMIT = source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
+	git archive -o "$$source/source.tar" '$(1)' && tar -C "$$source" -xf "$$source/source.tar" && \
+	$(GO) -C "$$source" build -ldflags '-s -w' -o "$(CURDIR)/$@" ./cmd/gopush
 
 bin/gopush-release: FORCE | bin
-	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
-		git archive -o "$$source/source.tar" '$(RELEASE)' && tar -C "$$source" -xf "$$source/source.tar" && \
-		CGO_ENABLED=0 $(GO) -C "$$source" build -trimpath -o "$(CURDIR)/$@" ./cmd/gopush
+	export CGO_ENABLED=0 && $(call BUILD_COMMIT,$(RELEASE))
+
+# A test builds a missing release itself, but then the tests of several packages do so at once.
+$(RELEASES:%=bin/gopush-%): bin/gopush-%: | bin
+	@$(call BUILD_COMMIT,$*)
 
 bin/peers: FORCE
 	$(GO) -C tools build -o ../bin/peers ./peers

@@ -21,8 +21,16 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{Dir: "testdata"})
 }
 
+// TestSlowScripts runs the scripts that start many nodes.
+func TestSlowScripts(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testscript.Run(t, testscript.Params{Dir: "testdata/slow"})
+}
+
 // TestScriptsWithRedis runs the scripts whose commands start a Redis server.
 func TestScriptsWithRedis(t *testing.T) {
 	testenv.Program(t, "redis-server")
+	t.Parallel()
 	testscript.Run(t, testscript.Params{Dir: "testdata/redis"})
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // Node is a running gopush process.
@@ -193,11 +194,14 @@ func (n *Node) WithT(t *testing.T) *Node {
 }
 
 // ForEachEngine runs test on a node of each connection engine, because all engines must behave
-// alike.
+// alike. The quick run uses only the first engine.
 func ForEachEngine(t *testing.T, flags []string, test func(t *testing.T, n *Node)) {
 	t.Parallel()
 	for _, engine := range Engines {
 		t.Run(engine, func(t *testing.T) {
+			if engine != Engines[0] {
+				testenv.Slow(t)
+			}
 			t.Parallel()
 			test(t, StartNode(t, append([]string{"--engine", engine}, flags...)...))
 		})

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // An administrator's stream ends when its API key is removed or becomes read-only.
 func TestReloadEndsStreamsOfAPIKeys(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	keys, reading := filepath.Join(dir, "keys"), filepath.Join(dir, "reading")

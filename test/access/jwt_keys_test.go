@@ -18,6 +18,7 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // signingKey is a key pair for JWTs.
@@ -157,6 +158,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 
 // The node reloads a changed file of JWT signing keys without a signal, even with auth = none.
 func TestChangedKeyFilesAreReloaded(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	old, next := newSigningKey(t), newSigningKey(t)
 	keyFile, secretFile := filepath.Join(t.TempDir(), "key.pem"), filepath.Join(t.TempDir(), "secret")
@@ -324,6 +326,7 @@ func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 // If the file of public keys is replaced with an empty JWK Set, or the file of the old HMAC secret
 // is emptied, the JWTs that these files verified stop working.
 func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	key := newSigningKey(t)
 	keyFile, oldFile := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "old")

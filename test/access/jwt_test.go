@@ -19,6 +19,7 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // issueJWT runs "gopush token --jwt" with the given arguments and returns the token that it prints.
@@ -36,6 +37,7 @@ func issueJWT(t *testing.T, args ...string) string {
 // Every protocol accepts a JWT for a key in place of a registered token, and ends the subscription
 // when the JWT expires.
 func TestJWTGrantsAccessToItsKey(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--auth", "token", "--jwt.hmac-secret", testkit.JWTSecret}, func(t *testing.T, n *testkit.Node) {
 		withoutKey := issueJWT(t, "--user", "42")
 		begun := time.Now()

@@ -12,9 +12,11 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestRulesOfKeys(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const all = "subscribe publish history"
 	for _, tt := range []struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestSeparatorRefusesUnknownNamespaces(t *testing.T) {
@@ -201,6 +202,7 @@ func TestNamespacesAndMethodsHaveTheirOwnHooks(t *testing.T) {
 }
 
 func TestHookRefreshesSubscriptionTokens(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var calls atomic.Int32
 	backend := startBackend(t, func(string, string) string {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // subscribeWithCertificate subscribes over TLS with a client certificate.
@@ -34,6 +35,7 @@ func subscribeWithCertificate(n *testkit.Node, a *testkit.Authority, cert, key s
 // When a certificate authority is removed from the CA file, the node closes the connections whose
 // client certificates it signed. No reload is needed, and other clients are not affected.
 func TestRemovingCAClosesItsConnections(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, engine := range []string{"epoll", "net"} {
 		t.Run(engine, func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 // The node reloads certificates when their files change, without a signal. Unusable files change
 // nothing and are logged once. A metric reports the time until expiry.
 func TestChangedCertificatesAreReloaded(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	one, two := testkit.NewAuthority(t, "one"), testkit.NewAuthority(t, "two")
 	cert, key := one.Sign("server", time.Hour)

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // In every protocol, a subscription ends when its token expires, and the client is notified in the
 // way that the protocol provides.
 func TestSubscriptionEndsWhenTokenExpires(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *testkit.Node) {
 		begun := time.Now()
 		token := n.RegisterToken("k", `{"lifetime":5}`)

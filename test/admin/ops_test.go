@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestLiveAndReady(t *testing.T) {
@@ -82,6 +83,7 @@ func dialAndSend(n *testkit.Node, text string) *testkit.RawConn {
 // Each close reason has its own metric label, which exists from the start and counts only that
 // reason.
 func TestEveryCloseReasonIsCounted(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "3s", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *testkit.Node) {
 		known := []string{
 			"auth_failed", "bad_command", "bad_frame", "bad_handshake", "bad_heartbeat", "bad_proxy_header", "busy", "command_timeout", "disconnected", "draining", "failed", "first_packet_timeout",

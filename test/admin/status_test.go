@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A healthy node reports that it is working, with figures for its load. Empty lists in the response
@@ -44,6 +45,7 @@ func TestStatusOfANode(t *testing.T) {
 // A problem in the status response has a description, a start time and advice. It disappears when
 // it is solved.
 func TestStatusReportsFailedReload(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, file, []byte(`log_level = "info"`))

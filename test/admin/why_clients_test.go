@@ -6,11 +6,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // Consumer groups are not subscribers, but /v1/why also reports what they have read and
 // acknowledged.
 func TestWhyOfConsumerGroup(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	c, ctx := testkit.NewBlockingClient(t, n), t.Context()
@@ -33,6 +35,7 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 // A client program that is killed or hangs may not have read a message, although its operating
 // system has acknowledged the TCP data.
 func TestWhyOfStoppedProgram(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--min-heartbeat", "1s")
 	killed := n.SubscribeFrom("127.0.0.2", "killed", "", "")

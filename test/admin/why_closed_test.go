@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // If an administrator disconnected the client or revoked its token, /v1/why says who did so and
 // why.
 func TestWhyOfDisconnectedClient(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
 	n.SubscribeFrom("127.0.0.2", "kicked", n.RegisterToken("kicked", ""), "")

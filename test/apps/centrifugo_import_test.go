@@ -33,6 +33,7 @@ var (
 // TestImportDecidesAsCentrifugo imports random configurations, starts a node with each result, and
 // compares the node's answers to random requests with those of the model.
 func TestImportDecidesAsCentrifugo(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seed, backend := testenv.Seed(t), startModelBackend(t)
 	seen := map[string]bool{}

@@ -74,6 +74,7 @@ func (h *appWebhook) await(events ...string) {
 }
 
 func TestPusherWebhookGetsEveryEventAfterAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	config := filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, config, nil)

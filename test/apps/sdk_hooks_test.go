@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 const sdkBackendNamespace = `[{"prefix":"room:","subscribe":"backend","publish":"backend"}]`
@@ -176,6 +177,7 @@ func TestSlowHooksHoldBackOnlyLaterPublishes(t *testing.T) {
 // The server asks the backend when a connection or a subscription expires. The backend extends each
 // once, and then ends it. On a loaded machine, the extension may already be over when it arrives.
 func TestServerCallsRefreshHooks(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var refreshes, subRefreshes atomic.Int32
 	backend := startSDKBackend(t, func(call sdkHookCall) string {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestAckAndWebPushAdmitTheClientsThatMaySubscribe(t *testing.T) {
@@ -61,6 +62,7 @@ func TestAckAndWebPushAdmitTheClientsThatMaySubscribe(t *testing.T) {
 }
 
 func TestWebPushAsksTheHookAfterTheJWTHasExpired(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	backend := startSDKBackend(t, func(call sdkHookCall) string {
 		if call.User == "bob" {
@@ -120,6 +122,7 @@ func (h *heldHook) startNode(t *testing.T, s *testkit.PushService) *testkit.Node
 }
 
 func TestWebPushInProgressEndsWithTheUsersAccess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, request := range map[string]struct{ method, path, body string }{
 		"ban":         {"DELETE", "/v1/users/bob/tokens", ""},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func acknowledgeForWebPush(n *testkit.Node, key, token, id string) {
@@ -58,6 +59,7 @@ func TestWebPushIsDecryptedByAnotherLibrary(t *testing.T) {
 }
 
 func TestWebPushActsOnTheAnswer(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := testkit.StartPushService(t, nil)
 	n := testkit.StartNode(t, webPushFlags(s)...)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // closeTolerance is how much later than its deadline a connection may be closed. The node checks
@@ -51,6 +52,7 @@ func (p *slowSender) sendByte(i int) (closed bool) {
 // The first command must be complete within first_packet_timeout, even if its bytes keep trickling
 // in.
 func TestFirstPacketTimeout(t *testing.T) {
+	testenv.Slow(t)
 	beginnings := []string{
 		"", "*", "*3\r\n$3\r\nsub\r\n$1\r\nk", testkit.EncodeCommand("sub", "k", "30")[:20],
 		"GET /sub?key=k", "GET /sub?key=k&heartbeat=30 HTTP/1.1\r\nHost: x\r\n", testkit.WSHandshake("k", "")[:80],
@@ -110,6 +112,7 @@ func subscribeShortHeartbeatWS(n *testkit.Node, key string) *testkit.WSConn {
 // A subscriber is closed if it sends no heartbeat for its interval plus 5 s. Pushes to it, pings
 // and partial frames do not extend the deadline.
 func TestHeartbeatTimeout(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--min-heartbeat", "1s"}, func(t *testing.T, n *testkit.Node) {
 		begin := time.Now()
 		silent, web, half := subscribeShortHeartbeat(n, "silent"), subscribeShortHeartbeatWS(n, "silent"), subscribeShortHeartbeatWS(n, "silent")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestDemoLosesNothingInCrash(t *testing.T) {
@@ -42,6 +43,7 @@ func TestDemoLosesNothingInCrash(t *testing.T) {
 // TestDemoDetectsLossWithMemoryStore checks that the demo can detect lost messages. Otherwise its
 // counts would prove nothing.
 func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	d := startDemo(t, "--store", "memory", "--devices", "30", "--rooms", "2", "--rate", "200", writeAwkwardText(t, 100))
 	if code := d.wait(); code != 1 {
@@ -62,6 +64,7 @@ func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 }
 
 func TestDemoCleansUpAfterInterrupt(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
 		// The test interrupts the demo once it has printed the text in the field "at".

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func closeAll(conns []net.Conn) {
@@ -48,6 +49,7 @@ func loggedAcceptFailures(n *testkit.Node) int {
 // once per second, and does not spin. Existing connections are not affected, and the node recovers
 // when connections close.
 func TestFloodPastTheDescriptorLimit(t *testing.T) {
+	testenv.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
 	}
@@ -149,6 +151,7 @@ func TestLastDescriptorServesRequest(t *testing.T) {
 
 // A node that is waiting for free file descriptors uses almost no processor time.
 func TestFloodDoesNotSpin(t *testing.T) {
+	testenv.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
 	}

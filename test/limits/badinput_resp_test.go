@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // malformedRESP lists inputs that violate the command grammar or a limit. The node must reject each
@@ -83,6 +84,7 @@ func TestMalformedRESPInPieces(t *testing.T) {
 // A client that sends megabytes of garbage without reading is disconnected. Other clients are not
 // affected.
 func TestGarbageInputClosesConnection(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		w := testkit.NewWitness(n)
 		for i, sent := range []string{

@@ -25,6 +25,7 @@ var hostileTime = flag.Duration("hostile", 6*time.Second, "how long hostile clie
 // Meanwhile regular clients must miss no message. Afterwards the node must have logged no bug, must
 // account for every connection, and must have freed their resources.
 func TestHostileConnections(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	seed := testenv.Seed(t)
 	cert, key, _ := testkit.SelfSigned(t, t.TempDir())

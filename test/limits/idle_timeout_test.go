@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // http_idle_timeout applies to all HTTP connections, whether an event loop serves them (plain
 // pushes) or net/http does. Its default is longer than this test waits.
 func TestIdleHTTPConnectionsAreClosed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--http-idle-timeout", "1s")
 	for _, request := range []string{

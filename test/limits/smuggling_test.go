@@ -193,6 +193,7 @@ func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
 // request. For comparison, the test sends the same stream after a request that net/http must serve,
 // so that net/http handles the whole connection.
 func TestNoSmuggling(t *testing.T) {
+	testenv.Slow(t)
 	targets := []string{
 		"/v1/push/a?expire=0", "/v1/push/a?expire=0", "/v1/push/a%2Fb?expire=0", "/v1/push/%2e%2e/keys/a", "/v1/push/..?expire=0", "/v1/push/a%00?expire=0", "/v1/./push/a", "//v1/push/a",
 		"http://localhost/v1/push/a?expire=0", "http://evil.example/v1/push/a?expire=0", "https:/v1/push/a", "*", "/v1/push/a#b", "/v1/push/a?expire=0#b", "/v1/push/a?expire=0&expire=1",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // soakTime is the duration of the load in TestSoak. "make soak" sets it to minutes.
@@ -25,6 +26,7 @@ var soakPause = flag.Duration("soak-rest", 0, "longest pause of a participant of
 // message, or receive one twice or out of order. After all have left, the node's resource use must
 // return to its level after the warm-up round.
 func TestSoak(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, engine := range []string{"auto", "net"} {
 		t.Run(engine, func(t *testing.T) {

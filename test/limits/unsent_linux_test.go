@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // sendQueue returns how many bytes are in the kernel's send queue at the other end of conn, which
@@ -38,6 +39,7 @@ func sendQueue(t *testing.T, conn net.Conn) int64 {
 }
 
 func TestStalledClientHoldsLittleKernelMemory(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--slow-consumers", "=drop"}, func(t *testing.T, n *testkit.Node) {
 		stalled := n.Subscribe("k")
 		for range 80 {

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoad backs up; from 256 on, the test also checks push latency")
@@ -155,6 +156,7 @@ func fillStore(n *testkit.Node, size int) {
 // A backup is a consistent snapshot even though pushes continue. No push fails or is delayed for
 // long.
 func TestBackupUnderLoad(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-stored-per-key", "1000000")
 	fillStore(n, *backupSize)

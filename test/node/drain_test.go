@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A drain sends each subscriber a disconnect notice in its protocol and rejects new subscribers.
@@ -153,6 +154,7 @@ func TestDrainKeepsItsRate(t *testing.T) {
 // If drain_rate is too low to finish within drain_timeout, the node raises the rate and logs the
 // figures.
 func TestDrainRaisesRateToMeetTimeout(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--drain-rate", "1", "--drain-timeout", "1s")
 	for range 40 {

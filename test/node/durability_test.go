@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // Every acknowledged message survives kill -9, once and in order. No message ID that a client has
@@ -32,6 +33,7 @@ func TestAcknowledgedMessagesSurviveKills(t *testing.T) {
 // A node with 100,000 stored messages starts about as fast as an empty one, even after a crash. The
 // test uses fewer messages under the race detector.
 func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	n, empty := timedRestart(n)

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // Many clients read the response only after they have sent the whole request. A request that is too
 // large must still get a response and not a broken pipe.
 func TestOversizedRequestGetsResponse(t *testing.T) {
+	testenv.Slow(t)
 	const size = 24 << 20 // more bytes than the sender's and the receiver's socket buffers hold
 	large := strings.Repeat("x", size)
 	length := fmt.Sprintf("Content-Length: %d\r\n", size)

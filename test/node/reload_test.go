@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // SIGHUP applies new API keys, the log level and limits, and logs the settings that need a restart.
@@ -213,6 +214,7 @@ func TestReloadCertificate(t *testing.T) {
 // The node reads changed certificate files without a reload. If they are invalid, operators see
 // that before the current certificate expires.
 func TestFailedCertificateRenewalIsReported(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key, first := testkit.SelfSigned(t, dir)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // After SIGTERM, the node sends a slow subscriber its pending messages before it disconnects it.
@@ -59,6 +60,7 @@ func expectNumber(t *testing.T, m testkit.SubscriberMessage, number int) {
 // During a shutdown, the node waits up to shutdown_timeout for a slow subscriber that keeps
 // reading.
 func TestShutdownWaitsForSlowReader(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")
 	const count, size, pace = 30, 1000 << 10, 250 * time.Millisecond

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 	"gopush/test/proof"
 )
 
 func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, scenario := range append(proof.AllScenarios(), proof.Restore(), proof.RestoreWithoutKey()) {
 		t.Run(scenario.Name, func(t *testing.T) {
