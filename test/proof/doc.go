@@ -33,8 +33,8 @@
 // epochs, after which a request of its former epoch must be refused. Each stream is then closed,
 // and a further append must be refused.
 //
-// Pusher and streams are left out in the runs with two versions, in those that lose stored data,
-// and in those for the end of access.
+// Pusher and streams are left out in the runs with a node older than 0.4.0, in those that lose
+// stored data, and in those for the end of access.
 //
 // # Gap notices
 //
