@@ -74,9 +74,15 @@ func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
 	return pushes
 }
 
+var errBatchTooLong = BadBody("more than %d messages times keys; send several calls", MaxBatchItems)
+
 // parseBatch parses body, which must be UTF-8, and does not retain it. idempotencyKey is the
 // request's idempotency key, or nil.
 func parseBatch(body []byte, namespaces *namespace.Table, idempotencyKey []byte) ([]message.Push, itemErrors, error) {
+	// Each message may have a list with its one key.
+	if HasMoreElements(body, 2*MaxBatchItems, "payload") {
+		return nil, nil, errBatchTooLong
+	}
 	var b batch
 	if parseJSON(body, &b) != nil {
 		var err error
@@ -146,7 +152,7 @@ func (b *batch) toPushes(namespaces *namespace.Table, idempotencyKey []byte) (pu
 		item := &b.Messages[i]
 		p, keys, itemErr := item.toPush(idempotencyKey, i)
 		if len(pushes)+len(keys) > MaxBatchItems {
-			return nil, nil, BadBody("more than %d messages times keys; send several calls", MaxBatchItems)
+			return nil, nil, errBatchTooLong
 		}
 		for _, key := range keys {
 			p.Key = key

@@ -119,12 +119,20 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 	if err != nil {
 		return nil, err
 	}
-	all := copyPushForKeys(keys, message.Push{Payload: payload, Text: true, IdemKey: idempotencyKey})
-	if err := l.setExpire(r, all); err != nil {
-		return nil, err
+	push := message.Push{Payload: payload, Text: true, IdemKey: idempotencyKey}
+	// The pushes of all keys at once would take too much memory. The first pass only checks the
+	// lifetimes, so that a refused request pushes nothing.
+	for chunk := range slices.Chunk(keys, MaxBatchItems) {
+		if err := l.setExpire(r, copyPushForKeys(chunk, push)); err != nil {
+			return nil, err
+		}
 	}
 	var failed []string
-	for pushes := range slices.Chunk(all, MaxBatchItems) {
+	for chunk := range slices.Chunk(keys, MaxBatchItems) {
+		pushes := copyPushForKeys(chunk, push)
+		if err := l.setExpire(r, pushes); err != nil {
+			return nil, err
+		}
 		failed = append(failed, l.collectFailedKeys(r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))...)
 	}
 	return encodeFailedKeys(failed), nil

@@ -8,6 +8,9 @@ const maxJSONBody = 4 << 20
 // maxSmallJSONBody is the same limit for ReadSmallJSON.
 const maxSmallJSONBody = 256 << 10
 
+// maxJSONElements limits the elements of all arrays in such a body. Routes have lower limits.
+const maxJSONElements = 100_000
+
 // ReadJSON parses the body of r into v, for a Route's Serve function. Members that v does not have
 // are refused. The error is an *Error.
 func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
@@ -25,6 +28,9 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any, maxBytes int) error
 	body, err := readText(w, r, "the limit for this path", maxBytes)
 	if err != nil {
 		return err
+	}
+	if HasMoreElements(body, maxJSONElements, "") {
+		return BadBody("the lists in the body have more than %d entries; send several requests", maxJSONElements)
 	}
 	return parseJSON(body, v)
 }

@@ -102,6 +102,9 @@ func inBatch(index int, err error) error {
 
 // parseBody parses JSON. It ignores unknown members, because libraries add some.
 func parseBody(body []byte, v any) error {
+	if web.HasMoreElements(body, 2*web.MaxBatchItems, "") { // Each event may have a list of channels.
+		return web.BadBody("the lists are too long; give at most %d channels, or a batch of at most %d events", maxTriggerChannels, web.MaxBatchItems)
+	}
 	err := json.Unmarshal(body, v)
 	switch mismatch, isMismatch := errors.AsType[*json.UnmarshalTypeError](err); {
 	case isMismatch && mismatch.Field != "":

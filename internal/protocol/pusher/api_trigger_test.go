@@ -2,6 +2,7 @@ package pusher
 
 import (
 	"cmp"
+	"strings"
 	"testing"
 
 	"gopush/internal/web"
@@ -18,5 +19,12 @@ func BenchmarkTrigger(b *testing.B) {
 		if err != nil || len(action.Pushes) != 1 {
 			b.Fatalf("got %d pushes and %v", len(action.Pushes), err)
 		}
+	}
+}
+
+func TestBatchIsCountedBeforeItIsDecoded(t *testing.T) {
+	body := `{"batch":[` + strings.Repeat("{},", 3*web.MaxBatchItems)
+	if _, err := new(API).triggerBatch(&apiCall{body: []byte(body)}); err == nil || !strings.Contains(err.Error(), "too long") {
+		t.Errorf("got %v, want an error about the length instead of the syntax", err)
 	}
 }

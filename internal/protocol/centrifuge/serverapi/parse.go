@@ -41,7 +41,8 @@ func (m *methodName) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// checkBody returns body without a byte order mark, or an error if body cannot be JSON.
+// checkBody returns body without a byte order mark, or an error if body cannot be JSON or has
+// too many entries.
 func checkBody(body []byte) ([]byte, error) {
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	switch {
@@ -49,6 +50,8 @@ func checkBody(body []byte) ([]byte, error) {
 		return nil, web.BadBody("the body is empty; send a JSON object, at least {}")
 	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
 		return nil, web.BadBody("the body is not UTF-8; send JSON in UTF-8, and binary data as b64data")
+	case web.HasMoreElements(body, maxElements, "data"):
+		return nil, web.BadBody("a request may have at most %d commands, and %d entries in all its lists", maxCommands, maxElements)
 	}
 	return body, nil
 }
@@ -75,6 +78,9 @@ func parseLines(body []byte) (commands []command, err error) {
 
 // maxCommands limits the commands of one request, and the channels of a broadcast.
 const maxCommands = 100_000
+
+// maxElements limits the commands and the channels of all broadcasts in one request together.
+const maxElements = 3 * maxCommands
 
 var errTooManyCommands = web.BadBody("a request may have at most %d commands", maxCommands)
 
