@@ -52,7 +52,8 @@ func (l *Lease) peers() []cluster.Process {
 }
 
 // askForTime returns the shortest time for which the other processes will keep this one's record.
-// It returns 0 unless the processes that answer, together with this one, are a majority.
+// It returns 0 unless the processes that answer, together with this one, are a majority. A refused
+// connection does not prove that a process has ended, because a firewall may have refused it.
 func (l *Lease) askForTime(ctx context.Context) time.Duration {
 	times, errs := l.askAll(ctx, l.peers(), *l.id.Load())
 	shortest, answered, unreachable := l.cfg.Timeout, 1, 0
@@ -60,7 +61,7 @@ func (l *Lease) askForTime(ctx context.Context) time.Duration {
 		if err == nil {
 			shortest = min(shortest, times[i])
 			answered++
-		} else if isUnreachable(err) {
+		} else {
 			unreachable++
 		}
 	}
@@ -85,8 +86,10 @@ func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool
 	times, errs := l.askAll(ctx, others, id)
 	extending, refusing := 0, 1
 	for i, err := range errs {
+		// Only for a process that has not been seen running is a refusal taken as a sign of its end.
+		hasEnded := silent.isInherited && errors.Is(err, syscall.ECONNREFUSED)
 		switch {
-		case isUnreachable(err) || err == nil && times[i] >= 0:
+		case err != nil && !hasEnded || err == nil && times[i] >= 0:
 			extending++
 		case others[i].Instance == silent.Process.Instance:
 			return false
@@ -102,10 +105,6 @@ func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool
 	difference := silent.Peers - len(others)
 	return extending+max(difference, -difference) > refusing
 }
-
-// isUnreachable reports whether a process has not answered, but may be running. A process at whose
-// address nothing listens has ended.
-func isUnreachable(err error) bool { return err != nil && !errors.Is(err, syscall.ECONNREFUSED) }
 
 // askAll calls ask concurrently for the given processes.
 func (l *Lease) askAll(ctx context.Context, others []cluster.Process, id string) ([]time.Duration, []error) {

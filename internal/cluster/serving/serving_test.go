@@ -44,6 +44,7 @@ type process struct {
 	storeErr error // the result of its calls of the store
 	hangs    bool  // its calls of the store fail only at their deadline
 	side     int   // it reaches only the processes on the same side
+	rejects  bool  // its connections to other sides are refused instead of getting no answer
 	isDead   bool
 	catchErr error
 	closes   int // how often it has closed its clients
@@ -120,8 +121,11 @@ func (p *process) ask(ctx context.Context, to cluster.Process, query string) ([]
 	p.w.mu.Lock()
 	other := p.w.processes[to.Name]
 	isDead, isReached := other.isDead, other.side == p.side
+	isRejected := !isReached && (p.rejects || other.rejects)
 	p.w.mu.Unlock()
 	switch {
+	case isRejected:
+		return nil, syscall.ECONNREFUSED
 	case !isReached:
 		<-ctx.Done()
 		return nil, errCut
@@ -254,6 +258,26 @@ func TestMinorityWaitsForUnreachableMajority(t *testing.T) {
 	})
 }
 
+func TestProcessBehindRejectingFirewallLosesItsLease(t *testing.T) {
+	inWorld(t, func(w *world, a, b, c *process) {
+		w.change(func() { c.storeErr, c.side, c.rejects = syscall.ECONNREFUSED, 1, true })
+		if time.Sleep(2 * timeout); c.IsHeld() || a.lists(c) {
+			t.Errorf("c serves: %v, and a lists it: %v", c.IsHeld(), a.lists(c))
+		}
+		w.expectUndisturbed(a, b)
+	})
+}
+
+func TestMajorityBehindRejectingFirewallStaysListed(t *testing.T) {
+	inWorld(t, func(w *world, a, b, c *process) {
+		w.change(func() { a.storeErr, b.storeErr, c.side, c.rejects = errCut, errCut, 1, true })
+		time.Sleep(time.Minute)
+		if w.expectUndisturbed(a, b, c); !c.lists(a) || !c.lists(b) {
+			t.Error("c does not list the processes that still serve")
+		}
+	})
+}
+
 func TestProcessesWithoutClusterKeepTheirClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, records: map[string]store.Lease{}, processes: map[string]*process{}, hasNoLinks: true}
@@ -293,6 +317,7 @@ func TestServingProcessesAreAlwaysListed(t *testing.T) {
 		for range 30 {
 			victim, fault := all[random.IntN(len(all))], random.IntN(4)
 			w.change(func() {
+				victim.rejects = random.IntN(2) == 0
 				switch victim.side = fault % 2; fault {
 				case 0, 1:
 					victim.storeErr = errCut
