@@ -5,10 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
+	"slices"
 
 	"gopush/internal/access/auth"
 	"gopush/internal/config"
 	"gopush/internal/namespace"
+	"gopush/internal/protocol/pusher"
 	"gopush/internal/store"
 )
 
@@ -31,6 +34,9 @@ type readerSettings struct {
 	Separator      string         `json:"separator,omitzero"`
 	RequiresTokens bool           `json:"requires_tokens,omitzero"`
 	Prefixes       []prefixRights `json:"prefixes,omitzero"`
+	// Apps has the prefix of each Pusher app, and says whether its clients can read old events.
+	// Version 0.4.0 does not save it.
+	Apps map[string]bool `json:"apps,omitzero"`
 }
 
 // prefixRights holds what one namespace or rule says about reading.
@@ -67,8 +73,15 @@ func newReaderSettings(cfg *config.Config) readerSettings {
 			s.Prefixes = append(s.Prefixes, rights)
 		}
 	}
+	apps := newPusherApps(cfg)
+	for app := range apps.All() {
+		if s.Apps == nil {
+			s.Apps = map[string]bool{}
+		}
+		s.Apps[app.Prefix] = app.ResumeFromID
+	}
 	// Removing an app opens the stored events of its private channels.
-	for _, prefix := range newPusherApps(cfg).PrivatePrefixes() {
+	for _, prefix := range apps.PrivatePrefixes() {
 		s.Prefixes = append(s.Prefixes, prefixRights{Prefix: prefix, Subscribe: namespace.Token, History: namespace.Token})
 	}
 	return s
@@ -98,8 +111,29 @@ func (r *readerLog) reload(cfg *config.Config) {
 	r.unsaved <- next
 }
 
+// appOpenings returns the closed keys that the Pusher apps of s open. The clients of an app ignore
+// all access rules, so that happens when an app gets a prefix, or begins to serve old events.
+func (s readerSettings) appOpenings(before readerSettings) (found []auth.Opening) {
+	for _, prefix := range slices.Sorted(maps.Keys(s.Apps)) {
+		if readsOld, existed := before.Apps[prefix]; existed && (readsOld || !s.Apps[prefix]) || before.hasUnsavedApp(prefix) {
+			continue
+		}
+		for _, closed := range before.access().ClosedPrefixes(prefix) {
+			found = append(found, auth.Opening{Prefix: closed, Readers: "the clients of a Pusher app, which need no credential for public channels"})
+		}
+	}
+	return found
+}
+
+// hasUnsavedApp reports whether s comes from a node of version 0.4.0 that had an app with the given
+// prefix. Such a node has saved only the prefixes of the app's private channels.
+func (s readerSettings) hasUnsavedApp(prefix string) bool {
+	private := pusher.NewApps(pusher.App{Prefix: prefix}).PrivatePrefixes()
+	return s.Apps == nil && slices.ContainsFunc(s.Prefixes, func(p prefixRights) bool { return p.Prefix == private[len(private)-1] })
+}
+
 func (r *readerLog) warn(before, next readerSettings) {
-	openings := next.access().Openings(before.access())
+	openings := append(next.access().Openings(before.access()), next.appOpenings(before)...)
 	if before.NeedsToken && next.NeedsToken && next.OpenHistory && !before.OpenHistory {
 		openings = append(openings, auth.Opening{Readers: "every client, because of legacy_history = open"})
 	}

@@ -43,8 +43,11 @@ func DescribeRights(cfg *config.Config) string {
 	if !cfg.RulesIgnoreMarkers && anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Markers == namespace.MarkersDefault }) {
 		out.WriteString("# Where a namespace grants a right, the markers $ and # reserve keys such as $a and a#17.\n")
 	}
-	if cfg.PersonalKeyPrefix != "" && access.Namespaces.For(cfg.PersonalKeyPrefix).Markers == namespace.MarkersDefault {
+	if cfg.PersonalKeyPrefix != "" {
 		fmt.Fprintf(&out, "# A key that begins with %q is reserved for the user whose ID follows.\n", cfg.PersonalKeyPrefix)
+	}
+	for _, app := range cfg.Pusher {
+		fmt.Fprintf(&out, "# Pusher clients ignore this table. Anybody can read the public channels that begin with %q.\n", app.KeyPrefix())
 	}
 	return out.String()
 }

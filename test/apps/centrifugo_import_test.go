@@ -155,6 +155,12 @@ func (s *importedServer) runSession() {
 	if c == nil {
 		return
 	}
+	for i, channel := range channels {
+		// The import reports that gopush closes the personal channels of other users.
+		if s.model.personalChannel && strings.HasPrefix(channel, "#") && channel != "#"+c.model.user {
+			channels[i] = "user" + channel
+		}
+	}
 	defer c.conn.CloseNow()
 	for i := 0; i < 16 && !c.isClosed && !s.t.Failed(); i++ {
 		channel := pickOne(s.dice, channels...)

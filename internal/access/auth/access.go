@@ -15,6 +15,9 @@ const (
 	Publish
 	History // read stored messages without subscribing
 	Presence
+	// Count is learning the number of subscribers. It needs the right Presence if a namespace sets
+	// that right for the key, and otherwise the right Subscribe.
+	Count
 )
 
 // Request describes a client of a public listener that wants to perform an action on a key.
@@ -78,17 +81,25 @@ type Access struct {
 
 // Decide decides a request. It does not block or allocate.
 func (a *Access) Decide(r Request) Verdict {
-	grant, hasMarkers := a.grantFor(r)
 	policy := a.Namespaces.For(r.Key)
+	if r.Action == Count {
+		if r.Action = Presence; policy.Presence.Class == namespace.Unset {
+			r.Action = Subscribe
+		}
+	}
+	grant, hasMarkers := a.grantFor(r)
 	switch {
 	case grant.Class == namespace.Nobody, a.IsSealed(r.Key), !a.matchesPattern(r.Key, policy), !r.meetsSubscriberClass(grant.Class):
 		return Denied
-	case r.Proof != message.TokenProof && a.isPrivate(r.Key), a.RequiresTokens && r.Proof == message.NoProof && !r.IsConnected:
+	case r.Proof != message.TokenProof && a.isHiddenByApp(r, grant), a.RequiresTokens && r.Proof == message.NoProof && !r.IsConnected:
 		return NeedsToken
 	}
 	marker := unmarked
 	switch owner, isPersonal := a.ownerOf(r.Key); {
 	case policy.Markers != namespace.MarkersDefault:
+		if isPersonal && (owner != r.User || owner == "") && r.Action != Publish && r.Proof != message.TokenProof {
+			return NeedsToken
+		}
 		if verdict, isDecided := decideByMarkers(r, policy.Markers); isDecided {
 			return verdict
 		}

@@ -3,6 +3,7 @@ package auth
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -60,6 +61,26 @@ func (a *Access) Openings(before *Access) (found []Opening) {
 		}
 	}
 	return found
+}
+
+// ClosedPrefixes returns the prefixes whose stored messages an anonymous client may not read, in
+// byte order. It considers only the keys that begin with the given prefix.
+func (a *Access) ClosedPrefixes(within string) []string {
+	prefixes := append(a.prefixes(), within)
+	slices.Sort(prefixes)
+	return slices.DeleteFunc(slices.Compact(prefixes), func(p string) bool { return !strings.HasPrefix(p, within) || a.isOpen(p) })
+}
+
+// AdmitsAnonymousReaders reports whether a client without any credential may read some keys.
+func (a *Access) AdmitsAnonymousReaders() bool {
+	return slices.ContainsFunc(a.prefixes(), func(prefix string) bool {
+		return a.isOpen(prefix) || a.Decide(Request{Action: Subscribe, Key: prefix + sampleName}) == Allowed
+	})
+}
+
+// isOpen reports whether an anonymous client may read the stored messages of the keys of a prefix.
+func (a *Access) isOpen(prefix string) bool {
+	return a.decideRead(Request{Key: prefix + sampleName}) == Allowed
 }
 
 // prefixes returns the prefixes at which the decisions of a may change.

@@ -1,6 +1,9 @@
 package auth
 
-import "gopush/internal/message"
+import (
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
 
 // Apps tells which keys belong to apps, such as those of Pusher's protocol. An app admits
 // its own clients with its own signatures, so Access decides only about the clients of other
@@ -27,5 +30,17 @@ func (a *Access) appKey(key string) (isOwned, isPrivate bool) {
 // says.
 func (a *Access) isPrivate(key string) bool {
 	_, isPrivate := a.appKey(key)
+	return isPrivate
+}
+
+// isHiddenByApp reports whether r needs a token because its key belongs to an app. The members of
+// even a public channel include the app's signed-in users, so only a namespace within the app's
+// prefix can show them to other clients.
+func (a *Access) isHiddenByApp(r Request, grant namespace.Grant) bool {
+	isOwned, isPrivate := a.appKey(r.Key)
+	if isOwned && !isPrivate && r.Action == Presence {
+		isWithinApp, _ := a.appKey(grant.Prefix)
+		return !isWithinApp
+	}
 	return isPrivate
 }

@@ -13,7 +13,8 @@ const cacheLifetime = 30 * time.Minute
 // namespaces, they also apply to the pushes that do not come through Pusher's API.
 func (t *Apps) Namespaces() (all []namespace.Namespace) {
 	for app := range t.All() {
-		all = append(all, namespace.Namespace{Prefix: app.Prefix, Expire: &app.Resume, Cache: new(false)})
+		// An inherited JoinLeaveAll would show the app's users to the clients of other protocols.
+		all = append(all, namespace.Namespace{Prefix: app.Prefix, Expire: &app.Resume, Cache: new(false), JoinLeave: new(namespace.JoinLeaveRequested)})
 		for _, kind := range [...]string{"", privatePrefix, encryptedPrefix, presencePrefix} {
 			all = append(all, namespace.Namespace{Prefix: app.KeyOf(kind + cachePrefix), Expire: new(cacheLifetime), Cache: new(true), MaxStored: 1})
 		}
@@ -34,6 +35,15 @@ func (t *Apps) OwnsKey(key string) (isOwned, isPrivate bool) {
 	app, channel := t.Find(key)
 	kind, _ := kindOf(channel)
 	return app != nil, kind != publicChannel
+}
+
+// UserKey returns the key of the channel to which sendToUser sends for a gopush user, or "" if the
+// user belongs to no app.
+func (t *Apps) UserKey(user string) string {
+	if appID, id := splitUser(user); t.ByID(appID) != nil {
+		return t.ByID(appID).KeyOf(userPrefix + id)
+	}
+	return ""
 }
 
 // OwnsUser reports whether a gopush user belongs to one of the apps.

@@ -149,6 +149,7 @@ func TestOtherOptionsAreListed(t *testing.T) {
 		{`{"log": {"level": "warn"}, "node": {"name": "n"}, "api_key": "k"}`, "", "api_key", "ignores the options of version 5"},
 		{`{"grpc_api": {"enabled": true}}`, "", "grpc_api.enabled", "no gRPC"},
 		{"{\"api_key\u00a0\": \"k\"}", "", "api_key\u00a0", "U+00A0"},
+		{`{"user_subscribe_to_personal": true}`, "", "user_subscribe_to_personal", "only its user"},
 		{`{"grpc_api": true}`, "", "grpc_api", "no gRPC"},
 		{`{}`, "CENTRIFUGO_UNI_SSE_ENABLED=1", "CENTRIFUGO_UNI_SSE_ENABLED", "unidirectional"},
 		{`{"channel": {"without_namespace": {"subscription_type": "shared_poll"}}}`, "", "channel.without_namespace.subscription_type", "no shared poll"},

@@ -61,6 +61,8 @@ func (t *translation) translatePersonalChannel(b *block, names []string, boundar
 	}
 	t.refuse("gopush cannot limit a user to one connection. Remove the option, and let your backend close the older "+
 		"connections with /api/disconnect.", personalChannel+"single_connection")
+	t.advise("Unlike Centrifugo, gopush lets only its user and clients with a subscription token subscribe to a personal channel, "+
+		"or read its history and presence. All text after # is one user ID. Give other readers a subscription token.", personalChannel+"enabled")
 	if name := t.text(namespace); name == "" {
 		b.set("personal_key_prefix", "#")
 	} else if slices.Contains(names, name) {

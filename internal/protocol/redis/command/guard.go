@@ -31,14 +31,14 @@ const identityKey = ""
 const maxConcurrentAsks = 32
 
 // needs says which rights a command needs for its keys.
-type needs struct{ subscribe, history bool }
+type needs struct{ subscribe, history, count bool }
 
 // needs returns the rights that the command needs for its keys. XREAD and the commands of consumer
 // groups deliver both stored and new messages, so they need both rights.
 func (c *definition) needs() needs {
 	isChannel := c.rights.has(keysAreChannels)
 	follows := c.rights.has(growsGroups) || c.name == "xack" || strings.HasPrefix(c.name, "xread")
-	return needs{subscribe: isChannel || follows, history: !isChannel}
+	return needs{subscribe: isChannel || follows, history: !isChannel, count: c.rights.has(countsSubscribers)}
 }
 
 // decide returns the best verdict that a credential of the session c gets for key, and the pass of
@@ -65,6 +65,9 @@ func (s *Server) verdict(key string, n needs, pass message.VerifiedToken) auth.V
 	}
 	if n.history {
 		verdict = min(verdict, s.cfg.Guard.Decide(auth.History, key, pass))
+	}
+	if n.count {
+		verdict = min(verdict, s.cfg.Guard.Decide(auth.Count, key, pass))
 	}
 	return verdict
 }

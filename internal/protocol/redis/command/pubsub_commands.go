@@ -64,11 +64,11 @@ func pubsubSubcommands() []definition {
 		{name: "channels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active channels", "2.8.0"), run: pubsubChannels},
 		{name: "shardchannels", arity: -2, flags: flags, categories: acl, rights: adminOnly, docs: group("List active shard channels", "7.0.0"), run: pubsubChannels},
 		{
-			name: "numsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels,
+			name: "numsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels | countsSubscribers,
 			docs: group("Get the count of subscribers for channels", "2.8.0"), run: pubsubNumSub,
 		},
 		{
-			name: "shardnumsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels,
+			name: "shardnumsub", arity: -2, flags: flags, categories: acl, keys: some, rights: keysAreChannels | countsSubscribers,
 			docs: group("Get the count of subscribers for shard channels", "7.0.0"), run: pubsubNumSub,
 		},
 		{

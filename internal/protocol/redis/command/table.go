@@ -52,9 +52,10 @@ const (
 	// keysAreChannels means that Redis regards the keys as pub/sub channels. Errors then say
 	// "channel", and COMMAND GETKEYS omits the keys.
 	keysAreChannels
-	skipKeyChecks // the keys are not checked for validity or access
-	hidden        // the command exists only to return an error; COMMAND does not list it
-	growsGroups   // may store a consumer group, a consumer or pending entries
+	skipKeyChecks     // the keys are not checked for validity or access
+	hidden            // the command exists only to return an error; COMMAND does not list it
+	growsGroups       // may store a consumer group, a consumer or pending entries
+	countsSubscribers // tells how many clients subscribe to the keys
 )
 
 // has reports whether r includes all of the given flags.
