@@ -194,6 +194,26 @@ groups:
             "gopush top" names the cause. Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.
           manual: docs/features/events.md#failures
 
+      - alert: GopushPusherWebhookFails
+        expr: gopush_pusher_webhook_failing == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot deliver events to the webhook of a Pusher app'
+          description: >-
+            Events are given up after 5 minutes. "gopush top" names the app and the cause. Repair the backend, or correct webhook_url and the secret of the app. If the backend cannot handle some kinds of events, leave them out of webhook_events.
+          manual: docs/reference/pusher.md#webhooks
+
+      - alert: GopushHookFails
+        expr: gopush_hook_failing == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A hook keeps failing at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the hook and the cause. Repair the backend, or correct the hook's URL, hooks.secret and hooks.timeout. Clients then succeed when they try again.
+          manual: docs/features/hooks.md#when-the-backend-fails
+
       - alert: GopushEventsDelayed
         expr: gopush_events_delayed == 1
         for: 5m

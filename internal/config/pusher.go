@@ -26,13 +26,37 @@ type PusherApp struct {
 	OldSecret     *Secret `example:"the previous secret" placeholder:"SECRET" help:"Previous value of secret. The node still accepts its signatures, so that you can change the secret without failed requests."`
 	OldSecretFile *string `example:"/etc/gopush/pusher-old-secret" placeholder:"FILE" help:"File that contains the value of old_secret. It may be empty."`
 
-	ClientEvents      *bool   `example:"true" help:"Let clients send events to private and presence channels. By default, they cannot."`
-	SubscriptionCount *bool   `example:"true" help:"Send the number of a channel's subscribers to the subscribers and the webhook. By default, it is not sent."`
-	WebhookURL        *string `name:"webhook-url" example:"https://app.example.com/pusher" placeholder:"URL" help:"URL to which the node sends webhooks in Pusher's format. By default, it sends none."`
+	ClientEvents      *bool       `example:"true" help:"Let clients send events to private and presence channels. By default, they cannot."`
+	SubscriptionCount *bool       `example:"true" help:"Send the number of a channel's subscribers to the subscribers and the webhook. By default, it is not sent."`
+	WebhookURL        *string     `name:"webhook-url" example:"https://app.example.com/pusher" placeholder:"URL" help:"URL to which the node sends webhooks in Pusher's format. By default, it sends none."`
+	WebhookEvents     *EventNames `example:"member_added,member_removed" placeholder:"NAMES" help:"Kinds of events that the webhook gets, with commas between their names. By default, it gets all."`
 
 	Resume       *Duration `example:"1h" min:"0s" max:"365d" help:"How long events are stored for clients that reconnect. With 0s, the default, only the last event of a cache channel is stored."`
 	ResumeFromID *bool     `name:"resume-from-id" example:"false" help:"Let a client name the event after which it resumes. It can then read events from before its first subscription."`
 	Prefix       *string   `example:"pusher:1:" help:"Text that precedes the name of a channel in its key. The default is pusher:ID: with the ID of the app."`
+}
+
+// EventNames lists kinds of Pusher's webhook events, with commas between them.
+type EventNames string
+
+// UnmarshalText implements encoding.TextUnmarshaler. It also accepts a list, which arrives as
+// "[a b]".
+func (e *EventNames) UnmarshalText(text []byte) error {
+	known := []string{"channel_occupied", "channel_vacated", "member_added", "member_removed", "client_event", "cache_miss", "subscription_count"}
+	names := strings.FieldsFunc(string(text), func(r rune) bool { return strings.ContainsRune("[], ", r) })
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(known, name) }) {
+		return fmt.Errorf("must list one or more of %s", strings.Join(known, ", "))
+	}
+	*e = EventNames(strings.Join(names, ","))
+	return nil
+}
+
+// Names returns the names, or nil if e is nil.
+func (e *EventNames) Names() []string {
+	if e == nil {
+		return nil
+	}
+	return strings.Split(string(*e), ",")
 }
 
 // PusherApps is the value of the setting pusher. In the file, each element is a [[pusher]] table. A

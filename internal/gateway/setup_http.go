@@ -110,6 +110,7 @@ func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) i
 		st.refuseHTTP(l, c, refused)
 		return size
 	}
+	l.g.Stats.NoteProxy(r.Header)
 	if st.applyForwardedFor(l, c, r) {
 		st.openWebSocket(l, c, p, reply, deflate, r)
 	}

@@ -65,11 +65,12 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	}
 	cfg.Streams = n.publicStreams(ln)
 	public := web.Public(cfg)
+	handler := n.monitor.proxy.wrap(n.storage.withLease(ln.WithWebSockets(public)))
 	if n.servesOnlyCentrifuge() {
-		return onlyCentrifuge(n.storage.withLease(ln.WithWebSockets(public)))
+		return onlyCentrifuge(handler)
 	}
 	n.servePusherTriggers(ln, public)
-	return n.storage.withLease(ln.WithWebSockets(public))
+	return handler
 }
 
 func (n *Node) webConfig() web.Config {

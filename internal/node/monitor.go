@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/access/hooks"
 	"gopush/internal/access/quota"
 	"gopush/internal/admin"
 	"gopush/internal/admin/health"
@@ -14,6 +15,7 @@ import (
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
 	"gopush/internal/gateway"
+	"gopush/internal/protocol/pusher"
 	"gopush/internal/web"
 )
 
@@ -35,6 +37,9 @@ type monitor struct {
 	webPush  *webpush.Service
 	outbox   *outbox.Stats
 	quota    *quota.Limiter
+	hooks    *hooks.Client
+	pusher   *pusher.Webhooks
+	proxy    *proxyWatch
 }
 
 // Status implements admin.Monitor.
@@ -82,7 +87,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := m.jwt.risks()
+	problems := append(m.jwt.risks(), m.proxy.risks()...)
 	if s, ok := m.storage.store.(interface{ WastesMemory() bool }); ok && s.WastesMemory() {
 		problems = append(problems, health.RedisWastesMemory(m.started))
 	}
@@ -111,6 +116,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
 	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
+	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
+	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
 	metrics.AddFailure("gopush_outbox_delayed", m.outbox.Err)

@@ -23,7 +23,8 @@ func newPusherApps(cfg *config.Config) *pusher.Apps {
 		app := pusher.App{
 			ID: valueOrZero(a.ID), Credentials: []pusher.Credential{current}, Prefix: a.KeyPrefix(),
 			ClientEvents: valueOrZero(a.ClientEvents), SubscriptionCount: valueOrZero(a.SubscriptionCount), WebhookURL: valueOrZero(a.WebhookURL),
-			Resume: time.Duration(valueOrZero(a.Resume)), ResumeFromID: valueOrZero(a.ResumeFromID),
+			WebhookEvents: a.WebhookEvents.Names(),
+			Resume:        time.Duration(valueOrZero(a.Resume)), ResumeFromID: valueOrZero(a.ResumeFromID),
 		}
 		if old != current {
 			app.Credentials = append(app.Credentials, old)
@@ -89,6 +90,8 @@ func (n *Node) openPusherWebhooks() *pusher.Webhooks {
 		Timeout: 2 * time.Duration(n.settings.config().StoreTimeout), UserAgent: "gopush/" + Version, Log: partLogger(n.log, "pusher"),
 	})
 	webhooks.Register(n.metrics)
+	n.monitor.pusher = webhooks
+	n.users.OnErase(webhooks.Erase)
 	n.drain.onDisconnecting = combineDrainHooks(n.drain.onDisconnecting, webhooks.BeginDrain)
 	n.tasks = append(n.tasks, webhooks.Run)
 	return webhooks

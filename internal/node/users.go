@@ -3,7 +3,9 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"gopush/internal/config"
@@ -38,34 +40,46 @@ func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
 	n.jwt.verifier.OnAccept(func(user string, issuedAt int64) { n.users.Accept(user, issuedAt) })
 	n.users.SetPositions(n.receipts)
-	n.users.OnErase(n.erasePersonalKey)
+	n.users.OnErase(n.erasePersonalKeys)
 	n.receipts.OnRead(n.gateway.NotifyRead)
 	n.users.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.users.Run)
 }
 
-// personalKeys returns the personal key of user, or nothing if the user has none.
-func (n *Node) personalKeys(user string) []string {
-	prefix := n.settings.config().PersonalKeyPrefix
-	if prefix == "" || message.CheckKey(prefix+user, message.MaxKeyBytes) != nil {
-		return nil
+// personalKeys returns the keys that belong to user: the personal key, and the channel of a Pusher
+// user. The user may have neither.
+func (n *Node) personalKeys(user string) (keys []string) {
+	if key := n.settings.pusherApps().UserKey(user); key != "" {
+		keys = append(keys, key)
 	}
-	return []string{prefix + user}
+	if prefix := n.settings.config().PersonalKeyPrefix; prefix != "" {
+		keys = append(keys, prefix+user)
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return message.CheckKey(key, message.MaxKeyBytes) != nil })
 }
 
-// erasePersonalKey deletes the personal key of user, with everything that gives access to it. The
-// error is a message.MissingNodes if only some nodes did not answer.
-func (n *Node) erasePersonalKey(ctx context.Context, user string) error {
-	keys := n.personalKeys(user)
-	if len(keys) == 0 {
-		return nil
+// erasePersonalKeys deletes the personal keys of user. The error is a message.MissingNodes if only
+// some nodes did not answer.
+func (n *Node) erasePersonalKeys(ctx context.Context, user string) (missing error) {
+	for _, key := range n.personalKeys(user) {
+		err := n.eraseKey(ctx, key)
+		if _, isMissing := errors.AsType[message.MissingNodes](err); isMissing {
+			missing = err
+		} else if err != nil {
+			return err
+		}
 	}
-	_, _, tokensErr := n.access.guard.Tokens.Revoke(ctx, keys[0])
+	return missing
+}
+
+// eraseKey deletes a key, with everything that gives access to it.
+func (n *Node) eraseKey(ctx context.Context, key string) error {
+	_, _, tokensErr := n.access.guard.Tokens.Revoke(ctx, key)
 	kickCtx, cancel := context.WithTimeout(ctx, kickTimeout)
 	defer cancel()
-	_, kickErr := n.keys.Kick(kickCtx, keys[0])
-	removed, receiptsErr := n.receipts.Remove(ctx, keys[0], "")
-	_, messagesErr := n.keys.Delete(ctx, keys[0])
+	_, kickErr := n.keys.Kick(kickCtx, key)
+	removed, receiptsErr := n.receipts.Remove(ctx, key, "")
+	_, messagesErr := n.keys.Delete(ctx, key)
 	if err := cmp.Or(tokensErr, receiptsErr, messagesErr); err != nil {
 		return fmt.Errorf("delete the personal key: %w", err)
 	}

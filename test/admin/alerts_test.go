@@ -51,6 +51,8 @@ func alertCases() []alertCase {
 		{"GopushClientShareUsedUp", "15m", "16m", seriesHistory{"gopush_client_share_used_up": "0x10 1x10"}},
 		{"GopushWebpushFails", "15m", "16m", seriesHistory{"gopush_webpush_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},
+		{"GopushPusherWebhookFails", "12m", "13m", seriesHistory{"gopush_pusher_webhook_failing": "0x10 1x10"}},
+		{"GopushHookFails", "15m", "16m", seriesHistory{"gopush_hook_failing": "0x10 1x10"}},
 		{"GopushWakeOverdue", "15m", "16m", seriesHistory{"gopush_wake_overdue": "0x10 1x10"}},
 		{"GopushOutboxDelayed", "15m", "16m", seriesHistory{"gopush_outbox_delayed": "0x10 1x10"}},
 		{"GopushOutboxRejected", "15m", "16m", seriesHistory{"gopush_outbox_rejected_rows": "0x10 3x10"}},

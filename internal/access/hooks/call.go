@@ -92,8 +92,13 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 			err = &failure{kind, resultBadAnswer, "sent an invalid answer", err}
 		}
 	}
+	f, _ := errors.AsType[*failure](err)
+	// A call that its client has cancelled says nothing about the backend.
+	if url := c.settings.Load().urlFor(kind, &r); url != "" && !errors.Is(ctx.Err(), context.Canceled) {
+		c.health.note(endpoint{kind, url}, f)
+	}
 	outcome := resultOK
-	if f := (*failure)(nil); errors.As(err, &f) {
+	if f != nil {
 		outcome = f.result
 		c.logFailure(f)
 	} else if err != nil {

@@ -118,6 +118,7 @@ type Client struct {
 	log      *slog.Logger
 	hooks    [numKinds]hook
 	metrics  metrics
+	health   health
 
 	warnedOfOrigin atomic.Bool
 }
@@ -127,7 +128,7 @@ func New(s Settings, log *slog.Logger) *Client {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	c := &Client{http: newHTTPClient(), log: log, metrics: newMetrics()}
+	c := &Client{http: newHTTPClient(), log: log, metrics: newMetrics(), health: health{streaks: map[endpoint]streak{}}}
 	for i := range c.hooks {
 		c.hooks[i].slots = fair.NewBudget(maxRequests)
 	}
@@ -135,8 +136,13 @@ func New(s Settings, log *slog.Logger) *Client {
 	return c
 }
 
-// Use replaces the settings. Calls in progress keep the old ones.
-func (c *Client) Use(s Settings) { c.settings.Store(&s) }
+// Use replaces the settings, and forgets earlier failures. Calls in progress keep the old settings.
+func (c *Client) Use(s Settings) {
+	c.settings.Store(&s)
+	c.health.mu.Lock()
+	defer c.health.mu.Unlock()
+	clear(c.health.streaks)
+}
 
 // Has reports whether the hook is set. c may be nil.
 func (c *Client) Has(kind Kind) bool { return c != nil && c.settings.Load().URLs[kind] != "" }

@@ -1,6 +1,10 @@
 package hooks
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"gopush/internal/base/metric"
+)
 
 // The outcomes of a call. They are the values of the label "result" in the metrics.
 const (
@@ -46,4 +50,5 @@ func newMetrics() metrics {
 // RegisterMetrics registers the metrics of c with reg.
 func (c *Client) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(c.metrics.calls, c.metrics.duration, c.metrics.pending)
+	metric.Failing(reg, "gopush_hook_failing", "1 if the last three calls of a hook have failed, and the last of them was within five minutes, otherwise 0.", c.Err)
 }

@@ -57,6 +57,10 @@ func rules() []rule {
 			"pushes_fail", 0, detectFailedPushes,
 			`Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
 		}, {
+			"hook_fails", 0,
+			atLevel(Critical, detectFailure("gopush_hook_failing", "A hook keeps failing, so {node} refuses the clients' requests that need it")),
+			"Repair the backend, or correct the hook's URL, hooks.secret and hooks.timeout. Clients then succeed when they try again.",
+		}, {
 			"disk_nearly_full", 0, atLevel(Critical, detectFullDisk),
 			"Delete messages or other files, or enlarge the disk.",
 		}, {
@@ -103,6 +107,10 @@ func rules() []rule {
 			"webhook_fails", 0,
 			atLevel(Warning, detectFailure("gopush_webhook_failing", "The webhook gets no events from {node}")),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.",
+		}, {
+			"pusher_webhook_fails", 0,
+			atLevel(Warning, detectFailure("gopush_pusher_webhook_failing", "The webhook of a Pusher app does not get all events from {node}, and they are given up after 5 minutes")),
+			"Repair the backend, or correct webhook_url and the secret of the app. If the backend cannot handle some kinds of events, leave them out of webhook_events.",
 		}, {
 			"events_delayed", 0,
 			atLevel(Warning, detectFailure("gopush_events_delayed", "Events about users and keys are delayed at {node}")),

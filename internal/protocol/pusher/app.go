@@ -24,7 +24,8 @@ type App struct {
 	Resume       time.Duration // how long events are stored; 0 means that clients cannot resume
 	ResumeFromID bool          // a client may name the ID after which it resumes
 
-	WebhookURL string // empty if the app has no webhook
+	WebhookURL    string   // empty if the app has no webhook
+	WebhookEvents []string // the names of the events that the webhook gets; nil means all
 
 	signers []*signer // one for each of Credentials; set by NewApps
 }
@@ -39,6 +40,11 @@ func (a *App) KeyOf(channel string) string { return a.Prefix + channel }
 // key belongs to the app.
 func (a *App) ChannelOf(key string) (channel string, ok bool) {
 	return strings.CutPrefix(key, a.Prefix)
+}
+
+// wantsWebhook reports whether the app's webhook gets the events with the given name.
+func (a *App) wantsWebhook(name string) bool {
+	return a.WebhookURL != "" && (a.WebhookEvents == nil || slices.Contains(a.WebhookEvents, name))
 }
 
 // UserOf returns the gopush user for the ID of one of the app's users.

@@ -3,6 +3,7 @@ package pusher
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -50,21 +51,28 @@ type WebhookConfig struct {
 	Log       *slog.Logger
 }
 
-// Webhooks sends the webhooks of all apps. It is safe for concurrent use, and only Run and Append
-// block.
+// Webhooks sends the webhooks of all apps. It is safe for concurrent use, and only Run, Append and
+// Erase block.
 type Webhooks struct {
 	cfg     WebhookConfig
 	tracker *occupancy.Tracker
+	tracked occupancy.Stats
 	queue   *webhookQueue
 
 	delivered, dropped, failures atomic.Int64
 	dropLog                      pace.Throttle
 
-	mu       sync.Mutex      // guards the following fields
-	buffer   []store.Item    // the events that wait for flush
-	buffered int             // the bytes in buffer
-	counted  map[string]bool // the keys whose number of subscribers has changed
+	flushAll peers.Question[struct{}, struct{}] // makes each node store its buffer
+	flushing chan struct{}                      // holds a value while flush runs
+
+	mu       sync.Mutex                 // guards the following fields
+	buffer   []store.Item               // the events that wait for flush
+	buffered map[string]int             // the bytes in buffer, by set
+	counted  map[string]map[string]bool // by app ID, the keys whose number of subscribers has changed
+	failing  map[string]error           // by app ID, why this node cannot deliver some events
 }
+
+const clientEvent = "client_event"
 
 // webhookEvent is an event in Pusher's format.
 type webhookEvent struct {
@@ -79,10 +87,14 @@ type webhookEvent struct {
 
 // NewWebhooks returns the Webhooks of a node. It must be called before the node runs.
 func NewWebhooks(cfg WebhookConfig) *Webhooks {
-	w := &Webhooks{cfg: cfg, queue: newWebhookQueue(cfg), counted: map[string]bool{}}
+	w := &Webhooks{
+		cfg: cfg, queue: newWebhookQueue(cfg), flushing: make(chan struct{}, 1),
+		buffered: map[string]int{}, counted: map[string]map[string]bool{}, failing: map[string]error{},
+	}
+	w.flushAll = peers.NewQuestion(cfg.Nodes, "pusher.flush", func(ctx context.Context, _ struct{}) ([]struct{}, error) { return nil, w.flush(ctx) })
 	w.tracker = occupancy.New(occupancy.Config{
 		Name: "pusher", Nodes: cfg.Nodes, Events: w, Items: cfg.Items, Grace: func() time.Duration { return webhookGrace },
-		Admit: cfg.Admit, Timeout: cfg.Timeout, Stats: new(occupancy.Stats), Log: cfg.Log,
+		Admit: cfg.Admit, Timeout: cfg.Timeout, Stats: &w.tracked, Log: cfg.Log,
 	})
 	return w
 }
@@ -92,6 +104,19 @@ func (w *Webhooks) Register(reg prometheus.Registerer) {
 	metric.Counter(reg, "gopush_pusher_webhook_events_total", "Events that the webhooks of Pusher apps have accepted from this node.", &w.delivered)
 	metric.Counter(reg, "gopush_pusher_webhook_failures_total", "Failed attempts to deliver events to the webhooks of Pusher apps. The node tries again.", &w.failures)
 	metric.Counter(reg, "gopush_pusher_webhook_dropped_total", "Events for the webhooks of Pusher apps that this node has given up. The log names the cause.", &w.dropped)
+	metric.Failing(reg, "gopush_pusher_webhook_failing", "1 while this node cannot produce or deliver some events for the webhook of a Pusher app, otherwise 0.", w.Err)
+}
+
+// Err returns why some events do not reach the webhook of an app, or nil.
+func (w *Webhooks) Err() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for app := range w.cfg.Apps().All() {
+		if err := w.failing[app.ID]; err != nil {
+			return fmt.Errorf("app %s: %w", app.ID, err)
+		}
+	}
+	return w.tracked.Err()
 }
 
 // BeginDrain is like occupancy.Tracker.BeginDrain.
@@ -148,7 +173,7 @@ func (w *Webhooks) Stopped(key, member string) {
 
 // ClientEventSent reports a client event to the app's webhook.
 func (w *Webhooks) ClientEventSent(s gateway.Session, app *App, e ClientEvent) {
-	w.report(clientOfSession(s), app, webhookEvent{Name: "client_event", Channel: e.Channel, Event: e.Event, Data: &e.Data, SocketID: e.SocketID, UserID: e.UserID})
+	w.report(clientOfSession(s), app, webhookEvent{Name: clientEvent, Channel: e.Channel, Event: e.Event, Data: &e.Data, SocketID: e.SocketID, UserID: e.UserID})
 }
 
 // CacheMissed reports that a client has subscribed to a cache channel that has no event.
@@ -172,7 +197,7 @@ func (w *Webhooks) Append(ctx context.Context, all ...events.Event) error {
 		fields, _ := e.Fields.(map[string]string)
 		app, channel := w.cfg.Apps().Find(fields["key"])
 		// Pusher has no event for a loss, and the channels of users are internal.
-		if kind, _ := kindOf(channel); rank(e) < 0 || app == nil || app.WebhookURL == "" || kind == userChannel {
+		if kind, _ := kindOf(channel); rank(e) < 0 || app == nil || !app.wantsWebhook(trackedEvents[rank(e)][1]) || kind == userChannel {
 			continue
 		}
 		userID, _ := app.UserIDOf(fields["user"])

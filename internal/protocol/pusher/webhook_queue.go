@@ -57,7 +57,34 @@ func (q *webhookQueue) newItem(app *App, e webhookEvent) store.Item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.last = max(q.last+1, now.UnixNano())
-	return store.Item{Set: webhookSet(app.ID), Name: fmt.Sprintf("%016x %s", q.last, q.cfg.Nodes.Self()), Value: value, Expires: now.Add(WebhookLifetime)}
+	return store.Item{Set: webhookSet(app.ID), Name: namePrefix(q.last) + q.cfg.Nodes.Self(), Value: value, Expires: now.Add(WebhookLifetime)}
+}
+
+func namePrefix(unixNano int64) string { return fmt.Sprintf("%016x ", unixNano) }
+
+// list returns up to maxWebhookEvents items of an app, like store.Items.ListItems.
+func (q *webhookQueue) list(ctx context.Context, appID, from, to string) ([]store.Item, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.cfg.Timeout)
+	defer cancel()
+	items, err := q.cfg.Items.ListItems(ctx, webhookSet(appID), from, to, maxWebhookEvents)
+	if err != nil {
+		return nil, fmt.Errorf("read from the store: %w", err)
+	}
+	return items, nil
+}
+
+// delete removes events from their queue. It does so even if ctx has ended, so that a node that is
+// stopping does not cause a repeated request.
+func (q *webhookQueue) delete(ctx context.Context, items []store.Item) error {
+	if len(items) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.cfg.Timeout)
+	defer cancel()
+	if err := q.cfg.Items.DeleteItems(ctx, items); err != nil {
+		return fmt.Errorf("delete from the store: %w", err)
+	}
+	return nil
 }
 
 // put stores items, and wakes their senders.
@@ -79,7 +106,7 @@ func (q *webhookQueue) put(ctx context.Context, items []store.Item) error {
 }
 
 const (
-	// maxBufferedBytes limits Webhooks.buffer. Further events are dropped.
+	// maxBufferedBytes limits the events of one app in Webhooks.buffer. Further events are dropped.
 	maxBufferedBytes = 8 << 20
 	itemOverhead     = 128 // the bytes that an item takes besides its value
 	flushInterval    = 50 * time.Millisecond
@@ -87,7 +114,13 @@ const (
 
 // report charges a client for an event, and adds the event to the buffer.
 func (w *Webhooks) report(by occupancy.Client, app *App, e webhookEvent) {
+	if !app.wantsWebhook(e.Name) {
+		return
+	}
 	item := w.queue.newItem(app, e)
+	if e.Name == clientEvent && by.User != "" {
+		item.Name += senderSuffix(by.User)
+	}
 	size := itemOverhead + len(item.Value)
 	if err := store.CheckItems(item); err != nil {
 		w.noteDropped(1, "the event is too large: "+err.Error())
@@ -98,9 +131,10 @@ func (w *Webhooks) report(by occupancy.Client, app *App, e webhookEvent) {
 		return
 	}
 	w.mu.Lock()
-	fits := w.buffered+size <= maxBufferedBytes
+	fits := w.buffered[item.Set]+size <= maxBufferedBytes
 	if fits {
-		w.buffer, w.buffered = append(w.buffer, item), w.buffered+size
+		w.buffer = append(w.buffer, item)
+		w.buffered[item.Set] += size
 	}
 	w.mu.Unlock()
 	if !fits {
@@ -122,8 +156,10 @@ func (w *Webhooks) flushBuffer(ctx context.Context) {
 
 // flush stores the buffered events. If that fails, they stay in the buffer.
 func (w *Webhooks) flush(ctx context.Context) error {
+	w.flushing <- struct{}{}
+	defer func() { <-w.flushing }()
 	w.mu.Lock()
-	items, size := w.buffer, w.buffered
+	items := w.buffer
 	w.mu.Unlock()
 	if err := w.queue.put(ctx, items); err != nil {
 		w.failures.Add(1)
@@ -131,23 +167,34 @@ func (w *Webhooks) flush(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.buffer, w.buffered = append([]store.Item(nil), w.buffer[len(items):]...), w.buffered-size
+	w.buffer = append([]store.Item(nil), w.buffer[len(items):]...)
+	for _, it := range items {
+		w.buffered[it.Set] -= itemOverhead + len(it.Value)
+	}
 	return nil
 }
 
 const (
 	countsInterval = time.Second
-	// maxCountedKeys limits Webhooks.counted. The changes of further keys are dropped.
+	// maxCountedKeys limits the keys of one app in Webhooks.counted. Further changes are dropped.
 	maxCountedKeys = 10_000
 )
 
 // Counted implements gateway.SubscriptionObserver. The count is read again when it is reported, so
 // that the last event has the final count even if several nodes report.
 func (w *Webhooks) Counted(key string, _ int) {
+	app, _ := w.cfg.Apps().Find(key)
+	if app == nil || !app.wantsWebhook(subscriptionCount) {
+		return
+	}
 	w.mu.Lock()
-	fits := len(w.counted) < maxCountedKeys || w.counted[key]
+	if w.counted[app.ID] == nil {
+		w.counted[app.ID] = map[string]bool{}
+	}
+	keys := w.counted[app.ID]
+	fits := len(keys) < maxCountedKeys || keys[key]
 	if fits {
-		w.counted[key] = true
+		keys[key] = true
 	}
 	w.mu.Unlock()
 	if !fits {
@@ -159,17 +206,19 @@ func (w *Webhooks) Counted(key string, _ int) {
 func (w *Webhooks) reportCounts(ctx context.Context) {
 	for range sleep.Ticks(ctx, countsInterval) {
 		w.mu.Lock()
-		keys := slices.Collect(maps.Keys(w.counted))
-		clear(w.counted)
+		byApp := w.counted
+		w.counted = map[string]map[string]bool{}
 		w.mu.Unlock()
-		found, _, err := w.cfg.Rosters.Keys(ctx, keys, false)
-		if err != nil {
-			w.noteDropped(len(keys), err.Error())
-		}
-		for _, key := range found {
-			if app, channel := w.cfg.Apps().Find(key.Key); app != nil && app.WebhookURL != "" {
-				// No single client has caused a count, so all counts share one quota.
-				w.report(occupancy.Client{}, app, webhookEvent{Name: subscriptionCount, Channel: channel, Count: &key.Subscribers})
+		for _, keys := range byApp {
+			found, _, err := w.cfg.Rosters.Keys(ctx, slices.Collect(maps.Keys(keys)), false)
+			if err != nil {
+				w.noteDropped(len(keys), err.Error())
+			}
+			for _, key := range found {
+				if app, channel := w.cfg.Apps().Find(key.Key); app != nil {
+					// No single client has caused a count, so the app pays, as its user with the empty ID.
+					w.report(occupancy.Client{User: app.UserOf("")}, app, webhookEvent{Name: subscriptionCount, Channel: channel, Count: &key.Subscribers})
+				}
 			}
 		}
 	}

@@ -1,0 +1,36 @@
+package pusher
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+func TestErasureDeletesTheChannelOfAPusherUser(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, `resume = "1h"`)
+	push(n, "#server-to-user-7", "1")
+	push(n, "#server-to-user-8", "1")
+	callUserRoute(n, "DELETE", "7", "")
+	for id, want := range map[string]int{"7": 0, "8": 1} {
+		if got := n.StoredMessages(appPrefix + "#server-to-user-" + id); len(got) != want {
+			t.Errorf("the channel of user %s has the messages %v, want %d", id, got, want)
+		}
+	}
+}
+
+func TestFailingBackendsAreProblems(t *testing.T) {
+	t.Parallel()
+	backend := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(backend.Close)
+	config := appConfig(fmt.Sprintf("webhook_url = %q", backend.URL), `webhook_events = ["channel_occupied", "cache_miss"]`)
+	n := testkit.StartNode(t, append(configFlags(t, config), "--hooks.connect", backend.URL)...)
+	connect(t, n, "").subscribe("orders")
+	for range 3 {
+		n.CentrifugeConnectReply("")
+	}
+	n.ExpectProblems("hook_fails", "pusher_webhook_fails")
+}
