@@ -65,7 +65,7 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	}
 	cfg.Streams = n.publicStreams(ln)
 	public := web.Public(cfg)
-	handler := n.monitor.proxy.wrap(n.storage.withLease(ln.WithWebSockets(public)))
+	handler := n.noteProxies(n.storage.withLease(ln.WithWebSockets(public)))
 	if n.servesOnlyCentrifuge() {
 		return onlyCentrifuge(handler)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/access/hooks"
@@ -20,7 +21,7 @@ import (
 )
 
 // monitor reads the state of the other parts for /readyz and for the health checks of package
-// admin. It has no state of its own.
+// admin.
 type monitor struct {
 	started  time.Time
 	settings *settings
@@ -39,7 +40,8 @@ type monitor struct {
 	quota    *quota.Limiter
 	hooks    *hooks.Client
 	pusher   *pusher.Webhooks
-	proxy    *proxyWatch
+
+	openSince atomic.Pointer[time.Time] // when the problem of proxyRisks began, or nil
 }
 
 // Status implements admin.Monitor.
@@ -87,7 +89,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := append(m.jwt.risks(), m.proxy.risks()...)
+	problems := append(m.jwt.risks(), m.proxyRisks()...)
 	if s, ok := m.storage.store.(interface{ WastesMemory() bool }); ok && s.WastesMemory() {
 		problems = append(problems, health.RedisWastesMemory(m.started))
 	}

@@ -161,7 +161,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.monitor = &monitor{
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain, hooks: n.access.hooks,
-		proxy: &proxyWatch{settings: n.settings, gateway: n.gateway, access: n.access.guard.Access, log: partLogger(n.log, "web")},
 	}
 	n.openEvents(cfg)
 	n.openWake(cfg)

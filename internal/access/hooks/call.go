@@ -41,8 +41,9 @@ type hook struct {
 	failureLog pace.Throttle
 
 	mu        sync.Mutex
-	pending   int // number of calls in progress or waiting; mu guards it and byAddress
+	pending   int // number of calls in progress or waiting; mu guards it and the maps
 	byAddress map[fair.Address]int
+	streaks   map[string]streak // by URL, so that a backend that works does not hide one that fails
 }
 
 // enter counts a call from an address, and reports whether the limits allow it.
@@ -95,7 +96,7 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	f, _ := errors.AsType[*failure](err)
 	// A call that its client has cancelled says nothing about the backend.
 	if url := c.settings.Load().urlFor(kind, &r); url != "" && !errors.Is(ctx.Err(), context.Canceled) {
-		c.health.note(endpoint{kind, url}, f)
+		c.hooks[kind].note(url, f)
 	}
 	outcome := resultOK
 	if f != nil {

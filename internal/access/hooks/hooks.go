@@ -118,7 +118,6 @@ type Client struct {
 	log      *slog.Logger
 	hooks    [numKinds]hook
 	metrics  metrics
-	health   health
 
 	warnedOfOrigin atomic.Bool
 }
@@ -128,7 +127,7 @@ func New(s Settings, log *slog.Logger) *Client {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	c := &Client{http: newHTTPClient(), log: log, metrics: newMetrics(), health: health{streaks: map[endpoint]streak{}}}
+	c := &Client{http: newHTTPClient(), log: log, metrics: newMetrics()}
 	for i := range c.hooks {
 		c.hooks[i].slots = fair.NewBudget(maxRequests)
 	}
@@ -139,9 +138,11 @@ func New(s Settings, log *slog.Logger) *Client {
 // Use replaces the settings, and forgets earlier failures. Calls in progress keep the old settings.
 func (c *Client) Use(s Settings) {
 	c.settings.Store(&s)
-	c.health.mu.Lock()
-	defer c.health.mu.Unlock()
-	clear(c.health.streaks)
+	for i := range c.hooks {
+		c.hooks[i].mu.Lock()
+		c.hooks[i].streaks = map[string]streak{}
+		c.hooks[i].mu.Unlock()
+	}
 }
 
 // Has reports whether the hook is set. c may be nil.

@@ -216,7 +216,7 @@ func (w *Webhooks) reportCounts(ctx context.Context) {
 			}
 			for _, key := range found {
 				if app, channel := w.cfg.Apps().Find(key.Key); app != nil {
-					// No single client has caused a count, so the app pays, as its user with the empty ID.
+					// No single client causes a count, so the app's user with the empty ID pays.
 					w.report(occupancy.Client{User: app.UserOf("")}, app, webhookEvent{Name: subscriptionCount, Channel: channel, Count: &key.Subscribers})
 				}
 			}
