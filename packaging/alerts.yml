@@ -66,7 +66,7 @@ groups:
           summary: 'Only {{ $value | humanize1024 }}B are free on the disk of {{ $labels.instance }}'
           description: >-
             Below min_free_bytes, pushes of stored messages fail. Delete messages or other files, or enlarge the disk.
-          manual: docs/operate/run.md#plan-memory-and-disk
+          manual: docs/operate/troubleshooting.md#the-disk-is-full
 
       # This detects free space that shrinks steadily. A single drop, such as a copied file, leaves the one-hour trend before the alert fires.
       - alert: GopushDiskFullInADay
@@ -80,7 +80,7 @@ groups:
           summary: 'The disk of {{ $labels.instance }} will be full within a day'
           description: >-
             Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.
-          manual: docs/operate/run.md#plan-memory-and-disk
+          manual: docs/operate/troubleshooting.md#the-disk-is-full
 
       - alert: GopushTooManyConnections
         expr: |

@@ -1,17 +1,3 @@
-// Package proof checks the guarantees of gopush while faults are injected. A run has a topology
-// (the nodes and the servers they need), a load, and a schedule of faults. The load consists of
-// simulated subscribers and pushers, in every protocol.
-//
-//	pushers ──> nodes ──> subscribers
-//	   │          ^          │
-//	   │        faults       │
-//	   └──────> Ledger <─────┘
-//
-// Every push, acknowledgement, delivery and gap notice is recorded. When all faults are healed and
-// all subscribers have reconnected, the records are checked against docs/reference/guarantees.md.
-//
-// The same Config and seed produce the same keys, subscribers, pushers and fault schedule. The
-// actual order of events still depends on the machine.
 package proof
 
 import (
