@@ -124,11 +124,16 @@ func (p *Producer) code(c *codec) {
 func (s *State) code(c *codec) {
 	s.Settings.code(c)
 	number(c, &s.ID)
-	number(c, &s.Ending)
+	// Version 0.4.0 would present an unknown ending as Finished, so it gets Abandoned for Lost.
+	ending, isLost := min(s.Ending, Abandoned), s.Ending == Lost
+	number(c, &ending)
 	number(c, &s.Size)
 	number(c, &s.Appends)
 	c.time(&s.Written)
 	c.duration(&s.Lifetime)
 	s.Origin.code(c)
-	c.flags(&s.IsDeleted)
+	if c.flags(&s.IsDeleted, &isLost); isLost {
+		ending = Lost
+	}
+	s.Ending = ending
 }

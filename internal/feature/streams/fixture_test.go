@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/channel"
@@ -35,6 +36,12 @@ type lossyStore struct {
 	losesAnswer, isFull atomic.Bool
 }
 
+// replace exchanges the data of the store. No request may be in progress.
+func (s *lossyStore) replace(data store.Backend) {
+	synctest.Wait()
+	s.Backend = data
+}
+
 func (s *lossyStore) Healthy() error {
 	if s.isFull.Load() {
 		return store.ErrUnavailable
@@ -55,8 +62,19 @@ func (s *lossyStore) Append(ctx context.Context, entries []store.Entry) []error 
 
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, ctx: t.Context(), ahead: new(atomic.Int64)}
-	f.store = &lossyStore{Backend: memory.New(memory.Config{MaxStoredPerKey: 10, Now: f.now})}
+	f.store = &lossyStore{Backend: f.newMemory()}
 	return f.start()
+}
+
+func (f *fixture) newMemory() store.Backend {
+	s := memory.New(memory.Config{MaxStoredPerKey: 10, Now: f.now})
+	f.t.Cleanup(func() { s.Close() })
+	return s
+}
+
+// runInBubble runs a subtest with a new fixture, in simulated time.
+func runInBubble(t *testing.T, name string, test func(*fixture)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(newFixture(t)) }) })
 }
 
 // otherNode returns a node with the same store, which takes itself for the owner of all keys, too.

@@ -56,8 +56,13 @@ func (s *Service) createFork(ctx context.Context, key string, c Create) (Result,
 		return Result{}, err
 	}
 	q.fork = forkRef{key, s.cfg.Now().UnixMilli()<<nonceRandomBits | rand.Int64N(1<<nonceRandomBits)}
-	if err := s.addFork(ctx, q); err != nil {
+	source, err := s.addFork(ctx, q)
+	if err != nil {
 		return Result{}, err
+	}
+	if source.Ending == Lost && c.Fork.Offset == AtTail {
+		s.removeFork(ctx, q.origin.Key, q.fork)
+		return Result{}, fmt.Errorf("%w: the store may have lost the end of the source, so name the offset of the fork", ErrOffset)
 	}
 	a, err := s.create(ctx, key, q)
 	if a.nonce != q.fork.nonce && (err == nil || a.refusal > 0) {
@@ -150,19 +155,19 @@ func splitJSON(payload []byte) (values [][]byte) {
 	return values
 }
 
-// addFork adds the fork that q creates to the list of its source.
-func (s *Service) addFork(ctx context.Context, q *request) error {
+// addFork adds the fork that q creates to the list of its source, and returns the source's state.
+func (s *Service) addFork(ctx context.Context, q *request) (State, error) {
 	key, add := q.origin.Key, &request{op: opAddFork, origin: q.origin, fork: q.fork}
-	_, err := s.ask(ctx, key, add)
+	a, err := s.ask(ctx, key, add)
 	if errors.Is(err, ErrForks) {
 		if r, id, headErr := s.head(ctx, key); headErr == nil && s.pruneForks(ctx, key, &r, id) == nil {
-			_, err = s.ask(ctx, key, add)
+			a, err = s.ask(ctx, key, add)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("the source of the fork: %w", err)
+		return State{}, fmt.Errorf("the source of the fork: %w", err)
 	}
-	return nil
+	return a.State, nil
 }
 
 // removeFork removes f from the list of its source. A failure is ignored, because pruneForks

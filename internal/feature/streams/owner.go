@@ -19,6 +19,10 @@ type snapshot struct {
 	// last is the key's last stored ID. After the store has lost data or was restored from a
 	// backup, it is higher than the ID of the newest message.
 	last int64
+	// highestSeen is the ID of the newest message of this stream that the owner has ever seen.
+	highestSeen int64
+	hasLoss     bool // the stream is open, and may lack its last appends; see loss.go
+	hasFailed   bool // a request has failed since, so the state must be read again
 }
 
 // A write stores the message of a change.
@@ -28,6 +32,8 @@ type write struct {
 	slot    *slot // locked by Prepare; nil in Serve
 	meta    message.Meta
 	push    message.Push
+	// isInterim means that the message only prepares the key, and the request must be applied again.
+	isInterim bool
 }
 
 // Prepare implements channel.Streams. It handles the usual append: its stream is in the cache, has
@@ -52,7 +58,7 @@ func (s *Service) Prepare(push *message.Push) message.StreamWrite {
 // prepareCached returns the write for q, or nil if the state must be read from the store first. The
 // cache may be outdated, so it is never the reason to refuse a request or to call it repeated.
 func (s *Service) prepareCached(slot *slot, q *request) *write {
-	if slot.snapshot.condition != alive || isDue(slot.snapshot.Expiry(), s.cfg.Now()) {
+	if c := &slot.snapshot; c.condition != alive || c.hasLoss || c.hasFailed || isDue(c.Expiry(), s.cfg.Now()) {
 		return nil
 	}
 	w, err := s.prepare(slot.key, &slot.snapshot, q)
@@ -65,7 +71,14 @@ func (s *Service) prepareCached(slot *slot, q *request) *write {
 // prepare applies q to a copy of the state. The result has a push unless its kind is NoStream.
 func (s *Service) prepare(key string, before *snapshot, q *request) (*write, error) {
 	w := &write{service: s, change: change{request: *q, limits: s.cfg.Limits(key), now: s.cfg.Now(), record: before.record}}
-	if err := w.apply(before.condition); err != nil || w.kind == message.NoStream {
+	err := w.apply(before.condition)
+	// A request to create a stream first removes an expired stream with the same key.
+	w.isInterim = q.op == opCreate && w.kind == message.StreamEnd
+	if err == nil && before.mustCloseBefore(&w.change) {
+		w.change, w.isInterim = change{record: before.record}, true
+		w.end(Lost)
+	}
+	if err != nil || w.kind == message.NoStream {
 		w.record = before.record
 		return w, err
 	}
@@ -93,13 +106,14 @@ func (w *write) Finish(r *message.Receipt) {
 
 // finish records the outcome of w in the slot, and adds the answer to the receipt.
 func (w *write) finish(slot *slot, r *message.Receipt) {
-	slot.snapshot = snapshot{}
 	if r.Err != nil {
+		slot.snapshot.hasFailed = true
 		return
 	}
+	slot.snapshot = snapshot{}
 	w.record.setMessage(r.ID, &w.meta.Stream, len(w.payload))
 	if !w.record.IsClosed() && !w.record.IsDeleted {
-		slot.snapshot = snapshot{record: w.record, condition: alive, last: r.ID}
+		slot.snapshot = snapshot{record: w.record, condition: alive, last: r.ID, highestSeen: r.ID}
 	}
 	r.Answer = w.answer().encode()
 }
@@ -140,12 +154,15 @@ func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store fun
 	w := s.prepareCached(slot, q)
 	if w == nil {
 		before, err := s.loadConfirmed(ctx, slot.key, q)
-		if slot.snapshot = before; err != nil {
+		if err != nil {
+			slot.snapshot.hasFailed = true
 			if err == ErrOrdinaryKey && q.op != opCreate {
 				err = fmt.Errorf("%w: %v", ErrNotFound, err)
 			}
 			return new(answer).receipt(err), false
 		}
+		before.noteLoss(&slot.snapshot)
+		slot.snapshot = before
 		if w, err = s.prepare(slot.key, &before, q); err != nil || w.kind == message.NoStream {
 			a := w.answer()
 			a.IsRepeated = err == nil
@@ -154,9 +171,7 @@ func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store fun
 	}
 	r = store(w.push)
 	w.finish(slot, &r)
-	// A request to create a stream first removes an expired stream with the same key.
-	madeRoom := r.Err == nil && q.op == opCreate && w.kind == message.StreamEnd
-	return r, madeRoom || errors.Is(r.Err, message.ErrStreamChanged)
+	return r, r.Err == nil && w.isInterim || errors.Is(r.Err, message.ErrStreamChanged)
 }
 
 // load reads the state of key from the store.
@@ -182,6 +197,9 @@ func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 		// answer.
 		err = s.confirmStored(ctx, key, id)
 	}
+	if err == nil && info.Last > id {
+		err = s.confirmMissing(ctx, key, info.Last)
+	}
 	if err != nil {
 		return snapshot{}, err
 	}
@@ -189,7 +207,7 @@ func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 	case err != nil:
 		return snapshot{}, err
 	case isDue(at, s.cfg.Now()):
-		return snapshot{r, expired, info.Last}, nil
+		return snapshot{record: r, condition: expired, last: info.Last}, nil
 	}
-	return snapshot{r, alive, info.Last}, nil
+	return snapshot{record: r, condition: alive, last: info.Last}, nil
 }

@@ -58,6 +58,7 @@ func (s *Service) Read(ctx context.Context, key string, offset int64, maxBytes i
 	if err != nil {
 		return Page{}, err
 	}
+	s.closeIfLost(ctx, key, &r)
 	return s.readPage(ctx, key, &r.State, offset, maxBytes)
 }
 

@@ -12,6 +12,7 @@ import (
 // never changed in place.
 type record struct {
 	State
+	messageID      int64    // the ID of the message that carries the record; not encoded
 	used           int64    // the bytes that count towards Limits.MaxBytes
 	seq            string   // the last Append.Seq
 	writer         Producer // the producer that has appended last
@@ -92,7 +93,7 @@ func (r *record) encode(payload int) string {
 // setMessage completes r with the message that carries it. The state in a message cannot have the
 // ID or the size of that message, because they are not known when the state is encoded.
 func (r *record) setMessage(id int64, mark *message.StreamMark, payload int) {
-	if r.Tail = mark.Before; payload > 0 {
+	if r.messageID, r.Tail = id, mark.Before; payload > 0 {
 		r.Tail = id
 	}
 	if r.ID == 0 {

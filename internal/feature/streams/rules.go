@@ -156,6 +156,8 @@ func (c *change) appendToClosed() error {
 		return fmt.Errorf("%w: a reader has stopped it", ErrClosed)
 	case Abandoned:
 		return fmt.Errorf("%w: it was abandoned, because it got no append for %v", ErrClosed, r.WriterTimeout)
+	case Lost:
+		return fmt.Errorf("%w: the store may have lost some of its appends", ErrClosed)
 	}
 	return ErrClosed
 }

@@ -38,10 +38,13 @@ const (
 	Finished         // the writer has closed the stream
 	Stopped          // a reader has closed the stream
 	Abandoned        // the writer timeout has closed the stream
+	Lost             // the store may have lost the last appends
 )
 
-// String returns "open", "finished", "stopped" or "abandoned".
-func (e Ending) String() string { return [...]string{"open", "finished", "stopped", "abandoned"}[e&3] }
+// String returns "open", "finished", "stopped", "abandoned" or "lost".
+func (e Ending) String() string {
+	return [...]string{"open", "finished", "stopped", "abandoned", "lost"}[min(e, Lost)]
+}
 
 // State describes a stream at one moment.
 //

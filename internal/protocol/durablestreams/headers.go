@@ -94,7 +94,7 @@ func setEnd(h headerSetter, tail int64, ending streams.Ending) {
 
 // closedReason returns why a stream was closed, or "" if it is open or its writer has closed it.
 func closedReason(e streams.Ending) string {
-	if e == streams.Stopped || e == streams.Abandoned {
+	if e != streams.Open && e != streams.Finished {
 		return e.String()
 	}
 	return ""

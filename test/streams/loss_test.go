@@ -1,0 +1,35 @@
+package streams
+
+import (
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
+	t.Parallel()
+	n, dir := testkit.StartNode(t), t.TempDir()
+	run := func(args ...string) {
+		if stdout, stderr, code := testkit.RunCommand(t, "", args...); code != 0 {
+			t.Fatalf("gopush %s ended with %d and printed %s%s", args[0], code, stdout, stderr)
+		}
+	}
+	written, unwritten, complete := create(t, n, "written"), create(t, n, "unwritten"), create(t, n, "complete")
+	end := written.append(`"Do"`)
+	complete.append("1", "Stream-Closed", "true")
+	run("backup", filepath.Join(dir, "backup"), "--admin", n.Admin[0])
+	written.append(`"not"`)
+	unwritten.append("1", "Stream-Closed", "true")
+	run("restore", filepath.Join(dir, "backup"), "--data", filepath.Join(dir, "data"))
+	n = testkit.StartNodeIn(t, dir)
+	written.n, unwritten.n, complete.n = n, n, n
+
+	expect(t, written.admin("POST", `"sign"`, "Stream-Closed", "true"), http.StatusConflict, "stream_lost", "Stream-Next-Offset", end)
+	expect(t, written.public("GET", ""), http.StatusOK, `["Do"]`, "Stream-Closed", "true", "Stream-Closed-Reason", "lost")
+	testkit.Eventually(t, "a reader gets the end of a stream whose closing was lost", func() bool {
+		return unwritten.public("GET", "").Header.Get("Stream-Closed-Reason") == "lost"
+	})
+	expect(t, complete.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed", "true", "Stream-Closed-Reason", "")
+}
