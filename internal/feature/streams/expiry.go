@@ -42,19 +42,25 @@ func (s *State) expiryAfterUse(at time.Time) time.Time {
 }
 
 // writerDeadline returns when the stream is abandoned unless it gets an append, or zero for never.
-func (s *State) writerDeadline() time.Time {
+// The argument "workingSince" is the end of the last outage, after which the writer gets time to
+// return.
+func (s *State) writerDeadline(workingSince time.Time) time.Time {
 	if s.IsClosed() || s.WriterTimeout == 0 {
 		return time.Time{}
 	}
-	return s.Written.Add(s.WriterTimeout)
+	at := s.Written.Add(s.WriterTimeout)
+	if recovered := workingSince.Add(min(s.WriterTimeout, maxRecoveryTime)); recovered.After(at) {
+		return recovered
+	}
+	return at
 }
 
-func (s *State) isAbandoned(now time.Time) bool { return isDue(s.writerDeadline(), now) }
+func (s *State) isAbandoned(now time.Time) bool { return isDue(s.writerDeadline(time.Time{}), now) }
 
 // nextCheck returns the earlier one of expiry and the writer's deadline, or zero if there is
 // neither.
-func (s *State) nextCheck(expiry time.Time) time.Time {
-	if at := s.writerDeadline(); expiry.IsZero() || isDue(at, expiry) {
+func (s *State) nextCheck(expiry, workingSince time.Time) time.Time {
+	if at := s.writerDeadline(workingSince); expiry.IsZero() || isDue(at, expiry) {
 		return at
 	}
 	return expiry
@@ -102,11 +108,12 @@ func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 
 // Check closes a stream if it is abandoned, and removes it if it has expired. It returns the state
 // afterwards, and the time at which Check must be called again, which is zero for never. The error
-// is ErrNotFound if nothing is left of the stream.
+// is ErrNotFound if nothing is left of the stream. The argument "workingSince" is the time since
+// which writers have been able to append.
 //
 // Before Check closes or removes a stream whose writer has timed out, it calls the function
 // "overdue", and gives up if that fails.
-func (s *Service) Check(ctx context.Context, key string, overdue func(*State) error) (st State, next time.Time, err error) {
+func (s *Service) Check(ctx context.Context, key string, workingSince time.Time, overdue func(*State) error) (st State, next time.Time, err error) {
 	now := s.cfg.Now()
 	r, id, err := s.head(ctx, key)
 	if err != nil {
@@ -116,10 +123,10 @@ func (s *Service) Check(ctx context.Context, key string, overdue func(*State) er
 		return r.State, now.Add(deletedCheckInterval), s.pruneForks(ctx, key, &r, id)
 	}
 	expiry, err := s.expiry(ctx, key, &r.State)
-	if next = r.nextCheck(expiry); err != nil || !isDue(next, now) {
+	if next = r.nextCheck(expiry, workingSince); err != nil || !isDue(next, now) {
 		return r.State, next, err
 	}
-	if next.Equal(r.writerDeadline()) {
+	if next.Equal(r.writerDeadline(workingSince)) {
 		if err := overdue(&r.State); err != nil {
 			return r.State, next, err
 		}
@@ -137,7 +144,7 @@ func (s *Service) Check(ctx context.Context, key string, overdue func(*State) er
 		return st, time.Time{}, err
 	}
 	expiry, err = s.expiry(ctx, key, &a.State)
-	return a.State, a.nextCheck(expiry), err
+	return a.State, a.nextCheck(expiry, workingSince), err
 }
 
 // isStoreFull reports whether a request may have failed with err because the store is full.

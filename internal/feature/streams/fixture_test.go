@@ -156,7 +156,7 @@ func (f *fixture) state(key string, want error) streams.State {
 }
 
 func (f *fixture) check(key string) (streams.State, time.Time, error) {
-	return f.Check(f.ctx, key, func(*streams.State) error { return nil })
+	return f.Check(f.ctx, key, time.Time{}, func(*streams.State) error { return nil })
 }
 
 func (f *fixture) push(key string, expire time.Duration, want error) {

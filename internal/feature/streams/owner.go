@@ -61,7 +61,7 @@ func (s *Service) prepareCached(slot *slot, q *request) *write {
 	if c := &slot.snapshot; c.condition != alive || c.hasLoss || c.hasFailed || isDue(c.Expiry(), s.cfg.Now()) {
 		return nil
 	}
-	w, err := s.prepare(slot.key, &slot.snapshot, q)
+	w, err := s.prepare(slot.key, &slot.snapshot, q, false)
 	if err != nil || w.kind == message.NoStream {
 		return nil
 	}
@@ -69,8 +69,8 @@ func (s *Service) prepareCached(slot *slot, q *request) *write {
 }
 
 // prepare applies q to a copy of the state. The result has a push unless its kind is NoStream.
-func (s *Service) prepare(key string, before *snapshot, q *request) (*write, error) {
-	w := &write{service: s, change: change{request: *q, limits: s.cfg.Limits(key), now: s.cfg.Now(), record: before.record}}
+func (s *Service) prepare(key string, before *snapshot, q *request, isFirstLook bool) (*write, error) {
+	w := &write{service: s, change: change{request: *q, limits: s.cfg.Limits(key), now: s.cfg.Now(), isFirstLook: isFirstLook, record: before.record}}
 	err := w.apply(before.condition)
 	// A request to create a stream first removes an expired stream with the same key.
 	w.isInterim = q.op == opCreate && w.kind == message.StreamEnd
@@ -161,9 +161,10 @@ func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store fun
 			}
 			return new(answer).receipt(err), false
 		}
+		isFirstLook := slot.snapshot.ID != before.ID || slot.snapshot.hasFailed
 		before.noteLoss(&slot.snapshot)
 		slot.snapshot = before
-		if w, err = s.prepare(slot.key, &before, q); err != nil || w.kind == message.NoStream {
+		if w, err = s.prepare(slot.key, &before, q, isFirstLook); err != nil || w.kind == message.NoStream {
 			a := w.answer()
 			a.IsRepeated = err == nil
 			return a.receipt(err), false

@@ -20,6 +20,9 @@ type change struct {
 	request
 	limits Limits
 	now    time.Time
+	// isFirstLook means that the stream is new to its owner, or that the last request has failed.
+	// The writer may not have had its turn yet, so the stream is not closed as abandoned.
+	isFirstLook bool
 
 	record   record             // a copy, which apply changes
 	kind     message.StreamKind // the message to store; NoStream if the request changes nothing
@@ -65,7 +68,7 @@ func (c *change) apply(cond condition) error {
 	case opDelete:
 		c.delete()
 	case opCheck:
-		if r.isAbandoned(c.now) {
+		if r.isAbandoned(c.now) && !c.isFirstLook {
 			c.end(Abandoned)
 		}
 	case opAddFork:

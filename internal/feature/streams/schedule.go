@@ -51,7 +51,7 @@ type SchedulerConfig struct {
 
 // A Checker applies the deadlines of a stream; see Service.Check.
 type Checker interface {
-	Check(ctx context.Context, key string, overdue func(*State) error) (st State, next time.Time, err error)
+	Check(ctx context.Context, key string, workingSince time.Time, overdue func(*State) error) (st State, next time.Time, err error)
 }
 
 // A Scheduler closes the streams whose writers have timed out, reports them to the backend, and
@@ -59,6 +59,7 @@ type Checker interface {
 type Scheduler struct {
 	cfg                 SchedulerConfig
 	streams             Checker // set by Run
+	outages             outageWatch
 	abandoned, failures atomic.Int64
 	warnings            pace.Throttle
 }
@@ -139,8 +140,9 @@ func (s *Scheduler) work(ctx context.Context) (pause time.Duration) {
 	pause, err := s.checkDue(ctx)
 	if err != nil {
 		s.noteFailure(ctx, err)
-		return scanInterval
+		pause = scanInterval
 	}
+	s.outages.nextScan = s.cfg.Now().Add(pause)
 	return pause
 }
 
@@ -149,7 +151,7 @@ func (s *Scheduler) checkDue(ctx context.Context) (pause time.Duration, err erro
 	listCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	items, err := s.cfg.Items.ListItems(listCtx, dueSet, "", dueName(now.Add(scanInterval), ""), scanItems)
-	if err != nil || len(items) == 0 {
+	if s.outages.noteScan(&s.cfg, err); err != nil || len(items) == 0 {
 		return scanInterval, err
 	}
 	if e, ok := parseDueEntry(&items[0]); ok && e.at.After(now) {
@@ -183,11 +185,15 @@ func (s *Scheduler) replace(ctx context.Context, old, next []store.Item) error {
 func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 	checkCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	st, next, err := s.streams.Check(checkCtx, e.key, func(st *State) error { return s.noteOverdue(checkCtx, e, st) })
+	began := s.cfg.Now()
+	st, next, err := s.streams.Check(checkCtx, e.key, s.outages.workingSince, func(st *State) error { return s.noteOverdue(checkCtx, e, st) })
 	if err == nil || isNotFound(err) {
 		err = cmp.Or(s.settle(checkCtx, e, &st), err)
 	}
 	now := s.cfg.Now()
+	if err == nil && now.Sub(began) > scanInterval {
+		s.outages.sawSlowCheck.Store(true)
+	}
 	switch {
 	case isNotFound(err):
 		e.at = now.Add(retryDelay)
@@ -199,7 +205,7 @@ func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 		return false
 	case next.After(now):
 		e.at = next
-	default: // The clock of the key's owner is behind that of this node.
+	default: // The key's owner waits for a second check, or its clock is behind that of this node.
 		e.at = now.Add(scanInterval)
 	}
 	return true

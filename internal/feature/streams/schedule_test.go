@@ -18,7 +18,7 @@ import (
 
 type checkFunc func(key string) (streams.State, time.Time, error)
 
-func (f checkFunc) Check(_ context.Context, key string, _ func(*streams.State) error) (streams.State, time.Time, error) {
+func (f checkFunc) Check(_ context.Context, key string, _ time.Time, _ func(*streams.State) error) (streams.State, time.Time, error) {
 	return f(key)
 }
 
@@ -71,9 +71,13 @@ func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
 // The backend deletes the stream before the next leader begins.
 func TestAbandonedStreamIsReportedAfterItsDeletion(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testReportAfterDeletion)
+}
+
+func testReportAfterDeletion(t *testing.T) {
 	f := newFixture(t)
 	lead := func(items store.Items, appendEvents func(e events.Event) error) {
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
 		defer stop()
 		streams.NewScheduler(streams.SchedulerConfig{
 			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Minute, Now: f.now, Log: slog.New(slog.DiscardHandler),

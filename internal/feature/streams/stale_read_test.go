@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"time"
 
 	"gopush/internal/feature/streams"
 	"gopush/internal/message"
@@ -62,7 +63,7 @@ func TestStaleReadDoesNotDenyNewStream(t *testing.T) {
 
 	_, err := s.Read(f.ctx, "s", 0, 100)
 	f.wantError("read of a stream that the old master lacks", err, store.ErrUnavailable)
-	_, _, err = s.Check(f.ctx, "s", nil)
+	_, _, err = s.Check(f.ctx, "s", time.Time{}, nil)
 	f.wantError("check of a stream that the old master lacks", err, store.ErrUnavailable)
 	_, err = s.Read(f.ctx, "other", 0, 100)
 	f.wantError("read of a missing stream", err, streams.ErrNotFound)

@@ -94,7 +94,7 @@ func (s *Service) Create(ctx context.Context, key string, c Create) (Result, err
 func (s *Service) create(ctx context.Context, key string, q *request) (answer, error) {
 	q.lifetime = s.cfg.Limits(key).Lifetime
 	first := State{Settings: q.settings, Lifetime: q.lifetime, Written: s.cfg.Now()}
-	if at := first.nextCheck(first.Expiry()); !at.IsZero() {
+	if at := first.nextCheck(first.Expiry(), time.Time{}); !at.IsZero() {
 		if err := s.cfg.Schedule(ctx, key, at); err != nil {
 			return answer{}, fmt.Errorf("%w: the stream's deadline was not saved: %v", message.ErrUnavailable, err)
 		}
