@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// maxEventsTime limits a response with Server-Sent Events. The client then asks again, and so
-	// learns of a deletion that happened just before it had subscribed.
+	// maxEventsTime limits a response with Server-Sent Events. The client then asks again.
 	maxEventsTime = 10 * time.Minute
 	// minLiveTime is above the time below which clients count a connection as failed.
 	minLiveTime = time.Second
@@ -23,7 +22,7 @@ const (
 // sendEvents answers a read with Server-Sent Events. They begin with the data of page, if it has
 // any.
 func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte, isEmpty bool) error {
-	rd := s.newReader(q, page, maxEventsTime)
+	rd := s.newReader(r.key, q, page, maxEventsTime)
 	var first []byte
 	if !isEmpty {
 		first = rd.format.appendDataEvent(nil, body)
@@ -51,23 +50,27 @@ func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte
 
 // longPoll makes a reader at the end of a stream wait for the next append.
 func (s *Server) longPoll(r *request, q query, page *streams.Page) error {
-	rd := s.newReader(q, page, s.cfg.Settings().Namespaces.For(r.key).Streams.PollTimeout)
+	rd := s.newReader(r.key, q, page, s.cfg.Settings().Namespaces.For(r.key).Streams.PollTimeout)
 	rd.isPoll, rd.mustClose, rd.start = true, r.Close || !r.ProtoAtLeast(1, 1), new(start)
 	r.w.Header().Set("Content-Type", page.ContentType)
 	return s.subscribe(r, rd)
 }
 
 // newReader returns a reader that continues after page, for at most the given time.
-func (s *Server) newReader(q query, page *streams.Page, limit time.Duration) *reader {
+func (s *Server) newReader(key string, q query, page *streams.Page, limit time.Duration) *reader {
 	now := s.cfg.Now()
 	if page.HasTTL {
 		limit = min(limit, page.TTL/2) // The client's next request renews the TTL.
 	} else if at := page.Expiry(); !at.IsZero() {
 		limit = min(limit, at.Sub(now))
 	}
+	interval := pingInterval
+	if page.WriterTimeout > 0 {
+		interval = min(interval, max(page.WriterTimeout, minLiveTime))
+	}
 	return &reader{
-		streamID: page.ID, offset: page.Next, tail: page.Tail, cursor: nextCursor(q.cursor, now),
-		format: formatOf(&page.Settings), remaining: max(limit, minLiveTime),
+		key: key, streamID: page.ID, offset: page.Next, tail: page.Tail, cursor: nextCursor(q.cursor, now),
+		format: formatOf(&page.Settings), remaining: max(limit, minLiveTime), interval: interval,
 	}
 }
 

@@ -32,12 +32,14 @@ const (
 
 // reader is the state of a connection with a live read. Its event loop owns it.
 type reader struct {
+	key      string
 	streamID int64
 	offset   int64 // the client has the data up to this offset
 	tail     int64 // the end of the stream when the request arrived
 	cursor   int64
 	// remaining is the time for which the response may continue after the next call of Due.
 	remaining time.Duration
+	interval  time.Duration         // the longest time between two calls of Due
 	headers   unique.Handle[string] // the header lines known in advance; readers share them
 	start     *start                // nil once the client has subscribed
 	isAllowed func() bool           // reports whether an admin may still read; nil for clients
@@ -47,6 +49,8 @@ type reader struct {
 	mustClose bool // the connection cannot be used for another request
 	hasBegun  bool // the status line has been sent
 	isDone    bool // the response is complete
+	isActive  bool // a message has arrived since the last call of Due
+	isQueued  bool // a check of the stream is waiting to start
 }
 
 // start holds what a reader needs only until it has subscribed.
@@ -86,7 +90,7 @@ func (live) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer 
 }
 
 func (rd *reader) setTimer(s gateway.Session) {
-	wait := min(rd.remaining, pingInterval)
+	wait := min(rd.remaining, rd.interval)
 	if rd.isAllowed != nil {
 		wait = min(wait, accessCheckInterval)
 	}
@@ -147,7 +151,7 @@ func (live) Append(dst []byte, _ string, _ *message.Message) []byte { return dst
 // AppendPrefix appends what the reader of s gets for the message m.
 func (live) AppendPrefix(dst []byte, s gateway.Session, m *message.Message) []byte {
 	rd := s.State().(*reader)
-	if rd.isDone {
+	if rd.isActive = true; rd.isDone {
 		return dst
 	}
 	if dst = rd.appendMessage(dst, m); rd.isDone {
@@ -226,32 +230,49 @@ func (live) Read(s gateway.Session, in []byte, do *gateway.Step) (used int) {
 
 // Gap ends the response, because a reader must not skip data. A stream that is deleted during the
 // catch-up looks like a gap, too, so a long poll first asks the store why the data is missing.
-func (l live) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, stays bool) {
+func (l live) Gap(s gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, stays bool) {
 	s.DoLater(func(s gateway.Session, do *gateway.Step) {
 		rd := s.State().(*reader)
 		if rd.hasBegun {
 			rd.end(s, do, nil)
 			return
 		}
-		streamID, offset := rd.streamID, rd.offset
-		do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-			refusal := l.explainGap(ctx, gap.Key, streamID, offset)
-			return dst, func(s gateway.Session) {
-				s.DoLater(func(s gateway.Session, do *gateway.Step) { rd.end(s, do, refusal) })
-			}
-		}
+		l.check(rd, do, true)
 	})
 	return dst, true
 }
 
-// explainGap returns the error that a new request for the given offset of a stream would get, or
-// nil if there is no such error or the store does not answer.
-func (l live) explainGap(ctx context.Context, key string, streamID, offset int64) *web.Error {
-	page, err := l.streams.Read(ctx, key, offset, 1)
-	if page.ID != 0 && page.ID != streamID {
-		err = streams.ErrNotFound // Another stream has taken the name.
+// check asks the store whether a new request of the reader would be refused, and if so, ends the
+// response with that error. If mustEnd is set, it ends the response in any case.
+func (l live) check(rd *reader, do *gateway.Step, mustEnd bool) {
+	key, streamID, offset := rd.key, rd.streamID, rd.offset
+	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		page, err := l.streams.Read(ctx, key, offset, 1)
+		if page.ID != 0 && page.ID != streamID {
+			err = streams.ErrNotFound // Another stream has taken the name.
+		}
+		refusal := findRefusal(err)
+		if refusal == nil && !mustEnd {
+			return dst, nil
+		}
+		return dst, func(s gateway.Session) {
+			s.DoLater(func(s gateway.Session, do *gateway.Step) { rd.end(s, do, refusal) })
+		}
 	}
-	return findRefusal(err)
+}
+
+// checkIfIdle checks the stream of a reader that has got nothing since the last call. No message
+// tells the readers that the store has lost a stream, or that it was removed from a full store.
+func (l live) checkIfIdle(s gateway.Session, rd *reader) {
+	if !rd.isActive && !rd.isQueued {
+		rd.isQueued = true
+		s.DoLater(func(_ gateway.Session, do *gateway.Step) {
+			if rd.isQueued = false; !rd.isDone {
+				l.check(rd, do, false)
+			}
+		})
+	}
+	rd.isActive = false
 }
 
 // Ended closes the connection.
@@ -261,7 +282,7 @@ func (live) Ended(_ gateway.Session, dst []byte, _ string, _ gateway.Reason) (no
 
 // Due ends a response whose time is over, and keeps Server-Sent Events open with a comment. It
 // closes the connection if the client may no longer read or has stopped reading.
-func (live) Due(s gateway.Session, do *gateway.Step) {
+func (l live) Due(s gateway.Session, do *gateway.Step) {
 	switch rd := s.State().(*reader); {
 	case rd.start != nil:
 		do.Close = gateway.FirstPacketTimeout
@@ -278,6 +299,7 @@ func (live) Due(s gateway.Session, do *gateway.Step) {
 			s.ResetIdle() // The client has read everything, so it counts as alive.
 			do.Reply = append(do.Reply, ":\n\n"...)
 		}
+		l.checkIfIdle(s, rd)
 		rd.setTimer(s)
 	}
 }
