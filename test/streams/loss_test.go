@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
 )
 
 func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
@@ -32,4 +33,23 @@ func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
 		return unwritten.public("GET", "").Header.Get("Stream-Closed-Reason") == "lost"
 	})
 	expect(t, complete.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed", "true", "Stream-Closed-Reason", "")
+}
+
+func TestLiveReadsEndWhenTheStoreHasLostTheStream(t *testing.T) {
+	t.Parallel()
+	redis := server.StartRedis(t)
+	n := testkit.StartNode(t, "--store", "redis", "--redis.address", redis.Addr, "--namespace", `{"prefix":"answer","stream_poll_timeout":"5m"}`)
+	s, c := create(t, n, "answer", "Stream-Writer-Timeout", "3"), n.DialPublic()
+	events := s.follow("")
+	s.startPoll(c, "", 2)
+	callRedis(t, redis, "FLUSHALL")
+	// On a busy machine, the writer timeout may have come first, which also ends the reads.
+	if a := receive(c); a.Header.Get("Stream-Closed") == "" {
+		expect(t, a, http.StatusNotFound, "stream_not_found")
+	}
+	for events.Lines.Scan() {
+	}
+	if err := events.Lines.Err(); err != nil {
+		t.Errorf("the response has not ended: %v", err)
+	}
 }

@@ -3,11 +3,9 @@ package streams
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -87,9 +85,9 @@ func (s *Service) renewedExpiry(ctx context.Context, key string, st *State) (tim
 	return at, err
 }
 
-// Renew records that a stream is being read, so that it does not expire within its TTL. The
-// argument "st" is a recent state of the stream. Renew does nothing for a stream without a TTL.
-func (s *Service) Renew(ctx context.Context, key string, st *State) error {
+// renew records that a stream is being read, so that it does not expire within its TTL. The
+// argument "st" is a recent state of the stream. It does nothing for a stream without a TTL.
+func (s *Service) renew(ctx context.Context, key string, st *State) error {
 	now := s.cfg.Now()
 	needed := now.Add(st.TTL)
 	if !st.HasTTL || !st.Expiry().Before(needed) {
@@ -99,10 +97,8 @@ func (s *Service) Renew(ctx context.Context, key string, st *State) error {
 		return err
 	}
 	at := st.expiryAfterUse(now)
-	err := s.cfg.Store.PutItems(ctx, []store.Item{{Set: renewalSet, Name: renewalName(key, st), Version: at.UnixMilli(), Expires: at}})
-	if err != nil {
-		return fmt.Errorf("%w: the stream's TTL was not renewed: %v", message.ErrUnavailable, err)
-	}
+	// A full store refuses the item, but must remain readable. The next read tries again.
+	_ = s.cfg.Store.PutItems(ctx, []store.Item{{Set: renewalSet, Name: renewalName(key, st), Version: at.UnixMilli(), Expires: at}})
 	return nil
 }
 
@@ -133,7 +129,7 @@ func (s *Service) Check(ctx context.Context, key string, workingSince time.Time,
 	}
 	a, err := s.ask(ctx, key, &request{op: opCheck})
 	switch {
-	case s.isStoreFull(err) && s.removeFromFullStore(ctx, key):
+	case s.isStoreFull(err) && s.removeIfGone(ctx, key):
 		return st, time.Time{}, ErrNotFound
 	case a.isRemoved:
 		s.cleanUp(ctx, key, &a)
@@ -145,21 +141,4 @@ func (s *Service) Check(ctx context.Context, key string, workingSince time.Time,
 	}
 	expiry, err = s.expiry(ctx, key, &a.State)
 	return a.State, a.nextCheck(expiry, workingSince), err
-}
-
-// isStoreFull reports whether a request may have failed with err because the store is full.
-func (s *Service) isStoreFull(err error) bool {
-	health, ok := s.cfg.Store.(store.Health)
-	return ok && errors.Is(err, message.ErrUnavailable) && health.Healthy() != nil
-}
-
-// removeFromFullStore removes an expired stream without its owner, and reports whether it did. A
-// full store may refuse the owner's message, and would then stay full for ever. It refuses new
-// streams too, so the key cannot be used again in the meantime. Live readers are not notified.
-func (s *Service) removeFromFullStore(ctx context.Context, key string) bool {
-	if _, err := s.live(ctx, key); err != ErrNotFound {
-		return false
-	}
-	_, err := s.cfg.Store.Delete(ctx, key)
-	return err == nil
 }

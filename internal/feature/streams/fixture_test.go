@@ -49,6 +49,13 @@ func (s *lossyStore) Healthy() error {
 	return nil
 }
 
+func (s *lossyStore) PutItems(ctx context.Context, items []store.Item) error {
+	if err := s.Healthy(); err != nil {
+		return err
+	}
+	return s.Backend.PutItems(ctx, items)
+}
+
 func (s *lossyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	if err := s.Healthy(); err != nil {
 		return slices.Repeat([]error{err}, len(entries))

@@ -199,12 +199,20 @@ func (s *Service) pruneForks(ctx context.Context, key string, r *record, id int6
 		if s.cfg.Now().Sub(time.UnixMilli(f.nonce>>nonceRandomBits)) < maxCreationTime {
 			continue
 		}
-		switch fork, _, err := s.head(ctx, f.key); {
-		case isNotFound(err) || err == nil && fork.nonce != f.nonce:
-			s.removeFork(ctx, key, f)
+		switch exists, err := s.forkExists(ctx, f); {
 		case err != nil:
 			return err
+		case !exists:
+			s.removeFork(ctx, key, f)
 		}
 	}
 	return nil
+}
+
+func (s *Service) forkExists(ctx context.Context, f forkRef) (bool, error) {
+	fork, _, err := s.head(ctx, f.key)
+	if isNotFound(err) {
+		return false, nil
+	}
+	return err == nil && fork.nonce == f.nonce, err
 }

@@ -53,22 +53,11 @@ func (s *Service) deleteStreams(ctx context.Context, keys Keys, names []string) 
 		case err == nil:
 			deleted = append(deleted, infos[i])
 		case errors.Is(err, ErrDeleted):
-		case isNotFound(err) || s.mustBypassOwner(ctx, key, err):
+		case isNotFound(err):
 			others = append(others, key)
 		default:
 			return deleted, nil, err
 		}
 	}
 	return deleted, others, nil
-}
-
-// mustBypassOwner reports whether a stream whose owner has refused its deletion with err should be
-// removed from the store directly. That makes room in a full store, and lets operators go back to a
-// version without streams. A stream with forks is never removed in this way.
-func (s *Service) mustBypassOwner(ctx context.Context, key string, err error) bool {
-	if !errors.Is(err, message.ErrOldNodes) && !s.isStoreFull(err) {
-		return false
-	}
-	r, _, err := s.head(ctx, key)
-	return err == nil && !r.hasForks
 }

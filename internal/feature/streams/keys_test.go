@@ -24,5 +24,7 @@ func TestKeysOfStreamsWithoutForksCanAlwaysBeDeleted(t *testing.T) {
 			t.Errorf("DeleteKeys = %d, %v, want 1", n, err)
 		}
 		f.state("fork", streams.ErrNotFound)
+		f.wantError("delete the source without its fork", f.Delete(f.ctx, "source"), nil)
+		f.wantNoKeys()
 	}
 }

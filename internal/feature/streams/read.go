@@ -53,7 +53,7 @@ func (s *Service) readLive(ctx context.Context, key string) (record, error) {
 func (s *Service) Read(ctx context.Context, key string, offset int64, maxBytes int) (Page, error) {
 	r, err := s.live(ctx, key)
 	if err == nil {
-		err = s.Renew(ctx, key, &r.State)
+		err = s.renew(ctx, key, &r.State)
 	}
 	if err != nil {
 		return Page{}, err

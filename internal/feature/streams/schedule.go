@@ -60,6 +60,7 @@ type Scheduler struct {
 	cfg                 SchedulerConfig
 	streams             Checker // set by Run
 	outages             outageWatch
+	from                string // the name at which the next scan of the schedule begins
 	abandoned, failures atomic.Int64
 	warnings            pace.Throttle
 }
@@ -150,7 +151,8 @@ func (s *Scheduler) checkDue(ctx context.Context) (pause time.Duration, err erro
 	now := s.cfg.Now()
 	listCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	items, err := s.cfg.Items.ListItems(listCtx, dueSet, "", dueName(now.Add(scanInterval), ""), scanItems)
+	items, err := s.cfg.Items.ListItems(listCtx, dueSet, s.from, dueName(now.Add(scanInterval), ""), scanItems)
+	s.from = ""
 	if s.outages.noteScan(&s.cfg, err); err != nil || len(items) == 0 {
 		return scanInterval, err
 	}
@@ -166,7 +168,12 @@ func (s *Scheduler) checkDue(ctx context.Context) (pause time.Duration, err erro
 		}
 		return nil
 	})
-	return 0, s.replace(ctx, items, slices.DeleteFunc(next, func(it store.Item) bool { return it.Set == "" }))
+	err = s.replace(ctx, items, slices.DeleteFunc(next, func(it store.Item) bool { return it.Set == "" }))
+	if err != nil && len(items) == scanItems {
+		// A full store cannot move the entries. They must not hide those of expired streams.
+		s.from = store.NameAfter(items[len(items)-1].Name)
+	}
+	return 0, err
 }
 
 func (s *Scheduler) replace(ctx context.Context, old, next []store.Item) error {

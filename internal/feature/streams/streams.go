@@ -23,6 +23,7 @@ package streams
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -131,10 +132,18 @@ func (s *Service) Stop(ctx context.Context, key string) (Result, error) {
 
 // Delete deletes a stream. If the stream has forks, its data stays until the last of them is
 // deleted, and its key gives ErrDeleted until then.
+//
+// A stream without forks can also be deleted while the store is full, and while the cluster has
+// outdated nodes, so that operators can go back to a version without streams.
 func (s *Service) Delete(ctx context.Context, key string) error {
 	a, err := s.ask(ctx, key, &request{op: opDelete})
-	if err == nil {
+	switch {
+	case err == nil:
 		s.cleanUp(ctx, key, &a)
+	case s.isStoreFull(err) || errors.Is(err, message.ErrOldNodes):
+		if removed, err := s.removeDirectly(ctx, key); removed || err != nil {
+			return err
+		}
 	}
 	return err
 }
