@@ -7,7 +7,7 @@ type StreamKind uint8
 
 const (
 	NoStream    StreamKind = 0 // an ordinary message
-	StreamBegin StreamKind = 1 // makes a stream of a key that does not exist
+	StreamBegin StreamKind = 1 // makes a stream of a key that has no messages
 	StreamNext  StreamKind = 2 // continues a stream
 	StreamEnd   StreamKind = 3 // deletes a stream; the message is emitted, but not kept
 	// StreamRequest marks a push that is not a message yet. It asks the key's owner to change the

@@ -67,7 +67,7 @@ type Info struct {
 	// Exists reports whether a message was stored, or a group was created, since the key was last
 	// deleted as a whole.
 	Exists bool
-	// IsStream reports whether the key exists, and began with an entry of the kind
+	// IsStream reports whether the key exists, and its messages begin with an entry of the kind
 	// message.StreamBegin.
 	IsStream bool
 }

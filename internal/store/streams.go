@@ -7,11 +7,12 @@ import (
 )
 
 // CheckStream returns the result of Append for an entry that does not fit the kind of its key, or
-// nil. The arguments are Info.Exists and Info.IsStream of the key.
-func (e *Entry) CheckStream(exists, isStream bool) error {
+// nil. The arguments are Info.Length and Info.IsStream of the key. A stream may begin in an ordinary
+// key that has no messages, and keeps the groups of that key.
+func (e *Entry) CheckStream(length int, isStream bool) error {
 	switch kind := e.Meta.StreamKind(); {
 	case kind == message.NoStream && isStream,
-		kind == message.StreamBegin && exists,
+		kind == message.StreamBegin && (isStream || length > 0),
 		kind > message.StreamBegin && !isStream:
 		return e.StreamError()
 	}

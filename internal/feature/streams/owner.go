@@ -179,7 +179,8 @@ func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store fun
 func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 	info, err := s.cfg.Store.Info(ctx, key)
 	switch {
-	case err != nil || !info.Exists:
+	// Any reader can create a key without messages, by creating a consumer group.
+	case err != nil || !info.IsStream && info.Length == 0:
 		return snapshot{}, err
 	case !info.IsStream:
 		return snapshot{}, ErrOrdinaryKey

@@ -201,7 +201,7 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 			r.last = e.Prev
 		}
 	}
-	if err := e.CheckStream(r.exists, r.isStream); err != nil {
+	if err := e.CheckStream(len(r.messages), r.isStream); err != nil {
 		return err
 	}
 	if e.Prev != store.AnyPrev && e.Prev != r.last || e.ID <= r.last {

@@ -103,7 +103,7 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	if err != nil {
 		return nil, err
 	}
-	if err := e.CheckStream(r.exists == 1, r.isStream); err != nil {
+	if err := e.CheckStream(int(r.count), r.isStream); err != nil {
 		return err, nil
 	}
 	if e.Prev != r.last || e.ID <= r.last {

@@ -13,6 +13,7 @@ func streamTests() map[string]func(*testing.T, Open) {
 	return map[string]func(*testing.T, Open){
 		"stream/stays whole":          testStreamStaysWhole,
 		"stream/needs an unused key":  testStreamNeedsUnusedKey,
+		"stream/follows a group":      testStreamFollowsGroup,
 		"stream/ends":                 testStreamEnds,
 		"stream/deleted as a whole":   testStreamDeletedAsWhole,
 		"stream/one round trip":       testStreamRefusesAnyPrev,
@@ -81,6 +82,21 @@ func testStreamNeedsUnusedKey(t *testing.T, open Open) {
 	f.wantCount("Delete", n, err, 1)
 	f.mustAppend(f.stream("k", message.StreamBegin, 1, 1)...)
 	f.wantKind("k", true, true)
+}
+
+func testStreamFollowsGroup(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
+	if err := f.s.CreateGroup(f.ctx, "s", "g", 0, true); err != nil {
+		t.Fatal(err)
+	}
+	f.mustAppend(f.stream("s", message.StreamBegin, 0, 1)...)
+	f.clock.advance(100 * 24 * time.Hour)
+	f.wantKind("s", true, true)
+	found, err := f.s.ReadGroup(f.ctx, message.GroupRead{Key: "s", Group: "g", Consumer: "c"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.wantMessages("the group's delivery", found, 0, 1)
 }
 
 func testStreamEnds(t *testing.T, open Open) {

@@ -46,7 +46,7 @@ end
 
 -- fits reports whether the current key may get an entry of the given kind.
 local function fits(kind)
-  if kind == BEGIN then return not (rec and rec.exists) end
+  if kind == BEGIN then return not (rec and rec.exists) or not rec.whole and call('XLEN', S) == 0 end
   return (kind > 0) == (rec ~= nil and rec.whole)
 end
 

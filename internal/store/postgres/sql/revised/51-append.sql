@@ -96,7 +96,7 @@ BEGIN
                CASE
                    WHEN r.locked_out_by > 0 THEN 0
                    WHEN CASE gopush.stream_kind_v1(p_metas[k.start])
-                       WHEN 0 THEN r.is_stream WHEN c_begin THEN r.present ELSE NOT r.is_stream
+                       WHEN 0 THEN r.is_stream WHEN c_begin THEN r.length > 0 ELSE NOT r.is_stream
                    END THEN c_wrong_kind
                    WHEN p_mids[k.start] <= r.last THEN 0
                    -- Prev must be the key's last ID, unless the store has dropped the key's record
@@ -112,7 +112,7 @@ BEGIN
                     p_generations)
                  WITH ORDINALITY k(key, start, count, prev, earliest, owner, epoch, generation, n),
              LATERAL (
-                 SELECT r.id, r.key_row, r.added, r.first, r.length, r.latest, r.sweep_at, r.present,
+                 SELECT r.id, r.key_row, r.added, r.first, r.length, r.latest, r.sweep_at,
                         gopush.last_after_loss_v1(r.last, r.since, v_meta.lost) AS last,
                         CASE k.epoch WHEN 0 THEN 0 ELSE gopush.locked_out_by_v1(
                             r.owner, r.epoch, r.generation, k.owner, k.epoch, k.generation,
