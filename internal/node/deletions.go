@@ -8,13 +8,14 @@ import (
 	"gopush/internal/message"
 )
 
-// openDeletions makes n.keys report the messages that backends delete. Call it after
+// openDeletions makes n.keys and n.streams report the messages that backends delete. Call it after
 // openStreams, whose deletions would otherwise bypass it, and before the protocols get n.keys.
 func (n *Node) openDeletions() {
 	s := deletions.New(n.peers(), n.hub.NotifyDeleted)
 	s.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, s.Run)
 	n.keys = reportingKeys{n.keys, s}
+	n.streams.OnDelete(s.Report)
 }
 
 // reportingKeys is a keyService that reports deletions to the subscribers of their keys.

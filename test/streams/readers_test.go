@@ -29,3 +29,14 @@ func TestConsumerGroupThatPrecedesAStreamReadsIt(t *testing.T) {
 		expect(t, s.admin("DELETE", ""), http.StatusNoContent, "")
 	}
 }
+
+func TestDeletingAStreamCausesADeletionNotice(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	s := create(t, n, "answer")
+	lines := testkit.OpenStream(t, n.Public[0], "/v1/sub/answer?deletions=1")
+	s.awaitSubscribers(1)
+	expect(t, s.admin("DELETE", ""), http.StatusNoContent, "")
+	for !strings.Contains(lines.Line(), `{"deleted":{"key":"answer"}}`) {
+	}
+}

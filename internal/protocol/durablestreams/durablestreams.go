@@ -51,10 +51,16 @@ type Config struct {
 type Server struct {
 	cfg   Config
 	pages *fair.Budget // limits the bytes of the pages that are being read or sent
+
+	onDelete func(key string, ids ...int64)
 }
 
 // New returns a Server.
 func New(cfg Config) *Server { return &Server{cfg: cfg, pages: fair.NewBudget(pagesBytes)} }
+
+// OnDelete makes s call f, without IDs, whenever a request may have deleted a stream. The function
+// must not block. OnDelete must be called before s serves requests.
+func (s *Server) OnDelete(f func(key string, ids ...int64)) { s.onDelete = f }
 
 // request is a request for one stream.
 type request struct {

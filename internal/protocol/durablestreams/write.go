@@ -159,7 +159,11 @@ func (s *Server) stop(r *request) error {
 
 // delete serves DELETE.
 func (s *Server) delete(r *request) error {
-	if err := s.cfg.Streams.Delete(r.ctx, r.key); err != nil {
+	err := s.cfg.Streams.Delete(r.ctx, r.key)
+	if findRefusal(err) == nil { // The stream may be gone although the store has failed.
+		s.onDelete(r.key)
+	}
+	if err != nil {
 		return toResponse(err)
 	}
 	web.CallerOf(r.Request).Audit("delete stream", "", r.key, nil)
