@@ -112,7 +112,7 @@ BEGIN
                     p_generations)
                  WITH ORDINALITY k(key, start, count, prev, earliest, owner, epoch, generation, n),
              LATERAL (
-                 SELECT r.id, r.key_row, r.added, r.first, r.length, r.latest, r.sweep_at,
+                 SELECT r.id, r.key_row, r.added, r.first, r.length, r.latest, r.sweep_at, r.present,
                         gopush.last_after_loss_v1(r.last, r.since, v_meta.lost) AS last,
                         CASE k.epoch WHEN 0 THEN 0 ELSE gopush.locked_out_by_v1(
                             r.owner, r.epoch, r.generation, k.owner, k.epoch, k.generation,
