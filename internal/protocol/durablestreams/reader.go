@@ -49,7 +49,7 @@ type reader struct {
 	mustClose bool // the connection cannot be used for another request
 	hasBegun  bool // the status line has been sent
 	isDone    bool // the response is complete
-	isActive  bool // a message has arrived since the last call of Due
+	isActive  bool // the reader has got data since the last call of Due
 	isQueued  bool // a check of the stream is waiting to start
 }
 
@@ -151,7 +151,7 @@ func (live) Append(dst []byte, _ string, _ *message.Message) []byte { return dst
 // AppendPrefix appends what the reader of s gets for the message m.
 func (live) AppendPrefix(dst []byte, s gateway.Session, m *message.Message) []byte {
 	rd := s.State().(*reader)
-	if rd.isActive = true; rd.isDone {
+	if rd.isDone {
 		return dst
 	}
 	if dst = rd.appendMessage(dst, m); rd.isDone {
@@ -175,7 +175,7 @@ func (rd *reader) appendMessage(dst []byte, m *message.Message) []byte {
 	case m.IsControl() && !st.IsClosed():
 		return dst
 	}
-	rd.offset = st.Tail
+	rd.offset, rd.isActive = st.Tail, true
 	at := position{st.Tail, st.Tail >= rd.tail, st.Ending}
 	if rd.isPoll {
 		return rd.appendPollResponse(dst, m.Payload, at)
