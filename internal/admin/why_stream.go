@@ -33,6 +33,8 @@ func describeEnding(s *streams.State) string {
 		return "A reader has stopped it."
 	case streams.Abandoned:
 		return fmt.Sprintf("It was closed as abandoned, because it got no append for %v.", s.WriterTimeout)
+	case streams.Lost:
+		return "It was closed, because the store may have lost some of its appends."
 	}
 	return fmt.Sprintf("It is open, and was last written at %s.", s.Written.UTC().Format(time.RFC3339))
 }

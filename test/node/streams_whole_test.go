@@ -83,9 +83,10 @@ func TestRestoredStreamContinuesAndRefusesLostOffsets(t *testing.T) {
 	r := startRestored(t, file)
 	produce(r, http.StatusNoContent, "s", "a", 0)
 	produce(r, http.StatusConflict, "s", "a", 2)
+	produce(r, http.StatusOK, "s", "a", 1)
 	produce(r, http.StatusOK, "s", "b", 0)
-	expectStream(r, "s", `["a0","b0"]`)
-	expectStream(r, "s?offset="+kept, `["b0"]`)
+	expectStream(r, "s", `["a0","a1","b0"]`)
+	expectStream(r, "s?offset="+kept, `["a1","b0"]`)
 	if got := testkit.DoHTTP(t, "GET", r.AdminURL("/v1/stream/s?offset="+lost), ""); got.Status/100 != 4 {
 		t.Errorf("a read after data that the backup lacks gives %d %s", got.Status, got.Body)
 	}

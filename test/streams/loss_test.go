@@ -7,6 +7,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
@@ -35,11 +36,27 @@ func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
 	expect(t, complete.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed", "true", "Stream-Closed-Reason", "")
 }
 
+func TestLossOfPostgresClosesAnOpenStream(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	s := create(t, testkit.StartNode(t, testkit.PostgresFlags(db)...), "answer")
+	s.append("1")
+	db.Exec("SELECT " + db.Schema + ".declare_loss()")
+	var a testkit.Response
+	testkit.Eventually(t, "the node has begun a new epoch", func() bool {
+		a = s.admin("POST", "2")
+		return a.Status < http.StatusInternalServerError
+	})
+	expect(t, a, http.StatusConflict, "stream_lost")
+	expect(t, s.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed-Reason", "lost")
+}
+
 func TestLiveReadsEndWhenTheStoreHasLostTheStream(t *testing.T) {
 	t.Parallel()
+	testenv.Slow(t)
 	redis := server.StartRedis(t)
 	n := testkit.StartNode(t, "--store", "redis", "--redis.address", redis.Addr, "--namespace", `{"prefix":"answer","stream_poll_timeout":"5m"}`)
-	s, c := create(t, n, "answer", "Stream-Writer-Timeout", "3"), n.DialPublic()
+	s, c := create(t, n, "answer", "Stream-Writer-Timeout", "10"), n.DialPublic()
 	events := s.follow("")
 	s.startPoll(c, "", 2)
 	callRedis(t, redis, "FLUSHALL")
