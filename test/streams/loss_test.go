@@ -28,10 +28,10 @@ func TestRestoredStreamsDoNotPassForComplete(t *testing.T) {
 	n = testkit.StartNodeIn(t, dir)
 	written.n, unwritten.n, complete.n = n, n, n
 
-	expect(t, written.admin("POST", `"sign"`, "Stream-Closed", "true"), http.StatusConflict, "stream_lost", "Stream-Next-Offset", end)
-	expect(t, written.public("GET", ""), http.StatusOK, `["Do"]`, "Stream-Closed", "true", "Stream-Closed-Reason", "lost")
+	expect(t, written.admin("POST", `"sign"`, "Stream-Closed", "true"), http.StatusConflict, "may have lost", "Stream-Next-Offset", end)
+	expect(t, written.public("GET", ""), http.StatusOK, `["Do"]`, "Stream-Closed", "true", "Stream-Closed-Reason", "abandoned")
 	testkit.Eventually(t, "a reader gets the end of a stream whose closing was lost", func() bool {
-		return unwritten.public("GET", "").Header.Get("Stream-Closed-Reason") == "lost"
+		return unwritten.public("GET", "").Header.Get("Stream-Closed-Reason") == "abandoned"
 	})
 	expect(t, complete.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed", "true", "Stream-Closed-Reason", "")
 }
@@ -47,8 +47,8 @@ func TestLossOfPostgresClosesAnOpenStream(t *testing.T) {
 		a = s.admin("POST", "2")
 		return a.Status < http.StatusInternalServerError
 	})
-	expect(t, a, http.StatusConflict, "stream_lost")
-	expect(t, s.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed-Reason", "lost")
+	expect(t, a, http.StatusConflict, "may have lost")
+	expect(t, s.public("GET", ""), http.StatusOK, "[1]", "Stream-Closed-Reason", "abandoned")
 }
 
 func TestLiveReadsEndWhenTheStoreHasLostTheStream(t *testing.T) {

@@ -104,7 +104,7 @@ func appendError(err error, result *streams.Result, received int64) error {
 		case streams.Abandoned:
 			e.Code, e.Message = "stream_abandoned", "the stream was closed, because it got no append within its writer timeout"
 		case streams.Lost:
-			e.Code, e.Message = "stream_lost", "the stream was closed, because the store may have lost some of its appends; continue in another stream"
+			e.Code, e.Message = "stream_abandoned", "the stream was closed, because the store may have lost some of its appends; continue in another stream"
 		}
 	case errors.Is(err, streams.ErrStaleEpoch):
 		e.Header[headerProducerEpoch] = formatInt(result.Producer.Epoch)

@@ -93,9 +93,13 @@ func setEnd(h headerSetter, tail int64, ending streams.Ending) {
 }
 
 // closedReason returns why a stream was closed, or "" if it is open or its writer has closed it.
+// A lost stream counts as abandoned, because released clients could take a new reason for success.
 func closedReason(e streams.Ending) string {
-	if e != streams.Open && e != streams.Finished {
-		return e.String()
+	switch e {
+	case streams.Stopped:
+		return "stopped"
+	case streams.Abandoned, streams.Lost:
+		return "abandoned"
 	}
 	return ""
 }
