@@ -145,7 +145,7 @@ func TestInboxOnOneNode(t *testing.T) {
 	})
 }
 
-func TestInboxAcrossNodesWithAKeyOfAReleasedNode(t *testing.T) {
+func TestInboxAcrossNodesWithAKeyOfAnOldNode(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
 		cfg.Idle, cfg.Flags = true, deviceFlags("--namespace", `[{"prefix":"","subscribe":"users"}]`)
 		c := testkit.NewCluster(t, cfg)
@@ -155,7 +155,7 @@ func TestInboxAcrossNodesWithAKeyOfAReleasedNode(t *testing.T) {
 		key := c.KeysOf(old, 1, c.Members...)[0]
 		checkInbox(t, backend.Node, front.Node, key)
 
-		// The released node ignores the option, and gets the read markers that a backend has moved.
+		// The node of 0.3.0 ignores the option, and gets the read markers that a backend has moved.
 		ids := pushForReceipts(old.Node, key, 2)
 		client := connectInbox(t, old.Node, deviceToken(t, "bob"), `{"deletions":true}`, key)
 		testkit.DoHTTP(t, "DELETE", backend.AdminURL("/v1/keys/"+key+"/messages?id="+ids[1]), "")

@@ -10,6 +10,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // appData is what an app's users have left in a store.
@@ -35,8 +36,8 @@ func readAppData(n *testkit.Node, bannedToken string) appData {
 	}
 }
 
-// storeAppData stores messages with a sender, a consumer group that two users share, a position, a
-// Web Push subscription and a ban.
+// storeAppData stores messages with a sender, a consumer group, a position, a Web Push
+// subscription and a ban.
 func storeAppData(n *testkit.Node, service *testkit.PushService) appData {
 	t := n.T
 	alice := dialGroupClient(t, n, "alice")
@@ -56,7 +57,8 @@ func storeAppData(n *testkit.Node, service *testkit.PushService) appData {
 	return readAppData(n, banned)
 }
 
-func expectAppData(n *testkit.Node, want appData) {
+// expectAppData checks the data that a node of the release r has stored.
+func (r release) expectAppData(n *testkit.Node, want appData) {
 	t := n.T
 	if got := readAppData(n, want.bannedToken); got != want || !strings.Contains(got.receipts, "laptop") || !strings.Contains(got.browsers, "carol") {
 		t.Errorf("the node has\n%+v\nwant\n%+v", got, want)
@@ -67,7 +69,7 @@ func expectAppData(n *testkit.Node, want appData) {
 	if got := getBody(t, "GET", n.AdminURL("/v1/keys/room:1/messages")); strings.Count(got, `"user":"alice"`) != 2 {
 		t.Errorf("the messages are %s, want two from alice", got)
 	}
-	for _, user := range []string{"bob", "alice"} {
+	for _, user := range r.groupUsers {
 		c := dialGroupClient(t, n, user)
 		c.acknowledge(append(c.expect("0", "2"), c.expect(">", "3")...)...)
 	}
@@ -78,41 +80,74 @@ func appFlags(t *testing.T) (*testkit.PushService, []string) {
 	return service, webPushFlags(service, "--namespace", `[{"prefix":"room:","subscribe":"users","publish":"users"}]`)
 }
 
+// release is a released version that knows users.
+type release struct {
+	binary string
+	// groupUsers lists the users who can use the consumer group that alice has created.
+	groupUsers []string
+}
+
+func latestRelease(t *testing.T) release { return release{server.Released(t), []string{"alice"}} }
+
+// In version 0.3.0, all users share a consumer group.
+func thirdRelease(t *testing.T) release {
+	return release{server.ThirdRelease(t), []string{"bob", "alice"}}
+}
+
+func forEachRelease(t *testing.T, test func(t *testing.T, r release)) {
+	t.Parallel()
+	t.Run("latest", func(t *testing.T) { test(t, latestRelease(t)) })
+	t.Run("0.3.0", func(t *testing.T) { test(t, thirdRelease(t)) })
+}
+
 func TestDataOfUsersSurvivesTheUpgrade(t *testing.T) {
-	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
-		service, flags := appFlags(t)
-		flags = append(flags, store...)
-		old := testkit.StartNodeWith(t, t.TempDir(), []string{server.Released(t)}, flags...)
-		stored := storeAppData(old, service)
-		old.Kill()
-		expectAppData(testkit.StartNodeIn(t, old.Dir, flags...), stored)
+	forEachRelease(t, func(t *testing.T, r release) {
+		testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+			service, flags := appFlags(t)
+			flags = append(flags, store...)
+			old := testkit.StartNodeWith(t, t.TempDir(), []string{r.binary}, flags...)
+			stored := storeAppData(old, service)
+			old.Kill()
+			r.expectAppData(testkit.StartNodeIn(t, old.Dir, flags...), stored)
+		})
 	})
 }
 
 func TestDataOfUsersIsRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
-	t.Parallel()
-	released, dir := server.Released(t), t.TempDir()
-	service, flags := appFlags(t)
-	old := testkit.StartNodeWith(t, t.TempDir(), []string{released}, flags...)
-	stored, file := storeAppData(old, service), filepath.Join(dir, "gopush.backup")
-	testkit.RunToEnd(t, exec.Command(released, "backup", file, "--admin", old.Admin[0]))
-	testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "restore", file, "--data", filepath.Join(dir, "data")))
-	expectAppData(testkit.StartNodeIn(t, dir, flags...), stored)
+	forEachRelease(t, func(t *testing.T, r release) {
+		t.Parallel()
+		dir := t.TempDir()
+		service, flags := appFlags(t)
+		old := testkit.StartNodeWith(t, t.TempDir(), []string{r.binary}, flags...)
+		stored, file := storeAppData(old, service), filepath.Join(dir, "gopush.backup")
+		testkit.RunToEnd(t, exec.Command(r.binary, "backup", file, "--admin", old.Admin[0]))
+		testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "restore", file, "--data", filepath.Join(dir, "data")))
+		r.expectAppData(testkit.StartNodeIn(t, dir, flags...), stored)
+	})
 }
 
 // In a cluster of both versions, each node reads what the other has stored, and applies its bans.
 func TestUsersInAClusterWithTheReleasedVersion(t *testing.T) {
+	t.Parallel()
+	t.Run("latest", func(t *testing.T) { checkUsersInMixedCluster(t, latestRelease(t)) })
+	t.Run("0.3.0", func(t *testing.T) {
+		testenv.Repetition(t)
+		checkUsersInMixedCluster(t, thirdRelease(t))
+	})
+}
+
+func checkUsersInMixedCluster(t *testing.T, r release) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
 		service, flags := appFlags(t)
 		cfg.Nodes, cfg.Idle, cfg.Flags = 2, true, flags
 		c := testkit.NewCluster(t, cfg)
 		old, current := c.Members[0], c.Members[1]
-		old.Binary = server.Released(t)
+		old.Binary = r.binary
 		c.StartAll()
 		testkit.Eventually(t, "each node knows the version of the other", func() bool {
 			return strings.Count(callAPI(old.Node, "/info", "{}")+callAPI(current.Node, "/info", "{}"), `"uid"`) == 4
 		})
-		expectAppData(current.Node, storeAppData(old.Node, service))
+		r.expectAppData(current.Node, storeAppData(old.Node, service))
 
 		for asked, other := range map[*testkit.Member]*testkit.Member{old: current, current: old} {
 			user := "user-of-" + other.Name

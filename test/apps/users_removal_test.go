@@ -241,7 +241,7 @@ func TestErasureRemovesTheDataOfOneUser(t *testing.T) {
 	})
 }
 
-func TestEndOfAccessNamesNodesOfTheReleasedVersion(t *testing.T) {
+func TestEndOfAccessNamesOldNodes(t *testing.T) {
 	t.Parallel()
 	released := server.ThirdRelease(t)
 	r := startWebhookReceiver(t)

@@ -279,7 +279,7 @@ func TestPushesWaitForFrozenNode(t *testing.T) {
 	}
 }
 
-func TestCrashIsLeftToRegistryNextToReleasedNode(t *testing.T) {
+func TestCrashIsLeftToRegistryNextToOldNode(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true, Direct: true, Registry: storeRegistry})
 	entry, victim := c.Members[0], c.Members[2]

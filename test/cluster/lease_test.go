@@ -263,8 +263,8 @@ func TestNodeWithoutClusterReportsOtherNodeOfItsStore(t *testing.T) {
 	deleteEverywhere(first, "/v1/users/42/connections")
 }
 
-// A node of the released version keeps its clients however long it is frozen.
-func TestFrozenNodeOfReleasedVersionStaysMissing(t *testing.T) {
+// A node of 0.3.0 keeps its clients however long it is frozen.
+func TestFrozenOldNodeStaysMissing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	c := startWithUsers(t, testkit.ClusterConfig{Registry: storeRegistry}, func(_ *testkit.Cluster, last *testkit.Member) {

@@ -62,7 +62,7 @@ func TestStreamsWaitForTheLastOldNode(t *testing.T) {
 		c := testkit.NewCluster(t, cfg)
 		old, upgraded := c.Members[0], c.Members[1]
 		old.Binary = released
-		old.Start() // The released version creates the store.
+		old.Start() // Version 0.3.0 creates the store.
 		upgraded.Start()
 		c.AwaitRing(c.Members...)
 		keys := c.KeysOfAll(c.Members...)

@@ -30,10 +30,10 @@ func addKeys(db *server.Database, after, last int) {
 // largeTable is a number of keys for which the migration leaves the index to the nodes.
 const largeTable = 40_000
 
-// The released node has a role that cannot change the schema, and gets no new grants from an
+// The node of 0.3.0 has a role that cannot change the schema, and gets no new grants from an
 // operator. It keeps working and can restart. A transaction that is open all the time delays only
 // the index, whose first build is interrupted.
-func TestMigrationBesideReleasedNode(t *testing.T) {
+func TestMigrationBesideOldNode(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
 	released, role := server.ThirdRelease(t), db.NewRole("secret")
@@ -70,6 +70,29 @@ func TestMigrationBesideReleasedNode(t *testing.T) {
 	expectTrue(t, db, "SELECT lost = 0 FROM gopush.meta")
 }
 
+// The latest release has a role that cannot change the schema. It keeps delivering the outbox after
+// the migration, and a new node delivers the rows that wait when it stops.
+func TestOutboxOfReleasedVersionSurvivesTheUpgrade(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t).NewDatabase()
+	released, role := server.Released(t), db.NewRole("secret")
+	db.Exec(testkit.RunToEnd(t, exec.Command(released, "postgres", "sql", "--node-role", role)))
+	old := startProgram(t, released, db, "--postgres.outbox", "--postgres.url", db.URLFor(role, "secret"))
+	fillKeys(old, "before")
+	db.Exec("SELECT gopush.push('orders', '1')")
+	applySQL(t, db, "--node-role", role)
+	fillKeys(old, "after")
+	db.Exec("SELECT gopush.push('orders', '2')")
+	waitForEmptyOutbox(db)
+	must(t, old.Stop())
+
+	db.Exec("SELECT gopush.push('orders', '3')")
+	n := startNode(t, db, "--postgres.outbox", "--postgres.url", db.URLFor(role, "secret"))
+	waitForEmptyOutbox(db)
+	expectNumbersStored(t, n, "orders", 3)
+	expectOwnMessages(n, "before", "after")
+}
+
 // An operator migrates a large table. The node cannot build the index, and says how to.
 func TestMigrationByHand(t *testing.T) {
 	t.Parallel()
@@ -87,7 +110,7 @@ func TestMigrationByHand(t *testing.T) {
 	expectTrue(t, db, hasKeyIndex)
 }
 
-// The released version has given the IDs of old keys and consumers to new ones.
+// Version 0.3.0 has given the IDs of old keys and consumers to new ones.
 func TestSharedIDsAreRepaired(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
@@ -141,7 +164,7 @@ func TestSequencesThatAreSetBackUnderRunningNode(t *testing.T) {
 	expectOwnMessages(n, "old", "new")
 }
 
-// TestMigrationOfLargeTable reports how long the pushes of a released node wait, while a new node
+// TestMigrationOfLargeTable reports how long the pushes of a node of 0.3.0 wait, while a new node
 // migrates the schema and a transaction holds locks until the build of the index waits for it.
 func TestMigrationOfLargeTable(t *testing.T) {
 	if *migrationRows == 0 {

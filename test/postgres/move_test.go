@@ -29,18 +29,18 @@ func TestMoveToAnotherServer(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	for name, test := range map[string]struct {
-		move       move
-		isReleased bool // the released version has written the data
+		move  move
+		isOld bool // version 0.3.0 has written the data
 	}{
-		"logical replication":                  {moveByReplication, false},
-		"logical replication of released data": {moveByReplication, true},
-		"pg_dump":                              {moveByDump, true},
-		"pg_upgrade":                           {moveByUpgrade, false},
+		"logical replication":                    {moveByReplication, false},
+		"logical replication of data from 0.3.0": {moveByReplication, true},
+		"pg_dump":                                {moveByDump, true},
+		"pg_upgrade":                             {moveByUpgrade, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			from, program := server.StartPostgres(t, "wal_level=logical"), testkit.BinaryPath()
-			if test.isReleased {
+			if test.isOld {
 				program = server.ThirdRelease(t)
 			}
 			n := startProgram(t, program, from.Database, "--postgres.outbox")
@@ -56,7 +56,7 @@ func TestMoveToAnotherServer(t *testing.T) {
 				from.Exec("SELECT gopush.push('orders', n::text) FROM generate_series(2, 4) n")
 			})
 			last := 4
-			if !test.isReleased { // The app is back before any node.
+			if !test.isOld { // The app is back before any node.
 				last = 9
 				to.Exec("SELECT gopush.push('orders', n::text) FROM generate_series(5, 9) n")
 			}
@@ -203,7 +203,7 @@ func moveByUpgrade(t *testing.T, from *server.Postgres, lastWrites func()) *serv
 }
 
 // The dump does not name the objects that the migration has added, so they stay.
-func TestDumpOfReleasedVersionReplacesMigratedSchema(t *testing.T) {
+func TestDumpOfOldVersionReplacesMigratedSchema(t *testing.T) {
 	t.Parallel()
 	db, dir := server.SharedPostgres(t).NewDatabase(), newProgramDir(t, server.NeedPostgres(t))
 	old := startProgram(t, server.ThirdRelease(t), db, "--postgres.outbox")

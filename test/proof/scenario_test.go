@@ -24,7 +24,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 	}
 }
 
-// The released version, commit 37447db, has known bugs that leave gaps unreported. The checker must
+// Version 0.2.0 has known bugs that leave gaps unreported. The checker must
 // find each bug in every client that the bug affects.
 func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	t.Parallel()
