@@ -10,6 +10,7 @@
 //	clients  the subscriber protocol, HTTP streams, Centrifuge and the Go package
 //	cluster  several nodes: membership, outages and rolling restarts
 //	compat   gopush-cluster, and the data of earlier releases
+//	contract every promise of the manual, on every path by which a client gets or stores data
 //	deploy   the Compose file and the Helm chart
 //	docs     the manual's examples, the demos and the packages
 //	limits   invalid input, slow and hostile clients, and overload

@@ -1,0 +1,50 @@
+package contract
+
+import (
+	"slices"
+	"strings"
+)
+
+// EntriesWithoutPath returns the public entry points that no Path covers, by the reason.
+func EntriesWithoutPath() map[string][]string {
+	return map[string][]string{
+		"it neither returns nor stores data of a key or a user": slices.Concat(
+			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush"),
+			entries("HEAD ", "/1/server/get /2/server/get /server/get /1/time/get /time/get"),
+			entries("Centrifuge ", "id send unsubscribe"),
+			entries("Pusher ", "pusher:ping pusher:unsubscribe"),
+			entries("Redis ", "auth hello echo ping quit reset role select time info unsubscribe sunsubscribe punsubscribe"),
+			entries("Redis ", "command config|help memory|help pubsub|help xgroup|help xinfo|help"),
+			entries("Redis client|", "capa getname getredir help id info no-evict no-touch reply setinfo setname"),
+			entries("Redis command|", "count docs getkeys help info list"),
+		),
+		"it serves only backends": slices.Concat(
+			entries("GET /apps/{app}/", "channels channels/{channel} channels/{channel}/users"),
+			entries("POST /apps/{app}/", "events batch_events users/{user}/terminate_connections"),
+			entries("POST ", "/users/{user}/terminate_connections"),
+			entries("service ", "*httppush.Protocol"),
+			entries("package ", "protocol/httppush feature/outbox feature/simulation"),
+		),
+		"only the node sends it, as a part of the answers on a path": slices.Concat(
+			entries("Pusher pusher:", "cache_miss connection_established gap signin_success subscription_error"),
+			entries("Pusher pusher_internal:", "subscription_succeeded"),
+		),
+		// These entries need a path. Do not add to them.
+		"its path has not been written yet, so the contract test does not check it": slices.Concat(
+			entries("HEAD ", "/1/msg/get /msg/get"),
+			entries("Centrifuge ", "rpc"),     // the calls that go to the hook
+			entries("Pusher pusher:", "pong"), // saves positions
+			entries("Pusher pusher_internal:", "member_added member_removed subscription_count watchlist_events"),
+			entries("package feature/", "deletions events occupancy users wake webhook"),
+			entries("stored ", "claims deadlines events last_seen"),
+		),
+	}
+}
+
+// entries returns each of the names, which are separated by spaces, with the prefix before it.
+func entries(prefix, names string) (all []string) {
+	for name := range strings.FieldsSeq(names) {
+		all = append(all, prefix+name)
+	}
+	return all
+}

@@ -1,0 +1,271 @@
+package contract
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/contract"
+)
+
+// This file has what a backend does for a cell: it fills keys, and gives credentials to users.
+
+// A room is a key of one cell.
+type room struct {
+	c        *cell
+	key      string
+	isStream bool
+	latest   contract.Message
+}
+
+// newRoom returns an empty key in the given namespace, which is a stream if the path needs one.
+func (c *cell) newRoom(namespace string) *room {
+	r := c.newPlainRoom(namespace)
+	if c.path.Protocol == contract.DurableStreams {
+		r.createStream()
+	}
+	return r
+}
+
+// newPlainRoom returns an unused key in the given namespace, or a channel if the path needs one.
+func (c *cell) newPlainRoom(namespace string) *room {
+	if c.path.Protocol == contract.Pusher {
+		namespace = contract.PusherPrefix + c.path.Channel
+	}
+	return &room{c: c, key: namespace + rand.Text()}
+}
+
+// openRoom returns a key with one message, which a credential of the cell's kind opens.
+func (c *cell) openRoom() *room { return c.newRoom(c.namespaceFor(c.kind)).fill() }
+
+// namespaceFor returns the namespace in which a credential of the given kind decides.
+func (c *cell) namespaceFor(kind contract.CredentialKind) string {
+	switch {
+	case c.path.IsServerSide, kind == contract.KeyJWT, kind == contract.RegisteredToken:
+		return "token:"
+	case kind == contract.SubscribeHook:
+		return "hook:"
+	case kind == contract.PublishHook:
+		return "publish-hook:"
+	}
+	return "users:"
+}
+
+// fill adds a message, and prepares the key for the path.
+func (r *room) fill() *room {
+	r.push()
+	r.prepare()
+	return r
+}
+
+func (r *room) prepare() {
+	if prepare := r.c.path.Prepare; prepare != nil {
+		prepare(r.c.node(), r.key)
+	}
+}
+
+func (r *room) streamPath() string { return "/v1/stream/" + r.key }
+
+func (r *room) createStream(headers ...string) {
+	r.c.t.Helper()
+	r.c.callAdmin("PUT", r.streamPath(), "", append(headers, "Content-Type", "application/json")...)
+	r.isStream = true
+}
+
+// push stores a message with a new text.
+func (r *room) push() contract.Message {
+	r.c.t.Helper()
+	return r.pushWith("", 0)
+}
+
+// pushWith is like push. The parameter "expire" is the value of a push's parameter of that name, or
+// empty for an hour. The payload is longer by the given number of bytes.
+func (r *room) pushWith(expire string, padding int) contract.Message {
+	r.c.t.Helper()
+	m := contract.Message{Text: rand.Text()}
+	payload := strconv.Quote(m.Text + strings.Repeat("x", padding))
+	var err error
+	if r.isStream {
+		m.Offset = r.c.callAdmin("POST", r.streamPath(), payload, "Content-Type", "application/json").Header.Get("Stream-Next-Offset")
+	} else if m.ID, err = r.c.node().TryPushID(r.key, payload, cmp.Or(expire, "3600")); err != nil {
+		r.c.t.Fatal(err)
+	}
+	r.latest = m
+	return m
+}
+
+// pushMarker stores a message that every live client of the key gets.
+func (r *room) pushMarker() contract.Message {
+	r.c.t.Helper()
+	if r.c.path.Kind == contract.Notification {
+		return r.pushWith("3600&wake_after=1", 0)
+	}
+	return r.push()
+}
+
+func (c *cell) node() *testkit.Node { return c.site.node.WithT(c.t) }
+
+// callAdmin sends a request to the admin listener, and fails the test unless it succeeds.
+func (c *cell) callAdmin(method, path, body string, headers ...string) testkit.Response {
+	c.t.Helper()
+	a := testkit.DoHTTP(c.t, method, c.node().AdminURL(path), body, headers...)
+	if a.Status/100 != 2 || strings.HasPrefix(a.Body, `{"error"`) || strings.Contains(a.Body, `"missing"`) {
+		c.t.Fatalf("%s %s answers %d %s", method, path, a.Status, a.Body)
+	}
+	return a
+}
+
+// A flaw is what distinguishes a credential from one that is valid and lasts.
+type flaw struct {
+	expires     time.Time // when the token expires, or the consent of a hook if there is one
+	userExpires time.Time // when the connection JWT expires, although a hook also decides
+	secret      string    // signs the token that decides, or the signatures of the Pusher app
+	appKey      string
+	otherKey    bool // the credential is for another key
+}
+
+// credential returns a credential of the given kind for a new user.
+func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credential {
+	c, key := r.c, r.key
+	if f.otherKey {
+		key += "-other"
+	}
+	cred := contract.Credential{Kind: kind, User: rand.Text()}
+	secret := cmp.Or(f.secret, testkit.JWTSecret)
+	user, answer := jwt.MapClaims{"sub": cred.User}, hookAnswer{}
+	if c.path.IsServerSide {
+		user["channels"], answer.channels = []string{key}, []string{key}
+	}
+	if !f.expires.IsZero() {
+		answer.expireAt = f.expires.Unix()
+	}
+	switch kind {
+	case contract.KeyJWT:
+		cred.UserToken = c.sign(user, testkit.JWTSecret, time.Time{})
+		cred.KeyToken = c.sign(jwt.MapClaims{"sub": cred.User, "channel": key}, secret, f.expires)
+	case contract.UserJWT:
+		cred.UserToken = c.sign(user, secret, f.expires)
+	case contract.RegisteredToken:
+		cred.KeyToken = c.node().RegisterToken(key, fmt.Sprintf(`{"user":%q}`, cred.User))
+	case contract.ConnectHook:
+		cred.Cookie = "user=" + cred.User
+		c.site.hooks.set(hookOf(cred), answer)
+	case contract.SubscribeHook, contract.PublishHook:
+		cred.UserToken = c.sign(user, secret, f.userExpires)
+		c.site.hooks.set(hookOf(cred), answer)
+	case contract.Signature:
+		cred.AppKey, cred.AppSecret = cmp.Or(f.appKey, appKey), cmp.Or(f.secret, appSecret)
+		if cred.AppSecret == oldAppSecret {
+			cred.AppKey = oldAppKey
+		} else if cred.AppKey == oldAppKey {
+			cred.AppSecret = oldAppSecret
+		}
+	}
+	return cred
+}
+
+func (c *cell) sign(claims jwt.MapClaims, secret string, expires time.Time) string {
+	c.t.Helper()
+	if claims["iat"] = time.Now().Unix(); !expires.IsZero() {
+		claims["exp"] = expires.Unix()
+	}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return token
+}
+
+// hookOf returns the hook that decides about cred. Its name is empty if there is none.
+func hookOf(cred contract.Credential) subject {
+	names := map[contract.CredentialKind]string{contract.ConnectHook: "connect", contract.SubscribeHook: "subscribe", contract.PublishHook: "publish"}
+	return subject{names[cred.Kind], cred.User}
+}
+
+// refuseInHook makes the hook that decides about cred refuse its user.
+func (c *cell) refuseInHook(cred contract.Credential) {
+	c.site.hooks.set(hookOf(cred), hookAnswer{isRefused: true})
+}
+
+// userOf returns the ID by which the node knows the user of cred.
+func userOf(cred contract.Credential) string {
+	if cred.Kind == contract.Signature {
+		return contract.PusherPrefix + cred.User
+	}
+	return cred.User
+}
+
+// client returns a client of the cell's path that has not made its request yet.
+func (r *room) client(cred contract.Credential) *contract.Client {
+	client := r.c.path.NewClient(r.c.t, r.c.node().Public[0], r.key, cred)
+	if client.Latest = r.latest; r.c.path.UsesWebPush {
+		client.Browser = r.c.site.push.NewBrowser()
+	}
+	return client
+}
+
+// newUser returns a client of a new user whose credential no scenario affects.
+func (r *room) newUser() *contract.Client {
+	kind := r.c.kind
+	if r.c.path.Accepts&contract.KeyJWT != 0 && (r.c.site.settings.isClosed || kind != contract.UserJWT) {
+		kind = contract.KeyJWT
+	}
+	return r.client(r.credential(kind, flaw{}))
+}
+
+// admit shows that the path works: the node accepts the client's request, and the client gets the
+// newest message if the path delivers stored messages.
+func (r *room) admit(client *contract.Client) *contract.Client {
+	t, p := r.c.t, r.c.path
+	t.Helper()
+	if p.IsPoll {
+		// The node does not confirm a poll, but lists its connection.
+		subscribers := func() int { return len(r.c.node().Connections("?key="+r.key, "").Connections) }
+		before := subscribers()
+		defer func() {
+			testkit.Eventually(t, "the poll waits for a message", func() bool { return subscribers() > before })
+		}()
+	}
+	if !client.Ask() {
+		t.Fatalf("a client with access is refused, and has got %s", client)
+	}
+	if (p.Start == contract.Stored || p.Start == contract.AfterPosition) && client.After != r.latest {
+		r.expectDelivery(client, r.latest)
+	}
+	return client
+}
+
+func (r *room) expectDelivery(client *contract.Client, m contract.Message) {
+	r.c.t.Helper()
+	if !r.c.gets(client, m) {
+		r.c.t.Fatalf("a client with access does not get the message %s, but %s", m.Text, client)
+	}
+}
+
+// gets waits until the client has m, or knows that it will get nothing more. It reports whether the
+// client has m.
+func (c *cell) gets(client *contract.Client, m contract.Message) bool {
+	c.t.Helper()
+	if !testkit.Poll(func() bool { return client.HasEnded() || client.Has(m.Text) }) {
+		c.t.Fatalf("the client gets neither the message %s nor the end of its subscription, but %s", m.Text, client)
+	}
+	return client.Has(m.Text)
+}
+
+// findTraces returns a fault if one of the given lists of the key names the user of cred.
+func (r *room) findTraces(cred contract.Credential, lists ...string) string {
+	r.c.t.Helper()
+	for _, list := range lists {
+		if a := r.c.callAdmin("GET", "/v1/keys/"+url.PathEscape(r.key)+"/"+list, ""); strings.Contains(a.Body, cred.User) {
+			return fmt.Sprintf("the key's %s name the user: %s", list, a.Body)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,161 @@
+package contract
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"gopush/internal/testkit/contract"
+	"gopush/internal/testkit/testenv"
+)
+
+// A scenario is one way to put a promise to the test.
+type scenario struct {
+	name string
+	// kinds has the kinds of credential that the scenario can use. A cell uses the first of them that
+	// its path accepts, and a path that accepts none has no cell. Zero means any kind.
+	kinds contract.CredentialKind
+	// applies reports whether the path has the operation that the scenario is about. If it is nil,
+	// every path has.
+	applies func(*contract.Path) bool
+	run     func(*cell)
+
+	settings settings
+	// isAlone means that each cell has a node of its own. Otherwise the cells share one.
+	isAlone bool
+	// events affect the whole node. Each happens once, when all cells have called cell.awaitEvent.
+	events []func(*site)
+	// isLong means that the cells wait for many seconds, so they should begin before all others.
+	isLong bool
+}
+
+// maxActiveCells limits the cells that work at the same time, so that no request waits for thousands
+// of others on a busy machine.
+const maxActiveCells = 24
+
+// A run holds what all cells share.
+type run struct {
+	// Each cell that works has an element in one of these channels. A cell uses the second one after a
+	// pause, so that it does not queue behind all the cells that have not begun.
+	slots, laterSlots chan struct{}
+	// early waits until the cells of the long scenarios have begun to wait.
+	early sync.WaitGroup
+
+	mu     sync.Mutex
+	checks []string // the names of all checks so far
+}
+
+// The subtests start from goroutines instead of calling t.Parallel, because most of their time is
+// spent waiting, and the flag -parallel would let only a few of them wait at once.
+func TestContract(t *testing.T) {
+	testenv.Slow(t)
+	r := &run{slots: make(chan struct{}, maxActiveCells), laterSlots: make(chan struct{}, maxActiveCells)}
+	var all sync.WaitGroup
+	r.early.Add(1)
+	var listed sync.WaitGroup
+	for _, p := range promises() {
+		listed.Add(1)
+		all.Go(func() { r.runPromise(t, p, sync.OnceFunc(listed.Done)) })
+	}
+	listed.Wait()
+	r.early.Done()
+	all.Wait()
+
+	isComplete := !strings.Contains(flag.Lookup("test.run").Value.String(), "/") && flag.Lookup("test.skip").Value.String() == ""
+	if isComplete && !t.Failed() {
+		r.expectAllPatternsUsed(t)
+	}
+	t.Logf("%d checks were made or left out", len(r.checks))
+}
+
+// runPromise runs the scenarios of p. It calls listed when it has added the long ones to r.early.
+func (r *run) runPromise(t *testing.T, p promise, listed func()) {
+	defer listed()
+	t.Run(p.id(), func(t *testing.T) {
+		var all sync.WaitGroup
+		for _, s := range p.scenarios {
+			begun := func() {}
+			if s.isLong {
+				r.early.Add(1)
+				begun = sync.OnceFunc(r.early.Done)
+			}
+			all.Go(func() {
+				defer begun()
+				t.Run(s.name, func(t *testing.T) { r.runScenario(t, p.id()+"/"+s.name, &s, begun) })
+			})
+		}
+		listed()
+		all.Wait()
+	})
+}
+
+// runScenario runs the cells of s and its events. It calls begun when all cells wait or have ended.
+func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) {
+	paths := slices.DeleteFunc(contract.Paths(), func(p *contract.Path) bool {
+		return s.kinds != 0 && s.kinds&p.Accepts == 0 || s.applies != nil && !s.applies(p)
+	})
+	if len(paths) == 0 {
+		t.Fatal("the scenario applies to no path")
+	}
+	if !s.isLong {
+		r.early.Wait()
+	}
+	var shared *site
+	if !s.isAlone {
+		shared = r.startSharedSite(t, s.settings)
+	}
+
+	var cells, working sync.WaitGroup
+	defer cells.Wait()
+	barriers := make([]*barrier, len(s.events))
+	for i := range barriers {
+		barriers[i] = newBarrier(len(paths))
+		defer barriers[i].open() // The cells must end even if an event fails the test.
+	}
+	working.Add(len(paths))
+	for _, p := range paths {
+		c := &cell{run: r, name: name + "/" + p.Name, path: p, site: shared, barriers: barriers, begun: sync.OnceFunc(working.Done)}
+		cells.Go(func() {
+			defer c.leave()
+			t.Run(p.Name, func(t *testing.T) { c.runIn(t, s) })
+		})
+	}
+	working.Wait()
+	begun()
+	for i, event := range s.events {
+		barriers[i].arrived.Wait()
+		event(shared)
+		barriers[i].open()
+	}
+}
+
+func (r *run) startSharedSite(t *testing.T, s settings) *site {
+	r.slots <- struct{}{}
+	defer func() { <-r.slots }()
+	return startSite(t, s)
+}
+
+// expectAllPatternsUsed finds the entries of the two lists that name no check.
+func (r *run) expectAllPatternsUsed(t *testing.T) {
+	for _, pattern := range allPatterns() {
+		if !slices.ContainsFunc(r.checks, pattern.MatchString) {
+			t.Errorf("no check has a name like %s; remove the pattern", pattern)
+		}
+	}
+}
+
+// A barrier holds cells back until an event has happened.
+type barrier struct {
+	arrived sync.WaitGroup
+	opened  chan struct{}
+	open    func()
+}
+
+func newBarrier(cells int) *barrier {
+	b := &barrier{opened: make(chan struct{})}
+	b.open = sync.OnceFunc(func() { close(b.opened) })
+	b.arrived.Add(cells)
+	return b
+}

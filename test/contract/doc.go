@@ -1,0 +1,20 @@
+// Package contract checks every promise of the manual against every path by which a client gets or
+// stores data. The paths are in gopush/internal/testkit/contract.
+//
+// A promise consists of scenarios, which know no protocol. A scenario runs on every path that has
+// the operation in question, and each such run is a cell. A cell first shows that the path works,
+// and then makes checks. A check has a name such as "ban/user-jwt/xrange/idle", which consists of
+// the promise, the scenario, the path and the check. The first three parts select a cell:
+//
+//	go test ./test/contract -run 'TestContract/ban/user-jwt/xrange$'
+//
+// Every check must pass, unless one of two lists names it:
+//
+//   - exceptions_test.go has the checks that are left out, each with the sentence of the manual that
+//     states the exception.
+//   - known_test.go has the checks that fail because of a fault in the product. Such a check must
+//     fail, so the list can only shrink.
+//
+// What the test does not check yet is listed with each promise in promises_test.go, and in the table
+// in docs/reference/guarantees.md. The flag -update writes that table.
+package contract

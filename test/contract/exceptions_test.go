@@ -1,0 +1,41 @@
+package contract
+
+import "regexp"
+
+// An exception is a case in which the manual does not make a promise. Its checks are left out.
+type exception struct {
+	text string // for the table of promises
+	// The page below docs contains the quote, apart from line breaks.
+	page, quote string
+	checks      []*regexp.Regexp
+}
+
+var exceptions = []exception{
+	{
+		text: "A server-side subscription ignores the namespace.",
+		page: "reference/centrifuge.md", quote: "The node subscribes a client to these channels when the client connects, whatever their namespace allows",
+		checks: checks(`rights/stranger/centrifuge-(connect|refresh)/other-rights-only`, `reload/.*/centrifuge-(connect|refresh)/.*`),
+	},
+	{
+		text: "Web Push outlasts a JWT that only names the user.",
+		page: "features/webpush.md", quote: "A JWT that only names the user expires, or its signing key is withdrawn. | Nothing changes.",
+		checks: checks(`expiry/(user-jwt|user-jwt-with-hook)/webpush/idle`, `revocation/(user-jwt|subscribe-hook)/webpush/idle`),
+	},
+	{
+		text: "A Pusher client that neither signs in nor joins a presence channel has no user.",
+		page: "reference/pusher.md", quote: "A client that has not signed in and uses only private channels is anonymous",
+		checks: checks(
+			`ban/.*/pusher-anonymous/.*`, `removal/.*/pusher-anonymous/.*`, `erasure/.*/pusher-anonymous/(new|idle|again)`,
+		),
+	},
+	{
+		text: "The user can return with a JWT for the key.",
+		page: "features/users.md", quote: "A JWT for the key stays valid until it expires.",
+		checks: checks(`removal/key-jwt/.*/(new|again)`),
+	},
+	{
+		text: "Redis commands cannot report a gap.",
+		page: "reference/guarantees.md", quote: "The client uses Redis commands, which have no way to report a gap.",
+		checks: checks(`loss/.*/(xrange|xrevrange|xread)/.*`),
+	},
+}

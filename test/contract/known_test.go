@@ -1,0 +1,100 @@
+package contract
+
+import "regexp"
+
+// A knownFault is a way in which the product breaks a promise.
+type knownFault struct {
+	text string // what is wrong, for the table of promises
+	// fails has the checks that always fail because of the fault. The test fails if one passes.
+	fails []*regexp.Regexp
+	// mayFail has the checks that fail only if the fault wins a race. The test cannot notice when they
+	// have been fixed, so remove them together with the others.
+	mayFail []*regexp.Regexp
+}
+
+// knownFaults may only shrink. After you have removed an entry, run "go test ./test/contract -run
+// TestTable -update". Fix a new fault instead of adding it here.
+var knownFaults = []knownFault{
+	{
+		text:  "`PUBSUB NUMSUB` ignores the right `presence`.",
+		fails: checks(`rights/stranger/(numsub|shardnumsub)/other-rights-only`),
+	},
+	{
+		text:  "Centrifuge accepts a hook's `expire_at` that has passed.",
+		fails: checks(`expiry/subscribe-hook/centrifuge-(history|presence|presence-stats|ack|unread)/(new|idle|busy|again)`),
+		// The node's timer may end the connection or the subscription before the answer is sent.
+		mayFail: checks(`expiry/(connect|subscribe)-hook/centrifuge-.*/(new|waiting|again)`, `expiry/subscribe-hook/centrifuge-publish/(idle|busy)`),
+	},
+	{
+		text: "A request that waits for a hook outlasts its JWT or the JWT's signing key.",
+		// On a very busy machine, the hook's timeout ends the request first.
+		mayFail: checks(`expiry/user-jwt-with-hook/.*/waiting`, `revocation/subscribe-hook/.*/waiting`),
+	},
+	{
+		text:    "A request that waits for a hook outlasts a reload.",
+		mayFail: checks(`reload/.*-hook/.*/waiting`),
+	},
+	{
+		text:  "Web Push outlasts an answer of the connect hook.",
+		fails: checks(`expiry/connect-hook/webpush/idle`),
+	},
+	{
+		text:  "Web Push outlasts the signing key of a JWT for the key.",
+		fails: checks(`revocation/key-jwt/webpush/idle`),
+	},
+	{
+		text:  "A Redis client that the subscribe hook has admitted can still read.",
+		fails: checks(`reload/subscribe-hook/(xrange|xrevrange|xinfo-.*|xlen|xpending|exists|type|ttl|pttl|memory-usage)/(idle|busy|again)`),
+	},
+	{
+		text:  "A member of a Pusher presence channel keeps reading unless it has signed in.",
+		fails: checks(`removal/signature/pusher-presence/idle`, `removal/full-socket/pusher-presence/stalled`),
+	},
+	{
+		text:  "A Pusher client can use its old signature again.",
+		fails: checks(`removal/signature/pusher-(private|presence|cache|page|resume|client-event)/(new|again)`),
+	},
+	{
+		text:  "The events that were sent to a Pusher user remain.",
+		fails: checks(`erasure/signature/pusher-.*/personal-key`),
+	},
+	{
+		text: "Other protocols can read a deleted or expired stream that has a fork.",
+		fails: checks(
+			`deletion/(expired-)?forked-stream/(sub|json|event|msg|http|centrifuge)-.*/read`,
+			`deletion/(expired-)?forked-stream/(x.*|pusher-page|pusher-resume)/read`,
+		),
+	},
+	{
+		text:  "A stream that has lost an append in a restore passes for a whole one.",
+		fails: checks(`loss/restored/stream-(page|events)/resume`),
+	},
+	{
+		text:  "A Pusher page whose position was lost in a restore is not told.",
+		fails: checks(`loss/restored/pusher-page/resume`),
+	},
+	{
+		text:  "Other protocols silently omit what a fork inherits.",
+		fails: checks(`loss/fork/(sub|json|event|msg|centrifuge|pusher)-.*/read`),
+	},
+	{
+		text:  "Centrifuge's `history` and `/1/msg/get` report no gap.",
+		fails: checks(`loss/(trimmed|restored)/(centrifuge-history|msg-get|msg-get-old)/resume`),
+	},
+	{
+		text:  "Stalled readers of streams exceed `max_memory_bytes`.",
+		fails: checks(`limits/stalled/stream-(page|events)/memory`),
+	},
+	{
+		text:  "Stalled readers of `/1/msg/get` exceed `max_memory_bytes`.",
+		fails: checks(`limits/stalled/(msg-get|msg-get-old)/memory`),
+	},
+	{
+		text:  "A failing hook is not named.",
+		fails: checks(`status/(connect|subscribe|publish)-hook/.*/problem`),
+	},
+	{
+		text:  "A failing Pusher webhook is not named.",
+		fails: checks(`status/webhook/pusher-private/problem`),
+	},
+}

@@ -1,0 +1,116 @@
+package contract
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/contract"
+)
+
+// largeMessageBytes is more than a socket holds, and less than the default limits.
+const largeMessageBytes = 800 << 10
+
+// sendOversizedInput makes requests that would be accepted, if a part of them were not too large.
+func sendOversizedInput(c *cell) {
+	r := c.openRoom()
+	r.admit(r.newUser())
+	c.check("key", func() string {
+		long := &room{c: c, key: r.key + strings.Repeat("x", 256), latest: r.latest}
+		client := long.newUser()
+		return r.findAccess(client, client.Ask())
+	})
+	if c.path.Right == "publish" {
+		c.check("message", func() string {
+			client := r.newUser()
+			client.Payload = strings.Repeat("x", 4097)
+			return r.findAccess(client, client.Ask())
+		})
+	}
+}
+
+const (
+	maxMemoryBytes = 16 << 20
+	// stalledClients hold more than twice maxMemoryBytes if each has its own copy of a large message.
+	stalledClients = 48
+)
+
+// stallClients lets many clients ask for a large message without reading it. The manual says to plan
+// twice max_memory_bytes for them.
+func stallClients(c *cell) {
+	r := c.newRoom(c.namespaceFor(c.kind))
+	reader, clients := r.absentUser(), make([]*contract.Client, stalledClients)
+	isStored := c.path.Start == contract.Stored || c.path.Start == contract.AfterPosition
+	if isStored {
+		r.pushWith("", largeMessageBytes)
+		r.prepare()
+		if r.isStream { // The node answers for a closed stream without an event loop.
+			c.callAdmin("POST", r.streamPath(), "", "Stream-Closed", "true")
+		}
+	} else {
+		r.fill()
+	}
+	reader.Latest = r.latest
+	r.admit(reader)
+	before := c.liveHeap()
+	for i := range clients {
+		clients[i] = r.newUser()
+		if clients[i].Stall(); isStored {
+			clients[i].Send()
+		} else {
+			r.admit(clients[i])
+		}
+	}
+	if !isStored {
+		r.expectDelivery(reader, r.pushWith("", largeMessageBytes))
+	}
+	c.check("memory", func() string {
+		growth := 0
+		isTooLarge := func() bool {
+			growth = c.liveHeap() - before
+			return growth > 2*maxMemoryBytes
+		}
+		c.awaitTime(time.Now().Add(shortWait))
+		if c.isKnown {
+			c.happensWrongly(isTooLarge)
+		}
+		// The node may need more memory for a moment, while it encodes the answers.
+		if !c.happens(func() bool { return !isTooLarge() }) {
+			return fmt.Sprintf("%d stalled clients take %d MiB", stalledClients, growth>>20)
+		}
+		return ""
+	})
+}
+
+// liveHeap returns the bytes of the node's heap after a garbage collection.
+func (c *cell) liveHeap() int {
+	testkit.DoHTTP(c.t, "GET", c.node().OpsURL("/debug/pprof/heap?gc=1"), "")
+	bytes, ok := c.node().Stat("memory")["heap_alloc"].(float64)
+	if !ok {
+		c.t.Fatal("the node does not report its heap")
+	}
+	return int(bytes)
+}
+
+// useUpShare lets one user store data in ever new keys, until the node refuses because of the share.
+func useUpShare(c *cell) {
+	const enough = 1000 // requests, which store several times the share
+	r := c.openRoom()
+	cred := r.credential(c.kind, flaw{})
+	r.admit(r.client(cred))
+	c.check("refused", func() string {
+		for range enough {
+			client := c.openRoom().client(cred)
+			if !client.Ask() {
+				// The node estimates the sizes, so the limit for all clients may be reached first.
+				if got := client.String(); !strings.Contains(got, "share of the store") && !strings.Contains(got, "client_store_bytes") {
+					c.t.Fatalf("the user is refused for another reason than the share: %s", client)
+				}
+				return ""
+			}
+			client.Disconnect()
+		}
+		return fmt.Sprintf("the node accepts %d requests of one user", enough)
+	})
+}

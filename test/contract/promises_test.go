@@ -1,0 +1,177 @@
+package contract
+
+import (
+	"fmt"
+	"strings"
+
+	"gopush/internal/testkit/contract"
+)
+
+// A promise is a row of the table in docs/reference/guarantees.md.
+type promise struct {
+	name string
+	page string // the section of the manual that makes the promise, relative to docs/reference
+	text string
+	// untested lists what belongs to the promise, but has no scenario yet.
+	untested  string
+	scenarios []scenario
+}
+
+func (p promise) id() string { return strings.ToLower(p.name) }
+
+func promises() []promise {
+	banned, removed := ending{end: ban}, ending{end: remove}
+	erased := ending{end: erase, after: checkRemains}
+	return []promise{
+		{
+			name: "Rights", page: "../features/namespaces.md#access",
+			text:      "A client without the right gets nothing and stores nothing.",
+			untested:  "Markers, rules, and the rights of `subscribers`",
+			scenarios: []scenario{{name: "stranger", run: tryWithoutRights}},
+		},
+		{
+			name: "Expiry", page: "../features/jwt.md",
+			text:     "An expired token or answer of a hook grants nothing, and its subscriptions end. A Centrifuge connection first gets 25 seconds to replace its connection token.",
+			untested: "Registered tokens, and the refresh hooks",
+			scenarios: append(
+				forEachKind(contract.KeyJWT|contract.UserJWT|contract.ConnectHook|contract.SubscribeHook, scenario{run: expiry(false).run, isLong: true}),
+				scenario{name: "user-jwt-with-hook", kinds: contract.SubscribeHook, run: expiry(true).run, isLong: true},
+			),
+		},
+		{
+			name: "Revocation", page: "../operate/security.md#what-is-protected",
+			text: "Access ends when its token is revoked or its signing key is removed.",
+			scenarios: append(
+				forEachKind(contract.KeyJWT|contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
+					run: byReload(signedWithOldSecret).run, events: []func(*site){reload(func(s *settings) { s.lacksOldKey = true })},
+				}),
+				forEachKind(contract.RegisteredToken, scenario{run: ending{end: revokeToken}.run})...,
+			),
+		},
+		{
+			name: "Reload", page: "../features/namespaces.md#change-namespaces",
+			text:     "Access ends when a reload forbids it.",
+			untested: "The warning about a reload that opens keys",
+			scenarios: forEachKind(contract.UserJWT|contract.ConnectHook|contract.SubscribeHook|contract.PublishHook|contract.Signature, scenario{
+				run: byReload(withOldAppKey).run, events: []func(*site){reload(func(s *settings) { s.isClosed = true })},
+			}),
+		},
+		{
+			name: "Ban", page: "#removed-users-stay-out",
+			text:     "A banned user gets no later message or notification.",
+			untested: "Wake-ups for the backend",
+			scenarios: append(
+				forEachKind(allKinds, scenario{run: banned.run}),
+				scenario{name: "full-socket", applies: keepsItsConnection, run: banned.runStalled},
+			),
+		},
+		{
+			name: "Removal", page: "../features/users.md#remove-a-user-from-a-room",
+			text:     "A user who is removed from a key gets no later message of that key.",
+			untested: "Wake-ups for the backend",
+			scenarios: append(
+				forEachKind(contract.SubscribeHook|contract.Signature, scenario{run: removed.run}),
+				scenario{name: "key-jwt", kinds: contract.KeyJWT, applies: (*contract.Path).IsLive, run: removed.run},
+				scenario{name: "full-socket", applies: keepsItsConnection, run: removed.runStalled},
+				scenario{
+					name: "slow-store", kinds: contract.SubscribeHook | contract.Signature, run: removeWhileTheStoreIsSlow,
+					applies:  func(p *contract.Path) bool { return p.Start == contract.Stored || p.Start == contract.AfterPosition },
+					settings: settings{store: inRedis, lacksWebPush: true},
+					events:   []func(*site){(*site).holdStore, (*site).releaseStore},
+				},
+			),
+		},
+		{
+			name: "Erasure", page: "../features/users.md#delete-an-account",
+			text:     "An erased user is banned, and only the listed data remains.",
+			untested: "Events, waiting webhooks and `last_seen`",
+			scenarios: forEachKind(contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
+				run: erased.run, settings: settings{lines: fmt.Sprintf("personal_key_prefix = %q", personalPrefix)},
+			}),
+		},
+		{
+			name: "Deletion", page: "#how-long-messages-are-kept",
+			text:     "No later read returns or counts a deleted or expired message.",
+			untested: "Notifications that wait to be sent",
+			scenarios: []scenario{
+				{name: "one-message", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(false)},
+				{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)},
+				{name: "expired-message", applies: onOrdinaryKeys(readsStoredMessages), run: letMessageExpire},
+				{name: "stream", applies: readsStoredMessages, run: endStream(false, false)},
+				{name: "forked-stream", applies: readsStoredMessages, run: endStream(false, true)},
+				{name: "expired-stream", applies: readsStoredMessages, run: endStream(true, false), isLong: true},
+				{name: "expired-forked-stream", applies: readsStoredMessages, run: endStream(true, true), isLong: true},
+			},
+		},
+		{
+			name: "Loss", page: "#resume-without-silent-gaps",
+			text:     "A client that resumes across missing messages is told so.",
+			untested: "The saved positions of devices, and losses in Redis or PostgreSQL",
+			scenarios: []scenario{
+				{name: "trimmed", applies: onOrdinaryKeys(resumes), run: resumeAcrossTrimmedMessages},
+				{name: "restored", applies: resumes, run: resumeAcrossRestore, settings: settings{store: onDisk}, events: []func(*site){(*site).backUp, (*site).restore}},
+				{name: "fork", applies: func(p *contract.Path) bool { return p.Start == contract.AfterPosition }, run: readFork},
+			},
+		},
+		{
+			name: "Limits", page: "../operate/run.md#plan-memory-and-disk",
+			text:     "Oversized input is refused, and stalled clients stay within the planned memory.",
+			untested: "Other input than keys and messages, and long lists of members",
+			scenarios: []scenario{
+				{name: "oversized", run: sendOversizedInput, settings: settings{lines: "max_message_bytes = 4096"}},
+				{
+					name: "stalled", run: stallClients, isAlone: true, settings: settings{lines: fmt.Sprint("max_memory_bytes = ", maxMemoryBytes)},
+					applies: func(p *contract.Path) bool { return p.Kind == contract.Subscription || p.Kind == contract.Read },
+				},
+			},
+		},
+		{
+			name: "Share", page: "#one-user-cannot-fill-the-store",
+			text:     "Whatever a client stores is charged to its share.",
+			untested: "Data that a subscription stores by itself, such as events",
+			scenarios: []scenario{{
+				name: "greedy-user", run: useUpShare, isAlone: true, settings: settings{lines: `client_store_bytes = "64KiB"`},
+				applies: func(p *contract.Path) bool { return p.IsCharged },
+			}},
+		},
+		{
+			name: "Status", page: "operators.md#status",
+			text:     "The status names a hook, webhook or push service that keeps failing.",
+			untested: "More than one path for each of them",
+			scenarios: []scenario{
+				failure("connect-hook", "centrifuge-subscribe", contract.ConnectHook, "hook", breakHook("/connect")),
+				failure("subscribe-hook", "json-lines", contract.SubscribeHook, "hook", breakHook("/subscribe")),
+				failure("publish-hook", "centrifuge-publish", contract.PublishHook, "hook", breakHook("/publish")),
+				failure("webhook", "pusher-private", contract.Signature, "webhook", breakHook("/webhook")),
+				failure("push-service", "webpush", contract.UserJWT, "push service", breakPushService),
+			},
+		},
+	}
+}
+
+var kindNames = map[contract.CredentialKind]string{
+	contract.KeyJWT: "key-jwt", contract.UserJWT: "user-jwt", contract.RegisteredToken: "registered-token",
+	contract.ConnectHook: "connect-hook", contract.SubscribeHook: "subscribe-hook", contract.PublishHook: "publish-hook",
+	contract.Signature: "signature",
+}
+
+const allKinds = ^contract.CredentialKind(0)
+
+// forEachKind returns a copy of s for each of the given kinds of credential, named after that kind.
+func forEachKind(kinds contract.CredentialKind, s scenario) (all []scenario) {
+	for kind, name := range kindNames {
+		if kinds&kind != 0 {
+			s.name, s.kinds = name, kind
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+func keepsItsConnection(p *contract.Path) bool { return p.Kind == contract.Subscription && !p.IsPoll }
+
+// onOrdinaryKeys leaves out the paths that use only streams, whose single messages neither expire
+// nor can be deleted.
+func onOrdinaryKeys(applies func(*contract.Path) bool) func(*contract.Path) bool {
+	return func(p *contract.Path) bool { return p.Protocol != contract.DurableStreams && applies(p) }
+}

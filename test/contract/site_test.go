@@ -1,0 +1,163 @@
+package contract
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// These are the secrets and the keys of the Pusher app. A reload removes the old ones.
+const (
+	oldJWTSecret = "the previous secret for JWTs"
+	appKey       = "key"
+	appSecret    = "the secret of the Pusher app"
+	oldAppKey    = "old-key"
+	oldAppSecret = "the previous secret of the app"
+)
+
+// settings holds the ways in which the node of a scenario differs from the usual one.
+type settings struct {
+	lines      string // further lines of the configuration file
+	store      storeKind
+	hasWebhook bool // the Pusher app has a webhook
+	// lacksWebPush turns Web Push off, so that the server API's unsubscribe does not need the store.
+	lacksWebPush bool
+	lacksOldKey  bool // the old secrets for JWTs and for the Pusher app have been removed
+	isClosed     bool // the namespaces require a token for the key, and the app's old key is removed
+}
+
+type storeKind int
+
+const (
+	inMemory storeKind = iota
+	onDisk
+	inRedis // behind site.storeProxy
+)
+
+// A site is a node with the services that it calls.
+type site struct {
+	node       *testkit.Node
+	hooks      *hooks
+	push       *testkit.PushService
+	storeProxy *testkit.FaultProxy
+
+	settings settings
+	file     string // the configuration
+	backup   string
+}
+
+func startSite(t *testing.T, s settings) *site {
+	t.Helper()
+	w := &site{hooks: startHooks(t), push: testkit.StartPushService(t, nil), settings: s, file: filepath.Join(t.TempDir(), "gopush.toml")}
+	if s.store == inRedis {
+		w.storeProxy = testkit.NewFaultProxy(t, server.StartRedis(t).Addr)
+	}
+	testkit.WriteFile(t, w.file, w.configuration())
+	w.startNode(t, t.TempDir())
+	return w
+}
+
+func (w *site) startNode(t *testing.T, dir string) {
+	t.Helper()
+	flags := []string{"--config", w.file}
+	if !w.settings.lacksWebPush {
+		flags = append(flags, w.push.Flags()...)
+	}
+	w.node = testkit.StartNodeIn(t, dir, flags...)
+}
+
+// configuration returns the configuration file. Its timeouts outlast the hooks that cells hold.
+func (w *site) configuration() []byte {
+	s := w.settings
+	var b strings.Builder
+	fmt.Fprintf(&b, `auth = "token"
+loops = 1
+store_timeout = "2m"
+first_packet_timeout = "2m"
+client_publish_rate = 0
+client_publish_bytes = 0
+jwt.hmac_secret = %q
+hooks.timeout = "1m"
+hooks.connect = "%[2]s/connect"
+hooks.subscribe = "%[2]s/subscribe"
+hooks.publish = "%[2]s/publish"
+%s
+`, testkit.JWTSecret, w.hooks.url, s.lines)
+	switch s.store {
+	case inMemory:
+		b.WriteString("store = \"memory\"\n")
+	case inRedis:
+		fmt.Fprintf(&b, "store = \"redis\"\nredis.address = %q\ncluster.session_timeout = \"1m\"\n", w.storeProxy.Addr())
+	}
+	if !s.lacksOldKey {
+		fmt.Fprintf(&b, "jwt.old_hmac_secret = %q\n", oldJWTSecret)
+	}
+
+	fmt.Fprintf(&b, "[[pusher]]\nid = \"1\"\nkey = %q\nsecret = %q\nclient_events = true\nresume = \"1h\"\nresume_from_id = true\n", appKey, appSecret)
+	if !s.lacksOldKey {
+		fmt.Fprintf(&b, "old_secret = %q\n", oldAppSecret)
+	}
+	if !s.isClosed {
+		fmt.Fprintf(&b, "old_key = %q\n", oldAppKey)
+	}
+	if s.hasWebhook {
+		fmt.Fprintf(&b, "webhook_url = \"%s/webhook\"\n", w.hooks.url)
+	}
+
+	// Each line has a prefix, and who has the rights subscribe, history, presence and publish.
+	for line := range strings.Lines(`token: token token token token
+		users: users users users users
+		hook: backend backend backend token
+		publish-hook: users users users backend
+		no-subscribe: nobody users users users
+		no-history: users nobody users users
+		no-presence: users users nobody users
+		no-publish: users users users nobody`) {
+		f := strings.Fields(line)
+		if s.isClosed {
+			f = []string{f[0], "token", "token", "token", "token"}
+		}
+		fmt.Fprintf(&b, "[[namespace]]\nprefix = %q\nsubscribe = %q\nhistory = %q\npresence = %q\npublish = %q\n", f[0], f[1], f[2], f[3], f[4])
+		b.WriteString("stream_stop = true\nstream_poll_timeout = \"10m\"\n")
+	}
+	return []byte(b.String())
+}
+
+// reload returns the event that changes the node's settings.
+func reload(change func(*settings)) func(*site) {
+	return func(w *site) {
+		change(&w.settings)
+		testkit.WriteFile(w.node.T, w.file, w.configuration())
+		w.node.Reload("configuration reloaded")
+	}
+}
+
+func (w *site) holdStore() { w.storeProxy.Hold() }
+
+func (w *site) releaseStore() {
+	w.storeProxy.Release()
+	testkit.Eventually(w.node.T, "the store accepts pushes", func() bool { return w.node.TryPush("probe", "1", "") == nil })
+}
+
+func (w *site) backUp() {
+	w.backup = filepath.Join(w.node.T.TempDir(), "backup")
+	w.runCommand("backup", w.backup, "--admin", w.node.Admin[0])
+}
+
+// restore replaces the node by one that runs on the backup.
+func (w *site) restore() {
+	dir := w.node.T.TempDir()
+	w.node.Kill()
+	w.runCommand("restore", w.backup, "--data", filepath.Join(dir, "data"))
+	w.startNode(w.node.T, dir)
+}
+
+func (w *site) runCommand(args ...string) {
+	if stdout, stderr, code := testkit.RunCommand(w.node.T, "", args...); code != 0 {
+		w.node.T.Fatalf("gopush %v ended with %d and printed %s%s", args, code, stdout, stderr)
+	}
+}
