@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Protocols describes each service and WebSocket protocol of ln by its Go type and its path, so that
-// a test can find the protocols that it does not cover.
+// Protocols describes each service and WebSocket protocol of ln by its Go type and its path, so
+// that a test can find the protocols that it does not cover.
 func (ln *Listener) Protocols() (names []string) {
 	for _, s := range ln.allServices() {
 		names = append(names, fmt.Sprintf("service %T", s.Protocol))

@@ -64,7 +64,7 @@ func publicEntryPoints(t *testing.T) []string {
 	centrifuge := parsePackage(t, "../protocol/centrifuge")
 	add("Centrifuge ", jsonFields(centrifuge, "command")...)
 	add("Centrifuge ", findStrings(centrifuge, `^gopush\.\w+$`)...)
-	add("Pusher ", findStrings(parsePackage(t, "../protocol/pusher"), `^((pusher|pusher_internal|gopush):\w+|client-)$`)...)
+	add("Pusher ", findStrings(parsePackage(t, "../protocol/pusher"), `\b(pusher|pusher_internal|gopush):[a-z_]+|^client-$`)...)
 	for _, kind := range quota.Kinds() {
 		add("stored ", string(kind))
 	}
@@ -100,13 +100,13 @@ func parsePackage(t *testing.T, dir string) (nodes []ast.Node) {
 	return nodes
 }
 
-// findStrings returns the string literals that match pattern.
+// findStrings returns the matches of pattern in all string literals.
 func findStrings(nodes []ast.Node, pattern string) (found []string) {
 	re := regexp.MustCompile(pattern)
 	for _, node := range nodes {
 		if literal, ok := node.(*ast.BasicLit); ok {
-			if text, err := strconv.Unquote(literal.Value); err == nil && re.MatchString(text) {
-				found = append(found, text)
+			if text, err := strconv.Unquote(literal.Value); err == nil {
+				found = append(found, re.FindAllString(text, -1)...)
 			}
 		}
 	}

@@ -162,11 +162,6 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 		c.site.hooks.set(hookOf(cred), answer)
 	case contract.Signature:
 		cred.AppKey, cred.AppSecret = cmp.Or(f.appKey, appKey), cmp.Or(f.secret, appSecret)
-		if cred.AppSecret == oldAppSecret {
-			cred.AppKey = oldAppKey
-		} else if cred.AppKey == oldAppKey {
-			cred.AppSecret = oldAppSecret
-		}
 	}
 	return cred
 }
@@ -213,6 +208,7 @@ func (r *room) client(cred contract.Credential) *contract.Client {
 
 // newUser returns a client of a new user whose credential no scenario affects.
 func (r *room) newUser() *contract.Client {
+	// A JWT for the key needs no hook, and remains enough after a reload.
 	kind := r.c.kind
 	if r.c.path.Accepts&contract.KeyJWT != 0 && (r.c.site.settings.isClosed || kind != contract.UserJWT) {
 		kind = contract.KeyJWT
@@ -225,21 +221,23 @@ func (r *room) newUser() *contract.Client {
 func (r *room) admit(client *contract.Client) *contract.Client {
 	t, p := r.c.t, r.c.path
 	t.Helper()
-	if p.IsPoll {
-		// The node does not confirm a poll, but lists its connection.
-		subscribers := func() int { return len(r.c.node().Connections("?key="+r.key, "").Connections) }
-		before := subscribers()
-		defer func() {
-			testkit.Eventually(t, "the poll waits for a message", func() bool { return subscribers() > before })
-		}()
-	}
 	if !client.Ask() {
 		t.Fatalf("a client with access is refused, and has got %s", client)
 	}
-	if (p.Start == contract.Stored || p.Start == contract.AfterPosition) && client.After != r.latest {
+	if p.IsPoll { // The node does not confirm a poll, but lists its connection.
+		testkit.Eventually(t, "the poll waits for a message", func() bool {
+			return len(r.c.node().Connections("?key="+r.key+"&user="+client.User, "").Connections) > 0
+		})
+	}
+	if beginsWithStoredMessages(p) && client.After != r.latest {
 		r.expectDelivery(client, r.latest)
 	}
 	return client
+}
+
+// beginsWithStoredMessages reports whether the first request of a client gets the newest message.
+func beginsWithStoredMessages(p *contract.Path) bool {
+	return p.Start == contract.Stored || p.Start == contract.AfterPosition
 }
 
 func (r *room) expectDelivery(client *contract.Client, m contract.Message) {

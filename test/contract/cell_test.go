@@ -25,8 +25,8 @@ type cell struct {
 	slot     chan struct{} // the channel in which the cell has its element; see run.slots
 	barriers []*barrier    // those of the events that are still to come
 	begun    func()        // is called when the cell first waits
-	// isKnown means that the check in progress is expected to fail.
-	isKnown bool
+	// These fields say that the check in progress must fail, or may fail, because of a known fault.
+	isKnown, mayFail bool
 }
 
 func (c *cell) runIn(t *testing.T, s *scenario) {
@@ -92,25 +92,25 @@ func (c *cell) check(name string, findFault func() string) {
 	if slices.ContainsFunc(exceptions, func(e exception) bool { return matchesAny(e.checks, name) }) {
 		return
 	}
-	mayFail := slices.ContainsFunc(knownFaults, func(f knownFault) bool { return matchesAny(f.mayFail, name) })
+	c.mayFail = slices.ContainsFunc(knownFaults, func(f knownFault) bool { return matchesAny(f.mayFail, name) })
 	c.isKnown = slices.ContainsFunc(knownFaults, func(f knownFault) bool { return matchesAny(f.fails, name) })
 	switch fault := findFault(); {
 	case fault == "" && c.isKnown:
 		c.t.Errorf("%s passes now; remove it from known_test.go", name)
-	case fault != "" && (c.isKnown || mayFail):
+	case fault != "" && (c.isKnown || c.mayFail):
 		c.t.Logf("%s fails as known: %s", name, fault)
 	case fault != "":
 		c.t.Errorf("%s fails: %s", name, fault)
 	}
-	c.isKnown = false
+	c.isKnown, c.mayFail = false, false
 }
 
 func matchesAny(patterns []*regexp.Regexp, name string) bool {
 	return slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(name) })
 }
 
-// checks compiles regular expressions that match the whole names of checks. Each must begin with the
-// ID of one promise and a slash.
+// checks compiles regular expressions that match the whole names of checks. Each must begin with
+// the ID of one promise and a slash.
 func checks(patterns ...string) (compiled []*regexp.Regexp) {
 	for _, pattern := range patterns {
 		compiled = append(compiled, regexp.MustCompile("^(?:"+pattern+")$"))
@@ -123,7 +123,9 @@ func checks(patterns ...string) (compiled []*regexp.Regexp) {
 const shortWait = time.Second
 
 // happens waits for something that the promise requires, and reports whether it has happened.
-func (c *cell) happens(condition func() bool) bool { return c.poll(!c.isKnown, condition) }
+func (c *cell) happens(condition func() bool) bool {
+	return c.poll(!c.isKnown && !c.mayFail, condition)
+}
 
 // happensWrongly waits for something that the promise forbids, and reports whether it has happened.
 func (c *cell) happensWrongly(condition func() bool) bool { return c.poll(c.isKnown, condition) }

@@ -14,8 +14,8 @@ import (
 // A scenario is one way to put a promise to the test.
 type scenario struct {
 	name string
-	// kinds has the kinds of credential that the scenario can use. A cell uses the first of them that
-	// its path accepts, and a path that accepts none has no cell. Zero means any kind.
+	// kinds has the kinds of credential that the scenario can use. A cell uses the first of them
+	// that its path accepts, and a path that accepts none has no cell. Zero means any kind.
 	kinds contract.CredentialKind
 	// applies reports whether the path has the operation that the scenario is about. If it is nil,
 	// every path has.
@@ -31,14 +31,14 @@ type scenario struct {
 	isLong bool
 }
 
-// maxActiveCells limits the cells that work at the same time, so that no request waits for thousands
-// of others on a busy machine.
+// maxActiveCells limits the cells that work at the same time, so that no request waits for
+// thousands of others on a busy machine.
 const maxActiveCells = 24
 
 // A run holds what all cells share.
 type run struct {
-	// Each cell that works has an element in one of these channels. A cell uses the second one after a
-	// pause, so that it does not queue behind all the cells that have not begun.
+	// Each cell that works has an element in one of these channels. A cell uses the second one
+	// after a pause, so that it does not queue behind all the cells that have not begun.
 	slots, laterSlots chan struct{}
 	// early waits until the cells of the long scenarios have begun to wait.
 	early sync.WaitGroup

@@ -22,7 +22,8 @@ func (r *room) absentUser() *contract.Client {
 	return client
 }
 
-// expectStored shows that the path works: the client gets m, or counts the given number of messages.
+// expectStored shows that the path works: the client gets m, or counts the given number of
+// messages.
 func (r *room) expectStored(client *contract.Client, m contract.Message, count int) {
 	r.c.t.Helper()
 	if r.admit(client); r.c.path.Kind != contract.Count {
@@ -48,7 +49,8 @@ func (r *room) findDeleted(client *contract.Client, m contract.Message, remainin
 	return ""
 }
 
-// deleteMessages returns the scenario in which the backend deletes the second of two messages, or both.
+// deleteMessages returns the scenario in which the backend deletes the second of two messages, or
+// both.
 func deleteMessages(both bool) func(*cell) {
 	return func(c *cell) {
 		r := c.newRoom(c.namespaceFor(c.kind))

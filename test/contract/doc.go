@@ -10,11 +10,12 @@
 //
 // Every check must pass, unless one of two lists names it:
 //
-//   - exceptions_test.go has the checks that are left out, each with the sentence of the manual that
-//     states the exception.
+//   - exceptions_test.go has the checks that are left out, each with the sentence of the manual
+//     that states the exception.
 //   - known_test.go has the checks that fail because of a fault in the product. Such a check must
 //     fail, so the list can only shrink.
 //
-// What the test does not check yet is listed with each promise in promises_test.go, and in the table
-// in docs/reference/guarantees.md. The flag -update writes that table.
+// What the test does not check yet is listed with each promise in promises_test.go, and in the
+// function EntriesWithoutPath of the paths. The flag -update writes the table of promises in
+// docs/reference/guarantees.md.
 package contract

@@ -57,7 +57,8 @@ func (e ending) run(c *cell) {
 		}
 	}
 
-	// The witness shows that the key still works for others, and that the marker has been delivered.
+	// The witness shows that the key still works for others, and that the marker has been
+	// delivered.
 	if witness := r.admit(r.newUser()); c.path.IsLive() {
 		r.expectDelivery(witness, r.pushMarker())
 	}
@@ -198,18 +199,25 @@ func byReload(of func(*cell) flaw) ending {
 
 func signedWithOldSecret(c *cell) flaw {
 	if c.kind == contract.Signature {
-		return flaw{secret: oldAppSecret}
+		return flaw{appKey: oldAppKey, secret: oldAppSecret}
 	}
 	return flaw{secret: oldJWTSecret}
 }
 
-func withOldAppKey(*cell) flaw { return flaw{appKey: oldAppKey} }
+// withOldAppKey lets a reload end the access of a Pusher client, to which namespaces do not apply.
+func withOldAppKey(c *cell) flaw {
+	if c.kind == contract.Signature {
+		return flaw{appKey: oldAppKey, secret: oldAppSecret}
+	}
+	return flaw{}
+}
 
 func revokeToken(r *room, cred contract.Credential, _ flaw) {
 	r.c.callAdmin("DELETE", "/v1/keys/"+r.key+"/tokens", fmt.Sprintf(`{"token":%q}`, cred.KeyToken))
 }
 
-// ban, remove and erase follow the steps in docs/features/users.md.
+// The functions ban, remove and erase follow the steps in docs/features/users.md.
+
 func ban(r *room, cred contract.Credential, _ flaw) {
 	if cred.Kind == contract.ConnectHook { // A ban does not overrule this hook.
 		r.c.refuseInHook(cred)
@@ -228,6 +236,9 @@ func (r *room) unsubscribe(cred contract.Credential) {
 }
 
 func erase(r *room, cred contract.Credential, _ flaw) {
+	if r.c.path.IsCharged && r.findTraces(cred, "messages", "receipts", "groups", "webpush") == "" {
+		r.c.t.Fatal("no list of the key names the user, so the test could not see what remains")
+	}
 	r.c.node().Push(personalKey(cred), `"personal"`, "?expire=3600")
 	r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred), "")
 }

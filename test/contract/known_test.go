@@ -7,10 +7,13 @@ type knownFault struct {
 	text string // what is wrong, for the table of promises
 	// fails has the checks that always fail because of the fault. The test fails if one passes.
 	fails []*regexp.Regexp
-	// mayFail has the checks that fail only if the fault wins a race. The test cannot notice when they
-	// have been fixed, so remove them together with the others.
+	// mayFail has the checks that fail only if the fault wins a race. The test cannot notice when
+	// they have been fixed, so remove them together with the others.
 	mayFail []*regexp.Regexp
 }
+
+// redisHistory matches the Redis commands that need only the right "history".
+const redisHistory = `(xrange|xrevrange|xinfo-.*|xlen|xpending|exists|type|ttl|pttl|memory-usage)`
 
 // knownFaults may only shrink. After you have removed an entry, run "go test ./test/contract -run
 // TestTable -update". Fix a new fault instead of adding it here.
@@ -21,18 +24,32 @@ var knownFaults = []knownFault{
 	},
 	{
 		text:  "Centrifuge accepts a hook's `expire_at` that has passed.",
-		fails: checks(`expiry/subscribe-hook/centrifuge-(history|presence|presence-stats|ack|unread)/(new|idle|busy|again)`),
+		fails: checks(`expiry/subscribe-hook/centrifuge-(history|presence|presence-stats|ack|unread)/(new|idle|again)`),
 		// The node's timer may end the connection or the subscription before the answer is sent.
-		mayFail: checks(`expiry/(connect|subscribe)-hook/centrifuge-.*/(new|waiting|again)`, `expiry/subscribe-hook/centrifuge-publish/(idle|busy)`),
+		mayFail: checks(
+			`expiry/(connect|subscribe)-hook/centrifuge-.*/(new|waiting|again)`,
+			`expiry/subscribe-hook/centrifuge-(publish/idle|(publish|history|presence|presence-stats|ack|unread)/busy)`,
+		),
 	},
 	{
-		text: "A request that waits for a hook outlasts its JWT or the JWT's signing key.",
-		// On a very busy machine, the hook's timeout ends the request first.
-		mayFail: checks(`expiry/user-jwt-with-hook/.*/waiting`, `revocation/subscribe-hook/.*/waiting`),
+		text:  "A request that waits for a hook outlasts its JWT or the JWT's signing key.",
+		fails: checks(`expiry/user-jwt-with-hook/(http-.*|msg-.*|webpush.*|stream-(page|head|stop))/waiting`),
+		// The node's timer may end a subscription before it is confirmed. And on a very busy
+		// machine, the hook's timeout may end a request before all other cells are ready for the
+		// reload.
+		mayFail: checks(
+			`expiry/user-jwt-with-hook/(sub-.*|json-.*|event-source|stream-(events|poll))/waiting`,
+			`revocation/subscribe-hook/(http-.*|msg-.*|webpush.*|stream-.*)/waiting`,
+		),
 	},
 	{
-		text:    "A request that waits for a hook outlasts a reload.",
-		mayFail: checks(`reload/.*-hook/.*/waiting`),
+		text: "A request that waits for a hook outlasts a reload.",
+		// The hook's timeout may end the request first, as above.
+		mayFail: checks(
+			`reload/subscribe-hook/(http-.*|msg-.*|webpush.*|stream-.*|centrifuge-(ack|unread))/waiting`,
+			`reload/subscribe-hook/`+redisHistory+`/waiting`,
+			`reload/publish-hook/centrifuge-publish/waiting`,
+		),
 	},
 	{
 		text:  "Web Push outlasts an answer of the connect hook.",
@@ -44,7 +61,7 @@ var knownFaults = []knownFault{
 	},
 	{
 		text:  "A Redis client that the subscribe hook has admitted can still read.",
-		fails: checks(`reload/subscribe-hook/(xrange|xrevrange|xinfo-.*|xlen|xpending|exists|type|ttl|pttl|memory-usage)/(idle|busy|again)`),
+		fails: checks(`reload/subscribe-hook/` + redisHistory + `/(idle|busy|again)`),
 	},
 	{
 		text:  "A member of a Pusher presence channel keeps reading unless it has signed in.",

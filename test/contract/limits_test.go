@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
-	"gopush/internal/testkit/contract"
 )
 
 // largeMessageBytes is more than a socket holds, and less than the default limits.
@@ -32,55 +31,58 @@ func sendOversizedInput(c *cell) {
 
 const (
 	maxMemoryBytes = 16 << 20
-	// stalledClients hold more than twice maxMemoryBytes if each has its own copy of a large message.
+	plannedBytes   = 2 * maxMemoryBytes // as docs/operate/run.md says
+	// stalledClients hold more than plannedBytes if each has its own copy of a large message.
 	stalledClients = 48
 )
 
-// stallClients lets many clients ask for a large message without reading it. The manual says to plan
-// twice max_memory_bytes for them.
+// stallClients lets many clients ask for a large message without reading it.
 func stallClients(c *cell) {
 	r := c.newRoom(c.namespaceFor(c.kind))
-	reader, clients := r.absentUser(), make([]*contract.Client, stalledClients)
-	isStored := c.path.Start == contract.Stored || c.path.Start == contract.AfterPosition
+	isStored := beginsWithStoredMessages(c.path)
 	if isStored {
 		r.pushWith("", largeMessageBytes)
 		r.prepare()
+		r.admit(r.newUser())
 		if r.isStream { // The node answers for a closed stream without an event loop.
 			c.callAdmin("POST", r.streamPath(), "", "Stream-Closed", "true")
 		}
 	} else {
-		r.fill()
+		reader := r.admit(r.fill().newUser())
+		r.expectDelivery(reader, r.pushWith("", largeMessageBytes))
 	}
-	reader.Latest = r.latest
-	r.admit(reader)
 	before := c.liveHeap()
-	for i := range clients {
-		clients[i] = r.newUser()
-		if clients[i].Stall(); isStored {
-			clients[i].Send()
+	for range stalledClients {
+		client := r.newUser()
+		if client.Stall(); isStored {
+			client.Send()
 		} else {
-			r.admit(clients[i])
+			r.admit(client)
 		}
 	}
 	if !isStored {
-		r.expectDelivery(reader, r.pushWith("", largeMessageBytes))
+		r.pushWith("", largeMessageBytes)
 	}
 	c.check("memory", func() string {
-		growth := 0
-		isTooLarge := func() bool {
-			growth = c.liveHeap() - before
-			return growth > 2*maxMemoryBytes
-		}
-		c.awaitTime(time.Now().Add(shortWait))
-		if c.isKnown {
-			c.happensWrongly(isTooLarge)
-		}
-		// The node may need more memory for a moment, while it encodes the answers.
-		if !c.happens(func() bool { return !isTooLarge() }) {
+		if growth := c.measureGrowth(before); growth > plannedBytes {
 			return fmt.Sprintf("%d stalled clients take %d MiB", stalledClients, growth>>20)
 		}
 		return ""
 	})
+}
+
+// measureGrowth returns by how many bytes the node's heap has grown. The node may not have handled
+// all requests yet, or need more memory while it does, so the function waits for the expected
+// result.
+func (c *cell) measureGrowth(before int) (growth int) {
+	if !c.isKnown {
+		c.awaitTime(time.Now().Add(shortWait))
+	}
+	testkit.Poll(func() bool {
+		growth = c.liveHeap() - before
+		return (growth > plannedBytes) == c.isKnown
+	})
+	return growth
 }
 
 // liveHeap returns the bytes of the node's heap after a garbage collection.
@@ -93,7 +95,8 @@ func (c *cell) liveHeap() int {
 	return int(bytes)
 }
 
-// useUpShare lets one user store data in ever new keys, until the node refuses because of the share.
+// useUpShare lets one user store data in ever new keys, until the node refuses because of the
+// share.
 func useUpShare(c *cell) {
 	const enough = 1000 // requests, which store several times the share
 	r := c.openRoom()

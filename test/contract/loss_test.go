@@ -39,7 +39,8 @@ func (r *room) expectNoGap(client *contract.Client, m contract.Message) {
 	}
 }
 
-// resumeAcrossTrimmedMessages removes the oldest messages of a key, of which a client has missed one.
+// resumeAcrossTrimmedMessages removes the oldest messages of a key, of which a client has missed
+// one.
 func resumeAcrossTrimmedMessages(c *cell) {
 	r := c.openRoom()
 	first, early, late := r.latest, r.absentUser(), r.absentUser()
@@ -62,6 +63,7 @@ func resumeAcrossRestore(c *cell) {
 	early.After, late.After = first, first
 	missed := r.push()
 	r.expectNoGap(early, missed)
+	early.Disconnect()
 	late.Disconnect()
 	c.awaitEvent()
 

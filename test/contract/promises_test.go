@@ -75,7 +75,7 @@ func promises() []promise {
 				scenario{name: "full-socket", applies: keepsItsConnection, run: removed.runStalled},
 				scenario{
 					name: "slow-store", kinds: contract.SubscribeHook | contract.Signature, run: removeWhileTheStoreIsSlow,
-					applies:  func(p *contract.Path) bool { return p.Start == contract.Stored || p.Start == contract.AfterPosition },
+					applies:  beginsWithStoredMessages,
 					settings: settings{store: inRedis, lacksWebPush: true},
 					events:   []func(*site){(*site).holdStore, (*site).releaseStore},
 				},

@@ -24,7 +24,8 @@ type settings struct {
 	lines      string // further lines of the configuration file
 	store      storeKind
 	hasWebhook bool // the Pusher app has a webhook
-	// lacksWebPush turns Web Push off, so that the server API's unsubscribe does not need the store.
+	// lacksWebPush turns Web Push off, so that the server API's unsubscribe does not need the
+	// store.
 	lacksWebPush bool
 	lacksOldKey  bool // the old secrets for JWTs and for the Pusher app have been removed
 	isClosed     bool // the namespaces require a token for the key, and the app's old key is removed

@@ -13,9 +13,9 @@ import (
 // reportTime is the time within which the status must name a system that keeps failing.
 const reportTime = 45 * time.Second
 
-// failure returns the scenario in which a system that the named path calls keeps failing. The status
-// must then have a problem whose text contains the given word. The status describes the whole node,
-// so each system is tried with one path only.
+// failure returns the scenario in which a system that the named path calls keeps failing. The
+// status must then have a problem whose text contains the given word. The status describes the
+// whole node, so each system is tried with one path only.
 func failure(name, path string, kind contract.CredentialKind, word string, breakSystem func(*site)) scenario {
 	return scenario{
 		name: name, kinds: kind, applies: func(p *contract.Path) bool { return p.Name == path },

@@ -145,7 +145,8 @@ func (t transport) asks(commands ...func(*Client) string) func(*Client) bool {
 }
 
 // call connects if necessary, sends the commands, and reports whether the last one has succeeded.
-// Over a WebSocket, all commands are in one message, so that no timer of the node comes between them.
+// Over a WebSocket, all commands are in one message, so that no timer of the node comes between
+// them.
 func (t transport) call(c *Client, commands ...string) bool {
 	l := c.current()
 	if l == nil {

@@ -32,8 +32,8 @@ type Path struct {
 	IsServerSide bool
 	// IsPoll means that the subscription is a request that ends with its first message.
 	IsPoll bool
-	// ConfirmsRefusals means that the node may confirm a subscription in order to end it at once, so
-	// only a message shows that the client has access.
+	// ConfirmsRefusals means that the node may confirm a subscription in order to end it at once,
+	// so only a message shows that the client has access.
 	ConfirmsRefusals bool
 	// IsCharged means that a request for a new key stores data that counts towards a share.
 	IsCharged bool
@@ -61,7 +61,8 @@ type Path struct {
 // A Protocol is a family of paths that the manual describes together.
 type Protocol int
 
-// These are the protocols. The keys of DurableStreams are streams, and those of Pusher are channels.
+// These are the protocols. The keys of DurableStreams are streams, and those of Pusher are
+// channels.
 const (
 	HTTP Protocol = iota
 	Subscriber

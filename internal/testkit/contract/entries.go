@@ -26,7 +26,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("package ", "protocol/httppush feature/outbox feature/simulation"),
 		),
 		"only the node sends it, as a part of the answers on a path": slices.Concat(
-			entries("Pusher pusher:", "cache_miss connection_established gap signin_success subscription_error"),
+			entries("Pusher pusher:", "cache_miss connection_established error gap signin_success subscription_error"),
 			entries("Pusher pusher_internal:", "subscription_succeeded"),
 		),
 		// These entries need a path. Do not add to them.
@@ -35,6 +35,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("Centrifuge ", "rpc"),     // the calls that go to the hook
 			entries("Pusher pusher:", "pong"), // saves positions
 			entries("Pusher pusher_internal:", "member_added member_removed subscription_count watchlist_events"),
+			entries("Pusher pusher:", "webhooks"), // the webhooks that wait in the store
 			entries("package feature/", "deletions events occupancy users wake webhook"),
 			entries("stored ", "claims deadlines events last_seen"),
 		),

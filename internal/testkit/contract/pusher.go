@@ -100,8 +100,8 @@ func (c *Client) subscribeToChannel() bool {
 	return l.awaitEvent(l.sendEvent("pusher:subscribe", data), "pusher_internal:subscription_succeeded", "pusher:error")
 }
 
-// sendClientEvent subscribes if it has not tried that yet, and sends an event. Only a failure has an
-// answer, so the answer to a ping stands for success.
+// sendClientEvent subscribes if it has not tried that yet, and sends an event. Only a failure has
+// an answer, so the answer to a ping stands for success.
 func (c *Client) sendClientEvent() bool {
 	l := c.pusherLink()
 	if l.requests == 0 {

@@ -53,7 +53,8 @@ func redisPath(name, commands string, p Path) *Path {
 	}
 	p.Name, p.Protocol, p.Accepts, p.Covers = name, Redis, tokens, append(p.Covers, entry)
 	if p.IsPoll {
-		// A blocking read is not confirmed, so the command before it shows that the client has access.
+		// A blocking read is not confirmed, so the command before it shows that the client has
+		// access.
 		p.ask = func(c *Client) bool { return c.callRedis(list[:1], list[1]) }
 		p.end = regexp.MustCompile(`^-`)
 		return &p
@@ -70,8 +71,8 @@ func redisPath(name, commands string, p Path) *Path {
 	return &p
 }
 
-// subscriberCount returns the path of a subcommand of PUBSUB. The key has one subscriber, so a reply
-// of 0 reveals nothing and counts as a refusal.
+// subscriberCount returns the path of a subcommand of PUBSUB. The key has one subscriber, so a
+// reply of 0 reveals nothing and counts as a refusal.
 func subscriberCount(name, subcommand, subscribe string) *Path {
 	p := redisPath(name, "PUBSUB "+subcommand+" KEY", Path{Kind: Query, Right: "presence", count: regexp.MustCompile(`\r\n:(\d+)\r\n$`)})
 	p.Prepare = func(n *testkit.Node, key string) {
