@@ -11,7 +11,13 @@ import (
 // absent.
 func (n *Node) MetricText(name string) string {
 	n.T.Helper()
-	return seriesText(name, DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body)
+	return seriesText(name, n.scrape())
+}
+
+// scrape returns the output of /metrics. Tests poll it, so the node is spared the compression.
+func (n *Node) scrape() string {
+	n.T.Helper()
+	return DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "", "Accept-Encoding", "identity").Body
 }
 
 // seriesText returns the value of the named series in the output of /metrics, or "" if the series
@@ -28,7 +34,7 @@ func seriesText(name, metrics string) string {
 // MetricValue returns the value of the named counter or gauge in /metrics, or 0 if it is absent.
 func (n *Node) MetricValue(name string) float64 {
 	n.T.Helper()
-	return SeriesValue(n.T, name, DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body)
+	return SeriesValue(n.T, name, n.scrape())
 }
 
 // SeriesValue is like MetricValue, but reads the given output of /metrics.

@@ -19,10 +19,6 @@ const redisHistory = `(xrange|xrevrange|xinfo-.*|xlen|xpending|exists|type|ttl|p
 // TestTable -update". Fix a new fault instead of adding it here.
 var knownFaults = []knownFault{
 	{
-		text:  "`PUBSUB NUMSUB` ignores the right `presence`.",
-		fails: checks(`rights/stranger/(numsub|shardnumsub)/other-rights-only`),
-	},
-	{
 		text:  "Centrifuge accepts a hook's `expire_at` that has passed.",
 		fails: checks(`expiry/subscribe-hook/centrifuge-(history|presence|presence-stats|ack|unread)/(new|idle|again)`),
 		// The node's timer may end the connection or the subscription before the answer is sent.
@@ -72,19 +68,11 @@ var knownFaults = []knownFault{
 		fails: checks(`removal/signature/pusher-(private|presence|cache|page|resume|client-event)/(new|again)`),
 	},
 	{
-		text:  "The events that were sent to a Pusher user remain.",
-		fails: checks(`erasure/signature/pusher-.*/personal-key`),
-	},
-	{
 		text: "Other protocols can read a deleted or expired stream that has a fork.",
 		fails: checks(
 			`deletion/(expired-)?forked-stream/(sub|json|event|msg|http|centrifuge)-.*/read`,
 			`deletion/(expired-)?forked-stream/(x.*|pusher-page|pusher-resume)/read`,
 		),
-	},
-	{
-		text:  "A stream that has lost an append in a restore passes for a whole one.",
-		fails: checks(`loss/restored/stream-(page|events)/resume`),
 	},
 	{
 		text:  "A Pusher page whose position was lost in a restore is not told.",
@@ -105,13 +93,5 @@ var knownFaults = []knownFault{
 	{
 		text:  "Stalled readers of `/1/msg/get` exceed `max_memory_bytes`.",
 		fails: checks(`limits/stalled/(msg-get|msg-get-old)/memory`),
-	},
-	{
-		text:  "A failing hook is not named.",
-		fails: checks(`status/(connect|subscribe|publish)-hook/.*/problem`),
-	},
-	{
-		text:  "A failing Pusher webhook is not named.",
-		fails: checks(`status/webhook/pusher-private/problem`),
 	},
 }

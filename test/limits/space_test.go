@@ -112,7 +112,7 @@ func startPublishHook(t *testing.T) []string {
 		fmt.Fprintf(w, `{"result":{"idempotency_key":%q}}`, rand.Text())
 	}))
 	t.Cleanup(hook.Close)
-	return []string{"--hooks.publish", hook.URL, "--namespace", `[{"prefix":"hooked:", "publish":"backend", "max_stored":1}]`}
+	return []string{"--hooks.publish", hook.URL, "--hooks.timeout", testkit.WaitTimeout.String(), "--namespace", `[{"prefix":"hooked:", "publish":"backend", "max_stored":1}]`}
 }
 
 // fillShare calls fill until the node refuses. The node is cautious with data that it has not
