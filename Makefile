@@ -69,7 +69,7 @@ docs-serve: docs ## Build the website, and serve it at http://localhost:4173
 	@exec $(VITEPRESS) preview tools/site
 
 screenshot: build ## Take the screenshots of the manual and the examples, about 15 minutes
-	$(GO) test -count=1 ./test/browser -run 'Example|Tutorial|Recipe' -screenshots
+	CHROMIUM=chromium $(GO) test -count=1 ./test/browser -run 'Example|Tutorial|Recipe' -screenshots
 	sh tools/screenshot.sh guides
 	sh tools/screenshot.sh overview
 
@@ -95,8 +95,9 @@ stages: | bin
 
 # The tests of these packages start servers. They run without the race detector, which the tests of
 # the other packages apply to the same code. The packages that take longest come first.
-SERVERS := ./test/cluster ./test/browser ./test/postgres ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
-	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access ./test/apps ./test/deploy ./test/streams ./test/pusher ./test/backends
+SERVERS := ./test/cluster ./test/proof ./test/browser ./test/clients ./test/limits ./test/apps ./test/postgres ./test/docs \
+	./test/contract ./test/node ./test/admin ./test/deploy ./test/redis ./test/compat ./cmd/gopush ./test/access ./test/streams \
+	./test/backends ./test/pusher
 
 # The conformance suite of Durable Streams checks expiry times to within half a second, so no other
 # package runs beside it.
@@ -113,6 +114,9 @@ QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./
 # These packages run fewer rounds with the race detector, so they run without it too.
 FULL := ./internal/store/pebble
 
+# The code of these packages starts no goroutines, so the race detector would only slow it down.
+SEQUENTIAL := . ./internal/config
+
 test: stages ## Run the quick tests, which need only Go, and list the tests that were left out
 	TESTENV=quick $(STAGE) $(QUICK_FLAGS) 'quick tests' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
 
@@ -125,9 +129,9 @@ test-all: QUICK_FLAGS := -left-out bin/left-out.json -limit 10s
 test-all: REST := $(STAGE) -only bin/left-out.json
 test-all: test others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
 	$(STAGE) dependencies $(MAKE) --no-print-directory deps
-	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL)
+	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL) $(SEQUENTIAL)
 	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
-	@RAPID_CHECKS=25 $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
+	@RAPID_CHECKS=25 $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
 	@$(STAGE)
 
 others: stages
@@ -137,7 +141,8 @@ others: stages
 check: lint test-all ## Run all checks that must pass before you push
 
 check-release: SELECTION := release
-check-release: check ## Run "make check" with its repetitions: Firefox, older releases and further seeds
+check-release: export CHROMIUM ?= chromium
+check-release: check ## Run "make check" with its repetitions: the complete Chromium, Firefox, older releases and further seeds
 
 # Packages with files for make proof alone.
 PROOF := ./internal/testkit/fault ./internal/node

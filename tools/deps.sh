@@ -47,6 +47,7 @@ needTestTools() {
 	need "commands of the manual" curl curl
 	need "TLS client" openssl openssl
 	need "browser tests" chromium chromium chromium-browser google-chrome
+	need "browser tests" chromium-headless-shell chromium-headless-shell
 	need "browser tests" chromium-driver chromedriver
 	need "browser tests" firefox-esr firefox-esr firefox
 	need "Redis client redis-cli" redis-tools redis-cli

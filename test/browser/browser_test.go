@@ -75,9 +75,11 @@ func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 	}
 }
 
-// chromiumCommand runs Chromium through ChromeDriver, which translates WebDriver BiDi for it.
+// chromiumCommand runs Chromium through ChromeDriver, which translates WebDriver BiDi for it. The
+// default is Chromium's headless shell. It has the same engine, but builds no toolbars for each
+// window, which would take most of the tests' processor time.
 func chromiumCommand(t *testing.T) launcher {
-	program := testenv.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
+	program := testenv.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium-headless-shell"))
 	driver := testenv.Program(t, cmp.Or(os.Getenv("CHROMEDRIVER"), "chromedriver"))
 	return func(profile string) ([]string, jsonObject, error) {
 		flags := []string{

@@ -47,7 +47,7 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 		// cache or proxy.
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + publishModule(t) + ".insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/team/gopush",
 		"GOPRIVATE=git.example.com", "GOPROXY=file://" + cache + "/cache/download," + proxy, "GOSUMDB=off",
-		"GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw", "GOWORK=off",
+		"GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath", "GOWORK=off",
 	}}
 	program, err := os.ReadFile("testdata/gomodule/main.go")
 	if err != nil {
