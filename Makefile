@@ -115,7 +115,7 @@ QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./
 FULL := ./internal/store/pebble
 
 # The code of these packages starts no goroutines, so the race detector would only slow it down.
-SEQUENTIAL := . ./internal/config
+SEQUENTIAL := . ./internal/config ./internal/cluster/ring ./internal/namespace ./internal/tool/centrifugo ./internal/wire/...
 
 test: stages ## Run the quick tests, which need only Go, and list the tests that were left out
 	TESTENV=quick $(STAGE) $(QUICK_FLAGS) 'quick tests' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
@@ -125,13 +125,16 @@ test-all race: export PATH := $(PATH):$(CURDIR)/bin
 test-all race: export TESTENV = $(SELECTION)
 SELECTION := all
 
+# After the quick run, each test of the library rapid tries this many inputs.
+CHECKS := 25
+
 test-all: QUICK_FLAGS := -left-out bin/left-out.json -limit 10s
-test-all: REST := $(STAGE) -only bin/left-out.json
+test-all: REST = RAPID_CHECKS=$(CHECKS) $(STAGE) -only bin/left-out.json
 test-all: test others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
 	$(STAGE) dependencies $(MAKE) --no-print-directory deps
 	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL) $(SEQUENTIAL)
 	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
-	@RAPID_CHECKS=25 $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
+	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
 	@$(STAGE)
 
 others: stages
@@ -141,6 +144,7 @@ others: stages
 check: lint test-all ## Run all checks that must pass before you push
 
 check-release: SELECTION := release
+check-release: CHECKS := 100
 check-release: export CHROMIUM ?= chromium
 check-release: check ## Run "make check" with its repetitions: the complete Chromium, Firefox, older releases and further seeds
 

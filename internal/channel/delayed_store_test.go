@@ -18,6 +18,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
+	"gopush/internal/testkit/testenv"
 )
 
 var lateRuns = flag.Int("late", 96, "how many runs TestNoMessageIsLostWithDelayedStoreCalls has for each number of nodes")
@@ -155,7 +156,7 @@ func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
 		t.Run(fmt.Sprint("nodes ", nodes), func(t *testing.T) {
-			for seed := range uint64(*lateRuns) {
+			for seed := range testenv.Seeds(*lateRuns) {
 				if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { testDelayedCalls(t, nodes, seed) })
 				}) {

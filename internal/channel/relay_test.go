@@ -15,6 +15,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
+	"gopush/internal/testkit/testenv"
 )
 
 // Store is the interface of a store that several hubs can share.
@@ -898,7 +899,7 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 // stored message exactly once and in order. The test also pushes messages that need no storing.
 func TestSubscribersMissNothingAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			testDeliveryAcrossOwners(t, rand.New(rand.NewPCG(seed, 1)))

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store/memory"
+	"gopush/internal/testkit/testenv"
 )
 
 // resumingClient is a simulated client. Whenever it is disconnected, it connects to a random node
@@ -176,7 +177,7 @@ func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 // connections between nodes break and the key moves to another owner node.
 func TestResumeReportsGapsAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := range testenv.Seeds(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			testResumeAcrossOwners(t, seed)

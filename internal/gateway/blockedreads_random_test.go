@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"gopush/internal/testkit/testenv"
 )
 
 // randomReads is a set of connections that make random blocking reads.
@@ -19,7 +21,7 @@ type randomReads struct {
 // disconnected.
 func TestNoReadBlocksWhileMessageIsAvailable(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(500) {
+	for seed := range testenv.Seeds(500) {
 		w := &randomReads{redisLoop: newRedisLoop(t), rand: rand.New(rand.NewPCG(seed, 0)), oneGroup: seed%2 == 1}
 		for range 5 {
 			w.conns = append(w.conns, w.dial())

@@ -10,6 +10,7 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/namespace"
+	"gopush/internal/testkit/testenv"
 )
 
 // modelStream is the test's model of a connection that subscribes to several keys.
@@ -26,7 +27,7 @@ type modelStream struct {
 // each key once and in order, until that subscription ends.
 func TestStreamsMissNoStoredMessage(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range testenv.Seeds(30) {
 		runStreams(t, seed)
 		if t.Failed() {
 			return

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // forEachCentrifugeServer runs test on each kind of server.
@@ -13,6 +14,9 @@ func forEachCentrifugeServer(t *testing.T, secret string, test func(t *testing.T
 	servers["gopush-redis"] = startCentrifugeRedis
 	for name, start := range servers {
 		t.Run(name, func(t *testing.T) {
+			if name == "reference" {
+				testenv.Repetition(t) // This run checks the test, and involves no gopush.
+			}
 			t.Parallel()
 			test(t, start(t, secret))
 		})

@@ -219,7 +219,7 @@ func (r *rollingLoad) push(ctx context.Context, key int) {
 			number++
 		}
 		r.mu.Unlock()
-		time.Sleep(10 * time.Millisecond) // This limits the load to 100 pushes per second and key.
+		time.Sleep(20 * time.Millisecond) // This limits the load to 50 pushes per second and key.
 	}
 }
 

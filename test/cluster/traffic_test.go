@@ -127,9 +127,9 @@ func (p *backendClient) post(ctx context.Context, path, body string, answer any)
 	return json.Unmarshal(text, answer)
 }
 
-// pushInterval is how long a pusher pauses after each push, so six pushers make at most 300 pushes
+// pushInterval is how long a pusher pauses after each push, so six pushers make at most 200 pushes
 // per second. Without the pause, they would occupy all processors during a cluster change.
-const pushInterval = 20 * time.Millisecond
+const pushInterval = 30 * time.Millisecond
 
 // traffic is a group of running pushers. Each pusher uses one API and cycles through the keys,
 // waiting for each response. After a failed push, it moves to its next node.

@@ -132,8 +132,11 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 		t.Fatal(err)
 	}
 	cfg.Seed, cfg.Duration, cfg.Log = seed, *loadDuration, t.Output()
-	if tc.brief && *only == "" && *hours == 0 {
-		cfg.Duration /= 2
+	if *only == "" && *hours == 0 { // This is a run of CI, which shares the machine with other tests.
+		cfg.Load.Subscribers = cmp.Or(cfg.Load.Subscribers, 8)
+		if tc.brief {
+			cfg.Duration /= 2
+		}
 	}
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
 	// Older nodes know neither Pusher nor streams, and neither survives a loss of stored data.

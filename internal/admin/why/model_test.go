@@ -10,6 +10,7 @@ import (
 	"gopush/internal/admin/why"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
+	"gopush/internal/testkit/testenv"
 )
 
 // model is a simple model of a key. Clients connect, leave and lose their network, nodes are
@@ -244,7 +245,7 @@ func (c *modelClient) shouldReceive(at time.Time) bool {
 func TestDeliveredIsNeverReportedWrongly(t *testing.T) {
 	t.Parallel()
 	outcomes, delivered, wrong := map[why.Outcome]int{}, 0, 0
-	for seed := range uint64(3000) {
+	for seed := range testenv.Seeds(3000) {
 		w := newModel(seed)
 		for range 10 + w.IntN(40) {
 			w.step()

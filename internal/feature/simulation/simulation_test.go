@@ -33,7 +33,7 @@ import (
 )
 
 var (
-	seeds       = flag.Uint64("seeds", 16, "the number of seeds to run, beginning with RAPID_SEED")
+	seeds       = flag.Int("seeds", 16, "the number of seeds to run, beginning with RAPID_SEED")
 	tracesCalls = flag.Bool("calls", false, "add all calls to the trace of a seed that fails")
 )
 
@@ -56,7 +56,7 @@ const (
 
 func TestLeaderKeepsItsPromisesUnderFaults(t *testing.T) {
 	first := testenv.Seed(t)
-	for i := range *seeds {
+	for i := range testenv.Seeds(*seeds) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulate(t, first+i) })

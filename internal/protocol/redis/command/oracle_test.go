@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"gopush/internal/testkit/redistest"
+	"gopush/internal/testkit/testenv"
 )
 
 // Random sequences of commands must get the same replies as from a real redis-server, except for
@@ -45,7 +46,7 @@ func TestScriptsDoNotDestroyGroupsWithBlockedReaders(t *testing.T) {
 
 // FuzzReplies compares replies with those of a redis-server, using coverage-guided scripts.
 func FuzzReplies(f *testing.F) {
-	for seed := range uint64(8) {
+	for seed := range testenv.Seeds(8) {
 		// The library rapid silently skips an input that ends before its script is complete.
 		bytes := make([]byte, 16<<10)
 		random := rand.NewChaCha8([32]byte{byte(seed)})
