@@ -103,13 +103,14 @@ SERVERS := ./test/cluster ./test/proof ./test/browser ./test/clients ./test/limi
 # package runs beside it.
 ALONE := ./test/streams
 
-# These packages begin first, so that the end of a run does not wait for one of them.
-LONGEST := ./internal/cluster/instore ./internal/cluster/zookeeper ./internal/store/postgres ./internal/store/pebble \
-	./internal/gateway ./internal/cluster/etcd ./internal/store/redis
+# These packages begin first, so that the end of a run does not wait for one of them. The tests of
+# the registries mostly wait, so they alternate with others, and one more package runs at once.
+LONGEST := ./internal/cluster/instore ./internal/gateway ./internal/cluster/zookeeper ./internal/store/pebble \
+	./internal/cluster/etcd ./internal/store/redis ./internal/store/postgres ./internal/store/transfer ./internal/tool/bench
 
 # In the quick run, end-to-end tests, which mostly wait, alternate with tests that mostly compute.
-QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./internal/store/redis ./test/clients \
-	./cmd/gopush ./test/admin ./internal/node ./test/access ./test/proof ./...
+QUICK := ./internal/gateway ./internal/store/pebble ./test/node ./internal/tool/bench ./test/apps ./test/clients \
+	./cmd/gopush ./test/admin ./internal/node ./test/access ./test/limits ./...
 
 # These packages run fewer rounds with the race detector, so they run without it too.
 FULL := ./internal/store/pebble
@@ -117,8 +118,11 @@ FULL := ./internal/store/pebble
 # The code of these packages starts no goroutines, so the race detector would only slow it down.
 SEQUENTIAL := . ./internal/config ./internal/cluster/ring ./internal/namespace ./internal/tool/centrifugo ./internal/wire/...
 
+test test-all: export TEST_BUILT_BINARY := $(CURDIR)/bin/test/default/gopush
+
 test: stages ## Run the quick tests, which need only Go, and list the tests that were left out
-	TESTENV=quick $(STAGE) $(QUICK_FLAGS) 'quick tests' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
+	@$(STAGE) build $(GO) build -ldflags '-s -w' -o "$$TEST_BUILT_BINARY" ./cmd/gopush
+	@TESTENV=quick $(STAGE) $(QUICK_FLAGS) 'quick tests' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
 
 # The tests of the load generator find the servers that it measures in bin.
 test-all race: export PATH := $(PATH):$(CURDIR)/bin
@@ -134,7 +138,7 @@ test-all: test others ## Run "make test", then install the dependencies of the o
 	$(STAGE) dependencies $(MAKE) --no-print-directory deps
 	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL) $(SEQUENTIAL)
 	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
-	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) -race -p $(PACKAGES) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
+	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) -race -p $$(($(PACKAGES) + 1)) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
 	@$(STAGE)
 
 others: stages

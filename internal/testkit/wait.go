@@ -26,11 +26,12 @@ func Poll(ok func() bool) bool { return PollFor(WaitTimeout, ok) }
 // PollFor is like Poll, but waits for the given time instead of WaitTimeout.
 func PollFor(timeout time.Duration, ok func() bool) bool {
 	pause := 4 * time.Millisecond
-	for deadline := time.Now().Add(timeout); !ok(); time.Sleep(pause) {
-		if time.Now().After(deadline) {
+	for began := time.Now(); !ok(); time.Sleep(pause) {
+		waited := time.Since(began)
+		if waited > timeout {
 			return false
 		}
-		pause = min(pause*5/4, 50*time.Millisecond)
+		pause = min(pause*5/4, max(50*time.Millisecond, waited/25))
 	}
 	return true
 }

@@ -231,6 +231,7 @@ func compactJSON(v any) string {
 }
 
 func TestProfiles(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const secret = "secret-on-the-command-line"
 	n := testkit.StartNode(t, "--api-keys", "web:"+secret)

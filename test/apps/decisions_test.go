@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 var updateDecisions = flag.Bool("update", false, "rewrite the tables of access decisions in testdata")
@@ -33,6 +34,7 @@ const decisionsLegend = `# Each line has a key, the decisions, and the credentia
 // protocol with each kind of credential, on keys with each class of a namespace or a rule, with and
 // without the markers "$" and "#".
 func TestAccessDecisions(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	namespaces := `[{"prefix":"","presence":"users"},{"prefix":"$all:","subscribe":"everybody"},` +
 		`{"prefix":"mixed:","subscribe":"backend","publish":"token","history":"nobody","presence":"token"},` +

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestForgettingReceiptsRemovesWebPushSubscriptions(t *testing.T) {
@@ -42,6 +43,7 @@ func TestMistakenAcknowledgementMarksNothingAsRead(t *testing.T) {
 }
 
 func TestWhyNamesTheNotificationOfALaterMessage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const key = "chat:inbox"
 	s := testkit.StartPushService(t, nil)

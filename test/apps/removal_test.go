@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 const backendRooms = `[{"prefix":"room:","subscribe":"backend"}]`
@@ -185,6 +186,7 @@ func TestAccessEndsWhileARequestIsInProgress(t *testing.T) {
 
 // The backend's subscription waits behind a request of the client, and is overtaken by the removal.
 func TestRemovalCancelsAWaitingSubscriptionOfTheBackend(t *testing.T) {
+	testenv.Slow(t)
 	forEachRemoval(t, func(t *testing.T, b *roomBackend, how string) {
 		c := b.connectWire()
 		b.isSlow.Store(true)

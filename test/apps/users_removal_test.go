@@ -161,6 +161,7 @@ func TestNodeThatMissedARemovalDoesNotBringBackThePosition(t *testing.T) {
 }
 
 func TestRequestInProgressDoesNotOutliveTheEndOfAccess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, r := range map[string]struct{ method, path, end string }{
 		"acknowledgement and removal": {"POST", "/v1/ack/in:a?id=0&device=phone", "/v1/keys/in:a/receipts?user=bob"},

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestWebPushStaysWithinTheLimitsOfServices(t *testing.T) {
@@ -32,6 +33,7 @@ func TestWebPushStaysWithinTheLimitsOfServices(t *testing.T) {
 }
 
 func TestWebPushReportsTheReasonOfAService(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := testkit.StartPushService(t, nil)
 	n := testkit.StartNode(t, webPushFlags(s)...)

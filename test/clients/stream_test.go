@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestStreamOfLines(t *testing.T) {
@@ -113,6 +114,7 @@ func TestStreamOfSeveralKeys(t *testing.T) {
 // Fifty keys on one connection catch up in turns, within that connection's memory limit, while some
 // of them receive new messages. Each message arrives once and in the order of its key.
 func TestFiftyKeysCatchUpTogether(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	const keys, stored, live = 50, 100, 400

@@ -20,6 +20,7 @@ import (
 )
 
 func TestDemoLosesNothingInCrash(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	d := startDemo(t, "--devices", "60", "--rooms", "4", "--rate", "200", writeAwkwardText(t, 240))
 	if code := d.wait(); code != 0 {

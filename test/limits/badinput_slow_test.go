@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // maxDeliveryDelay is the longest acceptable delay of a message on a busy machine.
@@ -17,6 +18,7 @@ const maxDeliveryDelay = 5 * time.Second
 // A subscriber that never reads is closed and counted once it has too many pending messages. Other
 // subscribers receive every message on time, and the slow one receives the rest when it resumes.
 func TestSlowSubscriber(t *testing.T) {
+	testenv.Slow(t)
 	for _, limit := range [][]string{{"--max-pending-bytes", "256KiB"}, {"--max-pending-messages", "4"}} {
 		t.Run(limit[0][2:], func(t *testing.T) {
 			testkit.ForEachEngine(t, limit, func(t *testing.T, n *testkit.Node) {

@@ -244,6 +244,7 @@ func TestBackupToAFullDisk(t *testing.T) {
 // A command that is interrupted, or whose terminal is closed, reports the signal and leaves no
 // partial files.
 func TestInterruptedBackupsLeaveNothing(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	hangups := make(chan os.Signal, 1)
 	// This keeps the commands from ignoring SIGHUP if the tests were started with nohup.

@@ -17,6 +17,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // backUp writes a backup of the running node and returns its file.
@@ -242,6 +243,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 
 // Neither backup nor restore overwrites existing data.
 func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	n.Push("k", "1", "")

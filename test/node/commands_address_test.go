@@ -14,11 +14,13 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // A command that is given the wrong address says what it found there and exits. If it reached the
 // wrong listener of a node, it also names the right address.
 func TestCommandsExplainWrongAddress(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ca := testkit.NewAuthority(t, "ca")
 	cert, key := ca.Sign("server", time.Hour)

@@ -34,6 +34,7 @@ func expectSubCommand(n *testkit.Node, want string, args ...string) {
 }
 
 func TestPushAndSub(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	live := testkit.StartCommand(t, nil, "", "sub", "--addr", n.Public[0], "--count", "2", "k")

@@ -115,6 +115,7 @@ func readUntilClosed(p *testkit.RawConn) (d disconnection) {
 // The subscribers of all event loops together are disconnected no faster than drain_rate. Each
 // subscriber receives all messages that are pushed before it is disconnected.
 func TestDrainKeepsItsRate(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const clients, rate = 60, 25
 	n := testkit.StartNode(t, "--loops", "3", "--drain-rate", fmt.Sprint(rate))

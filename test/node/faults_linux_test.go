@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // While the disk fails, the node rejects stored pushes with the reason, and everything else keeps
@@ -197,6 +198,7 @@ func expectStoredIDs(n *testkit.Node, key string, want ...int64) {
 // Stored pushes are rejected once the store needs a new file. The node recovers by itself when
 // descriptors are available again, and no acknowledged message is lost.
 func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-stored-per-key", "100000")
 	subscriber, pusher := n.Subscribe("k", "", "1"), testkit.Dial(t, n.Admin[0])

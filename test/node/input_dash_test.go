@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // Messages, keys and tokens may begin with a dash. An argument that looks like a flag is rejected,
 // and the error shows how to write it.
 func TestInputWithLeadingDash(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
 	at := []string{"--addr", n.Admin[0]}

@@ -86,6 +86,7 @@ func TestShutdownWaitsForSlowReader(t *testing.T) {
 
 // Clients that do not read cannot delay a shutdown. The node exits in time, with code 0.
 func TestShutdownEndsInTime(t *testing.T) {
+	testenv.Slow(t)
 	testkit.ForEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "1s"}, func(t *testing.T, n *testkit.Node) {
 		stuck, web := n.Subscribe("k"), n.SubscribeWS("other", "")
 		pushLarge(n, "k", 24, 512<<10)

@@ -121,8 +121,8 @@ func TestBuildWithBrokenBansIsCaught(t *testing.T) {
 
 // Version 0.3.0 has known bugs, which the checker must find.
 func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
+	testenv.Repetition(t)
 	t.Parallel()
-	testenv.Slow(t)
 	binary := server.ThirdRelease(t)
 	for _, test := range []struct {
 		bug       string

@@ -72,9 +72,9 @@
 //     resume, so the removal causes a second gap.
 //   - Slow link: Messages are pushed and removed while clients catch up at 2 MiB/s.
 //
-// "make test" plays each scenario once, on a node without faults. It also restores a backup while
-// clients are offline, once with a backup that contains their key and once with a backup that does
-// not.
+// "make test-all" plays each scenario once, on a node without faults. It also restores a backup
+// while clients are offline, once with a backup that contains their key and once with a backup that
+// does not.
 //
 // # Runs with many keys
 //

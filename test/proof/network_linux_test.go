@@ -97,7 +97,7 @@ func manyKeysCases() (all []testCase) {
 			return proof.Config{Topology: cluster.Topology, Load: load, FaultInterval: 3 * time.Second, Faults: ownerFaults(cluster)}, nil
 		}
 		all = append(all, testCase{
-			name: "many keys, " + n.name, withFaults: true, long: len(all) > 0, brief: true,
+			name: "many keys, " + n.name, withFaults: true, long: len(all) > 0,
 			scenarioInterval: 20 * time.Second, unavailable: lab.CheckPrerequisites(), start: start,
 		})
 	}

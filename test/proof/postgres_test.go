@@ -11,7 +11,7 @@ import (
 // postgresCases returns the runs that use PostgreSQL.
 func postgresCases() []testCase {
 	return []testCase{
-		{name: "postgres with failovers", brief: true, start: startSynchronousPostgres},
+		{name: "postgres with failovers", start: startSynchronousPostgres},
 		{name: "lagging standby", long: true, losesMessages: true, start: startAsynchronousPostgres},
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 var (
 	seed         = flag.Uint64("proof.seed", 1, "seed of the first run; each later run adds 1")
-	loadDuration = flag.Duration("proof.run", 12*time.Second, "duration of the load of each run")
+	loadDuration = flag.Duration("proof.run", 8*time.Second, "duration of the load of each run")
 	hours        = flag.Float64("proof.hours", 0, "hours for which TestProof repeats its runs; 0 means one run of each kind")
 	only         = flag.String("proof.only", "", "make only the runs of TestProof whose names contain this text")
 	resultsFile  = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON")
@@ -32,8 +32,6 @@ type testCase struct {
 	long        bool  // runs only if -proof.hours is set or -proof.only selects it
 	unavailable error // why the run is not possible on this machine, or nil
 
-	// brief halves the load's duration if neither -proof.hours nor -proof.only is set, as in CI.
-	brief bool
 	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
 	losesMessages bool
 	// restores means that the faults replace the store with an earlier backup.
@@ -134,9 +132,6 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	cfg.Seed, cfg.Duration, cfg.Log = seed, *loadDuration, t.Output()
 	if *only == "" && *hours == 0 { // This is a run of CI, which shares the machine with other tests.
 		cfg.Load.Subscribers = cmp.Or(cfg.Load.Subscribers, 8)
-		if tc.brief {
-			cfg.Duration /= 2
-		}
 	}
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
 	// Older nodes know neither Pusher nor streams, and neither survives a loss of stored data.

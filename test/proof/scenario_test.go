@@ -27,6 +27,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 // Version 0.2.0 has known bugs that leave gaps unreported. The checker must
 // find each bug in every client that the bug affects.
 func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
+	testenv.Repetition(t)
 	t.Parallel()
 	binary := server.SecondRelease(t)
 	for _, test := range []struct {

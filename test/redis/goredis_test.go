@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // goRedis uses a server as the users of go-redis do.
@@ -24,6 +25,7 @@ type goRedis struct {
 }
 
 func TestRedisClientGoRedis(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // rueidisClient uses a server through rueidis, as that library's users would. In RESP3, one
@@ -24,6 +25,7 @@ type rueidisClient struct {
 }
 
 func TestRedisClientRueidis(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {

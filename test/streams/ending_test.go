@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestLongPollsReuseTheirConnection(t *testing.T) {
@@ -41,6 +42,7 @@ func TestDeletionEndsLiveReads(t *testing.T) {
 // The deletion can happen before the poll has read the stream, before it has subscribed, during its
 // catch-up, or afterwards. Many attempts reach all of these moments.
 func TestLongPollThatRacesWithADeletionGetsAnError(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	for i := range 200 {

@@ -23,7 +23,7 @@ const (
 
 // Each binary is built, or found to be up to date, once per test process.
 var (
-	currentBinary       = sync.OnceValues(func() (string, error) { return buildPackage("", ".", "./cmd/gopush") })
+	currentBinary       = sync.OnceValues(buildCurrent)
 	faultBinary         = sync.OnceValues(func() (string, error) { return buildPackage("proof", ".", "./cmd/gopush") })
 	centrifugeBinary    = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./centrifuge") })
 	packagesBinary      = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./packages") })
@@ -32,6 +32,17 @@ var (
 	secondReleaseBinary = sync.OnceValues(func() (string, error) { return buildCommit(secondReleaseCommit) })
 	firstReleaseBinary  = sync.OnceValues(func() (string, error) { return buildCommit(firstReleaseCommit) })
 )
+
+// builtVariable names the environment variable with which the Makefile passes the path of a binary
+// that it has just built. Finding out that a binary is up to date would take each package a second.
+const builtVariable = "TEST_BUILT_BINARY"
+
+func buildCurrent() (string, error) {
+	if binary := os.Getenv(builtVariable); binary != "" && !Race {
+		return binary, nil
+	}
+	return buildPackage("", ".", "./cmd/gopush")
+}
 
 // Build is like Binary, but returns an error. It is for TestMain.
 func Build() (string, error) { return currentBinary() }
