@@ -7,8 +7,8 @@ import (
 )
 
 // CheckStream returns the result of Append for an entry that does not fit the kind of its key, or
-// nil. The arguments are Info.Length and Info.IsStream of the key. A stream may begin in an ordinary
-// key that has no messages, and keeps the groups of that key.
+// nil. The arguments are Info.Length and Info.IsStream of the key. A stream may begin in an
+// ordinary key that has no messages, and keeps the groups of that key.
 func (e *Entry) CheckStream(length int, isStream bool) error {
 	switch kind := e.Meta.StreamKind(); {
 	case kind == message.NoStream && isStream,

@@ -13,8 +13,8 @@
 // The same Config and seed produce the same keys, subscribers, pushers and fault schedule. The
 // actual order of events still depends on the machine.
 //
-// The page docs/internals/reliability.md has the results, and says what the runs check, which faults
-// they inject and how to start them.
+// The page docs/internals/reliability.md has the results, and says what the runs check, which
+// faults they inject and how to start them.
 //
 // # Clients
 //

@@ -42,7 +42,7 @@ func (ts *times) record(t test, seconds float64) {
 	ts.packages[t.Package] = usage{elapsed, ts.packages[t.Package].Processor}
 }
 
-// recordProcessorTime notes the time in a line of the wrapper, and reports whether it is such a line.
+// recordProcessorTime notes the time in a line of the wrapper, and reports whether line is one.
 func (ts *times) recordProcessorTime(pkg, line string) bool {
 	text, ok := strings.CutPrefix(line, processorTimePrefix)
 	if ok {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The go command does not report the processor time of a package. So the runner makes the go command
-// start each test binary through the runner with wrapperFlag, which prints that time after
+// The go command does not report the processor time of a package. So the runner makes the go
+// command start each test binary through the runner with wrapperFlag, which prints that time after
 // processorTimePrefix.
 const (
 	wrapperFlag         = "wrapper"

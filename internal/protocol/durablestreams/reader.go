@@ -169,8 +169,8 @@ func (rd *reader) appendMessage(dst []byte, m *message.Message) []byte {
 	case !ok || st.IsDeleted || st.ID != rd.streamID:
 		return rd.appendEnd(dst, findRefusal(streams.ErrNotFound))
 	case m.VisiblePrev() != rd.offset:
-		// The reader has skipped data, or has data that the store has lost. The next request gets the
-		// skipped data, or an error.
+		// The reader has skipped data, or has data that the store has lost. The next request gets
+		// the skipped data, or an error.
 		return rd.appendEnd(dst, nil)
 	case m.IsControl() && !st.IsClosed():
 		return dst

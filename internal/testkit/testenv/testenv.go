@@ -39,8 +39,8 @@ func Slow(t testing.TB) {
 	leaveOut(t, "slow")
 }
 
-// Repetition declares that the test only repeats another test, for example in a second browser, with
-// an older release or with a further seed. Of the targets of make, only "check-release" runs it.
+// Repetition declares that the test only repeats another test, for example in a second browser or
+// with an older release. Of the targets of make, only "check-release" runs it.
 func Repetition(t testing.TB) {
 	t.Helper()
 	if mode := os.Getenv(Variable); mode == Quick || mode == All {
