@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A node refuses to start with unprotected listeners that other machines can reach, unless the
 // operator allows that explicitly.
 func TestUnprotectedListenersNeedOptIn(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name, want string

@@ -81,6 +81,7 @@ func keySet(keys ...signingKey) string {
 // When a token becomes invalid for any reason, its subscriptions end in every protocol. The
 // subscriptions of other tokens stay.
 func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	type sign func(signer.MapClaims) string
 	withClaim := func(key signingKey, name, value string) sign {

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestMarkersProtectOnlyKeysOfANamespace(t *testing.T) {
@@ -62,6 +63,7 @@ func TestPusherChannelsDoNotInheritPresence(t *testing.T) {
 }
 
 func TestOpenNodeBehindAProxySaysSo(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, forward := range map[string]func(*testkit.Node){
 		"HTTP":      func(n *testkit.Node) { n.RequestHeaders("GET", "/v1/sub/k", "X-Forwarded-For: 203.0.113.7") },

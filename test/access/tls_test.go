@@ -116,6 +116,7 @@ func TestClientCertificates(t *testing.T) {
 
 // The gopush commands can send a client certificate to a listener that requires one.
 func TestCommandsSendClientCertificates(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ours := testkit.NewAuthority(t, "ours")
 	cert, key := ours.Sign("server", time.Hour)

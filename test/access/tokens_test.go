@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A key can have several tokens. Revoking a token closes exactly the connections that were opened
@@ -45,6 +46,7 @@ func TestSeveralTokens(t *testing.T) {
 
 // Tokens and revocations survive a restart, and no token is stored on disk in plain text.
 func TestTokensOnDisk(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
 	kept, gone := n.RegisterToken("k", ""), n.RegisterToken("k", "")
@@ -75,6 +77,7 @@ func TestTokensOnDisk(t *testing.T) {
 
 // No token appears in the node's log, metrics or /stat, even after errors and at the debug level.
 func TestTokensAreNotRevealed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const secret, wrong, apiKey = "token-that-is-secret", "wrong-but-perhaps-mistyped", "secret-of-a-backend"
 	n := testkit.StartNode(t, "--auth", "token", "--log-level", "debug", "--api-keys", "backend:"+apiKey)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestHealthCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -39,6 +40,7 @@ func TestHealthCommand(t *testing.T) {
 }
 
 func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	for _, key := range []string{"a", "b", "c"} {
@@ -97,6 +99,7 @@ func TestKeyConnectionListReportsMore(t *testing.T) {
 }
 
 func TestSubCommandReceivesTheLargestMessages(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-message-bytes", "2MiB")
 	// JSON escapes each of these bytes as six bytes, so the encoded message has 9 MiB.

@@ -93,6 +93,7 @@ func readCharts(n *testkit.Node, minutes int) (c chartsResponse) {
 // The time series of GET /v1/stats contain the node's activity, and null for the time before the
 // node started.
 func TestStatsRecordActivity(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	p := n.Subscribe("k", "", "1", "0")

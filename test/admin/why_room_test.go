@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A key has more subscribers than fit into one page of the connection list. /v1/why must not
 // mistake the remaining subscribers for clients whose node was killed.
 func TestWhyOfLargeRoom(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	const clients = 1200

@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // lateDelay is a delay that is long enough for a message to count as late.
@@ -109,6 +110,7 @@ func TestWhy(t *testing.T) {
 // A client that has lost its network does not acknowledge the messages that are sent to it. It
 // receives them again when it reconnects.
 func TestWhyOfLostNetwork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-message-bytes", "8MiB")
 	g := testkit.NewFaultProxy(t, n.Public[0])
@@ -187,6 +189,7 @@ func TestWhyAfterKill(t *testing.T) {
 // The command "gopush why" prints the outcome, the events and advice. Its exit code says whether
 // the message was delivered.
 func TestWhyCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	const awkward = "k\u202e\u001b" // A key may contain U+202E, but not U+001B.

@@ -8,9 +8,11 @@ import (
 	"github.com/coder/websocket"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestFailingRefreshHookDisconnectsNobody(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	backend := startSDKBackend(t, func(sdkHookCall) string { return "<html>" })
 	n := testkit.StartNode(t, append(backend.flags("refresh"), "--jwt.hmac-secret", testkit.JWTSecret)...)

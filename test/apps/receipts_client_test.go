@@ -8,6 +8,7 @@ import (
 
 	"gopush/client"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestGoClientAcknowledgesOnlyWhatItHasHandled(t *testing.T) {
@@ -52,6 +53,7 @@ func TestGoClientAcknowledgesOnlyWhatItHasHandled(t *testing.T) {
 }
 
 func TestSubCommandContinuesWhereItsDeviceStopped(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, userNodeFlags()...)
 	pushForReceipts(n, "k", 4)

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 func receiptFlags(more ...string) []string {
@@ -81,6 +82,7 @@ func listUnreadOfReceipts(n *testkit.Node, key, user string) string {
 }
 
 func TestAcknowledgementsOverHTTPSurviveKillAndRestore(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, receiptFlags()...)
 	ann, bob, plain := signUserJWT(t, "ann"), signUserJWT(t, "b/ob\n"), n.RegisterToken("plain", `{}`)

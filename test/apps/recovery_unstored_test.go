@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func unstoredFlags(expire string) []string {
@@ -55,6 +56,7 @@ func TestClientOfUnstoredKeyReloadsItsStateOnce(t *testing.T) {
 }
 
 func TestChangedExpireHidesNoMissedMessage(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, expire := range [][2]string{{"0s", "1h"}, {"1h", "0s"}} {
 		n := testkit.StartNode(t, unstoredFlags(expire[0])...)

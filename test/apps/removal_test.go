@@ -108,6 +108,7 @@ func TestRemovedMemberCannotReadOnAnOpenRedisConnection(t *testing.T) {
 }
 
 func TestPermissionFromBeforeARemovalIsNotUsed(t *testing.T) {
+	testenv.Slow(t)
 	forEachRemoval(t, func(t *testing.T, b *roomBackend, how string) {
 		redis, subscriber, reader := b.dialRedis(), b.connectWire(), b.connectWire()
 		b.isSlow.Store(true)
@@ -139,6 +140,7 @@ func TestPermissionFromBeforeARemovalIsNotUsed(t *testing.T) {
 
 // A removal concerns only the requests that began before it.
 func TestMemberCanReturnAfterARemoval(t *testing.T) {
+	testenv.Slow(t)
 	forEachRemoval(t, func(t *testing.T, b *roomBackend, how string) {
 		b.remove(how)
 		b.isRemoved.Store(false)

@@ -106,6 +106,7 @@ func TestHooksRefuseConnectAndSubscribe(t *testing.T) {
 
 // A backend that fails gives the client a temporary error, and the connection stays usable.
 func TestFailingHooksGiveTemporaryErrors(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, fail := range map[string]func(sdkHookCall) string{
 		"hangs":    func(call sdkHookCall) string { <-call.Request.Context().Done(); return "" },

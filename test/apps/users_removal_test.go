@@ -130,6 +130,7 @@ func awaitPingAfterMessage(n *testkit.Node, key, user string) *pongClient {
 }
 
 func TestPongDoesNotBringBackARemovedPosition(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, removalFlags()...)
 	c := awaitPingAfterMessage(n, "in:a", "bob")

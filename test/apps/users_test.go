@@ -15,6 +15,7 @@ import (
 	"gopush/client"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // userNodeFlags make a node accept the tokens of signUserJWT, and wait long enough for its store.
@@ -140,6 +141,7 @@ func TestRevocationOfUserCoversAllProtocolsAndSurvivesKill(t *testing.T) {
 }
 
 func TestUserCommandAndBadRequests(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, userNodeFlags()...)
 	run := func(command, want string) {

@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/admin"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // whyAcknowledge acknowledges a message as a device of user, or marks it as read if device is empty.
@@ -59,6 +60,7 @@ func testWhyTellsSentFromAcknowledgedAndRead(t *testing.T, cfg testkit.ClusterCo
 }
 
 func TestWhyAndReceiptsNeedNoConnectionRecords(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const key, hostile = "chat:inbox", "b\u202eob"
 	n := testkit.StartNode(t, append(whyFlags(), "--records-keep", "0s")...)

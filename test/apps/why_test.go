@@ -17,6 +17,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 const whyNamespaces = `[
@@ -146,6 +147,7 @@ func TestWhyAcceptsNewestMessageOfCache(t *testing.T) {
 }
 
 func TestWhyNamesNamespacesAndActionsOnUsers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const user = "a/b \"c\" ü"
 	n := testkit.StartNode(t, whyFlags()...)

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // A gap notice covers only the messages that were lost before it was sent. If more messages are
 // trimmed while the client is still catching up, the client is notified again.
 func TestCentrifugeReportsSecondGap(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "60")
 	// 60 messages of this size do not fit into the socket buffers.
@@ -45,6 +47,7 @@ func TestCentrifugeReportsSecondGap(t *testing.T) {
 
 // A stream reports that the rest of its backlog was deleted, even after an earlier gap notice.
 func TestStreamReportsSecondGap(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "60")
 	ids := n.PushLabeled("k", 62, strings.Repeat("x", 200_000))
@@ -137,6 +140,7 @@ func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 // A reply that carries missed messages stays below 1 MiB, even if JSON escaping turns each payload
 // byte into six bytes.
 func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
 	c, frame := testkit.ConnectWire(t, n, "{}"), ""
@@ -158,6 +162,7 @@ func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 
 // The reply to a history command either has all requested messages or is an error.
 func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "2000")
 	n.PushLabeled("large", 30, strings.Repeat("x", 40_000))

@@ -14,11 +14,13 @@ import (
 
 	"gopush/client"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // The node is killed repeatedly. Over each kind of connection, the callback must receive each
 // stored message exactly once and in order.
 func TestSDKResumesAfterKills(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	cert, key, pool := testkit.SelfSigned(t, t.TempDir())
 	flags := []string{"--max-stored-per-key", "100000", "--public", "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)}

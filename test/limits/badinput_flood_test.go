@@ -109,6 +109,7 @@ func testFloodPastLimit(t *testing.T, n *testkit.Node) {
 // The HTTP connection that gets the last free file descriptor is served, although handing a
 // connection over to net/http briefly needs two descriptors.
 func TestLastDescriptorServesRequest(t *testing.T) {
+	testenv.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
 	}
@@ -201,6 +202,7 @@ func TestMaxConnections(t *testing.T) {
 // The default of max_connections leaves file descriptors for other uses, even if the descriptor
 // limit is low.
 func TestMaxConnectionsFollowTheDescriptorLimit(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, descriptors := range []int{200, 400} {
 		t.Run(fmt.Sprint(descriptors), func(t *testing.T) {

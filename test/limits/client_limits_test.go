@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 const openPublishRule = "chat/=subscribe:everybody publish:everybody"
@@ -228,6 +229,7 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 // It must choose the close code carefully, because the SDKs never reconnect after code 1009
 // (message too big).
 func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--rules", openPublishRule, "--max-message-bytes", "64KiB")
 	for _, mode := range []websocket.CompressionMode{websocket.CompressionDisabled, websocket.CompressionNoContextTakeover} {
@@ -266,6 +268,7 @@ func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
 // A client sends so many commands in one frame that the replies exceed max_pending_bytes and the
 // socket buffers. The node must wait for the client to read, instead of closing it as slow.
 func TestBatchWaitsForClientToReadReplies(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const count = 100_000
 	n := testkit.StartNode(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")

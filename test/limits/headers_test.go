@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func cookieHeader(size int) string { return "Cookie: session=" + strings.Repeat("c", size) }
@@ -103,6 +104,7 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 // Incomplete headers count against max_memory_bytes even if the connection has served a request
 // before.
 func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const peers, memory = 100, 16 << 20
 	n := testkit.StartNode(t, "--max-memory-bytes", "16MiB")
@@ -118,6 +120,7 @@ func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 }
 
 func TestRejectionsHiddenFromPagesAreLogged(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const origin = "https://other.example"
 	page := append([]string{"Origin: " + origin}, upgradeHeaders...)

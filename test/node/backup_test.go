@@ -203,6 +203,7 @@ func TestNewSubscribersGetNoGapNoticeAfterRestore(t *testing.T) {
 
 // Restore rejects an incomplete or damaged file with the reason, and leaves nothing behind.
 func TestDamagedBackupsAreRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	n.PushBatch("k", 1000)
@@ -309,6 +310,7 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 // A stopping node does not wait for a running backup. The backup ends with an error that gives the
 // reason.
 func TestShutdownAbortsBackup(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	// These 32 MiB do not fit into the socket buffers of a client that does not read.

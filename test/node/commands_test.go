@@ -90,6 +90,7 @@ func expectSubJSON(n *testkit.Node, key string, payloads ...string) {
 
 // gopush push reports a rejected line by its number and continues with the other lines.
 func TestPushRefusals(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-message-bytes", "10", "--api-keys", "web:a-secret-of-web")
 	stdout, stderr, code := testkit.RunCommand(t, "one\nmuch too long\nthree\n", "push", "--addr", n.Admin[0], "k")
@@ -112,6 +113,7 @@ func TestPushRefusals(t *testing.T) {
 
 // gopush sub resumes after its node is killed, and prints no message twice.
 func TestSubResumesAfterKill(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
 	token := n.RegisterToken("k", "")

@@ -17,6 +17,7 @@ import (
 
 	"gopush/client"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // idempotentRequests returns a request builder for each push API that supports idempotency keys.
@@ -239,6 +240,7 @@ func (r *retryingPushers) stop() map[string]int {
 // Pushers retry unacknowledged pushes while the node is killed repeatedly. Each message must be
 // stored once and in order.
 func TestRetriedPushesAreStoredOnceAcrossKills(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	at := testkit.FreeAddresses(t)
 	flags := []string{"--admin", at[1], "--max-stored-per-key", "100000"}

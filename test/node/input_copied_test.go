@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // Text that is copied from a web page, a chat or an environment file often contains unintended
 // quotation marks and spaces. Keys may contain these characters, so the commands use the text as
 // given and print a warning.
 func TestInputWithCopiedQuotesAndSpaces(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
 	const apiKey = "GOPUSH_API_KEY=secret-of-web"

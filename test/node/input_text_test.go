@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // storedPayloads returns the stored payloads of key as JSON values, separated by spaces.
@@ -52,6 +53,7 @@ func editorEncodings(text string) map[string]string {
 
 // Clients receive the same messages regardless of the encoding and the line ends of the input.
 func TestInputInEditorEncodings(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	const lines, document = "{\"name\":\"Zoë\"}\n{\"name\":\"你\"}\n", "{\n  \"name\": \"Zoë\"\n}\n"

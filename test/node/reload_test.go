@@ -62,6 +62,7 @@ func TestReload(t *testing.T) {
 // the API key are closed, new requests with it are rejected, and /readyz and the metrics report the
 // failed reload.
 func TestRemovedAPIKeyStopsWorking(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, change := range map[string]string{
 		"the last one":               "api_keys = []",

@@ -153,6 +153,7 @@ func TestShutdownWhilePushing(t *testing.T) {
 // A second node with the same address or data directory refuses to start and says why. The first
 // node is not affected.
 func TestSecondNodeWithSameAddressOrDataFails(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	w := testkit.NewWitness(n)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // sampleText is a sample payload. It has characters of one to four bytes in UTF-8.
@@ -39,6 +40,7 @@ func bigEndian(text string) string {
 
 // A text arrives unchanged, regardless of its encoding and of the APIs that push and read it.
 func TestTextArrivesUnchanged(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)
 	over := func(path, contentType string, body string) func(*testing.T, string) {

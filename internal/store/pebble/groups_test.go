@@ -239,6 +239,7 @@ func checkGroups(t *testing.T, disk vfs.FS, clients []*groupClient, before, afte
 // TestGroupsSurviveDiskErrors makes the nth file operation and the next few fail. No
 // acknowledgement may be lost, and every unacknowledged message must be delivered.
 func TestGroupsSurviveDiskErrors(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name     string

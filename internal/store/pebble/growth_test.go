@@ -13,6 +13,7 @@ import (
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // tickCountingDisk is a disk that counts the queries for free space. The sweeper makes one query
@@ -65,6 +66,7 @@ func TestSweeperPausesInIdleStore(t *testing.T) {
 // The sweeper removes short-lived messages while new ones are appended at full speed, even if the
 // store has many keys without expiring messages.
 func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
+	testenv.Slow(t)
 	skipWithRaceDetector(t)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 20 * time.Millisecond})
 	mustFill(t, s, "idle", 20_000, message.Never)

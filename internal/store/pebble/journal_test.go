@@ -16,6 +16,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testkit/testenv"
 )
 
 // listJournals returns the sorted names of the journal files.
@@ -138,6 +139,7 @@ func TestDamagedJournal(t *testing.T) {
 // The records of keys are up to date before and after a crash, even if there are more keys than
 // hotRecords can hold in memory.
 func TestRecordsOfManyKeys(t *testing.T) {
+	testenv.Slow(t)
 	skipWithRaceDetector(t)
 	t.Parallel()
 	const keys = 5000

@@ -16,6 +16,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store/pebble"
+	"gopush/internal/testkit/testenv"
 )
 
 const (
@@ -27,6 +28,7 @@ const (
 // publishers retry each push until it is acknowledged, and also repeat some acknowledged pushes.
 // Every message must be stored once, with the ID in its receipt, and in its publisher's order.
 func TestPowerLossesAndRepeatedPushes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var pushes, duplicates atomic.Int64
 	machines := (*powerLosses + 10*lossesInARow - 1) / (10 * lossesInARow)

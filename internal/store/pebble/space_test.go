@@ -12,11 +12,13 @@ import (
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // Pebble estimates garbage from the average size of an entry, so it underestimates the garbage of
 // large messages among many small ones. Their space must be freed all the same.
 func TestDeletingLargeMessagesFreesTheirSpace(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	skipWithRaceDetector(t)
 	const keys, size = 400, 200 << 10
