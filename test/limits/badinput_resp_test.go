@@ -2,6 +2,8 @@ package limits
 
 import (
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -98,11 +100,10 @@ func TestGarbageInputClosesConnection(t *testing.T) {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
 				p := testkit.Dial(t, n.Public[0])
 				go p.TrySend(sent) // The write ends when the node closes the connection.
-				testkit.Eventually(t, "the node closes", func() bool {
-					p.SetReadDeadline(time.Now().Add(testkit.WaitTimeout))
-					_, err := p.Reader.ReadByte()
-					return err != nil
-				})
+				p.SetReadDeadline(time.Now().Add(testkit.WaitTimeout))
+				if _, err := io.Copy(io.Discard, p.Reader); os.IsTimeout(err) {
+					t.Fatalf("the node has not closed the connection after %v", testkit.WaitTimeout)
+				}
 				w.Check(t)
 			})
 		}
