@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// hooks is a backend that answers the hooks of a node. It admits every user whom it has not been
-// told to refuse. A cookie "user=NAME" names the user.
+// hooks is a backend that answers the hooks of a node. It admits every user unless a test has
+// asked it to refuse that user. A cookie "user=NAME" names the user.
 type hooks struct {
 	url        string
 	brokenPath atomic.Value // the URL path whose requests get the status 500

@@ -75,7 +75,7 @@ var knownFaults = []knownFault{
 		),
 	},
 	{
-		text:  "A Pusher page whose position was lost in a restore is not told.",
+		text:  "A Pusher page whose position was lost in a restore gets no gap event.",
 		fails: checks(`loss/restored/pusher-page/resume`),
 	},
 	{

@@ -105,7 +105,7 @@ func promises() []promise {
 		},
 		{
 			name: "Loss", page: "#resume-without-silent-gaps",
-			text:     "A client that resumes across missing messages is told so.",
+			text:     "A client that resumes across missing messages gets a gap notice.",
 			untested: "The saved positions of devices, and losses in Redis or PostgreSQL",
 			scenarios: []scenario{
 				{name: "trimmed", applies: onOrdinaryKeys(resumes), run: resumeAcrossTrimmedMessages},

@@ -77,7 +77,7 @@ type Kind int
 
 // These are the kinds of path.
 const (
-	Subscription Kind = iota // new messages, until the client is told that the subscription has ended
+	Subscription Kind = iota // new messages, until the node reports the end of the subscription
 	Notification             // new messages, through a third party and without a notice of the end
 	Read                     // stored messages, in one answer
 	Count                    // the number of stored messages
