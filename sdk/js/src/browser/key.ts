@@ -8,6 +8,8 @@ import { toMember, toMessage, type Member, type Message } from "./message.js";
 export interface Notice {
   read?: { key: string };
   deleted?: { key: string; ids?: string[] };
+  stream?: { key: string };
+  gopush_streams?: boolean;
 }
 
 export interface KeyListener {

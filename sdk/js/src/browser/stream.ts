@@ -1,4 +1,5 @@
 import { stream, type BackoffOptions } from "@durable-streams/client";
+import type { Connection } from "./connection.js";
 import { wrapError } from "./error.js";
 import { authorize } from "./http.js";
 import { backoff, interrupted, type State } from "./live.js";
@@ -22,13 +23,13 @@ function streamURL(options: Options, key: string): string {
   return resolveURL(options, `/v1/stream/${encodeURIComponent(key)}`);
 }
 
-export async function stopStream(options: Options, key: string): Promise<void> {
+export async function stopStream(options: Options, key: string, _open?: () => Connection): Promise<void> {
   const request = await authorize(options, key);
   await request(streamURL(options, key), { method: "POST", headers: { "Stream-Stop": "true" } });
 }
 
 /** Reads a stream from its start until it ends, fails permanently, or the signal aborts. */
-export async function readStream(options: Options, key: string, set: (state: StreamState) => void, signal: AbortSignal): Promise<void> {
+export async function readStream(options: Options, key: string, set: (state: StreamState) => void, signal: AbortSignal, _open?: () => Connection): Promise<void> {
   const url = streamURL(options, key);
   let data: StreamData | undefined;
   let offset = "-1";
