@@ -69,8 +69,24 @@ func compile(t *testing.T, program string, compiler ...string) []string {
 // the manual.
 func (m *sandbox) program(page, lang, name string) *exec.Cmd {
 	m.t.Helper()
+	return m.programFromSource(lang, testkit.DocsBlock(m.t, page, lang+" "+name))
+}
+
+// redisExample returns a command that runs a program of examples/redis.
+func (m *sandbox) redisExample(lang, name string) *exec.Cmd {
+	m.t.Helper()
+	text, err := os.ReadFile("../../examples/redis/" + name + filepath.Ext(languages()[lang].file))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return m.programFromSource(lang, string(text))
+}
+
+// programFromSource returns a command that runs the program with the given source text.
+func (m *sandbox) programFromSource(lang, text string) *exec.Cmd {
+	m.t.Helper()
 	l := languages()[lang]
-	path, text := filepath.Join(m.t.TempDir(), l.file), testkit.DocsBlock(m.t, page, lang+" "+name)
+	path := filepath.Join(m.t.TempDir(), l.file)
 	if lang == "sh" && strings.Count(text, "\n") == 1 {
 		text = "exec " + text // With exec, killing the shell also kills the command.
 	}
@@ -82,7 +98,7 @@ func (m *sandbox) program(page, lang, name string) *exec.Cmd {
 
 const redisPage = "docs/features/redis.md"
 
-// The programs of docs/features/redis.md do what the page says.
+// The programs in examples/redis do what their comments say.
 func TestDocsRedisPrograms(t *testing.T) {
 	t.Parallel()
 	for _, lang := range []string{"go", "js", "python", "ruby", "c"} {
@@ -90,13 +106,13 @@ func TestDocsRedisPrograms(t *testing.T) {
 			t.Parallel()
 			m := newSandbox(t)
 			m.serve()
-			subscriber := testkit.StartProcess(t, m.program(redisPage, lang, "subscribe"))
+			subscriber := testkit.StartProcess(t, m.redisExample(lang, "subscribe"))
 			testkit.Eventually(t, "the program subscribes", func() bool {
 				return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 			})
-			testkit.RunToEnd(t, m.program(redisPage, lang, "push"))
+			testkit.RunToEnd(t, m.redisExample(lang, "push"))
 			subscriber.Expect("hello stored", "hello live")
-			reader := testkit.StartProcess(t, m.program(redisPage, lang, "group"))
+			reader := testkit.StartProcess(t, m.redisExample(lang, "group"))
 			reader.Expect("stored")
 			m.run("gopush push hello 'by HTTP'")
 			subscriber.Expect("hello by HTTP")
@@ -106,7 +122,7 @@ func TestDocsRedisPrograms(t *testing.T) {
 			})
 			reader.Kill()
 			m.run("gopush push hello 'while it was offline'")
-			testkit.StartProcess(t, m.program(redisPage, lang, "group")).Expect("while it was offline")
+			testkit.StartProcess(t, m.redisExample(lang, "group")).Expect("while it was offline")
 		})
 	}
 }
