@@ -21,6 +21,8 @@ type Selection struct {
 	User   string
 	Client string   // if not empty, only the connection with this client ID is selected
 	Except []string // client IDs
+
+	withMembers bool // see gateway.Gateway.VisitUserOrMember
 }
 
 // visit calls f on the event loop for each selected connection.
@@ -32,7 +34,11 @@ func (sv *Service) visit(ctx context.Context, who Selection, f func(gateway.Sess
 		}
 	}
 	if who.User != "" {
-		err = sv.cfg.Gateway.VisitUser(ctx, who.User, filter)
+		visit := sv.cfg.Gateway.VisitUser
+		if who.withMembers {
+			visit = sv.cfg.Gateway.VisitUserOrMember
+		}
+		err = visit(ctx, who.User, filter)
 		return selected, err
 	}
 	sv.cfg.Gateway.Visit(nil, func(s gateway.Session) (more bool) {
@@ -119,6 +125,7 @@ func (sv *Service) UnsubscribeUser(ctx context.Context, who Selection, key strin
 	if err := sv.cfg.Gateway.NoteRemoval(ctx, message.Removal{User: who.User, Key: key}); err != nil {
 		return 0, err
 	}
+	who.withMembers = true
 	return sv.visit(ctx, who, func(s gateway.Session) {
 		if identifiedClient(s) != nil {
 			s.EndAll(key, UnsubscribedByBackend)
@@ -149,5 +156,6 @@ func (sv *Service) RefreshUser(ctx context.Context, who Selection, expires time.
 
 // DisconnectUser closes the selected connections, and tells their clients not to reconnect.
 func (sv *Service) DisconnectUser(ctx context.Context, who Selection, code gateway.CloseCode) (selected int, err error) {
+	who.withMembers = true
 	return sv.visit(ctx, who, func(s gateway.Session) { s.CloseForGood(code) })
 }

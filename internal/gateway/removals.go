@@ -59,7 +59,9 @@ func (l *loop) refuseRemoved(c *conn, joins []Join) {
 	for i := range joins {
 		j := &joins[i]
 		user := j.pass.User()
-		if user == "" {
+		if j.Member != nil {
+			user = j.Member.User
+		} else if user == "" {
 			user = Session{l, c}.User()
 		}
 		if j.Why == 0 && l.g.cfg.Removals.Since(j.removals, user, j.Key) {

@@ -215,28 +215,40 @@ func (rs *rosters) listMembers(l *loop, c *conn, key string) []Member {
 	return members
 }
 
-// VisitMember is like VisitUser for the connections that have a Join.Member with the given user. It
-// visits a connection once for each such subscription, unless f has closed the connection.
-func (g *Gateway) VisitMember(ctx context.Context, user string, f func(Session)) error {
-	byLoop := map[*loop][]id{}
+// VisitUserOrMember is like VisitUser, but also visits the connections that have a Join.Member with
+// the given user. It searches all members of the node, so use it only to end a user's access.
+func (g *Gateway) VisitUserOrMember(ctx context.Context, user string, f func(Session)) error {
+	isMember := map[uint64]bool{}
+	for _, number := range g.users.Numbers(user) {
+		isMember[number] = false
+	}
 	for _, l := range g.loops {
-		ids, ok := askLoop(ctx, l, func(l *loop, found chan<- []id) { found <- l.rosters.findMember(l, user) })
+		numbers, ok := askLoop(ctx, l, func(l *loop, found chan<- []uint64) { found <- l.rosters.findMember(l, user) })
 		if !ok {
 			return ctx.Err()
 		}
-		if len(ids) > 0 {
-			byLoop[l] = ids
+		for _, number := range numbers {
+			isMember[number] = true
 		}
 	}
-	return visitSessions(ctx, byLoop, f)
+	byLoop := map[*loop][]id{}
+	for number := range isMember {
+		loopIndex, id := parseNumber(number)
+		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
+	}
+	return visitSessions(ctx, byLoop, func(s Session) {
+		if isMember[s.Number()] || s.User() == user {
+			f(s)
+		}
+	})
 }
 
-// findMember returns the connection of each subscription that is a member with the given user.
-func (rs *rosters) findMember(l *loop, user string) (ids []id) {
+// findMember returns the Session.Number for each subscription that is a member with the given user.
+func (rs *rosters) findMember(l *loop, user string) (numbers []uint64) {
 	for at, sub := range rs.subs {
 		if sub.member != nil && sub.member.User == user {
-			ids = append(ids, l.conns.At(at.conn).id)
+			numbers = append(numbers, Session{l, l.conns.At(at.conn)}.Number())
 		}
 	}
-	return ids
+	return numbers
 }

@@ -77,6 +77,58 @@ func TestBanCoversConnectionsOpenedBeforeIt(t *testing.T) {
 	})
 }
 
+func TestRemovalFindsAMemberAndEndsItsSignatures(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	const seven = `{"user_id":7}`
+	remove := func(channel string) {
+		testkit.DoHTTP(t, "POST", n.AdminURL("/api/unsubscribe"), mustJSON(map[string]string{"user": appPrefix + "7", "channel": appPrefix + channel}))
+	}
+	member, neighbour, waiting, signsInLate, joinsLate := connect(t, n, ""), connect(t, n, ""), connect(t, n, ""), connect(t, n, ""), connect(t, n, "")
+	member.join("presence-a", seven)
+	neighbour.join("presence-b", `{"user_id":8}`)
+	for _, c := range []*client{member, neighbour, signsInLate, joinsLate} {
+		c.subscribe("private-a")
+	}
+	for _, channel := range []string{"private-a", "presence-a"} {
+		remove(channel)
+		member.expectRefusal(channel, "the backend has ended")
+	}
+	remove("public")
+	member.subscribe("public")
+
+	member.request("private-a", "")
+	waiting.request("presence-a", seven)
+	signsInLate.requestSignIn(`{"id":"7"}`)
+	joinsLate.request("presence-c", seven)
+	for _, c := range []*client{member, waiting, signsInLate, joinsLate} {
+		c.expectClose(4200)
+	}
+	push(n, "private-a", "1")
+	neighbour.expectEvents("private-a", "1")
+	connect(t, n, "").join("presence-a", seven) // The backend has signed for a new socket.
+}
+
+func TestDisconnectFindsAMember(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	member, signedIn := connect(t, n, ""), connect(t, n, "")
+	member.join("presence-a", `{"user_id":7}`)
+	member.join("presence-b", `{"user_id":7}`)
+	signedIn.signIn(`{"id":"7"}`)
+	signedIn.join("presence-c", "")
+	if got := callUserRoute(n, "DELETE", "7", "/connections"); !strings.Contains(got, `"closed":2`) {
+		t.Errorf("the response is %s, want two closed connections", got)
+	}
+	member.expectClose(4009)
+	signedIn.expectClose(4009)
+
+	member = connect(t, n, "")
+	member.join("presence-d", `{"user_id":7}`)
+	testkit.DoHTTP(t, "POST", n.AdminURL("/api/disconnect"), mustJSON(map[string]string{"user": appPrefix + "7"}))
+	member.expectClose(4009)
+}
+
 func TestBackendCannotSubscribeClientToOtherKeys(t *testing.T) {
 	t.Parallel()
 	n := startApp(t)

@@ -168,8 +168,10 @@ func (p *process) register(ctx context.Context, key, user string) error {
 // emptyGateway is a gateway without connections. The members of the rooms are offline.
 type emptyGateway struct{}
 
-func (emptyGateway) VisitMember(context.Context, string, func(gateway.Session)) error { return nil }
-func (emptyGateway) VisitUser(context.Context, string, func(gateway.Session)) error   { return nil }
+func (emptyGateway) VisitUserOrMember(context.Context, string, func(gateway.Session)) error {
+	return nil
+}
+func (emptyGateway) VisitUser(context.Context, string, func(gateway.Session)) error { return nil }
 
 func (emptyGateway) HasUser(string) bool     { return false }
 func (emptyGateway) NumUsers() int           { return 0 }

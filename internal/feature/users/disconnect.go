@@ -48,7 +48,7 @@ func (s *Service) disconnectLocal(ctx context.Context, which Selection) ([]int, 
 // true. It returns their number as the answer to a peers.Command.
 func (s *Service) closeLocal(ctx context.Context, user string, code gateway.CloseCode, selects func(gateway.Session) bool) ([]int, error) {
 	closed := 0
-	err := s.gateway.VisitUser(ctx, user, func(c gateway.Session) {
+	err := s.gateway.VisitUserOrMember(ctx, user, func(c gateway.Session) {
 		if selects(c) {
 			c.CloseForGood(code)
 			closed++

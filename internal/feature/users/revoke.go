@@ -111,24 +111,17 @@ func (s *Service) revokeLocal(ctx context.Context, r revocation) ([]int, error) 
 
 // closeRevoked closes the connections on this node that r covers, or all connections of its user.
 func (s *Service) closeRevoked(ctx context.Context, r revocation, closesAll bool) ([]int, error) {
-	closed, err := s.closeLocal(ctx, r.User, gateway.CloseCode{}, func(c gateway.Session) bool {
+	return s.closeLocal(ctx, r.User, gateway.CloseCode{}, func(c gateway.Session) bool {
+		// A client can be a member of a key as the user without being that user. The backend has
+		// allowed that for one connection, so the permission counts as issued when the connection
+		// opened.
+		if c.User() != r.User {
+			return closesAll || r.includes(c.OpenedAt().Unix())
+		}
 		// A connection that stays shows that the user has returned before this node learned of r.
 		issuedAt := c.Identity().IssuedAt
 		return closesAll || r.includes(issuedAt) || !s.Accept(r.User, issuedAt)
 	})
-	if err != nil {
-		return closed, err
-	}
-	// A client can be a member of a key as the user without being that user. The backend has
-	// allowed that for one connection, so the permission counts as issued when the connection
-	// opened.
-	err = s.gateway.VisitMember(ctx, r.User, func(c gateway.Session) {
-		if closesAll || r.includes(c.OpenedAt().Unix()) {
-			c.CloseForGood(gateway.CloseCode{})
-			closed[0]++
-		}
-	})
-	return closed, err
 }
 
 // AwaitRevocations returns once this node refuses the tokens of all revocations that were stored

@@ -49,7 +49,7 @@ type Config struct {
 // Gateway is the part of *gateway.Gateway that a Service uses.
 type Gateway interface {
 	VisitUser(ctx context.Context, user string, f func(gateway.Session)) error
-	VisitMember(ctx context.Context, user string, f func(gateway.Session)) error
+	VisitUserOrMember(ctx context.Context, user string, f func(gateway.Session)) error
 	HasUser(user string) bool
 	NumUsers() int
 	Users() iter.Seq[string]

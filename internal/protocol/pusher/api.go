@@ -108,7 +108,8 @@ func (c *apiCall) keyOf(channel string) (string, error) {
 	return key, nil
 }
 
-// terminate closes the connections that have signed in as a user. The user may sign in again.
+// terminate closes the connections that have signed in as a user, or are members of a presence
+// channel as that user. The user may return.
 func (a *API) terminate(c *apiCall) (web.Action, error) {
 	id := c.PathValue("user")
 	if err := checkUserID(id); err != nil {

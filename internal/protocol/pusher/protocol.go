@@ -9,12 +9,14 @@ import (
 
 	"gopush/internal/clients"
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 )
 
 // Config holds the parts of the node that the WebSocket side needs.
 type Config struct {
 	Apps     func() *Apps // returns the current apps
 	Clients  *clients.Service
+	Removals *message.Removals
 	Reporter Reporter // may be nil
 }
 
@@ -76,8 +78,10 @@ type client struct {
 	clients.Client
 	app      *App // nil if the connection was refused; see reload.go for how it is replaced
 	socket   socketID
-	resumed  *resumption // nil unless the client has sent gopush:resume
-	openedAt uint32      // in Unix seconds; all signatures for the socket count as issued then
+	resumed  *resumption     // nil unless the client has sent gopush:resume
+	member   *gateway.Member // of the latest subscription to a presence channel, or nil
+	removals uint64          // the count of Config.Removals when the connection opened
+	openedAt uint32          // in Unix seconds; all signatures for the socket count as issued then
 
 	closeCode  uint16 // if not 0, the code with which the protocol closes the connection
 	unanswered uint16 // the number of pusher:ping events without an answer

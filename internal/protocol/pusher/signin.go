@@ -30,6 +30,9 @@ func (p *Protocol) signIn(s gateway.Session, c *client, data text, do *gateway.S
 	case p.cfg.Clients.IsBanned(identity.User, c.issuedAt()):
 		do.Close = gateway.Disconnected
 		return
+	case s.User() == "" && p.hasMissedRemoval(s, c, identity.User):
+		c.renewSocket(do)
+		return
 	}
 	if err != nil {
 		do.Reply = appendError(do.Reply, codeUnauthorized, "cannot sign in: %v", err)

@@ -91,6 +91,12 @@ func (p *Protocol) startSubscription(s gateway.Session, c *client, r *subscribeR
 		do.Reply = closeEvent(openConfirmation(do.Reply, r.Channel, s.Members(key)))
 		return nil
 	}
+	isNewUser := member != nil && (c.member == nil || c.member.User != member.User)
+	c.member = cmp.Or(member, c.member)
+	if p.isStale(s, c, key) || isNewUser && p.hasMissedRemoval(s, c, member.User) {
+		c.renewSocket(do)
+		return nil
+	}
 	sub := &clients.Subscription{Key: key, Recovery: c.recoveryOf(s, r.Channel, key), Roster: clients.Roster{
 		Member: member, MaxMembers: maxMembers, IsCounted: c.app.SubscriptionCount && member == nil, Observer: p.reporterOf(c.app),
 	}}
@@ -142,6 +148,12 @@ func (p *Protocol) unsubscribe(s gateway.Session, c *client, data text, do *gate
 // Joined answers pusher:subscribe.
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	c := clientOf(s)
+	// While a subscription waits, the gateway watches the removals of only one of the client's users.
+	if j := &joins[0]; j.Why == 0 && p.isStale(s, c, j.Key) {
+		s.Unsubscribe(j.Key, gateway.Live)
+		c.closeCode, j.Why = codeReconnect, gateway.TokenRefused
+		return dst, false
+	}
 	keepOpen = p.cfg.Clients.Joined(s, joins, func(sub clients.Subscribed) {
 		if sub.Err != nil {
 			dst = appendRefusal(dst, c.channelOf(sub.Join.Key), refusalOf(&sub))
