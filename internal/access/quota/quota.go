@@ -14,6 +14,9 @@
 // is half of the space that is still free for clients, in the whole cluster. A feature calls
 // [Limiter.Check] before it adds data, and [Limiter.Charge] with the objects that it adds. It need
 // not report removals: the ledger is a random sample of the objects, and looks them up in the store.
+//
+// Because a share is only half of the free space, space remains even if the estimate is too low.
+// Every node holds the few thousand samples, so a check needs no round trip.
 package quota
 
 import (

@@ -17,6 +17,9 @@
 // A node that dies reports nothing. The decider therefore sweeps over all stored names after each
 // change of the members, and after each restart or drain. A hold delays that sweep, and all other
 // departures, until the clients have had time to return.
+//
+// The decider stores the next event of a name before it appends that event, with an ID that is
+// derived from a counter. So neither a crash nor a second leader loses or repeats an event.
 package occupancy
 
 import (

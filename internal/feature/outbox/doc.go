@@ -41,4 +41,7 @@
 // which records the identity of the leader's store. The lease excludes nodes that use a different
 // store, because the messages would otherwise be split between two stores. A node that uses the
 // same store as the holder can take over the lease at once.
+//
+// The relay polls the table. The function gopush.push takes no shared lock and sends no NOTIFY, so
+// that the app's commits do not wait for each other.
 package outbox

@@ -12,6 +12,9 @@
 // listeners to its gateway. For these keys it also keeps a mirror: a copy of the other node's
 // members. If that node dies, the mirror says whose leaves to send. If changes were missed, the
 // mirror is compared with a new snapshot. The owner of a key plays no part in any of this.
+//
+// A node reads the changes of all keys so that a new subscription needs no round trip, and still
+// misses no join.
 package presence
 
 import (

@@ -12,6 +12,9 @@
 //
 // A wake-up covers its message, and the later messages that the key got before the deadline. The
 // users of the wake-up are not woken again for those messages. Other users still are.
+//
+// The leader reads revocations and positions after the deadlines, so a leader that was frozen
+// cannot apply old facts to a later message.
 package wake
 
 import (

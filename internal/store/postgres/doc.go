@@ -54,4 +54,9 @@
 // store's transactions, except those for leases, first check that the server has not been replaced
 // by a failover or a restore. The file guard.go describes how the store then finds out whether data
 // was lost.
+//
+// A loss is one number in the table meta, which reads apply to every key, so recovery takes the
+// same time for any number of keys. A node recognizes its latest commit by a number from a
+// sequence, because some hosts refuse the WAL functions. A delivery to a consumer group does not
+// wait for the disk, because its acknowledgement makes it durable.
 package postgres

@@ -6,6 +6,10 @@
 //
 // Nodes refuse a store with the mark. A run that finds the mark begins anew, because a node may
 // have changed the source since the interrupted run.
+//
+// A copy bypasses Append, which would apply limits, and which cannot restore the record of a key
+// without messages, Since, pending entries or hashed idempotency keys. Opening a source neither
+// migrates nor sweeps it.
 package transfer
 
 import (
