@@ -58,6 +58,10 @@ var mayImport = map[string]string{
 	"tool":      "client cluster/ring wire",
 	"testkit":   "client cluster/ring tool",
 
+	// These packages open what the settings name, and may import more than the rest of their group.
+	"config/jwtkeys": "access/auth",
+	"config/stores":  "store",
+
 	"client": "wire",
 	"cmd":    "admin client cluster/ring config feature node peers store tool",
 	"test":   "client cluster/ring testkit tool",
@@ -66,10 +70,10 @@ var mayImport = map[string]string{
 // onlyImportedBy lists the packages that the rest of the product must not know, and the exceptions.
 // Everything else uses them through an interface.
 var onlyImportedBy = map[string]string{
-	"store/memory":        "node",
-	"store/pebble":        "node",
-	"store/redis":         "node",
-	"store/postgres":      "node cmd",
+	"store/memory":        "config/stores",
+	"store/pebble":        "config/stores node",
+	"store/redis":         "config/stores node",
+	"store/postgres":      "config/stores node cmd",
 	"store/pg":            "store/postgres feature/outbox config node cmd",
 	"cluster/etcd":        "node",
 	"cluster/instore":     "node",
@@ -91,6 +95,9 @@ func TestImportsFollowTheRulesOfTheGroups(t *testing.T) {
 		name := short(p.path)
 		group, _, _ := strings.Cut(name, "/")
 		allowed, known := mayImport[group]
+		if name != group {
+			allowed += " " + mayImport[name]
+		}
 		if !known {
 			t.Errorf("%s is in no known group; put it into one of the folders in docs/design.md", p.path)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"gopush/internal/config"
+	"gopush/internal/config/stores"
 	"gopush/internal/node"
 	"gopush/internal/store/transfer"
 )
@@ -68,10 +69,10 @@ func (c *copyStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
 	}
 	ctx, stop := cancelOnHangup(ctx)
 	defer stop()
-	fmt.Fprintf(app.Stderr, "from %s\nto   %s\n", node.DescribeStore(&c.from), node.DescribeStore(&c.to))
+	fmt.Fprintf(app.Stderr, "from %s\nto   %s\n", stores.NewDriver(&c.from, stores.Env{}).Description, stores.NewDriver(&c.to, stores.Env{}).Description)
 	progress := &copyProgress{out: app.Stderr, status: newStatusLine(app.Stderr)}
 	began := time.Now()
-	result, err := node.CopyStore(ctx, &c.from, &c.to, newLogger(app.Stderr, "text", slog.LevelWarn), progress.show)
+	result, err := stores.Copy(ctx, &c.from, &c.to, newLogger(app.Stderr, "text", slog.LevelWarn), transfer.Config{Progress: progress.show, Limit: node.StoredLimit(&c.to)})
 	progress.status.clear()
 	if c.to.Store == "pebble" && progress.hasBegun {
 		err = errors.Join(err, chownToDirOwner(c.to.Data))

@@ -15,7 +15,7 @@ import (
 
 	"gopush/client"
 	"gopush/internal/config"
-	"gopush/internal/node"
+	"gopush/internal/store"
 )
 
 // cli describes the command line. Each subcommand is a field whose type has a Run method. kong can
@@ -96,7 +96,7 @@ func run(args []string) int {
 	command.BindTo(ctx, (*context.Context)(nil))
 	if err := command.Run(); err != nil {
 		c.reportError(err)
-		if errors.Is(err, node.ErrIncompatible) {
+		if errors.Is(err, store.ErrIncompatible) {
 			return exitConfig
 		}
 		return exitFailure

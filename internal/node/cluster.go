@@ -2,18 +2,16 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/netip"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/cluster/serving"
 	"gopush/internal/config"
+	"gopush/internal/config/certs"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/store"
 )
@@ -35,11 +33,11 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	if err != nil {
 		return fmt.Errorf("cluster.registry: %w", err)
 	}
-	tlsConfig, err := linkTLS(cfg, n.certs)
+	tlsConfig, err := n.certs.LinkTLS(cfg)
 	if err != nil {
 		return err
 	}
-	roots, err := linkRoots(cfg)
+	roots, err := certs.LinkRoots(cfg)
 	if err != nil {
 		return err
 	}
@@ -88,50 +86,13 @@ func replaceWildcards(addrs []string, host string) []string {
 	return all
 }
 
-// linkTLS returns the TLS configuration for dialing other nodes, or nil if links use no TLS.
-func linkTLS(cfg *config.Config, certs *certificates) (*tls.Config, error) {
-	if !cfg.ClusterTLS {
-		return nil, nil
-	}
-	t := &tls.Config{MinVersion: tls.VersionTLS12}
-	cert, err := loadCertificate("cluster.tls_cert", config.Address{TLSCert: cfg.ClusterTLSCert, TLSKey: cfg.ClusterTLSKey}, "1.2")
-	if err != nil {
-		return nil, err
-	}
-	if certs.add(cert); cert != nil {
-		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert.current.Load().pair, nil }
-	}
-	return t, nil
-}
-
-// linkRoots returns a function that returns the CAs for verifying other nodes, or nil to use the
-// system's CAs. The function rereads the file for each connection, so the file can be replaced at
-// run time. While the file is invalid, the previous CAs stay in use.
-func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
-	if !cfg.ClusterTLS || cfg.ClusterTLSCA == "" {
-		return nil, nil
-	}
-	pool, err := config.LoadCAs(cfg.ClusterTLSCA)
-	if err != nil {
-		return nil, fmt.Errorf("cluster.tls_ca: %w", err)
-	}
-	var last atomic.Pointer[x509.CertPool]
-	last.Store(pool)
-	return func() *x509.CertPool {
-		if pool, err := config.LoadCAs(cfg.ClusterTLSCA); err == nil {
-			last.Store(pool)
-		}
-		return last.Load()
-	}, nil
-}
-
 // completeHello returns the first message that this node sends on a link. That is the given
 // Hello, extended by the settings on which all nodes of a cluster must agree.
 func completeHello(self link.Hello, cfg *config.Config, s *storage) link.Hello {
 	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
 	if server, ok := s.store.(store.Server); ok {
 		self.Store = server.Identity()
-		s.driver.server.describe(&self)
+		self.Prefix, self.Postgres = s.driver.Server.RedisPrefix, s.driver.Server.IsPostgres
 	}
 	return self
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/access/hooks"
+	"gopush/internal/access/readers"
 	"gopush/internal/clients"
 	"gopush/internal/config"
 	"gopush/internal/message"
@@ -17,7 +18,7 @@ type clientAccess struct {
 	hooks    *hooks.Client
 	guard    *clients.Guard
 	clients  *clients.Service
-	readers  *readerLog
+	readers  *readers.Log
 	removals message.Removals
 }
 
@@ -36,7 +37,7 @@ func (n *Node) openHooks(cfg *config.Config) {
 // reload applies the settings of the hooks, and warns of the keys that cfg opens.
 func (a *clientAccess) reload(cfg *config.Config) {
 	a.hooks.Use(hookSettings(cfg))
-	a.readers.reload(cfg)
+	a.readers.Reload(newReaderSettings(cfg))
 }
 
 func hookSettings(cfg *config.Config) hooks.Settings {

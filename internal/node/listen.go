@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/config/certs"
 	"gopush/internal/gateway"
 	"gopush/internal/web"
 )
@@ -28,12 +29,12 @@ func (n *Node) listen() error {
 }
 
 func (n *Node) listenOn(s socket, shared web.Config) error {
-	cert, err := loadCertificate(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
+	cert, err := certs.Load(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
 	if err != nil {
 		return err
 	}
-	n.certs.add(cert)
-	ln, err := n.gateway.ListenOn(s.kind, s.Listener, cert.serverConfig())
+	n.certs.Add(cert)
+	ln, err := n.gateway.ListenOn(s.kind, s.Listener, cert.ServerConfig())
 	if err != nil {
 		return fmt.Errorf("serve %s (%v): %w", s.addr.HostPort, s.kind, err)
 	}
@@ -43,9 +44,9 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 	n.serveProtocols(ln, s.kind)
 	shared.Subscribe = ln.WebSocket(subscriberPath)
 	shared.OnOriginRefused = n.gateway.LogRefusedOrigin
-	server := newHTTPServer(cert.requireTrusted(n.newHandler(ln, s.kind, shared)), n.settings.config(), n.log)
+	server := newHTTPServer(cert.RequireTrusted(n.newHandler(ln, s.kind, shared)), n.settings.config(), n.log)
 	shared.Metrics.CountMalformedRequests(server)
-	cert.addChainToContext(server)
+	cert.AddChainToContext(server, gateway.PeerCertificates)
 	n.http = append(n.http, httpServer{listener: ln, tls: cert, Server: server})
 	return nil
 }

@@ -9,12 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/config"
+	"gopush/internal/config/certs"
+	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
 
@@ -45,9 +46,12 @@ func openNodesOfAllKinds(t *testing.T) []*Node {
 	t.Helper()
 	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+server.StartRedis(t).Addr,
 		"--cluster.registry=static:n1=127.0.0.1:6970", "--cluster.secret=0123456789abcdef")
-	c := &certificate{name: "public"}
-	c.current.Store(&tlsFiles{expires: time.Now().Add(365 * 24 * time.Hour)})
-	member.certs.add(c)
+	certFile, keyFile, _ := testkit.SelfSigned(t, t.TempDir())
+	c, err := certs.Load("public", config.Address{TLSCert: certFile, TLSKey: keyFile}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	member.certs.Add(c)
 	db := server.SharedPostgres(t)
 	onPostgres := openNode(t, "--data="+t.TempDir(), "--store=postgres", "--postgres.url="+db.URL(), "--postgres.schema="+db.Schema, "--postgres.outbox")
 	return []*Node{member, onPostgres, openNode(t, "--data="+t.TempDir())}

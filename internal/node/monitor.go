@@ -12,6 +12,7 @@ import (
 	"gopush/internal/admin"
 	"gopush/internal/admin/health"
 	"gopush/internal/channel"
+	"gopush/internal/config/certs"
 	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
@@ -26,7 +27,7 @@ type monitor struct {
 	started  time.Time
 	settings *settings
 	sockets  *sockets
-	certs    *certificates
+	certs    *certs.Set
 	storage  *storage
 	hub      *channel.Hub
 	member   *membership // nil on a single node
@@ -115,7 +116,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	})
 	integer("gopush_draining", m.drain.activeFlag)
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
-	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
+	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.Err)
 	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
@@ -148,8 +149,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		defer cancel()
 		return float64(g.NumUsingMemory(ctx))
 	})
-	for _, c := range m.certs.all {
-		metrics.Add(fmt.Sprintf("gopush_certificate_expiry_seconds{of=%q}", c.name), func() float64 { return time.Until(c.current.Load().expires).Seconds() })
+	for _, c := range m.certs.All {
+		metrics.Add(fmt.Sprintf("gopush_certificate_expiry_seconds{of=%q}", c.Name), c.SecondsLeft)
 	}
 	m.storage.addHealthMetrics(metrics, m.settings.config)
 	if m.member != nil {

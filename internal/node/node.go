@@ -9,10 +9,8 @@
 //
 //	settings      the current configuration, and the values derived from it
 //	sockets       the listening sockets
-//	certificates  the TLS certificates, which it rereads
-//	jwtKeys       the keys for JWTs, which it rereads
 //	clientAccess  the hooks and the checks of tokens
-//	storage       the open store; store.go chooses and opens it
+//	storage       the open store; package config/stores chooses and opens it
 //	membership    joining and leaving a cluster
 //	drain         the phases of a drain
 //	httpServers   one http.Server for each socket
@@ -35,6 +33,7 @@ import (
 	"gopush/internal/admin"
 	"gopush/internal/channel"
 	"gopush/internal/config"
+	"gopush/internal/config/certs"
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
@@ -66,7 +65,6 @@ type Node struct {
 	// The following fields are the parts that this package implements; see the package comment.
 	settings *settings
 	sockets  sockets
-	certs    *certificates
 	jwt      *jwtKeys
 	access   clientAccess
 	storage  *storage
@@ -78,6 +76,7 @@ type Node struct {
 	events   *backendEvents
 
 	// The following fields are components from other packages.
+	certs         *certs.Set
 	hub           *channel.Hub
 	keys          keyService // the cluster if there is one, otherwise hub
 	gateway       *gateway.Gateway
@@ -124,7 +123,7 @@ func Open(ctx context.Context, cfg config.Config, log *slog.Logger, level *slog.
 	n := &Node{name: nodeName(&cfg), log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), recheck: make(chan struct{}, 1), ready: make(chan struct{})}
 	n.settings = &settings{log: log}
 	n.settings.use(&cfg)
-	n.certs = &certificates{onChange: n.requestRecheck, metrics: n.metrics, log: log}
+	n.certs = &certs.Set{OnChange: n.requestRecheck, Metrics: n.metrics, Log: log}
 	err := n.open(ctx, &cfg)
 	if err != nil {
 		n.closeAfterFailedOpen()
@@ -190,28 +189,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	return n.openOutbox(ctx, cfg)
-}
-
-// openKeys opens the store and the hub, and creates the cluster if one is configured.
-func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
-	o := &storeOpener{
-		cfg: cfg, driver: newStoreDriver(cfg, n.faults, partLogger(n.log, "store")), now: n.faults.now(), log: n.log,
-		process: describeProcess(cfg, n.sockets.addrs), maxStored: n.settings.maxStored,
-	}
-	if cfg.ClusterRegistry != "" {
-		o.owns = func(key string) bool { return n.member.cluster.Owns(key) }
-		o.hasOldNodes = func() bool { return n.member.cluster.MayHaveOldNodes() }
-	}
-	if err := n.openHub(ctx, o); err != nil {
-		return err
-	}
-	n.storage = &storage{store: o.store, traits: o.store.Traits(), driver: o.driver, losses: watchForLoss(o.store)}
-	n.hub, n.keys = o.hub, o.hub
-	if cfg.ClusterRegistry == "" {
-		n.openStandalone(cfg)
-		return nil
-	}
-	return n.openCluster(cfg)
 }
 
 func partLogger(log *slog.Logger, part string) *slog.Logger { return log.With("part", part) }

@@ -48,7 +48,7 @@ func (m *monitor) sharedChecks() (checks []web.Check) {
 // checkReloaded returns an error if the last reload failed, or if changed certificate files cannot
 // be used.
 func (m *monitor) checkReloaded() error {
-	err := m.certs.err()
+	err := m.certs.Err()
 	if failed := m.settings.reloadErr.Load(); failed != nil {
 		err = *failed
 	}

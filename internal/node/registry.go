@@ -14,6 +14,7 @@ import (
 	"gopush/internal/cluster/static"
 	"gopush/internal/cluster/zookeeper"
 	"gopush/internal/config"
+	"gopush/internal/config/certs"
 	"gopush/internal/store"
 )
 
@@ -75,7 +76,7 @@ func registryAccess(cfg *config.Config) (registry.Access, error) {
 		return a, nil
 	}
 	var err error
-	if a.TLS, err = (clientTLSFiles{cfg.RegistryTLSCA, cfg.RegistryTLSCert, cfg.RegistryTLSKey}).config(); err != nil {
+	if a.TLS, err = certs.ClientConfig(cfg.RegistryTLSCA, cfg.RegistryTLSCert, cfg.RegistryTLSKey); err != nil {
 		return a, fmt.Errorf("cluster.registry_tls_ca: %w", err)
 	}
 	return a, nil

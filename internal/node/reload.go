@@ -20,7 +20,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	if err != nil {
 		return err
 	}
-	if err := n.jwt.reload(ctx, &cfg); err != nil {
+	if err := n.jwt.Reload(ctx, &cfg); err != nil {
 		return err
 	}
 	n.http.useCertificates(read)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/config"
+	"gopush/internal/config/certs"
 	"gopush/internal/gateway"
 )
 
@@ -19,7 +21,7 @@ type httpServers []httpServer
 type httpServer struct {
 	*http.Server
 	listener *gateway.Listener
-	tls      *certificate // nil without TLS
+	tls      *certs.Certificate // nil without TLS
 }
 
 // Timeouts for HTTP peers. The headers of the first request are also subject to
@@ -53,11 +55,11 @@ func (s httpServer) serve(log *slog.Logger) {
 }
 
 // readCertificates reads the certificates of all addresses again, for useCertificates.
-func (servers httpServers) readCertificates(cfg *config.Config) (all []*tlsFiles, err error) {
+func (servers httpServers) readCertificates(cfg *config.Config) (all []*certs.Files, err error) {
 	for i, addr := range slices.Concat(cfg.Public, cfg.Admin, cfg.Ops) {
-		var id *tlsFiles // nil without TLS
+		var id *certs.Files // nil without TLS
 		if c := servers[i].tls; c != nil {
-			if id, err = c.readFiles(certificatePaths(addr)); err != nil {
+			if id, err = c.ReadFiles(addr); err != nil {
 				return nil, err
 			}
 		}
@@ -67,10 +69,22 @@ func (servers httpServers) readCertificates(cfg *config.Config) (all []*tlsFiles
 }
 
 // useCertificates replaces the certificates by those that readCertificates has returned.
-func (servers httpServers) useCertificates(all []*tlsFiles) {
+func (servers httpServers) useCertificates(all []*certs.Files) {
 	for i, s := range servers {
 		if s.tls != nil {
-			s.tls.use(all[i])
+			s.tls.Use(all[i])
+		}
+	}
+}
+
+// closeUntrusted closes connections whose certificate is not trusted any more.
+func (servers httpServers) closeUntrusted(ctx context.Context, g *gateway.Gateway, log *slog.Logger) {
+	for _, s := range servers {
+		if !s.tls.ChecksClients() {
+			continue
+		}
+		if closed := g.EndUntrusted(ctx, s.listener, s.tls.Current().Trusts); closed > 0 {
+			log.Info("connections closed whose certificate is not signed by tls_client_ca any more", "of", s.tls.Name, "connections", closed)
 		}
 	}
 }

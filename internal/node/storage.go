@@ -14,8 +14,13 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/cluster/serving"
 	"gopush/internal/config"
+	"gopush/internal/config/stores"
 	"gopush/internal/store"
+	"gopush/internal/store/pebble"
 	"gopush/internal/store/pg"
+	"gopush/internal/store/postgres"
+	"gopush/internal/store/redis"
+	"gopush/internal/web"
 )
 
 // A store may also implement these interfaces, besides the optional interfaces of package store.
@@ -38,11 +43,22 @@ type (
 	evicter interface{ MayEvict() bool }
 )
 
+// The stores implement these optional interfaces.
+var (
+	_ backupWriter = (*pebble.Store)(nil)
+	_ diskUser     = (*pebble.Store)(nil)
+	_ metricsOwner = (*pebble.Store)(nil)
+	_ store.Server = (*redis.Store)(nil)
+	_ evicter      = (*redis.Store)(nil)
+	_ metricsOwner = (*redis.Store)(nil)
+	_ poolOwner    = (*postgres.Store)(nil)
+)
+
 // storage owns the open store, and hides which of the optional interfaces the store implements.
 type storage struct {
 	store  store.Backend
 	traits store.Traits
-	driver storeDriver
+	driver stores.Driver
 	losses *lossWatch     // nil unless the store is shared
 	lease  *serving.Lease // nil unless the store is shared; see lease.go
 }
@@ -67,7 +83,7 @@ func (s *storage) writeBackup(ctx context.Context, w io.Writer) error {
 	if b, ok := s.store.(backupWriter); ok {
 		return b.Backup(ctx, w)
 	}
-	return s.driver.noBackup
+	return web.NoBackupError(s.driver.NoBackup)
 }
 
 // checkHealth returns an error if the store currently refuses messages.
@@ -92,7 +108,7 @@ func (s *storage) checkRecentLoss() error {
 	if !s.losses.hasRecentLoss() {
 		return nil
 	}
-	return errors.New(s.driver.lossCauses)
+	return errors.New(s.driver.LossCauses)
 }
 
 // dependency returns the state of the disk or the server that a durable store needs.
@@ -148,7 +164,7 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	}
 	if server, ok := s.store.(store.Server); ok {
 		// AddFailure supplies the error text. The Add below replaces the value.
-		name := s.driver.server.foreignNodesMetric
+		name := s.driver.Server.ForeignNodesMetric
 		m.AddFailure(name, server.Conflict)
 		m.Add(name, func() float64 { return float64(server.ForeignNodes()) })
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"gopush/internal/config/certs"
+	"gopush/internal/config/stores"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/web"
@@ -33,15 +35,15 @@ import (
 // this time are queued instead of refused.
 const startupGracePeriod = time.Second
 
-// openHub opens the store and the hub. It waits for a shared store until ctx ends.
-func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
-	if o.driver.server == nil {
-		return o.run(ctx)
+// awaitStore runs o. It waits for a shared store until ctx ends.
+func (n *Node) awaitStore(ctx context.Context, o *stores.Opener) error {
+	if o.Driver.Server == nil {
+		return o.Run(ctx)
 	}
 	opened := make(chan error, 1)
-	// If ctx ends, openHub does not wait for this goroutine, so a hanging server cannot delay the
+	// If ctx ends, awaitStore does not wait for this goroutine, so a hanging server cannot delay the
 	// exit.
-	go func() { opened <- o.run(ctx) }()
+	go func() { opened <- o.Run(ctx) }()
 	grace := time.NewTimer(startupGracePeriod)
 	defer grace.Stop()
 	select {
@@ -70,7 +72,7 @@ func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 
 // serveWaiting serves the ops addresses while the node waits for its store. The caller must call
 // the returned function to stop serving, even if there is an error. The sockets stay open.
-func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
+func (n *Node) serveWaiting(o *stores.Opener) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
 	stop = func() {
@@ -93,13 +95,13 @@ func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
 		if s.kind != gateway.Ops {
 			continue
 		}
-		cert, err := loadCertificate(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
+		cert, err := certs.Load(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
 		if err != nil {
 			return stop, err
 		}
 		ln := net.Listener(borrowedListener{s.Listener.(*net.TCPListener)})
 		if cert != nil {
-			ln = tls.NewListener(ln, cert.serverConfig())
+			ln = tls.NewListener(ln, cert.ServerConfig())
 		}
 		server := newHTTPServer(web.Ops(cfg), n.settings.config(), n.log)
 		if s.addr.Loopback() {
@@ -121,24 +123,24 @@ type borrowedListener struct{ *net.TCPListener }
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
 // waitingConfig returns the configuration for the ops handlers while the store is not open.
-func (n *Node) waitingConfig(o *storeOpener) web.Config {
+func (n *Node) waitingConfig(o *stores.Opener) web.Config {
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	never := func() bool { return false }
 	registerReadiness(metrics, never, never, never)
 	return web.Config{
 		Keys: unavailableKeys{opener: o}, Settings: n.settings.web.Load, Started: n.started, Level: n.level, Log: partLogger(n.log, "web"),
-		ReadyChecks: []web.Check{{Name: "store", Err: o.waitReason}}, MetricsHandler: promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
+		ReadyChecks: []web.Check{{Name: "store", Err: o.WaitReason}}, MetricsHandler: promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
 	}
 }
 
 // unavailableKeys stands in for web.Keys while the store is not open. Ops listeners call only Info.
 type unavailableKeys struct {
 	web.Keys
-	opener *storeOpener
+	opener *stores.Opener
 }
 
 // Info implements web.Keys.
 func (k unavailableKeys) Info(context.Context, string) (message.KeyInfo, error) {
-	return message.KeyInfo{}, fmt.Errorf("%w: %w", message.ErrUnavailable, k.opener.waitReason())
+	return message.KeyInfo{}, fmt.Errorf("%w: %w", message.ErrUnavailable, k.opener.WaitReason())
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/readers"
 	"gopush/internal/clients"
 	"gopush/internal/config"
+	"gopush/internal/config/jwtkeys"
 )
 
 // openTokens creates the verifier of JWTs, the registry of tokens, the client for hooks, and the
@@ -17,9 +19,9 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	n.jwt = &jwtKeys{verifier: verifier, log: n.log}
-	n.tasks = append(n.tasks, verifier.Run, n.jwt.watchFiles)
-	if err := n.jwt.reload(ctx, cfg); err != nil {
+	n.jwt = &jwtKeys{&jwtkeys.Loader{Verifier: verifier, Log: n.log}, verifier}
+	n.tasks = append(n.tasks, verifier.Run, n.jwt.Watch)
+	if err := n.jwt.Reload(ctx, cfg); err != nil {
 		return err
 	}
 	// The registry is needed with auth = none too, for namespaces and for tokens that name a user.
@@ -29,7 +31,8 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 		n.tokens = tokens
 	}
 	n.openHooks(cfg)
-	n.access.readers = n.openReaderLog(cfg)
+	n.access.readers = readers.NewLog(newReaderSettings(cfg), n.storage.store, n.log)
+	n.tasks = append(n.tasks, n.access.readers.Run)
 	n.access.guard = &clients.Guard{Access: n.settings.access, Tokens: tokens, JWT: verifier, Hooks: n.access.hooks, Log: partLogger(n.log, "tokens")}
 	return nil
 }

@@ -1,23 +1,28 @@
-package node
+package certs
 
 import (
 	"context"
 	"crypto/x509"
-	"log/slog"
 	"net"
 	"net/http"
 	"time"
-
-	"gopush/internal/gateway"
 )
 
 // On a listener with tls_client_ca, a connection is closed when its client certificate is no longer
 // signed by one of the configured CAs. The event loops close their connections at once. A
 // connection served by net/http is closed at its next request.
 
-// trusts reports whether the first certificate of chain is signed by one of the client CAs in these
+// ChecksClients reports whether clients need a certificate. It returns false if c is nil.
+func (c *Certificate) ChecksClients() bool {
+	return c != nil && c.current.Load().config.ClientCAs != nil
+}
+
+// Current returns the files that are in use.
+func (c *Certificate) Current() *Files { return c.current.Load() }
+
+// Trusts reports whether the first certificate of chain is signed by one of the client CAs in these
 // files. If no client CAs are configured, it accepts any chain.
-func (files *tlsFiles) trusts(chain []*x509.Certificate) bool {
+func (files *Files) Trusts(chain []*x509.Certificate) bool {
 	if files.config.ClientCAs == nil {
 		return true
 	}
@@ -41,42 +46,30 @@ func (files *tlsFiles) trusts(chain []*x509.Certificate) bool {
 	return err == nil
 }
 
-// closeUntrusted closes connections whose certificate is not trusted any more.
-func (servers httpServers) closeUntrusted(ctx context.Context, g *gateway.Gateway, log *slog.Logger) {
-	for _, s := range servers {
-		if s.tls == nil || s.tls.current.Load().config.ClientCAs == nil {
-			continue
-		}
-		if closed := g.EndUntrusted(ctx, s.listener, s.tls.current.Load().trusts); closed > 0 {
-			log.Info("connections closed whose certificate is not signed by tls_client_ca any more", "of", s.tls.name, "connections", closed)
-		}
-	}
-}
-
 // chainKey is the context key for the client's certificate chain.
 type chainKey struct{}
 
-// addChainToContext makes server store each client's certificate chain in the request context.
-func (c *certificate) addChainToContext(server *http.Server) {
-	if c == nil || c.current.Load().config.ClientCAs == nil {
+// AddChainToContext makes server store each client's certificate chain in the request context.
+func (c *Certificate) AddChainToContext(server *http.Server, chainOf func(net.Conn) []*x509.Certificate) {
+	if !c.ChecksClients() {
 		return
 	}
 	before := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(before(ctx, conn), chainKey{}, gateway.PeerCertificates(conn))
+		return context.WithValue(before(ctx, conn), chainKey{}, chainOf(conn))
 	}
 }
 
-// requireTrusted wraps next in a handler that rejects the request and closes the connection if the
+// RequireTrusted wraps next in a handler that rejects the request and closes the connection if the
 // client's certificate is no longer trusted.
-func (c *certificate) requireTrusted(next http.Handler) http.Handler {
-	if c == nil || c.current.Load().config.ClientCAs == nil {
+func (c *Certificate) RequireTrusted(next http.Handler) http.Handler {
+	if !c.ChecksClients() {
 		return next
 	}
 	first := c.current.Load().config.ClientCAs
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		chain, _ := r.Context().Value(chainKey{}).([]*x509.Certificate)
-		if now := c.current.Load(); !first.Equal(now.config.ClientCAs) && !now.trusts(chain) {
+		if now := c.current.Load(); !first.Equal(now.config.ClientCAs) && !now.Trusts(chain) {
 			w.Header().Set("Connection", "close")
 			http.Error(w, "the client certificate is not signed by tls_client_ca any more: use a new one", http.StatusUnauthorized)
 			return
