@@ -105,6 +105,7 @@ type Limits struct {
 	// Namespaces gives each key's policy for slow clients, and its recovery mode. It may be nil.
 	Namespaces *namespace.Table
 
+	MaxPerUser              int // connections of one user to public listeners; 0 means no limit
 	MaxPerAddress           int // connections of one address to public listeners; 0 means no limit
 	MaxHandshakesPerAddress int // new connections of one address per second; 0 means no limit
 

@@ -42,6 +42,7 @@ const (
 	// a backend disconnected the client's user, or revoked the user's tokens; the client should not
 	// reconnect
 	Disconnected
+	UserLimit // the client's user has reached max_connections_per_user
 	numReasons
 )
 
@@ -53,7 +54,7 @@ var reasonNames = [numReasons]string{
 	WrongNode: "wrong_node", AuthFailed: "auth_failed", ResumeFailed: "resume_failed", MaxConnections: "max_connections",
 	AddressLimit: "max_connections_per_address", AddressRate: "max_handshakes_per_address", BadProxyHeader: "bad_proxy_header",
 	HandshakeFailed: "tls_handshake_failed", Kicked: "kicked", Draining: "draining", Busy: "busy", Shutdown: "shutdown", HTTPTimeout: "http_timeout", CommandTimeout: "command_timeout", Lingered: "lingered",
-	Disconnected: "disconnected",
+	Disconnected: "disconnected", UserLimit: "max_connections_per_user",
 }
 
 func (r Reason) String() string { return reasonNames[r] }

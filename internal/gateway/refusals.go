@@ -30,6 +30,8 @@ func refusalAdvice(why Reason) string {
 		return "the node has max_connections connections"
 	case AddressLimit:
 		return "the address has max_connections_per_address connections; a proxy belongs in trusted_proxies"
+	case UserLimit:
+		return "the user has max_connections_per_user connections to this node"
 	case AddressRate:
 		return "the address connects more often than max_handshakes_per_address; a proxy belongs in trusted_proxies"
 	}

@@ -199,6 +199,9 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 // performStep performs the Step of a request of n bytes. The immediate answer to the request starts
 // at do.Reply[from].
 func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
+	if c.exceedsUserLimit() {
+		*do = Step{Reply: do.Reply[:from], Scratch: do.Scratch}
+	}
 	rq.Answers, rq.scratch[c.protocol] = do.Reply, do.Scratch
 	rq.effort += 1 + (len(rq.Answers)-from)/answerBytesPerEffort
 	rq.keepAnswerOrder(l, c, n, from)

@@ -167,6 +167,8 @@ func RefusalOfAny(joins []Join) *Refusal {
 				return &Refusal{http.StatusForbidden, "anonymous", j.explanation(), 0, j.Why}
 			}
 			return &Refusal{http.StatusForbidden, "token", cmp.Or(j.explanation(), "the token for this key is missing, wrong or expired"), 0, j.Why}
+		case UserLimit:
+			return errUserLimit
 		case WrongNode:
 			return &Refusal{http.StatusMisdirectedRequest, "wrong_node", j.Err.Error(), 0, WrongNode}
 		default:

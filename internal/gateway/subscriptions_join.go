@@ -212,7 +212,10 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 	}
 	ss.refuseSealed(l, c, joins)
 	l.refuseRemoved(c, joins)
-	ss.identify(l, c, joins)
+	if ss.identify(l, c, joins); c.exceedsUserLimit() {
+		ss.refuseAll(l, c, joins, UserLimit, 0)
+		return
+	}
 	had := c.hasSubscriptions()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 {

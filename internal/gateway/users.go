@@ -51,6 +51,7 @@ type identifiedConn struct {
 
 // SetIdentity sets or replaces the identity of the connection. If the identity has been revoked
 // since the caller checked the client's credential, the connection is closed shortly afterwards.
+// The same happens if the user has too many connections, and the current Step is then dropped.
 func (s Session) SetIdentity(identity message.Identity) { s.l.users.set(s.l, s.c, identity) }
 
 // Identity returns the value last passed to SetIdentity, or the zero value.
@@ -158,7 +159,7 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 		// Keep the copy of the string that userIndex.add has made.
 		identity.User = entry.identity.User
 	} else if u.Leave(l, c); identity.User != "" && !c.isClosing() {
-		identity.User = l.g.users.add(identity.User, entry)
+		identity.User = u.enter(l, c, identity.User)
 	}
 	entry.identity = identity
 	u.closeIfRevoked(l, c, identity)

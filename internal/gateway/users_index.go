@@ -46,12 +46,18 @@ func (x *userIndex) shard(user string) *userShard {
 }
 
 // add adds a connection of user. It returns a copy of the user's ID for the connection to keep,
-// because the argument may be part of a larger string, such as a token.
-func (x *userIndex) add(user string, entry *identifiedConn) string {
+// because the argument may be part of a larger string, such as a token. It reports false and adds
+// nothing if the user already has "limit" connections; 0 means no limit.
+func (x *userIndex) add(user string, entry *identifiedConn, limit int) (string, bool) {
 	s := x.shard(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	user = strings.Clone(user)
+	for other := s.newest[user]; other != nil && limit > 0; other = other.next {
+		if limit--; limit == 0 {
+			return user, false
+		}
+	}
 	entry.next = s.newest[user]
 	s.newest = with(s.newest, user, entry)
 	if entry.next != nil {
@@ -59,7 +65,7 @@ func (x *userIndex) add(user string, entry *identifiedConn) string {
 	} else if x.count.Add(1); x.observer != nil {
 		x.observer.Online(user)
 	}
-	return user
+	return user, true
 }
 
 // remove removes a connection of user, if the index has it.

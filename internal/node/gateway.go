@@ -67,7 +67,7 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 		MaxArguments: cfg.MaxArguments, MaxSubscriptions: cfg.MaxSubscriptionsPerConnection,
 		MaxJoining: cfg.MaxJoining, JoiningWait: time.Duration(cfg.JoiningWait),
 		MaxConnections: cfg.MaxConnections, MaxMemory: maxMemory(cfg),
-		MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
+		MaxPerUser: cfg.MaxConnectionsPerUser, MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
 		Namespaces:     namespaces,
 		TrustedProxies: cfg.TrustedProxies, RequireProxyHeader: cfg.ProxyProtocol == "required",
 		FirstPacketTimeout: time.Duration(cfg.FirstPacketTimeout), MinHeartbeat: time.Duration(cfg.MinHeartbeat),

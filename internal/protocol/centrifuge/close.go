@@ -96,6 +96,8 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 			return sanitize(given.Code, given.Text)
 		}
 		return 3503, "force disconnect"
+	case gateway.UserLimit:
+		return 3504, "connection limit"
 	case gateway.Kicked:
 		return 3011, "force reconnect"
 	}

@@ -197,7 +197,11 @@ func (*Protocol) Ended(_ gateway.Session, dst []byte, _ string, _ gateway.Reason
 	return dst, false
 }
 
-// Bye sends nothing, because client libraries do not expect an error that answers no command.
-func (*Protocol) Bye(_ gateway.Session, dst []byte, _ gateway.Reason, _ time.Duration) []byte {
+// Bye sends nothing, because client libraries do not expect an error that answers no command. The
+// exception is a limit on connections, which Redis also reports in this way.
+func (*Protocol) Bye(_ gateway.Session, dst []byte, why gateway.Reason, _ time.Duration) []byte {
+	if why == gateway.UserLimit {
+		return append(dst, "-ERR the user has reached max_connections_per_user\r\n"...)
+	}
 	return dst
 }
