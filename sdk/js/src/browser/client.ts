@@ -1,12 +1,14 @@
 import type { Centrifuge } from "centrifuge";
-import { Connection } from "./connection.js";
+import { Account, type UserID } from "./account.js";
+import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
 import { followList, type FeedOptions, type List } from "./feed.js";
+import { watchPage } from "./foreground.js";
 import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
 import { toOffset, type Message } from "./message.js";
 import { loadDeviceName, type Options } from "./options.js";
 import { followPresence, type PresenceData } from "./presence.js";
-import { disablePush, enablePush, type PushOptions } from "./push.js";
+import { disablePush, type PushOptions } from "./push.js";
 import { Replica } from "./replica.js";
 import { readStream, stopStream, type StreamState } from "./stream.js";
 
@@ -72,18 +74,19 @@ export interface Stream<T = unknown> extends Live<StreamState<T>> {
 /** A Client is the app's connection to gopush. Create it with `connect`. */
 export class Client {
   readonly #options: Options;
-  readonly #scope: Scope = { isClosed: false, restarts: new Set() };
-  #current?: Connection;
+  readonly #scope: Scope = { values: new Map() };
+  readonly #account: Account;
   #device?: string;
 
   /** The state of the connection. */
   readonly connection: Live<State> = createLive(this.#scope, (set, signal) => this.#open().watch(set, signal));
 
-  constructor(options: Options) {
+  constructor(options: Options, watchForeground = watchPage) {
     if (typeof options.url !== "string" || typeof options.token === "string") {
       throw new TypeError("url must be a string, and token a function");
     }
     this.#options = options;
+    this.#account = new Account(options, this.#scope, watchForeground);
   }
 
   /** The name of this device, if the option `device` is set. */
@@ -99,22 +102,12 @@ export class Client {
 
   /** Passes the new messages of a key to `onMessage`, until the returned function is called. */
   subscribe<T = unknown, Info = unknown>(key: string, options: SubscribeOptions<T, Info>): () => void {
-    let wasLive = false;
-    return createLive<State>(this.#scope, (set, signal) => {
-      let hasLostPosition = wasLive; // After `reconnect`, the subscription starts anew.
-      this.#open().listen(key, {
-        onState(state, hasGap) {
-          set(state);
-          if (state.status !== "live") return;
-          const mayHaveMissed = hasGap || hasLostPosition;
-          hasLostPosition = false;
-          wasLive = true;
-          if (mayHaveMissed) options.onGap?.();
-        },
-        onMessage: (message) => options.onMessage?.(message as Message<T, Info>),
-        onNotice: ({ deleted }) => deleted && options.onDelete?.(deleted.ids),
-      }, signal);
-    }).watch((state) => options.onState?.(state));
+    return this.#subscription(key, options, false).watch((state) => options.onState?.(state));
+  }
+
+  /** @internal Returns a subscription as a live value, whose state has the last message. */
+  lastMessage<T, Info>(key: string, options: SubscribeOptions<T, Info>): Live<State & { last?: Message<T, Info> }> {
+    return this.#subscription(key, options, true);
   }
 
   /** Loads data from your backend, and keeps it up to date with the messages of a key. */
@@ -143,8 +136,9 @@ export class Client {
       // As an event handler, the function gets an event instead of an ID.
       const id = typeof upTo === "string" ? upTo : inbox.state.messages?.[0]?.id;
       if (!id) return;
-      await this.rpc("gopush.ack", { key, id });
-      this.#current?.notify({ read: { key } }); // The node notifies only the other connections.
+      const connection = this.#open();
+      await connection.rpc("gopush.ack", { key, id });
+      connection.notify({ read: { key } }); // The node notifies only the other connections.
     };
     return Object.assign(inbox, { markRead });
   }
@@ -156,8 +150,8 @@ export class Client {
 
   /** Returns the content of a stream as a live value. */
   stream<T = unknown>(key: string): Stream<T> {
-    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#options, key, set, signal));
-    return Object.assign(live as Live<StreamState<T>>, { stop: () => stopStream(this.#options, key) });
+    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#account.openSession(), key, set, signal));
+    return Object.assign(live as Live<StreamState<T>>, { stop: async () => stopStream(this.#account.openSession(), key) });
   }
 
   /** Publishes a message as this client. The key's namespace must allow that. */
@@ -186,41 +180,80 @@ export class Client {
 
   /** Asks for the user's permission, and turns on Web Push for a key. Call it during a click. */
   enablePush(key: string, options: PushOptions = {}): Promise<void> {
-    return enablePush(this.#options, key, options);
+    return this.#account.enablePush(key, options);
   }
 
-  /** Turns off Web Push for a key in this browser. Call it before the user signs out. */
-  disablePush(key: string, options: PushOptions = {}): Promise<void> {
-    return disablePush(this.#options, key, options);
+  /** Turns off Web Push for a key in this browser. */
+  async disablePush(key: string, options: PushOptions = {}): Promise<void> {
+    return disablePush(this.#account.openPushSession(), key, options);
+  }
+
+  /**
+   * Names the user who is signed in. After a change, all live values forget their data, and nothing
+   * more is sent as the previous user. In React, `GopushProvider` calls this method.
+   */
+  setUser(user: UserID): void {
+    this.#account.setUser(user);
+  }
+
+  /**
+   * Disconnects all tabs at once. Their live values forget their data, and fail with "unauthorized"
+   * until `setUser` or `reconnect` is called. The promise resolves when this browser's Web Push
+   * subscriptions have ended too. The method needs neither the network nor a token.
+   */
+  signOut(): Promise<void> {
+    return this.#account.signOut();
   }
 
   /** Starts again with a new token. All live values forget their data and load it again. */
   reconnect(): void {
-    this.#restart(false);
+    this.#account.restart();
   }
 
   /** Disconnects. All live values forget their data and fail with the code "closed". */
   close(): void {
-    this.#restart(true);
+    this.#account.restart(closedError());
   }
 
-  #restart(isClosed: boolean): void {
-    const previous = this.#current;
-    this.#current = undefined;
-    this.#scope.isClosed = isClosed;
-    [...this.#scope.restarts].forEach((restart) => this.#scope.restarts.has(restart) && restart());
-    previous?.close();
-  }
-
-  /** Returns the connection, and creates it at its first use. */
   #open(): Connection {
-    if (this.#scope.isClosed) throw closedError();
-    return (this.#current ??= new Connection(this.#options, this.device));
+    return this.#account.openConnection(this.device);
   }
 
   /** Creates a live value. `start` must add the fields of `Data` to the states that it reports. */
   #live<Data>(start: (set: (state: State) => void, signal: AbortSignal) => void): Live<State<Data>> {
     return createLive(this.#scope, start) as Live<State<Data>>;
+  }
+
+  #subscription<T, Info>(key: string, options: SubscribeOptions<T, Info>, keepsLast: boolean): Live<State> {
+    let wasLive = false;
+    return createLive<State & { last?: Message }>(this.#scope, (set, signal) => {
+      let hasLostPosition = wasLive; // After `reconnect`, the subscription starts anew.
+      let state: State;
+      let last: Message | undefined;
+      const report = () => set(last ? { ...state, last } : state);
+      this.#open().listen(key, {
+        onState(next, hasGap) {
+          state = next;
+          report();
+          if (state.status !== "live") return;
+          const mayHaveMissed = hasGap || hasLostPosition;
+          hasLostPosition = false;
+          wasLive = true;
+          if (mayHaveMissed) options.onGap?.();
+        },
+        onMessage(message) {
+          if (keepsLast) last = message;
+          report();
+          options.onMessage?.(message as Message<T, Info>);
+        },
+        onNotice({ deleted }) {
+          if (!deleted) return;
+          if (last && (deleted.ids?.includes(last.id) ?? true)) last = undefined;
+          report();
+          options.onDelete?.(deleted.ids);
+        },
+      }, signal);
+    });
   }
 
   #list<Data>(key: string, options: FeedOptions & { hasMarker: boolean }, toData: (list: List) => object) {

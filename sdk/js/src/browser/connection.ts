@@ -1,8 +1,20 @@
 import { Centrifuge } from "centrifuge";
 import { fromCentrifuge, fromEnd, GopushError } from "./error.js";
+import { NetworkEvents, type WatchForeground } from "./foreground.js";
 import { Key, type KeyListener, type Notice } from "./key.js";
-import { closedError, interrupted, loading, type State } from "./live.js";
+import { backoff, interrupted, loading, type State } from "./live.js";
 import { resolveURL, type Options } from "./options.js";
+
+interface ConnectionConfig {
+  device?: string;
+  watchForeground: WatchForeground;
+  getToken?: () => Promise<string>;
+  /** Is called if the node refuses a refreshed token because it names another user. */
+  onOtherUser(): void;
+}
+
+/** These codes of the Centrifuge SDK and the node need special treatment. */
+const codes = { timeout: 1, tooLarge: 3, denied: 103, invalidToken: 3500 };
 
 /** A Connection shares one Centrifuge client, and one subscription per key, among its listeners. */
 export class Connection {
@@ -13,20 +25,26 @@ export class Connection {
   readonly serverKeys = new Set<string>();
   readonly #keys = new Map<string, Key>();
   readonly #watchers = new Set<(state: State) => void>();
+  /** The functions that reject the commands in progress. */
+  readonly #calls = new Set<(error: GopushError) => void>();
+  readonly #network: NetworkEvents;
+  readonly #unwatchForeground: () => void;
+  #timer?: ReturnType<typeof setTimeout>;
 
-  constructor(options: Options, device?: string) {
-    const { token } = options;
+  constructor(options: Options, { device, watchForeground, getToken, onOtherUser }: ConnectionConfig) {
     const url = resolveURL(options, "/connection/websocket").replace("http", "ws");
     this.options = options;
+    this.#network = new NetworkEvents(options.centrifuge?.networkEventTarget ?? globalThis);
     this.centrifuge = new Centrifuge(url, {
       ...options.centrifuge,
       data: { device, ...options.data, deletions: true },
-      // The SDK stops for null. For an empty string, it would connect anonymously.
-      getToken: token ? async () => ((await token()) || null) as string : null,
+      networkEventTarget: this.#network as unknown as EventTarget,
+      getToken: getToken ?? null,
     });
-    this.#followState(url);
+    this.#followState(url, onOtherUser);
     this.#followServerKeys();
     this.centrifuge.on("message", ({ data }) => this.notify(data ?? {})).connect();
+    this.#unwatchForeground = watchForeground((wasSuspended) => this.#wake(wasSuspended));
   }
 
   /** Calls the watcher with the state, now and after each change, until the signal aborts. */
@@ -59,26 +77,44 @@ export class Connection {
 
   /** Runs a command, and converts its error. The subject names the command in the error. */
   async call<T>(subject: string, command: (centrifuge: Centrifuge) => Promise<T>): Promise<T> {
-    try {
-      if (this.state.status === "failed") throw this.state.error;
-      return await command(this.centrifuge);
-    } catch (error) {
-      throw this.state.status === "failed" ? this.state.error : fromCentrifuge(error, subject);
-    }
+    if (this.state.status === "failed") throw this.state.error;
+    return new Promise((resolve, reject) => {
+      command(this.centrifuge)
+        .then(resolve, (error) => reject(fromCentrifuge(error, subject)))
+        .finally(() => this.#calls.delete(reject));
+      this.#calls.add(reject);
+    });
   }
 
   async rpc<T>(method: string, data: unknown): Promise<T> {
     return (await this.call(method, (centrifuge) => centrifuge.rpc(method, data))).data;
   }
 
-  /** Disconnects. The commands that are in progress fail with the code "closed". */
-  close(): void {
+  /** Disconnects without telling the listeners. The commands in progress fail with the error. */
+  close(error: GopushError): void {
+    this.state = { status: "failed", error };
+    this.#calls.forEach((reject) => reject(error));
+    this.#watchers.clear();
+    this.#keys.forEach((key) => key.listeners.clear());
+    this.#unwatchForeground();
+    clearTimeout(this.#timer);
     this.centrifuge.disconnect();
-    this.state = interrupted(false, closedError());
   }
 
-  #followState(url: string): void {
+  /** Skips the wait for the next attempt, and replaces a socket that has died in the background. */
+  #wake(wasSuspended: boolean): void {
+    const isLive = this.state.status === "live";
+    const replaceSocket = () => this.#network.emit("offline", "online");
+    // Commands in progress would fail with their socket, so that socket is tested first.
+    if (wasSuspended && !(isLive && this.#calls.size > 0)) replaceSocket();
+    else if (!isLive) this.#network.emit("online");
+    else this.centrifuge.rpc("gopush.unread", { keys: [] }).catch(({ code }) => code === codes.timeout && replaceSocket());
+  }
+
+  #followState(url: string, onOtherUser: () => void): void {
     let wasConnected = false;
+    // A token that has worked may have become invalid since, as after a change of the signing key.
+    let mayReplaceToken = false;
     const set = (state: State) => {
       this.state = state;
       this.#watchers.forEach((watcher) => watcher(state));
@@ -87,6 +123,7 @@ export class Connection {
     this.centrifuge
       .on("connected", () => {
         wasConnected = true;
+        mayReplaceToken = !!this.options.token;
         set({ status: "live" });
       })
       .on("connecting", ({ reason }) => {
@@ -95,7 +132,22 @@ export class Connection {
       .on("error", ({ error }) => {
         if (this.centrifuge.state === "connecting") set(interrupted(wasConnected, fromCentrifuge(error, url)));
       })
-      .on("disconnected", (end) => set({ status: "failed", error: fromEnd(end, url) }));
+      .on("disconnected", (end) => {
+        if (this.state.status === "failed") return;
+        const wasLive = this.state.status === "live";
+        if (wasLive && end.code === codes.denied) return onOtherUser();
+        // The SDK also gives up after failures that a new token or a new socket can repair.
+        const error = fromEnd(end, url);
+        const needsToken = error.temporary || (mayReplaceToken && end.code === codes.invalidToken);
+        const temporary = new GopushError(needsToken ? "token_failed" : "offline", error.message, error.cause);
+        const isCallTooLarge = wasLive && end.code === codes.tooLarge && this.#calls.size > 0;
+        this.#calls.forEach((reject) => reject(needsToken ? temporary : error));
+        if (!needsToken && !isCallTooLarge) return set({ status: "failed", error });
+        mayReplaceToken = false;
+        this.centrifuge.setToken("");
+        this.#timer = setTimeout(() => this.centrifuge.connect(), backoff(0));
+        set(interrupted(wasConnected, temporary));
+      });
   }
 
   #followServerKeys(): void {

@@ -73,6 +73,7 @@ const statusCodes: Record<number, ErrorCode> = {
   401: "unauthorized",
   403: "forbidden",
   404: "not_found",
+  408: "offline",
   410: "data_lost",
   429: "rate_limited",
 };

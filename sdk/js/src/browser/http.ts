@@ -1,11 +1,11 @@
 import { fromResponse, GopushError, wrapError } from "./error.js";
-import type { Options } from "./options.js";
+import type { Session } from "./session.js";
 
 /**
  * Fetches a new token for a key, and returns a function like `fetch` that sends the token. That
  * function throws a GopushError unless the status reports success.
  */
-export async function authorize(options: Options, key: string): Promise<typeof fetch> {
+export async function authorize(options: Session, key: string): Promise<typeof fetch> {
   let token: string | null | undefined;
   try {
     token = (await options.keyToken?.(key)) || (await options.token?.());
@@ -14,6 +14,7 @@ export async function authorize(options: Options, key: string): Promise<typeof f
   }
   if (!token && options.token) throw new GopushError("unauthorized", `${key}: no token`);
   return async (url, init) => {
+    if (options.end) throw options.end;
     const headers = { ...init?.headers, ...(token && { Authorization: `Bearer ${token}` }) };
     const response = await fetch(url, { ...init, headers, credentials: options.credentials }).catch((error) => {
       throw wrapError("offline", error);

@@ -1,3 +1,4 @@
+export type { UserID } from "./account.js";
 export { connect } from "./client.js";
 export type { Client, Feed, FeedData, FollowOptions, Inbox, InboxData, InboxMessage, Stream, SubscribeOptions } from "./client.js";
 export { GopushError, type ErrorCode } from "./error.js";

@@ -20,8 +20,17 @@ export interface Live<S> {
 
 /** The live values of one client. The client restarts all of them when it reconnects or closes. */
 export interface Scope {
-  isClosed: boolean;
-  restarts: Set<() => void>;
+  /** The reason why the values must not start. With a temporary error, they stay "loading". */
+  error?: GopushError;
+  /** Maps the function that restarts a watched value to the function that only clears it. */
+  values: Map<() => void, () => void>;
+}
+
+/** Restarts all values. They are all cleared first, because a listener may read other values. */
+export function restartScope(scope: Scope, error?: GopushError): void {
+  scope.error = error;
+  scope.values.forEach((clear) => clear());
+  [...scope.values.keys()].forEach((restart) => scope.values.has(restart) && restart());
 }
 
 export const loading = { status: "loading" } as const;
@@ -61,16 +70,23 @@ export function createLive<S>(scope: Scope, start: (set: (state: S) => void, sig
   let state = loading as S;
   let running: AbortController | undefined;
 
-  function restart() {
+  const notify = () => listeners.forEach((listener) => callSafely(() => listener(state)));
+
+  function clear() {
     running?.abort();
+    state = (scope.error && !scope.error.temporary ? interrupted(false, scope.error) : loading) as S;
+  }
+
+  function restart() {
+    clear();
     const { signal } = (running = new AbortController());
-    const set = (next: S) => {
+    notify();
+    if (scope.error || signal.aborted) return;
+    start((next) => {
       if (signal.aborted || next === state) return;
       state = next;
-      listeners.forEach((listener) => callSafely(() => listener(state)));
-    };
-    set((scope.isClosed ? interrupted(false, closedError()) : loading) as S);
-    if (!scope.isClosed && !signal.aborted) start(set, signal);
+      notify();
+    }, signal);
   }
 
   return {
@@ -79,16 +95,17 @@ export function createLive<S>(scope: Scope, start: (set: (state: S) => void, sig
     },
     watch(listener) {
       if (listeners.size === 0) {
-        scope.restarts.add(restart);
+        scope.values.set(restart, clear);
         restart();
       }
-      // The wrapper lets the same function watch twice.
-      const entry = (next: S) => listener(next);
+      // The wrapper lets the same function watch twice, and passes each state only once.
+      let last: S | undefined;
+      const entry = (next: S) => next !== last && listener((last = next));
       listeners.add(entry);
-      callSafely(() => listener(state));
+      callSafely(() => entry(state));
       return () => {
         if (!listeners.delete(entry) || listeners.size > 0) return;
-        scope.restarts.delete(restart);
+        scope.values.delete(restart);
         running?.abort();
         state = loading as S;
       };

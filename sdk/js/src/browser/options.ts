@@ -12,6 +12,8 @@ export interface Options {
   token?: () => Promise<string | null | undefined>;
   /** Fetches the token for one key. Return undefined for the keys that need no such token. */
   keyToken?: (key: string) => Promise<string | null | undefined>;
+  /** The claim of a token that names the user, as in `jwt.user_claim`. The default is "sub". */
+  userClaim?: string;
   /**
    * Makes the node remember which messages this device has received, so that each subscription
    * starts with the messages that the device has missed. With true, the client creates the name of
@@ -28,16 +30,18 @@ export interface Options {
 
 /** Returns the absolute URL of a path on the node. */
 export function resolveURL({ url }: Options, path: string): string {
-  return new URL(url.replace(/^ws(?=s?:)/, "http").replace(/\/$/, "") + path, globalThis.location?.href).href;
+  const joined = url.trim().replace(/^ws(?=s?:)/, "http").replace(/\/$/, "") + path;
+  // React Native's URL would append a slash.
+  return /^https?:\/\//.test(joined) ? joined : new URL(joined, globalThis.location?.href).href;
 }
 
 /** Returns the name of this browser, which all tabs of the origin share. */
 export function loadDeviceName(): string {
-  // crypto.randomUUID is missing on pages without HTTPS.
-  const name = crypto.getRandomValues(new Uint32Array(3)).join("-");
+  // React Native has no crypto. The name is no secret, and must be unique only for one user.
+  const name = [0, 0, 0].map(() => Math.floor(Math.random() * 2 ** 32)).join("-");
   try {
     return (localStorage["gopush.device"] ??= name);
   } catch {
-    return name; // The storage is blocked, so the name lasts only as long as the page.
+    return name; // The storage is missing or blocked, so the name lasts as long as the page.
   }
 }

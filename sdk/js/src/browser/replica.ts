@@ -38,7 +38,9 @@ export class Replica<Value> {
   setKeyState(state: State, mayHaveMissed: boolean): void {
     this.#keyState = state;
     if (state.status === "live") {
-      this.#isStale ||= mayHaveMissed;
+      // A load from before the interruption is given up, because it may wait on a dead link.
+      this.#isStale ||= mayHaveMissed || !!this.#changes;
+      this.#changes = undefined;
       if (this.#isStale) this.#next = "complete";
       this.#resume();
     }
@@ -77,11 +79,13 @@ export class Replica<Value> {
     this.#next = undefined;
     try {
       const loaded = await this.#load(this.#value, isComplete);
+      if (this.#changes !== changes) return;
       this.#value = changes.reduce<Value>((value, change) => change(value), loaded);
       this.#isStale &&= this.#next === "complete";
       this.#error = undefined;
       this.#failures = 0;
     } catch (error) {
+      if (this.#changes !== changes) return;
       if (this.#fail(error).temporary) this.#next = "complete";
       delay = backoff(this.#failures++);
     }

@@ -1,8 +1,8 @@
 "use client";
 
-import { createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
+import { Component, createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useSyncExternalStore } from "react";
 import type { ReactElement, ReactNode } from "react";
-import type { Client, Feed, FeedOptions, FollowOptions, Inbox, Live, Message, PresenceData, State, Stream, SubscribeOptions } from "../browser/index.js";
+import type { Client, Feed, FeedOptions, FollowOptions, Inbox, Live, Message, PresenceData, State, Stream, SubscribeOptions, UserID } from "../browser/index.js";
 
 /** A key, or nothing while the app does not know the key yet. The status is then "loading". */
 export type OptionalKey = string | null | undefined;
@@ -16,7 +16,25 @@ export type SubscriptionResult<T = unknown, Info = unknown> = State & {
   publish: (data: T) => Promise<void>;
 };
 
-const Context = createContext<Client | null>(null);
+export interface ProviderProps {
+  client: Client;
+  /**
+   * The ID of the user as in the tokens, null if nobody is signed in, or undefined while the app
+   * does not know. Without this prop, the client connects as whichever user its token names.
+   */
+  user?: UserID;
+  children?: ReactNode;
+}
+
+/** The provider replaces this object when the user changes, so the hooks replace their values. */
+interface Binding {
+  client: Client;
+  user: UserID;
+  /** Whether the client knows the user. */
+  isApplied: boolean;
+}
+
+const Context = createContext<Binding | null>(null);
 const loading = { status: "loading" } as const;
 const getLoading = () => loading;
 const doNothing = async () => {};
@@ -24,62 +42,81 @@ const doNothing = async () => {};
 /** Stands in for any live value while there is no key. */
 const idle = { state: loading, watch: () => doNothing, loadMore: doNothing, markRead: doNothing, stop: doNothing };
 
+/**
+ * Tells the client its user. As the provider's first child, it does so before any effect of the app
+ * can send something. It is a class because React 18 warns about `useLayoutEffect` on a server.
+ */
+class SetUser extends Component<{ binding: Binding }> {
+  override componentDidMount() {
+    this.componentDidUpdate();
+  }
+
+  override componentDidUpdate() {
+    const { binding } = this.props;
+    if (binding.isApplied) return; // A mere render must not undo `signOut`.
+    binding.isApplied = true;
+    binding.client.setUser(binding.user);
+  }
+
+  override render() {
+    return null;
+  }
+}
+
 /** Gives the client to the hooks in its children, which then share one connection. */
-export function GopushProvider({ client, children }: { client: Client; children?: ReactNode }): ReactElement {
-  return createElement(Context.Provider, { value: client }, children);
+export function GopushProvider(props: ProviderProps): ReactElement {
+  const { client, user, children } = props;
+  const hasUser = "user" in props;
+  const binding = useMemo(() => ({ client, user, isApplied: !hasUser }), [client, user, hasUser]);
+  return createElement(Context.Provider, { value: binding }, createElement(SetUser, { binding }), children);
 }
 
 /** Returns the client of the nearest GopushProvider. */
 export function useGopush(): Client {
-  const client = useContext(Context);
-  if (!client) throw new Error("gopush: wrap the component in <GopushProvider client={connect(options)}>");
-  return client;
+  const binding = useContext(Context);
+  if (!binding) throw new Error("gopush: wrap the component in <GopushProvider client={connect(options)}>");
+  return binding.client;
 }
 
 /** Returns the state of the connection. */
 export function useConnection(): State {
-  return useLiveState(useGopush().connection);
+  const { connection } = useGopush();
+  // Until the provider has told the client a new user, the state is that of the previous user.
+  const binding = useContext(Context)!;
+  const watch = useCallback((onChange: () => void) => connection.watch(onChange), [binding]);
+  return useSyncExternalStore(watch, () => (binding.isApplied ? connection.state : loading), getLoading);
 }
 
 /** Returns the messages of a key, newest first, and the user's unread count. */
 export function useInbox<T = unknown, Info = unknown>(key: OptionalKey, { pageSize }: FeedOptions = {}): Result<Inbox<T, Info>> {
-  const client = useGopush();
-  const inbox = useMemo<Inbox<T, Info>>(() => (key ? client.inbox(key, { pageSize }) : idle), [client, key, pageSize]);
-  return { ...useLiveState(inbox), loadMore: inbox.loadMore, markRead: inbox.markRead };
+  const [state, { loadMore, markRead }] = useLive(key, (client, key) => client.inbox<T, Info>(key, { pageSize }), pageSize);
+  return { ...state, loadMore, markRead };
 }
 
 /** Returns the newest messages of a key, oldest first. */
 export function useFeed<T = unknown, Info = unknown>(key: OptionalKey, { pageSize }: FeedOptions = {}): Result<Feed<T, Info>> {
-  const client = useGopush();
-  const feed = useMemo<Feed<T, Info>>(() => (key ? client.feed(key, { pageSize }) : idle), [client, key, pageSize]);
-  return { ...useLiveState(feed), loadMore: feed.loadMore };
+  const [state, { loadMore }] = useLive(key, (client, key) => client.feed<T, Info>(key, { pageSize }), pageSize);
+  return { ...state, loadMore };
 }
 
 /** Returns the members of a key. */
 export function usePresence<Info = unknown>(key: OptionalKey): State<PresenceData<Info>> {
-  const client = useGopush();
-  return useLiveState(useMemo<Live<State<PresenceData<Info>>>>(() => (key ? client.presence(key) : idle), [client, key]));
+  return useLive(key, (client, key) => client.presence<Info>(key))[0];
 }
 
 /** Returns the content of a stream. */
 export function useStream<T = unknown>(key: OptionalKey): Result<Stream<T>> {
-  const client = useGopush();
-  const stream = useMemo<Stream<T>>(() => (key ? client.stream(key) : idle), [client, key]);
-  return { ...useLiveState(stream), stop: stream.stop };
+  const [state, { stop }] = useLive(key, (client, key) => client.stream<T>(key));
+  return { ...state, stop };
 }
 
 /** Loads data, and keeps it up to date with the messages of a key. A new key loads new data. */
 export function useFollow<Data, T = unknown>(key: OptionalKey, options: FollowOptions<Data, T>): State<{ data: Data }> {
-  const client = useGopush();
   const latest = useLatest(options);
-  const live = useMemo<Live<State<{ data: Data }>>>(() => {
-    if (!key) return idle;
-    return client.follow<Data, T>(key, {
-      load: (signal) => latest.current.load(signal),
-      reduce: (data, message) => latest.current.reduce(data, message),
-    });
-  }, [client, key, latest]);
-  return useLiveState(live);
+  return useLive(key, (client, key) => client.follow<Data, T>(key, {
+    load: (signal) => latest.current.load(signal),
+    reduce: (data, message) => latest.current.reduce(data, message),
+  }))[0];
 }
 
 /** Subscribes to a key while the component is mounted. The callbacks may change at each render. */
@@ -89,34 +126,24 @@ export function useSubscription<T = unknown, Info = unknown>(
 ): SubscriptionResult<T, Info> {
   const client = useGopush();
   const latest = useLatest(options);
-  const [seen, setSeen] = useState<{ key: string; state: State; last?: Message<T, Info> }>();
-  useEffect(() => {
-    if (!key) return;
-    let state: State = loading;
-    let last: Message<T, Info> | undefined;
-    return client.subscribe<T, Info>(key, {
-      onState(next) {
-        state = next;
-        // After `reconnect` or `close`, the last message may be that of another user.
-        if (state.status === "loading" || state.error?.code === "closed") last = undefined;
-        setSeen({ key, state, last });
-      },
-      onMessage(message) {
-        last = message;
-        setSeen({ key, state, last });
-        latest.current.onMessage?.(message);
-      },
-      onGap: () => latest.current.onGap?.(),
-      onDelete: (ids) => latest.current.onDelete?.(ids),
-    });
-  }, [client, key, latest]);
+  const [state] = useLive(key, (client, key) => client.lastMessage<T, Info>(key, {
+    onMessage: (message) => latest.current.onMessage?.(message),
+    onGap: () => latest.current.onGap?.(),
+    onDelete: (ids) => latest.current.onDelete?.(ids),
+  }));
   const publish = useCallback((data: T) => client.publish(key ?? "", data), [client, key]);
-  return seen && seen.key === key ? { ...seen.state, last: seen.last, publish } : { ...loading, publish };
+  return { ...state, publish };
 }
 
-/** Watches a live value. On a server, and during hydration, the status is "loading". */
-function useLiveState<S>(live: Live<S>): S {
-  return useSyncExternalStore(live.watch, () => live.state, getLoading as () => S);
+/**
+ * Watches the live value that `create` returns, and creates a new one when the client, the user, the
+ * key or the option changes. On a server, and during hydration, the status is "loading".
+ */
+function useLive<L extends Live<unknown>>(key: OptionalKey, create: (client: Client, key: string) => L, option?: unknown): [L["state"], L] {
+  const client = useGopush();
+  const binding = useContext(Context);
+  const live = useMemo(() => (key ? create(client, key) : (idle as unknown as L)), [binding, key, option]);
+  return [useSyncExternalStore(live.watch, () => live.state, getLoading), live];
 }
 
 /** Returns a reference to the value of the latest render. */

@@ -1,0 +1,121 @@
+import { Connection } from "./connection.js";
+import { GopushError } from "./error.js";
+import type { WatchForeground } from "./foreground.js";
+import { closedError, restartScope, type Scope } from "./live.js";
+import type { Options } from "./options.js";
+import { enablePush, endPush, type PushOptions } from "./push.js";
+import { createSession, readUser, type Session } from "./session.js";
+import { Tabs } from "./tabs.js";
+
+/** The ID of a user, null if nobody is signed in, or undefined while the app does not know. */
+export type UserID = string | number | null | undefined;
+
+const signedOutError = () => new GopushError("unauthorized", "the user is signed out");
+
+/** An Account knows a client's user, and replaces the session whenever that user changes. */
+export class Account {
+  readonly #options: Options;
+  readonly #scope: Scope;
+  readonly #watchForeground: WatchForeground;
+  readonly #tabs: Tabs;
+  #session?: Session;
+  #connection?: Connection;
+  /** The last user that the app has named, and all users that it has ever named. */
+  #user?: string;
+  readonly #users = new Set<string>();
+  /** The user in the tokens of the connection. */
+  #tokenUser?: string;
+  /** The reason why the client must not connect until the app names a user. */
+  #noUser?: GopushError;
+  /** Resolves when the Web Push subscriptions of earlier users have ended. */
+  #pushEnded: Promise<unknown> = Promise.resolve();
+
+  constructor(options: Options, scope: Scope, watchForeground: WatchForeground) {
+    this.#options = options;
+    this.#scope = scope;
+    this.#watchForeground = watchForeground;
+    this.#tabs = new Tabs(options);
+  }
+
+  /** Returns the session, and creates it at its first use. It throws if there may be none. */
+  openSession(): Session {
+    if (this.#scope.error) throw this.#scope.error;
+    if (!this.#session) {
+      this.#session = createSession(this.#options, (user) => !!user && user !== this.#user && this.#users.has(user));
+      this.#tabs.listen((user) => (!user || user === (this.#user ?? this.#tokenUser)) && this.restart(signedOutError()));
+    }
+    return this.#session;
+  }
+
+  /** Returns the connection of the session, and creates it at its first use. */
+  openConnection(device?: string): Connection {
+    const session = this.openSession();
+    return (this.#connection ??= new Connection(session, {
+      device,
+      watchForeground: this.#watchForeground,
+      getToken: session.token && (() => this.#fetchToken(session)),
+      onOtherUser: () => this.restart(),
+    }));
+  }
+
+  setUser(id: UserID): void {
+    if (id === undefined) return this.restart((this.#noUser = new GopushError("token_failed", "the user is not known yet")));
+    const user = id === null ? undefined : String(id);
+    const previous = this.#user;
+    const wasSignedOut = this.#scope.error?.code === "unauthorized";
+    const isSame = user !== undefined && user === (previous ?? this.#tokenUser) && !wasSignedOut && !this.#noUser;
+    this.#user = user;
+    this.#noUser = user === undefined ? signedOutError() : undefined;
+    if (user) this.#users.add(user);
+    const hasLeft = previous && previous !== user;
+    if (hasLeft && !wasSignedOut) this.#tabs.announce(previous);
+    // The owner of a subscription may also have left before this page was loaded.
+    if (user || hasLeft) void this.#endPush((owner) => (user ? !!owner && owner !== user : owner === previous));
+    if (!isSame) this.restart();
+  }
+
+  signOut(): Promise<void> {
+    this.#tabs.announce();
+    const ended = this.#endPush(() => true);
+    this.restart(signedOutError());
+    return ended;
+  }
+
+  async enablePush(key: string, options: PushOptions): Promise<void> {
+    const findOwner = () => this.#user ?? this.#tokenUser ?? "";
+    return enablePush(this.openPushSession(), key, { ...options, ready: this.#pushEnded, findOwner });
+  }
+
+  /** Is like `openSession`, but also works after `close`, because Web Push needs no connection. */
+  openPushSession(): Session {
+    return this.#scope.error?.code === "closed" ? this.#options : this.openSession();
+  }
+
+  /** Ends the session, and clears all live values. With an error, no new session begins. */
+  restart(error = this.#noUser): void {
+    const end = error && !error.temporary ? error : closedError();
+    if (this.#session) this.#session.end = end;
+    this.#connection?.close(end);
+    this.#tabs.stop();
+    this.#session = this.#connection = this.#tokenUser = undefined;
+    restartScope(this.#scope, error);
+  }
+
+  /** Fetches a token for the connection, and ends the session unless the user is still the same. */
+  async #fetchToken(session: Session): Promise<string> {
+    const token = await session.token!();
+    if (session.end) throw session.end;
+    const user = readUser(session, token ?? "");
+    const previous = (this.#tokenUser ??= user);
+    if (token && user === previous) return token;
+    if (token && previous) void this.#endPush((owner) => owner === previous);
+    this.restart(token ? undefined : signedOutError());
+    throw session.end;
+  }
+
+  #endPush(isSelected: (owner: string) => boolean): Promise<void> {
+    const ended = this.#pushEnded.then(() => endPush(isSelected));
+    this.#pushEnded = ended.catch(() => {});
+    return ended;
+  }
+}

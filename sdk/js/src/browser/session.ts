@@ -1,0 +1,54 @@
+import { GopushError } from "./error.js";
+import type { Options } from "./options.js";
+
+/**
+ * A Session lasts until the client closes, starts anew or gets another user. It has the client's
+ * options, but its token functions fail once it has ended. So a request that has begun for one user
+ * never continues with the token of the next user.
+ */
+export interface Session extends Options {
+  /** The reason why the session has ended, if it has. */
+  end?: GopushError;
+}
+
+/** Creates a session that refuses the tokens of the users for which `hasLeft` returns true. */
+export function createSession(options: Options, hasLeft: (user: string) => boolean): Session {
+  const session: Session = {
+    ...options,
+    token: options.token && (() => fetchToken(() => options.token!())),
+    keyToken: options.keyToken && ((key) => fetchToken(() => options.keyToken!(key))),
+  };
+  // A request on a dead link may never end. The limit grows, so a slow backend succeeds at last.
+  const firstLimit = 2 * (options.centrifuge?.timeout ?? 5000);
+  let nextLimit = firstLimit;
+
+  async function fetchToken(request: NonNullable<Options["token"]>) {
+    if (session.end) throw session.end;
+    const limit = nextLimit;
+    let timer: ReturnType<typeof setTimeout>;
+    const token = await Promise.race([request(), new Promise<never>((_, reject) => {
+      timer = setTimeout(() => {
+        nextLimit = limit + firstLimit;
+        reject(new GopushError("token_failed", `the token function has not returned within ${limit} ms`));
+      }, limit);
+      // A closed client must not keep Node.js running.
+      (timer as { unref?(): void }).unref?.();
+    })]).finally(() => clearTimeout(timer));
+    if (session.end) throw session.end;
+    if (token && hasLeft(readUser(options, token))) throw new GopushError("token_failed", "the token is that of a previous user");
+    return token;
+  }
+
+  return session;
+}
+
+/** Returns the user that a token names, or an empty string. Only the node verifies tokens. */
+export function readUser({ userClaim = "sub" }: Options, token: string): string {
+  try {
+    const bytes = atob(token.split(".")[1]!.replace(/-/g, "+").replace(/_/g, "/"));
+    // React Native has no TextDecoder.
+    return String(JSON.parse(decodeURIComponent(escape(bytes)))[userClaim] ?? "");
+  } catch {
+    return "";
+  }
+}
