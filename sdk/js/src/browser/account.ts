@@ -1,7 +1,7 @@
 import { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
 import type { WatchForeground } from "./foreground.js";
-import { closedError, restartScope, type Scope } from "./live.js";
+import { closedError, type Scope } from "./live.js";
 import type { Options } from "./options.js";
 import { enablePush, endPush, type PushOptions } from "./push.js";
 import { createSession, readUser, type Session } from "./session.js";
@@ -62,13 +62,14 @@ export class Account {
     if (id === undefined) return this.restart((this.#noUser = new GopushError("token_failed", "the user is not known yet")));
     const user = id === null ? undefined : String(id);
     const previous = this.#user;
-    const wasSignedOut = this.#scope.error?.code === "unauthorized";
-    const isSame = user !== undefined && user === (previous ?? this.#tokenUser) && !wasSignedOut && !this.#noUser;
+    const isStopped = this.#scope.error || this.#connection?.state.status === "failed";
+    const isSame = user !== undefined && user === (previous ?? this.#tokenUser) && !isStopped;
     this.#user = user;
     this.#noUser = user === undefined ? signedOutError() : undefined;
     if (user) this.#users.add(user);
     const hasLeft = previous && previous !== user;
-    if (hasLeft && !wasSignedOut) this.#tabs.announce(previous);
+    // A tab that has only been told of the sign-out does not repeat it.
+    if (hasLeft && this.#scope.error?.code !== "unauthorized") this.#tabs.announce(previous);
     // The owner of a subscription may also have left before this page was loaded.
     if (user || hasLeft) void this.#endPush((owner) => (user ? !!owner && owner !== user : owner === previous));
     if (!isSame) this.restart();
@@ -95,21 +96,27 @@ export class Account {
   restart(error = this.#noUser): void {
     const end = error && !error.temporary ? error : closedError();
     if (this.#session) this.#session.end = end;
+    const { values } = this.#scope;
+    this.#scope.error = error;
+    // All values are cleared before any listener runs, because a listener may read other values.
+    values.forEach((clear) => clear());
     this.#connection?.close(end);
     this.#tabs.stop();
     this.#session = this.#connection = this.#tokenUser = undefined;
-    restartScope(this.#scope, error);
+    [...values.keys()].forEach((restart) => values.has(restart) && restart());
   }
 
   /** Fetches a token for the connection, and ends the session unless the user is still the same. */
   async #fetchToken(session: Session): Promise<string> {
+    await Promise.resolve(); // The app's function may use the client, so the connection must exist.
     const token = await session.token!();
     if (session.end) throw session.end;
-    const user = readUser(session, token ?? "");
+    // The SDK stops for null. For an empty string, it would connect anonymously.
+    const user = token ? readUser(session, token) : undefined;
     const previous = (this.#tokenUser ??= user);
-    if (token && user === previous) return token;
+    if (user === previous) return (token || null) as string;
     if (token && previous) void this.#endPush((owner) => owner === previous);
-    this.restart(token ? undefined : signedOutError());
+    this.restart();
     throw session.end;
   }
 

@@ -150,8 +150,8 @@ export class Client {
 
   /** Returns the content of a stream as a live value. */
   stream<T = unknown>(key: string): Stream<T> {
-    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#account.openSession(), key, set, signal));
-    return Object.assign(live as Live<StreamState<T>>, { stop: async () => stopStream(this.#account.openSession(), key) });
+    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#account.openSession(), key, set, signal, () => this.#open()));
+    return Object.assign(live as Live<StreamState<T>>, { stop: async () => stopStream(this.#account.openSession(), key, () => this.#open()) });
   }
 
   /** Publishes a message as this client. The key's namespace must allow that. */

@@ -19,6 +19,8 @@ const codes = { timeout: 1, tooLarge: 3, denied: 103, invalidToken: 3500 };
 /** A Connection shares one Centrifuge client, and one subscription per key, among its listeners. */
 export class Connection {
   state: State = loading;
+  /** Whether the node serves streams here. It says so just before it confirms the connection. */
+  hasStreams = false;
   readonly centrifuge: Centrifuge;
   readonly options: Options;
   /** The keys to which the node has subscribed the client, such as the user's personal key. */
@@ -37,7 +39,7 @@ export class Connection {
     this.#network = new NetworkEvents(options.centrifuge?.networkEventTarget ?? globalThis);
     this.centrifuge = new Centrifuge(url, {
       ...options.centrifuge,
-      data: { device, ...options.data, deletions: true },
+      data: { device, ...options.data, deletions: true, gopush_streams: true },
       networkEventTarget: this.#network as unknown as EventTarget,
       getToken: getToken ?? null,
     });
@@ -72,7 +74,8 @@ export class Connection {
 
   /** Passes a notice to the listeners of its key. */
   notify(notice: Notice): void {
-    this.#keys.get((notice.read ?? notice.deleted)?.key ?? "")?.emit((listener) => listener.onNotice?.(notice));
+    if (notice.gopush_streams) this.hasStreams = true;
+    this.#keys.get((notice.read ?? notice.deleted ?? notice.stream)?.key ?? "")?.emit((listener) => listener.onNotice?.(notice));
   }
 
   /** Runs a command, and converts its error. The subject names the command in the error. */
@@ -90,12 +93,10 @@ export class Connection {
     return (await this.call(method, (centrifuge) => centrifuge.rpc(method, data))).data;
   }
 
-  /** Disconnects without telling the listeners. The commands in progress fail with the error. */
+  /** Disconnects. The commands in progress fail with the error. */
   close(error: GopushError): void {
-    this.state = { status: "failed", error };
+    this.#setState({ status: "failed", error });
     this.#calls.forEach((reject) => reject(error));
-    this.#watchers.clear();
-    this.#keys.forEach((key) => key.listeners.clear());
     this.#unwatchForeground();
     clearTimeout(this.#timer);
     this.centrifuge.disconnect();
@@ -111,26 +112,28 @@ export class Connection {
     else this.centrifuge.rpc("gopush.unread", { keys: [] }).catch(({ code }) => code === codes.timeout && replaceSocket());
   }
 
+  #setState(state: State): void {
+    this.state = state;
+    this.#watchers.forEach((watcher) => watcher(this.state));
+    this.#keys.forEach((key) => key.followConnection());
+  }
+
   #followState(url: string, onOtherUser: () => void): void {
     let wasConnected = false;
     // A token that has worked may have become invalid since, as after a change of the signing key.
     let mayReplaceToken = false;
-    const set = (state: State) => {
-      this.state = state;
-      this.#watchers.forEach((watcher) => watcher(state));
-      this.#keys.forEach((key) => key.followConnection());
-    };
     this.centrifuge
       .on("connected", () => {
         wasConnected = true;
         mayReplaceToken = !!this.options.token;
-        set({ status: "live" });
+        this.#setState({ status: "live" });
       })
       .on("connecting", ({ reason }) => {
-        if (wasConnected) set(interrupted(true, new GopushError("offline", `${url}: ${reason}`)));
+        this.hasStreams = false;
+        if (wasConnected) this.#setState(interrupted(true, new GopushError("offline", `${url}: ${reason}`)));
       })
       .on("error", ({ error }) => {
-        if (this.centrifuge.state === "connecting") set(interrupted(wasConnected, fromCentrifuge(error, url)));
+        if (this.centrifuge.state === "connecting") this.#setState(interrupted(wasConnected, fromCentrifuge(error, url)));
       })
       .on("disconnected", (end) => {
         if (this.state.status === "failed") return;
@@ -142,11 +145,11 @@ export class Connection {
         const temporary = new GopushError(needsToken ? "token_failed" : "offline", error.message, error.cause);
         const isCallTooLarge = wasLive && end.code === codes.tooLarge && this.#calls.size > 0;
         this.#calls.forEach((reject) => reject(needsToken ? temporary : error));
-        if (!needsToken && !isCallTooLarge) return set({ status: "failed", error });
+        if (!needsToken && !isCallTooLarge) return this.#setState({ status: "failed", error });
         mayReplaceToken = false;
         this.centrifuge.setToken("");
         this.#timer = setTimeout(() => this.centrifuge.connect(), backoff(0));
-        set(interrupted(wasConnected, temporary));
+        this.#setState(interrupted(wasConnected, temporary));
       });
   }
 

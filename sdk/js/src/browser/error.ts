@@ -48,6 +48,8 @@ const centrifugeCodes: Record<number, ErrorCode> = {
   108: "not_enabled",
   109: "token_failed",
   111: "rate_limited",
+  404: "not_found",
+  410: "data_lost",
   2000: "unsubscribed",
   3500: "unauthorized",
   3503: "disconnected",

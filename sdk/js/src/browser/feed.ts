@@ -75,11 +75,11 @@ export function followList(connection: Connection, config: ListConfig, signal: A
       replica.apply((list) => insert(list, message));
       recount();
     },
-    onNotice({ deleted }) {
+    onNotice({ deleted, read }) {
       const ids = deleted?.ids;
       if (ids) replica.apply((list) => ({ ...list, messages: list.messages.filter(({ id }) => !ids.includes(id)) }));
       if (deleted) replica.refresh(!ids);
-      else recount();
+      else if (read) recount();
     },
   }, signal);
 

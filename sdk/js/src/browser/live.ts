@@ -26,13 +26,6 @@ export interface Scope {
   values: Map<() => void, () => void>;
 }
 
-/** Restarts all values. They are all cleared first, because a listener may read other values. */
-export function restartScope(scope: Scope, error?: GopushError): void {
-  scope.error = error;
-  scope.values.forEach((clear) => clear());
-  [...scope.values.keys()].forEach((restart) => scope.values.has(restart) && restart());
-}
-
 export const loading = { status: "loading" } as const;
 
 export function closedError(): GopushError {
