@@ -69,6 +69,10 @@ type keeper struct {
 	loaded, reloaded time.Time // when the last read began, and the last one that read all samples
 }
 
+func newKeeper(l *Limiter, isShared bool) *keeper {
+	return &keeper{ledger: l.ledger, store: l.cfg.Store, timeout: l.cfg.StoreTimeout, isShared: isShared, isUrgent: l.isAtLimit}
+}
+
 // sync does the work of one syncInterval.
 func (k *keeper) sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)

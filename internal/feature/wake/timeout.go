@@ -22,6 +22,8 @@ type timedStore struct {
 	timeout time.Duration
 }
 
+func newTimedStore(s Store, timeout time.Duration) Store { return timedStore{s, timeout} }
+
 func (s timedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
