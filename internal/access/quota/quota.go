@@ -121,7 +121,7 @@ type Limiter struct {
 func New(cfg Config) *Limiter {
 	l := &Limiter{cfg: cfg, seed: maphash.MakeSeed(), started: time.Now(), ledger: newLedger(), refusedAt: map[Owner]time.Time{}}
 	l.report.Store(&Report{})
-	l.keeper = &keeper{ledger: l.ledger, store: cfg.Store, timeout: cfg.StoreTimeout, isShared: !peers.IsSingle(cfg.Nodes), isUrgent: l.isAtLimit}
+	l.keeper = newKeeper(l, !peers.IsSingle(cfg.Nodes))
 	l.accepted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "gopush_client_publishes_total",
 		Help: "Publish requests from clients that were not refused by a limit on their rate or on their space in the store.",

@@ -86,7 +86,7 @@ type Service struct {
 
 // New returns a Service. Call Run to start it.
 func New(cfg Config) *Service {
-	cfg.Store = timedStore{cfg.Store, callTimeouts * cfg.StoreTimeout}
+	cfg.Store = newTimedStore(cfg.Store, callTimeouts*cfg.StoreTimeout)
 	return &Service{cfg: cfg, scanner: scanner{items: cfg.Store}}
 }
 
