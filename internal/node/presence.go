@@ -25,6 +25,6 @@ func (n *Node) openPresence(occupancy presence.Occupancy) {
 
 // openRosters connects the gateway's rosters to those of the other nodes.
 func (n *Node) openRosters() {
-	n.rosters = roster.New(roster.Config{Nodes: n.peers(), Table: n.gateway.Rosters(), Subscribers: n.hub})
+	n.rosters = roster.New(roster.Config{Nodes: n.peers(), Table: n.gateway.Rosters(), Subscribers: n.hub, Connections: n.countPusherConnections})
 	n.tasks = append(n.tasks, n.rosters.Run)
 }

@@ -67,6 +67,8 @@ func (n *Node) pusherRoutes() []web.Route {
 	return api.Routes()
 }
 
+func (n *Node) countPusherConnections(app string) int { return pusher.CountConnections(n.gateway, app) }
+
 // servePusherTriggers lets the event loops of a public listener handle the triggers of Pusher's
 // API, as they do on admin listeners. Other requests go to net/http at once.
 func (n *Node) servePusherTriggers(ln *gateway.Listener, public *web.PublicHandler) {

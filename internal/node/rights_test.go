@@ -37,6 +37,7 @@ const (
 /apps/{app}/channels        open     (open)   (open)   (open)   (open)
 /apps/{app}/channels/{channel} open  (open)   (open)   (open)   (open)
 /apps/{app}/channels/{channel}/users open (open) (open) (open)  (open)
+/apps/{app}/connections     open     (open)   (open)   (open)   (open)
 /apps/{app}/events          (open)   (open)   open     (open)   (open)
 /apps/{app}/users/{user}/terminate_connections (open) (open) open (open) (open)
 /users/{user}/terminate_connections (open) (open) open (open)   (open)

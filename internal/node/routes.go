@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/sse"
 	"gopush/internal/web"
 )
@@ -35,6 +36,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		{Pattern: "GET /connection/sse", Serve: n.centrifuge.Stream(ln)},
 		n.presence.PublicRoute(n.checkRead(auth.Presence)),
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
+		pusher.HealthRoute(),
 	}
 	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }

@@ -131,6 +131,8 @@ func TestPusherAPIDescribesChannelsAndTerminatesUsers(t *testing.T) {
 		s.subscribe("presence-a", "7")
 	}
 	foreign.subscribe("foreign", "")
+	b.expect(n, `{"connections":2}`, "GET /connections", "")
+	b.expect(n, `{"occupied":true}`, "GET /channels/presence-a", "", "info=occupied")
 	const both = "user_count,subscription_count"
 	b.expect(n, `{"channels":{"presence-a":{}}}`, "GET /channels", "")
 	b.expect(n, `{"occupied":true,"subscription_count":2,"user_count":1}`, "GET /channels/presence-a", "", "info="+both)
@@ -148,9 +150,13 @@ func TestPusherAPIDescribesChannelsAndTerminatesUsers(t *testing.T) {
 		t.Errorf("the cache is %s, want the last event with a ttl of almost 1800", got)
 	}
 
+	member := b.connect(n)
+	member.subscribe("presence-b", "7")
 	b.expect(n, "{}", "POST /users/7/terminate_connections", "{}")
-	if got := author.await("pusher:error"); !strings.Contains(got, "code:4009") {
-		t.Errorf("a terminated client gets %s, want the code 4009", got)
+	for _, s := range []*appSocket{author, member} {
+		if got := s.await("pusher:error"); !strings.Contains(got, "code:4009") {
+			t.Errorf("a terminated client gets %s, want the code 4009", got)
+		}
 	}
 	other.expect(n, "{}", "POST /events", `{"name":"stays","data":"","channel":"foreign"}`)
 	foreign.await("stays")

@@ -200,6 +200,10 @@ func (c *client) expectError(code, text string) {
 func (c *client) expectRefusal(channel, text string) {
 	c.t.Helper()
 	c.expectError("null", text)
+	if strings.HasPrefix(channel, "private-encrypted-") { // Java would try to decrypt other data.
+		c.expect("pusher:subscription_error", channel, "{}")
+		return
+	}
 	if f := c.next(); f.Event != "pusher:subscription_error" || f.Channel != channel || !strings.Contains(f.Data, text) {
 		c.t.Fatalf("got %+v, want a subscription_error on %q with %q", f, channel, text)
 	}

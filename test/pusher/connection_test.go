@@ -11,12 +11,26 @@ import (
 	"gopush/internal/testkit"
 )
 
+func TestClientsOfReverbAndSoketiWork(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	if f := dial(t, n, "/app/"+appKey).next(); f.Event != "pusher:connection_established" {
+		t.Errorf("a client that names no version got %+v", f)
+	}
+	c := connect(t, n, "")
+	c.signIn(`{"id":7}`)
+	c.subscribe("#server-to-user-7")
+	if got := testkit.DoHTTP(t, "GET", "http://"+n.Public[0]+"/up", ""); got.Status != 200 {
+		t.Errorf("GET /up = %d %s, want 200", got.Status, got.Body)
+	}
+}
+
 func TestHandshake(t *testing.T) {
 	t.Parallel()
 	n := startApp(t)
 	for target, code := range map[string]int{
 		"/app/other?protocol=7": 4001, "/app/?protocol=7": 4005, "/app/app-key/x?protocol=7": 4005,
-		"/app/app-key?protocol=x": 4006, "/app/app-key?protocol=8": 4007, "/app/app-key": 4008,
+		"/app/app-key?protocol=x": 4006, "/app/app-key?protocol=8": 4007,
 	} {
 		dial(t, n, target).expectClose(code)
 	}

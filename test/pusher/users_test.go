@@ -15,7 +15,7 @@ func TestOnlyUserGetsOwnChannel(t *testing.T) {
 	c.expectRefusal("#server-to-user-7", "signed in as this user")
 	c.send("pusher:signin", map[string]string{"auth": appKey + ":00", "user_data": `{"id":"7"}`})
 	c.expectError("4009", "invalid signature")
-	for data, cause := range map[string]string{`{"id":7}`: "wrong type", `{}`: "1 to 128"} {
+	for data, cause := range map[string]string{`{"id":true}`: "a string or a number", `{}`: "a string or a number", `{"id":""}`: "1 to 128"} {
 		c.requestSignIn(data)
 		c.expectError("4009", cause)
 	}

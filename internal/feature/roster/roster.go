@@ -44,6 +44,7 @@ type Config struct {
 	Nodes       peers.Nodes
 	Table       Table
 	Subscribers Subscribers
+	Connections func(app string) int // counts this node's connections of a Pusher app
 }
 
 // Service exchanges rosters with the other nodes, and answers queries about occupied keys. It is
@@ -52,6 +53,7 @@ type Service struct {
 	cfg       Config
 	followers followers
 	question  peers.Question[keyQuery, keyAnswer]
+	count     peers.Question[string, int]
 	wg        sync.WaitGroup // the goroutines of the sources
 
 	mu      sync.Mutex // guards the following fields
@@ -66,11 +68,23 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, needed: map[gateway.RosterName]struct{}{}, sources: map[string]*source{}}
 	s.followers = followers{table: cfg.Table, byID: map[uint64]*follower{}}
 	s.question = peers.NewQuestion(cfg.Nodes, "roster.keys", s.describeLocal)
+	s.count = peers.NewQuestion(cfg.Nodes, "roster.connections", func(_ context.Context, app string) ([]int, error) {
+		return []int{cfg.Connections(app)}, nil
+	})
 	cfg.Nodes.Handle(topic, s.followers.answer)
 	if !peers.IsSingle(cfg.Nodes) {
 		cfg.Table.SetPeers(exchange{s})
 	}
 	return s
+}
+
+// Connections returns the sum of Config.Connections over all nodes that answer.
+func (s *Service) Connections(ctx context.Context, app string) (total int, err error) {
+	counts, _, err := s.count.Ask(ctx, "", app)
+	for _, count := range counts {
+		total += count
+	}
+	return total, err
 }
 
 // peerCheckInterval is how often Run looks for nodes that have appeared or disappeared.

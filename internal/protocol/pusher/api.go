@@ -41,6 +41,7 @@ func (a *API) Routes() []web.Route {
 	return []web.Route{
 		a.route("POST /apps/{app}/events", a.trigger),
 		a.route("POST /apps/{app}/batch_events", a.triggerBatch),
+		a.route("GET /apps/{app}/connections", a.countConnections),
 		a.route("GET /apps/{app}/channels", a.listChannels),
 		a.route("GET /apps/{app}/channels/{channel}", a.describeChannel),
 		a.route("GET /apps/{app}/channels/{channel}/users", a.listUsers),

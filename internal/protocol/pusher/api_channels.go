@@ -21,6 +21,7 @@ const (
 	userCount         = "user_count"
 	subscriptionCount = "subscription_count"
 	cachedEvent       = "cache"
+	occupied          = "occupied" // Reverb accepts it, although it is always part of the response.
 )
 
 // parseAttributes parses a list with commas, which may contain only the given attributes.
@@ -78,7 +79,7 @@ func (a *API) describeChannel(c *apiCall) (web.Action, error) {
 	if err != nil {
 		return web.Action{}, err
 	}
-	wanted, err := parseAttributes(c.query.get("info"), userCount, subscriptionCount, cachedEvent)
+	wanted, err := parseAttributes(c.query.get("info"), userCount, subscriptionCount, cachedEvent, occupied)
 	switch kind, isCache := kindOf(channel); {
 	case wanted.needsUsers() && kind != presenceChannel:
 		err = web.BadParameter("only presence channels have a user_count, and %s is not one", channel)
@@ -91,7 +92,7 @@ func (a *API) describeChannel(c *apiCall) (web.Action, error) {
 			return nil, explainClusterError(err)
 		}
 		info := wanted.describe(c.app, found[0])
-		if info["occupied"] = found[0].Subscribers > 0; slices.Contains(wanted, cachedEvent) {
+		if info[occupied] = found[0].Subscribers > 0; slices.Contains(wanted, cachedEvent) {
 			info[cachedEvent], err = a.readCache(ctx, key)
 		}
 		return info, err

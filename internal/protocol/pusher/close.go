@@ -15,7 +15,6 @@ const (
 	codeWrongPath          = 4005
 	codeInvalidVersion     = 4006
 	codeUnsupportedVersion = 4007
-	codeNoVersion          = 4008
 	codeUnauthorized       = 4009
 	codeBackOff            = 4100
 	codeReconnect          = 4200

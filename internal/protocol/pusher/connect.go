@@ -73,8 +73,7 @@ func checkHandshake(r *http.Request, app *App, appKey string) (code uint16, err 
 		return codeWrongPath, errors.New("the path must end with /app/KEY")
 	case app == nil:
 		return codeUnknownApp, fmt.Errorf("no app has the key %.64q; see the setting [[pusher]]", appKey)
-	case versionText == "":
-		return codeNoVersion, fmt.Errorf("the URL names no version of the protocol; add ?protocol=%d", newestVersion)
+	case versionText == "": // Reverb and Soketi need no version, so some clients send none.
 	case err != nil:
 		return codeInvalidVersion, fmt.Errorf("the version of the protocol must be a number, such as %d", newestVersion)
 	case version < oldestVersion || version > newestVersion:

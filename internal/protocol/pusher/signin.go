@@ -57,14 +57,15 @@ func (c *client) authenticate(data text, r *signInRequest) (identity message.Ide
 		return identity, nil, err
 	}
 	var user struct {
-		ID        string            `json:"id"`
+		ID        json.RawMessage   `json:"id"`
 		Info      json.RawMessage   `json:"user_info"`
 		Watchlist []json.RawMessage `json:"watchlist"`
 	}
 	if err := r.UserData.decode("user_data", &user); err != nil {
 		return identity, nil, err
 	}
-	if err := checkUserID(user.ID); err != nil {
+	ownID, err := parseUserID(user.ID)
+	if err != nil {
 		return identity, nil, fmt.Errorf("id in user_data: %w", err)
 	}
 	for _, value := range user.Watchlist {
@@ -75,5 +76,5 @@ func (c *client) authenticate(data text, r *signInRequest) (identity message.Ide
 		watchlist = append(watchlist, c.app.UserOf(id))
 	}
 	info, err := parseInfo(user.Info)
-	return message.Identity{User: c.app.UserOf(user.ID), Info: info, IssuedAt: int64(c.openedAt)}, watchlist, err
+	return message.Identity{User: c.app.UserOf(ownID), Info: info, IssuedAt: int64(c.openedAt)}, watchlist, err
 }

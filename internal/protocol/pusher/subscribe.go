@@ -54,6 +54,9 @@ func appendRefusal(dst []byte, channel string, r *refusal) []byte {
 		return dst
 	}
 	data := fmt.Sprintf(`{"type":%q,"error":%s,"status":%d}`, r.kind, appendString(nil, r.cause), r.status)
+	if kind, _ := kindOf(channel); kind == encryptedChannel {
+		data = emptyObject // Pusher's library for Java throws on other data that it cannot decrypt.
+	}
 	return appendEvent(dst, "pusher:subscription_error", channel, data)
 }
 

@@ -9,7 +9,7 @@ import (
 func EntriesWithoutPath() map[string][]string {
 	return map[string][]string{
 		"it neither returns nor stores data of a key or a user": slices.Concat(
-			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush"),
+			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush /up"),
 			entries("HEAD ", "/1/server/get /2/server/get /server/get /1/time/get /time/get"),
 			entries("Centrifuge ", "id send unsubscribe"),
 			entries("Pusher ", "pusher:ping pusher:unsubscribe"),
@@ -19,7 +19,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("Redis command|", "count docs getkeys help info list"),
 		),
 		"it serves only backends": slices.Concat(
-			entries("GET /apps/{app}/", "channels channels/{channel} channels/{channel}/users"),
+			entries("GET /apps/{app}/", "connections channels channels/{channel} channels/{channel}/users"),
 			entries("POST /apps/{app}/", "events batch_events users/{user}/terminate_connections"),
 			entries("POST ", "/users/{user}/terminate_connections"),
 			entries("service ", "*httppush.Protocol"),
