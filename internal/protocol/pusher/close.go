@@ -12,6 +12,7 @@ import (
 const (
 	noCode                 = 0
 	codeUnknownApp         = 4001
+	codeOverQuota          = 4004
 	codeWrongPath          = 4005
 	codeInvalidVersion     = 4006
 	codeUnsupportedVersion = 4007
@@ -38,6 +39,8 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 		return given.Code, given.Text
 	case reason == gateway.Disconnected:
 		return codeUnauthorized, "the backend has disconnected the user"
+	case reason == gateway.UserLimit:
+		return codeOverQuota, reason.Public()
 	case reason == gateway.HeartbeatTimeout:
 		return codeNoPong, reason.Public()
 	// A draining node refuses handshakes, so a client that returns at once cannot end up in a loop.
