@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"gopush/internal/base/promise"
 	"gopush/internal/message"
@@ -14,13 +15,22 @@ import (
 // matters only after MaxStoredPerKey was lowered, or if the Trim of an entry asks for more.
 const maxDroppedPerAppend = 1024
 
+// messageStore keeps the messages and the records of keys.
+type messageStore struct {
+	engine
+	maxStored    atomic.Int64 // maximum number of messages per key; 0 means no limit
+	limitChanged atomic.Bool  // keys may exceed maxStored; see sweeper.limitToEnforce
+	idemWindow   atomic.Int64 // lifetime of idempotency keys, in ms
+	shortLived   shortLived   // expiry times of new messages, for the sweeper
+}
+
 // Append implements store.Store.
-func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *messageStore) Append(ctx context.Context, entries []store.Entry) []error {
 	return s.AppendWithItems(ctx, entries, nil)
 }
 
 // AppendWithItems implements store.ItemAppender.
-func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, items []store.Item) []error {
+func (s *messageStore) AppendWithItems(ctx context.Context, entries []store.Entry, items []store.Item) []error {
 	if len(entries) == 0 {
 		return []error{}
 	}
@@ -34,7 +44,7 @@ func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, item
 // appendBatch appends as many leading entries as fit into one batch, but at least one. It returns
 // one result for each entry that it has handled. Every batch writes the items, because an earlier
 // batch may have failed.
-func (s *Store) appendBatch(ctx context.Context, entries []store.Entry, items []store.Item) []error {
+func (s *messageStore) appendBatch(ctx context.Context, entries []store.Entry, items []store.Item) []error {
 	n, size, needsSpace := 0, 0, false
 	for n < min(len(entries), maxBatchEntries) && (n == 0 || size < maxBatchBytes) {
 		size += len(entries[n].Key) + entries[n].Size() + maxMessageHeader
@@ -46,7 +56,7 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry, items []
 		n++
 	}
 	results := make([]error, n)
-	err := s.doInline(ctx, &op{entries: n, bytes: size, needsSpace: needsSpace, apply: func(c *commit) (err error) {
+	err := s.commits.doInline(ctx, &op{entries: n, bytes: size, needsSpace: needsSpace, apply: func(c *commit) (err error) {
 		for i := range items {
 			w := newItemWrite(&items[i])
 			if err := c.putItem(w.name, w.itemValue, nil); err != nil {
@@ -75,7 +85,7 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry, items []
 // e is not stored, which has three causes: e's idempotency key was stored before, an earlier entry
 // of the same key was not stored (chainErr is then non-nil), or e.Prev and e.ID do not continue the
 // key's last message. The second return value is an error that fails the whole operation.
-func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
+func (s *messageStore) appendEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.putEntry(c, e, chainErr)
 	}
@@ -94,8 +104,8 @@ func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, 
 }
 
 // putEntry adds e to the commit without checking its idempotency key. It returns the same two
-// errors as Store.appendEntry.
-func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
+// errors as messageStore.appendEntry.
+func (s *messageStore) putEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
 	if chainErr != nil {
 		return chainErr, nil
 	}
@@ -110,7 +120,7 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder), nil
 	}
 	if e.Meta != nil && c.in.format < metaFormat {
-		if err := c.in.upgradeFormat(&s.cfg, metaFormat); err != nil {
+		if err := c.in.upgradeFormat(s.cfg, metaFormat); err != nil {
 			return nil, err
 		}
 	}
@@ -209,4 +219,11 @@ func (c *commit) enforceLimit(r *record, maxStored int64) error {
 		}
 	}
 	return nil
+}
+
+// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages is trimmed at
+// its next append. If disk space is too low for appends, the sweeper trims it soon.
+func (s *messageStore) SetMaxStoredPerKey(n int) {
+	s.maxStored.Store(int64(n))
+	s.limitChanged.Store(true)
 }

@@ -39,7 +39,7 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	defer snap.release()
-	isLow := s.watchLowSpace()
+	isLow := s.disk.watchLowSpace()
 	out := &entryWriter{blocks: blockWriter{out: w}}
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return err
@@ -52,20 +52,6 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 		_ = out.blocks.write(blockFailed, []byte(err.Error()))
 	}
 	return err
-}
-
-// watchLowSpace returns a function that fails if free disk space is low now but was sufficient when
-// watchLowSpace was called. In that case the backup is probably being written to the store's own
-// disk, and the store would refuse messages until the backup ends.
-func (s *Store) watchLowSpace() func() error {
-	wasLow := s.lowSpaceErr.Load() != nil
-	return func() error {
-		s.checkSpace() // Check now, because the backup may finish before the next periodic check.
-		if low := s.lowSpaceErr.Load(); low != nil && !wasLow {
-			return fmt.Errorf("the disk of the node became too full for messages, so the backup was given up; write it to another disk: %w", *low)
-		}
-		return nil
-	}
 }
 
 // storeSnapshot is a consistent view of the store, from which a backup is written.
@@ -83,34 +69,34 @@ type storeSnapshot struct {
 
 // takeSnapshot takes a snapshot of the store. The caller must release it.
 func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
-	// Fail early, because s.commitLock is held during the whole recovery from a failure.
-	if err := s.failure(); err != nil {
+	// Fail early, because the commit lock is held during the whole recovery from a failure.
+	if err := s.db.failure(); err != nil {
 		return nil, unavailable(err)
 	}
 	select {
-	case s.commitLock <- struct{}{}:
-	case <-s.closing.Done():
+	case s.commits.commitLock <- struct{}{}:
+	case <-s.commits.closing.Done():
 		return nil, unavailable(errClosed)
 	case <-ctx.Done():
 		return nil, unavailable(ctx.Err())
 	}
-	in, err := s.acquireInstance(ctx)
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
-		<-s.commitLock
+		<-s.commits.commitLock
 		return nil, err
 	}
 	if err := in.backlog.drain(ctx); err != nil {
 		in.inUse.RUnlock()
-		<-s.commitLock
+		<-s.commits.commitLock
 		return nil, unavailable(err)
 	}
 	snap := &storeSnapshot{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), released: make(chan struct{})}
 	snap.header.format = in.format
-	<-s.commitLock
+	<-s.commits.commitLock
 	// The size is only used to report progress, so an error is ignored.
 	snap.size, _ = in.db.EstimateDiskUsage(firstName, lastName)
 	snap.holder.Go(snap.holdInstance)
-	if err := snap.readHeader(s.cfg.Now()); err != nil {
+	if err := snap.readHeader(s.engine.cfg.Now()); err != nil {
 		snap.release()
 		return nil, unavailable(err)
 	}

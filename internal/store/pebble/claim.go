@@ -16,7 +16,7 @@ type candidate struct {
 }
 
 // Claim implements store.Groups.
-func (s *Store) Claim(ctx context.Context, claim message.Claim, ids []int64) ([]message.Message, error) {
+func (s *groupStore) Claim(ctx context.Context, claim message.Claim, ids []int64) ([]message.Message, error) {
 	var all []candidate
 	err := s.readGroup(ctx, claim.Key, claim.Group, func(in *instance, g *group) (err error) {
 		all, err = in.findCandidates(ctx, g, &claim, ids, s.cfg.Now())
@@ -37,7 +37,7 @@ type claimResult struct {
 }
 
 // claimAll claims, in one commit, the candidates that are still claimable.
-func (s *Store) claimAll(ctx context.Context, claim *message.Claim, all []candidate) (claimResult, error) {
+func (s *groupStore) claimAll(ctx context.Context, claim *message.Claim, all []candidate) (claimResult, error) {
 	return doGroupWithResult(ctx, s, claim.Key, claim.Group, &op{entries: len(all), noSync: true}, func(c *commit, g *group) (found claimResult, err error) {
 		if err := s.checkConsumerLimit(c, g, claim.Consumer); err != nil {
 			return found, err
@@ -171,7 +171,7 @@ func (c *commit) reassign(claim *message.Claim, p *pendingEntry) *pendingEntry {
 const autoClaimScanFactor = 10
 
 // AutoClaim implements store.Groups.
-func (s *Store) AutoClaim(ctx context.Context, claim message.Claim, from int64, count int) ([]message.Message, []int64, int64, error) {
+func (s *groupStore) AutoClaim(ctx context.Context, claim message.Claim, from int64, count int) ([]message.Message, []int64, int64, error) {
 	claim.Count, claim.Force, claim.Last = -1, false, 0
 	var all []candidate
 	var next int64

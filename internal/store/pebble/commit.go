@@ -20,7 +20,21 @@ const (
 	maxBatchBytes   = 1 << 20
 )
 
-const maxCachedRecords = 4096 // maximum number of records in Store.cache
+const maxCachedRecords = 4096 // maximum number of records in committer.cache
+
+// committer writes ops in batches, and reopens the database after a failure.
+type committer struct {
+	cfg     *Config
+	db      *database
+	disk    *diskSpace
+	closing context.Context // ends when Store.Close is called
+	ops     chan *op        // unbuffered; passes ops to the goroutine that commits
+
+	// commitLock guards the fields below. Send to acquire it, and receive to release it.
+	commitLock     chan struct{}
+	cache          map[string]*record // records of recently written keys
+	reopenAttempts int                // attempts to reopen the store since the last durable commit
+}
 
 // op is a write operation that waits to be committed.
 type op struct {
@@ -48,8 +62,8 @@ func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 // do passes o to the committer goroutine and waits for the result. It returns nil when o is durable
 // or, if o.noSync is set, when it has been written. It returns store.ErrUnavailable if nothing was
 // written, and otherwise store.ErrUnknown.
-func (s *Store) do(ctx context.Context, o *op) error {
-	if began, err := s.submit(ctx, o); !began {
+func (cm *committer) do(ctx context.Context, o *op) error {
+	if began, err := cm.submit(ctx, o); !began {
 		return err
 	}
 	return fmt.Errorf("%w: %w", store.ErrUnknown, ctx.Err())
@@ -57,16 +71,16 @@ func (s *Store) do(ctx context.Context, o *op) error {
 
 // submit passes o to the committer and returns the result. If ctx ends after the commit has
 // started, submit returns began == true, and the result arrives later on o.done.
-func (s *Store) submit(ctx context.Context, o *op) (began bool, err error) {
-	if err := s.checkWritable(ctx, o.needsSpace); err != nil {
+func (cm *committer) submit(ctx context.Context, o *op) (began bool, err error) {
+	if err := cm.checkWritable(ctx, o.needsSpace); err != nil {
 		return false, unavailable(err)
 	}
 	o.done = make(chan error, 1)
 	select {
-	case s.ops <- o:
+	case cm.ops <- o:
 	case <-ctx.Done():
 		return false, unavailable(ctx.Err())
-	case <-s.closing.Done():
+	case <-cm.closing.Done():
 		return false, unavailable(errClosed)
 	}
 	select {
@@ -80,64 +94,85 @@ func (s *Store) submit(ctx context.Context, o *op) (began bool, err error) {
 	return true, nil
 }
 
-// doInline is like Store.do, with two differences.
+// doInline is like committer.do, with two differences.
 //
 // Once the commit has started, doInline waits for the result even if ctx ends. Otherwise the caller
 // could read the key before the commit has finished, and wrongly conclude that the write was lost.
 //
 // If no commit is in progress, doInline commits on the calling goroutine. This saves handing o to
 // the committer and back, which costs two goroutine switches and often thread switches.
-func (s *Store) doInline(ctx context.Context, o *op) error {
+func (cm *committer) doInline(ctx context.Context, o *op) error {
 	select {
-	case s.commitLock <- struct{}{}:
+	case cm.commitLock <- struct{}{}:
 	default:
-		if began, err := s.submit(ctx, o); !began {
+		if began, err := cm.submit(ctx, o); !began {
 			return err
 		}
 		return <-o.done
 	}
-	defer func() { <-s.commitLock }()
-	if err := s.checkWritable(ctx, o.needsSpace); err != nil {
+	defer func() { <-cm.commitLock }()
+	if err := cm.checkWritable(ctx, o.needsSpace); err != nil {
 		return unavailable(err)
 	}
 	o.done = make(chan error, 1)
-	s.commit(s.db.Load(), s.collectOps(o))
+	cm.commit(cm.db.current.Load(), cm.collectOps(o))
 	return <-o.done
 }
 
-// checkWritable returns the reason why an op must not be attempted now, or nil.
-func (s *Store) checkWritable(ctx context.Context, needsSpace bool) error {
-	if low := s.lowSpaceErr.Load(); low != nil && needsSpace {
-		return *low
+// doRefusable is like do, but o.apply may reject the operation without failing the batch. To
+// do so, o.apply must return an error for which isRefusal(err) is true, and must not have added
+// anything to the commit.
+func (cm *committer) doRefusable(ctx context.Context, o *op) error {
+	var refusal error
+	apply := o.apply
+	o.apply = func(c *commit) error {
+		refusal = apply(c)
+		if isRefusal(refusal) {
+			return nil
+		}
+		err := refusal
+		refusal = nil
+		return err
 	}
-	return errors.Join(ctx.Err(), s.failure())
+	if err := cm.do(ctx, o); err != nil {
+		return err // The committer may still be writing the variable refusal, so do not read it.
+	}
+	return refusal
 }
 
-// runCommitter commits the ops sent to s.ops and recovers from failures, until the store is closed.
-func (s *Store) runCommitter() {
+// checkWritable returns the reason why an op must not be attempted now, or nil.
+func (cm *committer) checkWritable(ctx context.Context, needsSpace bool) error {
+	if low := cm.disk.lowSpaceErr.Load(); low != nil && needsSpace {
+		return *low
+	}
+	return errors.Join(ctx.Err(), cm.db.failure())
+}
+
+// run commits the ops sent to cm.ops and recovers from failures, until the store is closed.
+func (cm *committer) run() {
 	for {
-		in := s.db.Load()
+		in := cm.db.current.Load()
 		select {
-		case <-s.closing.Done():
-			s.commitLock <- struct{}{} // The lock is never released, so no commit can follow.
-			s.close()
+		case <-cm.closing.Done():
+			cm.commitLock <- struct{}{} // The lock is never released, so no commit can follow.
+			cm.db.close()
 			return
 		case <-in.failed:
-			s.commitLock <- struct{}{}
-			if !s.recover(in) {
+			cm.commitLock <- struct{}{}
+			if !cm.recover(in) {
 				return
 			}
-			<-s.commitLock
-		case o := <-s.ops:
-			s.commitLock <- struct{}{}
-			s.commit(in, s.collectOps(o))
-			<-s.commitLock
+			<-cm.commitLock
+		case o := <-cm.ops:
+			cm.commitLock <- struct{}{}
+			cm.commit(in, cm.collectOps(o))
+			<-cm.commitLock
 		}
 	}
 }
 
 // collectOps returns o and other waiting ops, up to the batch limits. It skips cancelled ops.
-func (s *Store) collectOps(o *op) (ops []*op) {
+func (cm *committer) collectOps(o *op) (ops []*op) {
 	entries, bytes := 0, 0
 	add := func(o *op) {
 		if o.take() {
@@ -149,7 +184,7 @@ func (s *Store) collectOps(o *op) (ops []*op) {
 	add(o)
 	for entries < maxBatchEntries && bytes < maxBatchBytes {
 		select {
-		case o := <-s.ops:
+		case o := <-cm.ops:
 			add(o)
 		default:
 			return ops
@@ -160,14 +195,14 @@ func (s *Store) collectOps(o *op) (ops []*op) {
 
 // commit writes the ops and sends each op its result. If one op fails to read its data, the other
 // ops are written without it.
-func (s *Store) commit(in *instance, ops []*op) {
-	err := s.write(in, ops)
+func (cm *committer) commit(in *instance, ops []*op) {
+	err := cm.write(in, ops)
 	if err != nil {
-		clear(s.cache) // the cache may contain changes that were not written
+		clear(cm.cache) // the cache may contain changes that were not written
 	}
 	if errors.Is(err, store.ErrUnavailable) && len(ops) > 1 && in.failure() == nil {
 		for _, o := range ops {
-			s.commit(in, []*op{o})
+			cm.commit(in, []*op{o})
 		}
 		return
 	}
@@ -177,11 +212,11 @@ func (s *Store) commit(in *instance, ops []*op) {
 }
 
 // write writes ops in one batch.
-func (s *Store) write(in *instance, ops []*op) error {
+func (cm *committer) write(in *instance, ops []*op) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	c := &commit{in: in, batch: in.db.NewBatch(), cache: s.cache, now: s.cfg.Now(), generations: in.generations.all}
+	c := &commit{in: in, batch: in.db.NewBatch(), cache: cm.cache, now: cm.cfg.Now(), generations: in.generations.all}
 	defer c.close()
 	for _, o := range ops {
 		c.changed = slices.Grow(c.changed, min(o.entries, maxBatchEntries))
@@ -210,12 +245,12 @@ func (s *Store) write(in *instance, ops []*op) error {
 		in.generations.set(c.generations)
 	}
 	in.count.add(c)
-	s.countWritten(c.batch.Len())
+	cm.disk.countWritten(c.batch.Len())
 	in.reduceShrinkage(int64(c.batch.Len()))
 	if c.durable {
-		s.reopenAttempts = 0
+		cm.reopenAttempts = 0
 	}
-	s.trimCache()
+	cm.trimCache()
 	return nil
 }
 
@@ -264,12 +299,12 @@ func (c *commit) close() {
 }
 
 // trimCache evicts arbitrary records until at most maxCachedRecords are left.
-func (s *Store) trimCache() {
-	for key := range s.cache {
-		if len(s.cache) <= maxCachedRecords {
+func (cm *committer) trimCache() {
+	for key := range cm.cache {
+		if len(cm.cache) <= maxCachedRecords {
 			return
 		}
-		delete(s.cache, key)
+		delete(cm.cache, key)
 	}
 }
 
@@ -277,7 +312,7 @@ func (s *Store) trimCache() {
 type commit struct {
 	in    *instance
 	batch *pebbledb.Batch    // replaced by an indexed batch on the first read
-	cache map[string]*record // the record cache of the store, Store.cache
+	cache map[string]*record // the record cache of the store, committer.cache
 	// changed lists the records to write, unless commit.removeRecord removes them first.
 	changed     []*record
 	removedKeys map[string]bool // keys whose records the batch removes

@@ -11,7 +11,7 @@ import (
 )
 
 // CreateConsumer implements store.Groups.
-func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) (bool, error) {
+func (s *groupStore) CreateConsumer(ctx context.Context, key, name, consumer string) (bool, error) {
 	return doGroupWithResult(ctx, s, key, name, &op{needsSpace: true}, func(c *commit, g *group) (created bool, err error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value != nil {
@@ -23,7 +23,7 @@ func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) 
 
 // touchConsumer updates the time at which the consumer was last seen. It creates the consumer if
 // necessary.
-func (s *Store) touchConsumer(c *commit, g *group, consumer string) error {
+func (s *groupStore) touchConsumer(c *commit, g *group, consumer string) error {
 	name := g.consumerKey(consumer)
 	value, err := c.lookup(name)
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *Store) touchConsumer(c *commit, g *group, consumer string) error {
 
 // checkConsumerLimit returns message.ErrTooManyGroups if the consumer does not exist and the group
 // has reached its limit of consumers.
-func (s *Store) checkConsumerLimit(c *commit, g *group, consumer string) error {
+func (s *groupStore) checkConsumerLimit(c *commit, g *group, consumer string) error {
 	value, err := c.lookup(g.consumerKey(consumer))
 	if err == nil && value == nil && s.isAtGroupLimit(g.consumers) {
 		return message.ErrTooManyGroups
@@ -54,7 +54,7 @@ func (s *Store) checkConsumerLimit(c *commit, g *group, consumer string) error {
 
 // recordDelivery records that n messages were delivered to the consumer. As in Redis 7.0, a
 // consumer that receives no messages is neither created nor marked as seen.
-func (s *Store) recordDelivery(c *commit, g *group, consumer string, n int) error {
+func (s *groupStore) recordDelivery(c *commit, g *group, consumer string, n int) error {
 	if n == 0 {
 		return c.markUsed(g)
 	}
@@ -62,7 +62,7 @@ func (s *Store) recordDelivery(c *commit, g *group, consumer string, n int) erro
 }
 
 // DeleteConsumer implements store.Groups.
-func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) (int, error) {
+func (s *groupStore) DeleteConsumer(ctx context.Context, key, name, consumer string) (int, error) {
 	return doGroupWithResult(ctx, s, key, name, &op{}, func(c *commit, g *group) (int, error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value == nil {
@@ -94,7 +94,7 @@ func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) 
 }
 
 // Consumers implements store.Groups.
-func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []message.Consumer, err error) {
+func (s *groupStore) Consumers(ctx context.Context, key, name string) (consumers []message.Consumer, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		sum, err := g.summarizePending(in)
 		if err != nil {
@@ -147,7 +147,7 @@ func (g *group) summarizePending(in *instance) (pendingSummary, error) {
 }
 
 // Pending implements store.Groups.
-func (s *Store) Pending(ctx context.Context, key, name string) (found message.PendingSummary, err error) {
+func (s *groupStore) Pending(ctx context.Context, key, name string) (found message.PendingSummary, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		sum, err := g.summarizePending(in)
 		found = message.PendingSummary{Count: sum.count, First: sum.first, Last: sum.last}
@@ -160,7 +160,7 @@ func (s *Store) Pending(ctx context.Context, key, name string) (found message.Pe
 }
 
 // PendingRange implements store.Groups.
-func (s *Store) PendingRange(ctx context.Context, key, name string, f message.PendingFilter) (found []message.Pending, err error) {
+func (s *groupStore) PendingRange(ctx context.Context, key, name string, f message.PendingFilter) (found []message.Pending, err error) {
 	now := s.cfg.Now()
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		if f.Count <= 0 {

@@ -26,9 +26,9 @@ type countedPage struct {
 
 // CountKeys returns the number of existing keys. Shortly after Open it may have to count them
 // first. If ctx ends before the count is complete, the next call continues it.
-func (s *Store) CountKeys(ctx context.Context) (int, error) {
+func (s *messageStore) CountKeys(ctx context.Context) (int, error) {
 	for {
-		in, err := s.acquireInstance(ctx)
+		in, err := s.db.acquireInstance(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -47,14 +47,14 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 
 // isCountComplete reports whether the scan that counts the keys has finished. It also returns true
 // while the database is closed.
-func (s *Store) isCountComplete() bool {
-	in := s.db.Load()
+func (s *messageStore) isCountComplete() bool {
+	in := s.db.current.Load()
 	return in == nil || in.count.complete.Load()
 }
 
 // countNextPage counts the keys among the next countPageSize records.
-func (s *Store) countNextPage(ctx context.Context) error {
-	return s.do(ctx, &op{entries: countPageSize, noSync: true, apply: (*commit).countPage})
+func (s *messageStore) countNextPage(ctx context.Context) error {
+	return s.commits.do(ctx, &op{entries: countPageSize, noSync: true, apply: (*commit).countPage})
 }
 
 func (c *commit) countPage() error {

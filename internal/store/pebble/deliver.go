@@ -13,7 +13,7 @@ import (
 // in a commit. Other consumers may have taken some of the messages in between. ReadGroup then
 // delivers the remaining messages. If none remain, it tries again and reads more messages in
 // advance.
-func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
+func (s *groupStore) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
 	for ahead := 1; ; ahead = min(2*ahead, maxReadAhead) {
 		found, err := s.tryReadGroup(ctx, &q, ahead)
 		if !errors.Is(err, errGroupMoved) {
@@ -26,7 +26,7 @@ func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.M
 // requested amount.
 const maxReadAhead = 64
 
-func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead int) ([]message.Message, error) {
+func (s *groupStore) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead int) ([]message.Message, error) {
 	var before int64
 	err := s.readGroup(ctx, q.Key, q.Group, func(in *instance, g *group) error {
 		before = g.last
@@ -35,7 +35,7 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.Range(ctx, q.Key, before+1, never, false, q.Count*ahead, q.MaxBytes*ahead)
+	all, err := s.messages.Range(ctx, q.Key, before+1, never, false, q.Count*ahead, q.MaxBytes*ahead)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func selectMessages(messages []message.Message, after int64, count, maxBytes int
 }
 
 // deliver records the delivery of messages to the consumer of q.
-func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, messages []message.Message) error {
+func (s *groupStore) deliver(c *commit, r *record, g *group, q *message.GroupRead, messages []message.Message) error {
 	if len(messages) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 			return err
 		}
 	}
-	return c.trimPending(r, g, int64(store.PendingLimit(int(s.maxStored.Load()), int(r.count))))
+	return c.trimPending(r, g, int64(store.PendingLimit(int(s.messages.maxStored.Load()), int(r.count))))
 }
 
 // updateReadCount updates g.read, the number of entries that the group has read, after a delivery
@@ -150,7 +150,7 @@ func (c *commit) trimPending(r *record, g *group, limit int64) error {
 }
 
 // ReadPending implements store.Groups.
-func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
+func (s *groupStore) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	var read []message.Delivery
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
 		read, err = in.readPendingOf(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
@@ -226,7 +226,7 @@ func (c *commit) redeliver(g *group, consumer string, deliveries []message.Deliv
 }
 
 // Ack implements store.Groups. It waits for an fsync if it has removed a pending entry.
-func (s *Store) Ack(ctx context.Context, key, name string, ids ...int64) (int, error) {
+func (s *groupStore) Ack(ctx context.Context, key, name string, ids ...int64) (int, error) {
 	ids = slices.Clone(ids) // the committer may still read the slice after Ack has returned
 	n := 0
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) error {

@@ -16,6 +16,21 @@
 // "pebble key" in comments, and usually a "name" in identifiers. A record holds the metadata of one
 // key.
 //
+// # Parts
+//
+// A Store consists of these parts, which do not know Store. The first three form the engine, which
+// the others use.
+//
+//	database      the open instance of pebble, for readers   database.go
+//	diskSpace     the size of the store, and the free space  disk.go
+//	committer     all writes, and recovery from failures     commit.go, recover.go
+//	messageStore  messages and keys                          append.go, read.go, remove.go
+//	groupStore    consumer groups                            groups.go, deliver.go, claim.go
+//	itemStore     items                                      items.go, itemread.go
+//	tokenStore    tokens and ID limits                       tokens.go
+//	sweeper       removal of expired data                    sweeper.go, sweep.go
+//	reclaimer     compaction after removals                  reclaimer.go
+//
 // # Commits
 //
 // Batches are committed one at a time, with one fsync each. An appending goroutine commits its own

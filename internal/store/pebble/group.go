@@ -113,8 +113,8 @@ func (in *instance) missingGroupError(key string) error {
 
 // readGroup loads a group and passes it to the given function. It returns an error if the group
 // does not exist.
-func (s *Store) readGroup(ctx context.Context, key, name string, read func(*instance, *group) error) error {
-	in, err := s.acquireInstance(ctx)
+func (s *groupStore) readGroup(ctx context.Context, key, name string, read func(*instance, *group) error) error {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,30 +169,9 @@ func isRefusal(err error) bool {
 	return false
 }
 
-// doRefusable is like Store.do, but o.apply may reject the operation without failing the batch. To
-// do so, o.apply must return an error for which isRefusal(err) is true, and must not have added
-// anything to the commit.
-func (s *Store) doRefusable(ctx context.Context, o *op) error {
-	var refusal error
-	apply := o.apply
-	o.apply = func(c *commit) error {
-		refusal = apply(c)
-		if isRefusal(refusal) {
-			return nil
-		}
-		err := refusal
-		refusal = nil
-		return err
-	}
-	if err := s.do(ctx, o); err != nil {
-		return err // The committer may still be writing the variable refusal, so do not read it.
-	}
-	return refusal
-}
-
 // doGroup calls f with the group during a commit, and writes the group if f has changed it. It
 // returns an error if the group does not exist.
-func (s *Store) doGroup(ctx context.Context, key, name string, o *op, f func(*commit, *group) error) error {
+func (s *groupStore) doGroup(ctx context.Context, key, name string, o *op, f func(*commit, *group) error) error {
 	o.entries++
 	o.apply = func(c *commit) error {
 		g, err := c.group(key, name)
@@ -204,12 +183,12 @@ func (s *Store) doGroup(ctx context.Context, key, name string, o *op, f func(*co
 		}
 		return c.putGroup(g)
 	}
-	return s.doRefusable(ctx, o)
+	return s.commits.doRefusable(ctx, o)
 }
 
 // doGroupWithResult is like doGroup, but returns a result from f. After an error it does not read
 // the result, because f may still be running on the committer when ctx ends.
-func doGroupWithResult[T any](ctx context.Context, s *Store, key, name string, o *op, f func(*commit, *group) (T, error)) (T, error) {
+func doGroupWithResult[T any](ctx context.Context, s *groupStore, key, name string, o *op, f func(*commit, *group) (T, error)) (T, error) {
 	var found, none T
 	err := s.doGroup(ctx, key, name, o, func(c *commit, g *group) (err error) {
 		found, err = f(c, g)

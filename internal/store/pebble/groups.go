@@ -4,13 +4,21 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"gopush/internal/message"
 )
 
+// groupStore implements store.Groups.
+type groupStore struct {
+	engine
+	messages  *messageStore
+	maxGroups atomic.Int64 // limit of groups per key, and of consumers per group; 0 means no limit
+}
+
 // CreateGroup implements store.Groups.
-func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, create bool) error {
-	return s.doRefusable(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
+func (s *groupStore) CreateGroup(ctx context.Context, key, name string, last int64, create bool) error {
+	return s.commits.doRefusable(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		r, err := c.record(key)
 		if err != nil {
 			return err
@@ -37,7 +45,7 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 
 // isAtGroupLimit reports whether n has reached the limit of groups per key, or of consumers per
 // group.
-func (s *Store) isAtGroupLimit(n int64) bool {
+func (s *groupStore) isAtGroupLimit(n int64) bool {
 	limit := s.maxGroups.Load()
 	return limit > 0 && n >= limit
 }
@@ -52,7 +60,7 @@ func (r *record) resolvePosition(last int64) int64 {
 }
 
 // SetGroup implements store.Groups.
-func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) error {
+func (s *groupStore) SetGroup(ctx context.Context, key, name string, last int64) error {
 	return s.doGroup(ctx, key, name, &op{}, func(c *commit, g *group) error {
 		r, err := c.record(key)
 		if err != nil {
@@ -64,11 +72,11 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 }
 
 // DestroyGroup implements store.Groups.
-func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
+func (s *groupStore) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
 	// After an error, the committer may still write this variable, so it must not be read then. See
 	// doGroupWithResult.
 	found := false
-	err := s.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
+	err := s.commits.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
 		found = false
 		g, err := c.group(key, name)
 		if err == message.ErrNoGroup {
@@ -124,8 +132,8 @@ func (c *commit) destroyGroups(r *record) error {
 }
 
 // GroupsOf implements store.Groups.
-func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
-	in, err := s.acquireInstance(ctx)
+func (s *groupStore) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -210,3 +218,7 @@ func (in *instance) countLags(ctx context.Context, r *record, groups []message.G
 	}
 	return iter.Error()
 }
+
+// SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers are kept even
+// if they exceed n.
+func (s *groupStore) SetMaxGroupsPerKey(n int) { s.maxGroups.Store(int64(n)) }

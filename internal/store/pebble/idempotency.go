@@ -108,7 +108,7 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for messages stored from now on.
-func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }
+func (s *messageStore) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }
 
 // findOriginal looks up the hashed idempotency key for the given key. It returns the ID of the
 // message that was stored with it, or 0 if the idempotency key is new or has expired.

@@ -30,7 +30,7 @@ type instance struct {
 	// compacted all tables.
 	shrinkage atomic.Int64
 	created   int64 // creation time of the store, as a message ID
-	format    int64 // version of the format; guarded by Store.commitLock
+	format    int64 // version of the format; guarded by committer.commitLock
 	// needsCopy means that an older version of gopush may have created the store; see upgradeFormat.
 	needsCopy bool
 

@@ -13,7 +13,7 @@ import (
 
 // GetItems implements store.Items. It looks the names up in ascending order with one iterator, so
 // that each block of a table is read at most once.
-func (s *Store) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
+func (s *itemStore) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
 	order := make([]int, len(names))
 	for i := range order {
 		order[i] = i
@@ -50,7 +50,7 @@ func (s *Store) GetItems(ctx context.Context, set string, names []string) ([]*st
 
 // ListItems implements store.Items. Recently deleted items at the beginning of the range slow it
 // down, so a caller that uses a set as a queue should begin where it has stopped.
-func (s *Store) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
+func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
 	err = s.scanItems(ctx, set, from, to, func(name []byte, v itemValue) bool {
 		found = append(found, v.export(set, string(name)))
 		return len(found) != limit
@@ -62,7 +62,7 @@ func (s *Store) ListItems(ctx context.Context, set, from, to string, limit int) 
 }
 
 // CountItems implements store.Items. It reads the whole set.
-func (s *Store) CountItems(ctx context.Context, set string) (n int, err error) {
+func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err error) {
 	err = s.scanItems(ctx, set, "", "", func([]byte, itemValue) bool {
 		n++
 		return true
@@ -75,7 +75,7 @@ func (s *Store) CountItems(ctx context.Context, set string) (n int, err error) {
 
 // scanItems calls visit for each unexpired item in a range of names, until visit returns false. The
 // arguments of visit are valid only during the call.
-func (s *Store) scanItems(ctx context.Context, set, from, to string, visit func(name []byte, v itemValue) bool) error {
+func (s *itemStore) scanItems(ctx context.Context, set, from, to string, visit func(name []byte, v itemValue) bool) error {
 	prefixLen, now := len(appendItemKey(nil, set, "")), s.cfg.Now().UnixMilli()
 	return s.readItems(ctx, set, from, to, func(iter *pebbledb.Iterator) error {
 		for ok := iter.First(); ok && ctx.Err() == nil; ok = iter.Next() {
@@ -90,12 +90,12 @@ func (s *Store) scanItems(ctx context.Context, set, from, to string, visit func(
 
 // readItems calls read with an iterator over a range of names, as ListItems defines it. Any error
 // that it returns wraps store.ErrUnavailable.
-func (s *Store) readItems(ctx context.Context, set, from, to string, read func(*pebbledb.Iterator) error) error {
+func (s *itemStore) readItems(ctx context.Context, set, from, to string, read func(*pebbledb.Iterator) error) error {
 	bounds := &pebbledb.IterOptions{LowerBound: appendItemKey(nil, set, from), UpperBound: appendItemKey(nil, set, to)}
 	if to == "" {
 		bounds.UpperBound = prefixEnd(bounds.UpperBound)
 	}
-	return s.withInstance(ctx, func(in *instance) error {
+	return s.db.withInstance(ctx, func(in *instance) error {
 		if to != "" && from >= to {
 			return nil
 		}

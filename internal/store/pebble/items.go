@@ -9,6 +9,9 @@ import (
 	"gopush/internal/store"
 )
 
+// itemStore implements store.Items.
+type itemStore struct{ engine }
+
 // maxItemsPerOp is the maximum number of items that one op writes. Each needs a lookup, during
 // which appends wait.
 const maxItemsPerOp = 512
@@ -25,7 +28,7 @@ func newItemWrite(it *store.Item) itemWrite {
 }
 
 // PutItems implements store.Items.
-func (s *Store) PutItems(ctx context.Context, items []store.Item) error {
+func (s *itemStore) PutItems(ctx context.Context, items []store.Item) error {
 	return s.writeItems(ctx, items, true, func(c *commit, w *itemWrite, old *itemValue) error {
 		if c.isUnexpired(old) && old.version > w.version {
 			return nil
@@ -35,7 +38,7 @@ func (s *Store) PutItems(ctx context.Context, items []store.Item) error {
 }
 
 // DeleteItems implements store.Items. It is allowed even when disk space is low.
-func (s *Store) DeleteItems(ctx context.Context, items []store.Item) error {
+func (s *itemStore) DeleteItems(ctx context.Context, items []store.Item) error {
 	return s.writeItems(ctx, items, false, func(c *commit, w *itemWrite, old *itemValue) error {
 		if old == nil || old.version > w.version {
 			return nil
@@ -45,7 +48,7 @@ func (s *Store) DeleteItems(ctx context.Context, items []store.Item) error {
 }
 
 // CreateItem implements store.Items.
-func (s *Store) CreateItem(ctx context.Context, it store.Item) (store.Item, bool, error) {
+func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (store.Item, bool, error) {
 	if err := store.CheckItems(it); err != nil {
 		return store.Item{}, false, err
 	}
@@ -72,14 +75,14 @@ func (s *Store) CreateItem(ctx context.Context, it store.Item) (store.Item, bool
 type itemChange func(c *commit, w *itemWrite, old *itemValue) error
 
 // writeItems calls change for each item, in as many commits as the items need.
-func (s *Store) writeItems(ctx context.Context, items []store.Item, needsSpace bool, change itemChange) error {
+func (s *itemStore) writeItems(ctx context.Context, items []store.Item, needsSpace bool, change itemChange) error {
 	if err := store.CheckItems(items...); err != nil {
 		return err
 	}
 	for done := 0; done < len(items); {
 		o := newItemsOp(items[done:], change)
 		o.needsSpace = needsSpace
-		err := s.do(ctx, o)
+		err := s.commits.do(ctx, o)
 		if done > 0 && errors.Is(err, store.ErrUnavailable) {
 			return fmt.Errorf("%w: only some of the items were written: %v", store.ErrUnknown, err)
 		}

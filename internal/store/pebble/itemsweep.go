@@ -10,9 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// itemSweeper removes expired items by following the expiry index. The zero value begins at the
-// start of the index.
+// itemSweeper removes expired items by following the expiry index.
 type itemSweeper struct {
+	engine
 	// from is the pebble key at which the next page begins. The index before it consists of deleted
 	// entries, which are slow to skip.
 	from []byte
@@ -22,15 +22,15 @@ type itemSweeper struct {
 }
 
 // sweepUntil removes expired items until none is left or the given time is reached.
-func (w *itemSweeper) sweepUntil(ctx context.Context, s *Store, end time.Time) error {
+func (w *itemSweeper) sweepUntil(ctx context.Context, end time.Time) error {
 	if time.Since(w.restarted) > maxSweepPause {
 		w.from, w.restarted = itemExpiryStart(0), time.Now()
 	}
 	for {
-		now := s.cfg.Now().UnixMilli()
-		due, err := s.findDueItems(ctx, w.from, itemExpiryStart(now+1))
+		now := w.cfg.Now().UnixMilli()
+		due, err := w.findDueItems(ctx, w.from, itemExpiryStart(now+1))
 		if err == nil && len(due) > 0 {
-			err = s.do(ctx, &op{entries: len(due), noSync: true, apply: func(c *commit) error { return c.sweepItems(due) }})
+			err = w.commits.do(ctx, &op{entries: len(due), noSync: true, apply: func(c *commit) error { return c.sweepItems(due) }})
 		}
 		if err != nil {
 			return err
@@ -46,11 +46,11 @@ func (w *itemSweeper) sweepUntil(ctx context.Context, s *Store, end time.Time) e
 }
 
 // findDueItems returns the first page of the pebble keys in a range of the expiry index.
-func (s *Store) findDueItems(ctx context.Context, from, to []byte) (due [][]byte, err error) {
+func (w *itemSweeper) findDueItems(ctx context.Context, from, to []byte) (due [][]byte, err error) {
 	if bytes.Compare(from, to) >= 0 { // The clock was set back.
 		return nil, nil
 	}
-	err = s.withInstance(ctx, func(in *instance) error {
+	err = w.db.withInstance(ctx, func(in *instance) error {
 		iter, err := in.db.NewIter(&pebbledb.IterOptions{LowerBound: from, UpperBound: to})
 		if err != nil {
 			return err

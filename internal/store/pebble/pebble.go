@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
@@ -67,36 +66,23 @@ func (c *Config) setDefaults() {
 // Store is the embedded store. It implements store.Store, store.Groups, store.Tokens, store.Items,
 // store.IDLimits and store.Health.
 type Store struct {
-	cfg  Config
-	lock *pebbledb.Lock
+	engine
+	*messageStore
+	*groupStore
+	*itemStore
+	*tokenStore
+	*diskSpace
 
-	ops        chan *op        // unbuffered; passes ops to the goroutine that commits
-	commitLock chan struct{}   // the commit lock: send to acquire it, receive to release it
-	closing    context.Context // ends when Close is called
-	stop       context.CancelFunc
-	running    sync.WaitGroup // the committer, the sweeper and the reclaimer
-	closeErr   error          // result of Close; set by the committer
+	stop    context.CancelFunc
+	running sync.WaitGroup // the committer, the sweeper and the reclaimer
+}
 
-	db           atomic.Pointer[instance] // nil while the database is closed; set by the committer
-	closedReason atomic.Pointer[error]    // the reason why s.db is nil
-	lowSpaceErr  atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
-	shortLived   shortLived               // expiry times of new messages, for the sweeper
-
-	maxStored atomic.Int64 // maximum number of messages per key; 0 means no limit
-	// limitChanged is set when maxStored changes, because keys may then exceed the limit. See
-	// sweeper.limitToEnforce.
-	limitChanged atomic.Bool
-	// limit of groups per key, and of consumers per group; 0 means no limit
-	maxGroups  atomic.Int64
-	idemWindow atomic.Int64 // lifetime of idempotency keys, in ms
-
-	cache map[string]*record // records of recently written keys; guarded by s.commitLock
-	// reopenAttempts counts the attempts to reopen the store since the last durable commit. It is
-	// guarded by s.commitLock.
-	reopenAttempts int
-	// uncheckedBytes counts the bytes written since Store.countWritten last checked the free space.
-	// It is guarded by s.commitLock.
-	uncheckedBytes int
+// engine is what each part needs in order to read and write its data.
+type engine struct {
+	cfg     *Config
+	db      *database
+	disk    *diskSpace
+	commits *committer
 }
 
 var errClosed = errors.New("the store is closed")
@@ -125,17 +111,28 @@ func Open(cfg Config) (*Store, error) {
 		lock.Close()
 		return nil, err
 	}
-	s := &Store{cfg: cfg, lock: lock, ops: make(chan *op), commitLock: make(chan struct{}, 1), cache: map[string]*record{}}
-	s.closing, s.stop = context.WithCancel(context.Background())
-	s.db.Store(in)
+	return startStore(&cfg, lock, in), nil
+}
+
+// startStore connects the parts of a store, and starts its goroutines.
+func startStore(cfg *Config, lock *pebbledb.Lock, in *instance) *Store {
+	closing, stop := context.WithCancel(context.Background())
+	e := engine{cfg: cfg, db: &database{cfg: cfg, lock: lock}, disk: &diskSpace{cfg: cfg}}
+	e.db.current.Store(in)
+	e.commits = &committer{cfg: cfg, db: e.db, disk: e.disk, closing: closing, ops: make(chan *op), commitLock: make(chan struct{}, 1), cache: map[string]*record{}}
+	messages := &messageStore{engine: e}
+	s := &Store{
+		engine: e, messageStore: messages, groupStore: &groupStore{engine: e, messages: messages},
+		itemStore: &itemStore{e}, tokenStore: &tokenStore{e}, diskSpace: e.disk, stop: stop,
+	}
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cfg.IdempotencyWindow)
-	s.checkSpace()
-	s.running.Go(s.runCommitter)
-	s.running.Go(s.runSweeper)
-	s.running.Go(s.runReclaimer)
-	return s, nil
+	e.disk.checkSpace()
+	s.running.Go(e.commits.run)
+	s.running.Go((&sweeper{engine: e, messages: messages}).run)
+	s.running.Go((&reclaimer{e}).run)
+	return s
 }
 
 // Traits implements store.Store.
@@ -143,59 +140,23 @@ func (*Store) Traits() store.Traits {
 	return store.Traits{Durable: true, Label: "disk"}
 }
 
-// SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages is trimmed at
-// its next append. If disk space is too low for appends, the sweeper trims it soon.
-func (s *Store) SetMaxStoredPerKey(n int) {
-	s.maxStored.Store(int64(n))
-	s.limitChanged.Store(true)
-}
-
-// SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers are kept even
-// if they exceed n.
-func (s *Store) SetMaxGroupsPerKey(n int) { s.maxGroups.Store(int64(n)) }
-
 // Close rejects new operations, finishes the commit in progress, and waits for the store's
 // goroutines to exit.
 func (s *Store) Close() error {
 	s.stop()
 	s.running.Wait()
-	return s.closeErr
+	return s.db.closeErr
 }
 
 // Healthy implements store.Health.
 func (s *Store) Healthy() error {
-	if err := s.failure(); err != nil {
+	if err := s.db.failure(); err != nil {
 		return err
 	}
-	if low := s.lowSpaceErr.Load(); low != nil {
+	if low := s.disk.lowSpaceErr.Load(); low != nil {
 		return *low
 	}
 	return nil
-}
-
-// failure returns an error if the store has failed or is closed.
-func (s *Store) failure() error {
-	in := s.db.Load()
-	if in == nil {
-		return *s.closedReason.Load()
-	}
-	return in.failure()
-}
-
-// acquireInstance returns the current instance, locked for reading. The caller must call
-// in.inUse.RUnlock.
-func (s *Store) acquireInstance(ctx context.Context) (*instance, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, unavailable(err)
-	}
-	in := s.db.Load()
-	if in != nil && in.tryAcquire() {
-		return in, nil
-	}
-	if err := s.failure(); err != nil {
-		return nil, unavailable(err)
-	}
-	return nil, unavailable(errors.New("the store is being opened again"))
 }
 
 // sinceOfUnknownKey returns Info.Since for a key without a record. That is the ID up to which the

@@ -13,8 +13,8 @@ import (
 )
 
 // Range implements store.Store.
-func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	in, err := s.acquireInstance(ctx)
+func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +47,8 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 // journal may then hold unacknowledged messages that appear only when the store is reopened. A
 // failed write is recorded before its Append returns, so every later call of RangeDurable sees the
 // failure.
-func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
-	if in := s.db.Load(); in != nil && in.failure() != nil {
+func (s *messageStore) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+	if in := s.db.current.Load(); in != nil && in.failure() != nil {
 		return nil, unavailable(in.failure())
 	}
 	return s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
@@ -59,7 +59,7 @@ const initialRangeCapacity = 16
 
 // collect reads the unexpired messages from iter, within the given limits on their number and total
 // size.
-func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	first, next := iter.First, iter.Next
 	if reverse {
 		first, next = iter.Last, iter.Prev
@@ -158,8 +158,8 @@ func (in *instance) prefetch(name []byte) error {
 }
 
 // Info implements store.Store.
-func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
-	in, err := s.acquireInstance(ctx)
+func (s *messageStore) Info(ctx context.Context, key string) (store.Info, error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return store.Info{}, err
 	}
@@ -199,8 +199,8 @@ const maxExtraRecords = 1000
 
 // Keys implements store.Store. Keys are sorted bytewise. A page may be short or empty if many
 // keys were deleted.
-func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
-	in, err := s.acquireInstance(ctx)
+func (s *messageStore) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return nil, "", err
 	}

@@ -18,7 +18,7 @@ const (
 )
 
 // Delete implements store.Store.
-func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+func (s *messageStore) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	if len(ids) == 0 {
 		return s.removeInSteps(ctx, func(c *commit) (n int, more bool, err error) {
 			if n, more, err = c.trim(key, 0, 0); err == nil && !more {
@@ -28,7 +28,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 		})
 	}
 	n := 0
-	err := s.doRefusable(ctx, &op{entries: len(ids), apply: func(c *commit) error {
+	err := s.commits.doRefusable(ctx, &op{entries: len(ids), apply: func(c *commit) error {
 		r, err := c.ordinaryRecord(key)
 		if err != nil {
 			return err
@@ -44,13 +44,13 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 
 // DeleteKeys deletes the keys completely, like Delete without IDs, but handles many keys in each
 // commit. It returns how many of the keys existed.
-func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
+func (s *messageStore) DeleteKeys(ctx context.Context, keys []string) (int, error) {
 	total := 0
 	for len(keys) > 0 {
 		// After an error, the committer may still write these variables, so they must not be read
 		// then. See doGroupWithResult.
 		done, existed := 0, 0
-		err := s.do(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
+		err := s.commits.do(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
 			done, existed, err = c.deleteKeys(keys)
 			return err
 		}})
@@ -88,7 +88,7 @@ func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 
 // Trim implements store.Store. Removing many messages takes several commits, and appends may
 // happen between them.
-func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
+func (s *messageStore) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
 	return s.removeInSteps(ctx, func(c *commit) (int, bool, error) { return c.trimOrdinary(key, keep, minID) })
 }
 
@@ -111,10 +111,10 @@ func (c *commit) ordinaryRecord(key string) (*record, error) {
 
 // removeInSteps calls the given function in successive commits, until the function reports that
 // nothing more is to be removed. It returns the total number of removed messages.
-func (s *Store) removeInSteps(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
+func (s *messageStore) removeInSteps(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
 	for total := 0; ; {
 		n, more := 0, false
-		err := s.doRefusable(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
+		err := s.commits.doRefusable(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
 			n, more, err = remove(c)
 			return err
 		}})

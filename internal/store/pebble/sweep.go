@@ -20,15 +20,15 @@ const (
 
 // Sweep removes all expired data immediately, without waiting for the background sweeper.
 func (s *Store) Sweep(ctx context.Context) error {
-	if err := s.sweepIdemKeys(ctx, s.cfg.Now()); err != nil {
+	w, items := sweeper{engine: s.engine, messages: s.messageStore}, itemSweeper{engine: s.engine}
+	if err := w.sweepIdemKeys(ctx, w.cfg.Now()); err != nil {
 		return err
 	}
-	if err := new(itemSweeper).sweepUntil(ctx, s, message.Never); err != nil {
+	if err := items.sweepUntil(ctx, message.Never); err != nil {
 		return err
 	}
-	var w sweepScan
 	for {
-		if done, err := s.sweepNextPage(ctx, &w); done || err != nil {
+		if done, err := w.sweepNextPage(ctx); done || err != nil {
 			return err
 		}
 	}
@@ -64,13 +64,13 @@ type sweepPage struct {
 	apply      func(*commit) error
 }
 
-// sweepNextPage processes the next page of the scan w and reports whether the scan is complete. If
+// sweepNextPage processes the next page of the scan and reports whether the scan is complete. If
 // so, w is positioned at the start again and holds the counts of the whole scan. The removals are
 // not synced; if a crash undoes them, a later scan repeats them.
-func (s *Store) sweepNextPage(ctx context.Context, w *sweepScan) (done bool, err error) {
-	p, err := s.readSweepPage(ctx, *w)
+func (w *sweeper) sweepNextPage(ctx context.Context) (done bool, err error) {
+	p, err := w.readSweepPage(ctx)
 	if err == nil && p.size > 0 {
-		err = s.do(ctx, &op{entries: p.size, noSync: true, apply: p.apply})
+		err = w.commits.do(ctx, &op{entries: p.size, noSync: true, apply: p.apply})
 	}
 	if err != nil {
 		return false, err
@@ -87,23 +87,23 @@ func (s *Store) sweepNextPage(ctx context.Context, w *sweepScan) (done bool, err
 }
 
 // sweepIdemKeys removes the generations whose idempotency keys have all expired.
-func (s *Store) sweepIdemKeys(ctx context.Context, now time.Time) error {
-	if in := s.db.Load(); in == nil || in.generations.nextExpiry.Load() > now.UnixMilli() {
+func (w *sweeper) sweepIdemKeys(ctx context.Context, now time.Time) error {
+	if in := w.db.current.Load(); in == nil || in.generations.nextExpiry.Load() > now.UnixMilli() {
 		return nil
 	}
-	return s.do(ctx, &op{entries: 1, apply: (*commit).dropGenerations})
+	return w.commits.do(ctx, &op{entries: 1, apply: (*commit).dropGenerations})
 }
 
-func (s *Store) readSweepPage(ctx context.Context, w sweepScan) (sweepPage, error) {
-	in, err := s.acquireInstance(ctx)
+func (w *sweeper) readSweepPage(ctx context.Context) (sweepPage, error) {
+	in, err := w.db.acquireInstance(ctx)
 	if err != nil {
 		return sweepPage{}, err
 	}
 	defer in.inUse.RUnlock()
 	if w.inTokens {
-		return in.findOldTokens(w.cursor, s.cfg.Now())
+		return in.findOldTokens(w.cursor, w.cfg.Now())
 	}
-	return in.findRemovals(ctx, w.cursor, w.maxStored, s.cfg.Now())
+	return in.findRemovals(ctx, w.cursor, w.maxStored, w.cfg.Now())
 }
 
 // keyRemoval describes the data to remove from one key.

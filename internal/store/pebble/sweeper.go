@@ -35,25 +35,11 @@ const (
 // messages that are appended during a scan make the sweeper work faster.
 const shortLifetime = time.Minute
 
-// runSweeper checks the free space and removes expired data and old records, until the store is
-// closed.
-func (s *Store) runSweeper() {
-	w := sweeper{store: s, budget: s.cfg.Tick / idleTickDivisor}
-	var items itemSweeper
-	for range sleep.Ticks(s.closing, s.cfg.Tick) {
-		s.checkSpace()
-		if err := w.runTick(context.Background()); err != nil {
-			s.cfg.Log.Debug("sweep", "error", err)
-		}
-		if err := items.sweepUntil(context.Background(), s, time.Now().Add(s.cfg.Tick/itemTickDivisor)); err != nil {
-			s.cfg.Log.Debug("sweep items", "error", err)
-		}
-	}
-}
-
 // sweeper scans the store repeatedly.
 type sweeper struct {
-	store      *Store
+	engine
+	messages *messageStore
+
 	sweepScan       // the current or last scan
 	isScanning bool // a scan is in progress
 	// the scan is expected to find much to remove, although perhaps only in later keys
@@ -64,10 +50,25 @@ type sweeper struct {
 	pause time.Duration // length of the pause after the last scan
 }
 
+// run checks the free space and removes expired data and old records, until the store is closed.
+func (w *sweeper) run() {
+	w.budget = w.cfg.Tick / idleTickDivisor
+	items := itemSweeper{engine: w.engine}
+	for range sleep.Ticks(w.commits.closing, w.cfg.Tick) {
+		w.disk.checkSpace()
+		if err := w.runTick(context.Background()); err != nil {
+			w.cfg.Log.Debug("sweep", "error", err)
+		}
+		if err := items.sweepUntil(context.Background(), time.Now().Add(w.cfg.Tick/itemTickDivisor)); err != nil {
+			w.cfg.Log.Debug("sweep items", "error", err)
+		}
+	}
+}
+
 // runTick continues the scan for a part of one tick, unless the sweeper is pausing.
 func (w *sweeper) runTick(ctx context.Context) error {
-	now := w.store.cfg.Now()
-	if err := w.store.sweepIdemKeys(ctx, now); err != nil || !w.isScanning && w.isPausing(now) {
+	now := w.cfg.Now()
+	if err := w.sweepIdemKeys(ctx, now); err != nil || !w.isScanning && w.isPausing(now) {
 		return err
 	}
 	if err := w.beginScan(ctx); err != nil {
@@ -77,9 +78,9 @@ func (w *sweeper) runTick(ctx context.Context) error {
 	done, err := w.continueScan(ctx, time.Now().Add(w.budget))
 	w.expectsWork = w.expectsWork || w.mayBeProductive()
 	if step := (scanCounts{w.examined - before.examined, w.removed - before.removed}); step.isProductive() || w.expectsWork {
-		w.budget = min(2*w.budget, w.store.cfg.Tick/busyTickDivisor)
+		w.budget = min(2*w.budget, w.cfg.Tick/busyTickDivisor)
 	} else {
-		w.budget = w.store.cfg.Tick / idleTickDivisor
+		w.budget = w.cfg.Tick / idleTickDivisor
 	}
 	if done {
 		w.endScan()
@@ -91,24 +92,24 @@ func (w *sweeper) runTick(ctx context.Context) error {
 // first scan, it counts the keys.
 func (w *sweeper) continueScan(ctx context.Context, end time.Time) (done bool, err error) {
 	for !done && err == nil && time.Now().Before(end) {
-		if w.store.isCountComplete() {
-			done, err = w.store.sweepNextPage(ctx, &w.sweepScan)
+		if w.messages.isCountComplete() {
+			done, err = w.sweepNextPage(ctx)
 		} else {
-			err = w.store.countNextPage(ctx)
+			err = w.messages.countNextPage(ctx)
 		}
 	}
 	return done, err
 }
 
-// beginScan starts a scan unless one is in progress. It resets Store.shortLived in a commit, so
-// that every message is either seen by the scan or tracked by Store.shortLived.
+// beginScan starts a scan unless one is in progress. It resets messageStore.shortLived in a commit,
+// so that every message is either seen by the scan or tracked there.
 func (w *sweeper) beginScan(ctx context.Context) error {
 	if w.isScanning {
 		return nil
 	}
 	w.expectsWork = w.isProductive() || w.mayBeProductive()
-	err := w.store.do(ctx, &op{entries: 1, noSync: true, apply: func(*commit) error {
-		w.store.shortLived.reset(w.store.cfg.Now().Add(shortLifetime))
+	err := w.commits.do(ctx, &op{entries: 1, noSync: true, apply: func(*commit) error {
+		w.messages.shortLived.reset(w.cfg.Now().Add(shortLifetime))
 		return nil
 	}})
 	if err == nil {
@@ -121,10 +122,10 @@ func (w *sweeper) beginScan(ctx context.Context) error {
 // appends enforce a lowered MaxStoredPerKey. A full disk allows no appends, so it would stay full
 // unless the scan enforced the limit.
 func (w *sweeper) limitToEnforce() int64 {
-	if w.store.lowSpaceErr.Load() == nil || !w.store.limitChanged.Swap(false) {
+	if w.disk.lowSpaceErr.Load() == nil || !w.messages.limitChanged.Swap(false) {
 		return 0
 	}
-	return w.store.maxStored.Load()
+	return w.messages.maxStored.Load()
 }
 
 func (w *sweeper) endScan() {
@@ -132,15 +133,15 @@ func (w *sweeper) endScan() {
 	if !w.isProductive() {
 		w.pause = time.Duration(w.examined) * pausePerRecord
 	}
-	w.store.shortLived.threshold.Store(w.store.cfg.Now().Add(w.pause).UnixMilli())
+	w.messages.shortLived.threshold.Store(w.cfg.Now().Add(w.pause).UnixMilli())
 }
 
 // isPausing reports whether the sweeper should keep pausing. The pause ends early if enough
 // short-lived messages were appended to make a scan productive.
 func (w *sweeper) isPausing(now time.Time) bool {
 	pause, paused := w.pause, time.Since(w.ended)
-	if w.store.lowSpaceErr.Load() != nil {
-		if w.store.limitChanged.Load() {
+	if w.disk.lowSpaceErr.Load() != nil {
+		if w.messages.limitChanged.Load() {
 			return false
 		}
 		pause /= lowSpaceSpeedup
@@ -148,13 +149,13 @@ func (w *sweeper) isPausing(now time.Time) bool {
 	if paused < pause {
 		return !w.mayBeProductive()
 	}
-	return paused < maxSweepPause && now.UnixMilli() < min(w.nextExpiry, w.store.shortLived.firstExpiry.Load())
+	return paused < maxSweepPause && now.UnixMilli() < min(w.nextExpiry, w.messages.shortLived.firstExpiry.Load())
 }
 
 // mayBeProductive reports whether enough short-lived messages were appended to make the next scan
 // productive.
 func (w *sweeper) mayBeProductive() bool {
-	return scanCounts{examined: w.examined, removed: int(w.store.shortLived.n.Load())}.isProductive()
+	return scanCounts{examined: w.examined, removed: int(w.messages.shortLived.n.Load())}.isProductive()
 }
 
 // shortLived summarizes the expiry times of the messages appended since the last scan began. The

@@ -10,10 +10,13 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
+// tokenStore implements store.Tokens and store.IDLimits.
+type tokenStore struct{ engine }
+
 // PutToken implements store.Tokens.
-func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
+func (s *tokenStore) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
 	value := tokenValue(lifetime, expires)
-	return s.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
+	return s.commits.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		return c.batch.Set(tokenKey(key, hash), value, nil)
 	}})
 }
@@ -31,9 +34,9 @@ func readToken(value []byte) (lifetime time.Duration, expires time.Time, err err
 }
 
 // RenewToken implements store.Tokens.
-func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
+func (s *tokenStore) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
 	found := false
-	err := s.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
+	err := s.commits.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		name := tokenKey(key, hash)
 		value, err := c.get(name)
 		if found = value != nil; !found || err != nil {
@@ -52,8 +55,8 @@ func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 }
 
 // Token implements store.Tokens.
-func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
-	in, err := s.acquireInstance(ctx)
+func (s *tokenStore) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return 0, time.Time{}, false, err
 	}
@@ -72,8 +75,8 @@ func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime 
 }
 
 // HasTokens implements store.Tokens.
-func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
-	in, err := s.acquireInstance(ctx)
+func (s *tokenStore) HasTokens(ctx context.Context, key string) (bool, error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -93,9 +96,9 @@ func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 }
 
 // DeleteTokens implements store.Tokens.
-func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
+func (s *tokenStore) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	n := 0
-	err := s.do(ctx, &op{entries: max(1, len(hashes)), apply: func(c *commit) (err error) {
+	err := s.commits.do(ctx, &op{entries: max(1, len(hashes)), apply: func(c *commit) (err error) {
 		names := make([][]byte, len(hashes))
 		for i, hash := range hashes {
 			names[i] = tokenKey(key, hash)
@@ -156,8 +159,8 @@ func (c *commit) tokenNames(key string) ([][]byte, error) {
 }
 
 // IDLimit implements store.IDLimits.
-func (s *Store) IDLimit(ctx context.Context) (int64, error) {
-	in, err := s.acquireInstance(ctx)
+func (s *tokenStore) IDLimit(ctx context.Context) (int64, error) {
+	in, err := s.db.acquireInstance(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -182,8 +185,8 @@ func (s *Store) IDLimit(ctx context.Context) (int64, error) {
 }
 
 // SetIDLimit implements store.IDLimits. It is allowed even when disk space is low.
-func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
-	return s.do(ctx, &op{entries: 1, apply: func(c *commit) error { return c.setLimit(node, limit) }})
+func (s *tokenStore) SetIDLimit(ctx context.Context, node string, limit int64) error {
+	return s.commits.do(ctx, &op{entries: 1, apply: func(c *commit) error { return c.setLimit(node, limit) }})
 }
 
 // setLimit raises the ID limit of a node. It deletes lower limits of other nodes, because only the

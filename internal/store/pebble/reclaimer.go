@@ -3,7 +3,6 @@ package pebble
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
@@ -11,46 +10,8 @@ import (
 	"gopush/internal/base/sleep"
 )
 
-// checkSpace compares the free disk space with MinFreeBytes and updates s.lowSpaceErr.
-func (s *Store) checkSpace() {
-	if s.cfg.MinFreeBytes == 0 {
-		return
-	}
-	usage, err := s.cfg.FS.GetDiskUsage(s.cfg.Dir)
-	if err != nil {
-		s.cfg.Log.Debug("free space unknown", "dir", s.cfg.Dir, "error", err)
-		return
-	}
-	wasLow := s.lowSpaceErr.Load() != nil
-	if usage.AvailBytes >= uint64(s.cfg.MinFreeBytes) {
-		s.lowSpaceErr.Store(nil)
-		if wasLow {
-			s.cfg.Log.Info("store has room again", "dir", s.cfg.Dir, "free", usage.AvailBytes)
-		}
-		return
-	}
-	low := fmt.Errorf("%d bytes free in %s, min_free_bytes is %d: delete messages or other files, or enlarge the disk", usage.AvailBytes, s.cfg.Dir, s.cfg.MinFreeBytes)
-	s.lowSpaceErr.Store(&low)
-	if !wasLow {
-		s.cfg.Log.Warn("store refuses messages", "reason", low)
-	}
-}
-
-// checksPerReserve sets how often writes trigger a check of the free disk space: once every
-// MinFreeBytes/checksPerReserve bytes. Writes thus stop before they use up the reserve of
-// MinFreeBytes. The reserve matters because freeing space takes a compaction, which itself needs
-// free space. A completely full disk would stay full.
-const checksPerReserve = 32
-
-// countWritten counts written bytes and checks the free space after enough of them. The periodic
-// check alone is not sufficient, because a backend can write more than MinFreeBytes within one
-// tick.
-func (s *Store) countWritten(bytes int) {
-	if s.uncheckedBytes += bytes; int64(s.uncheckedBytes) >= s.cfg.MinFreeBytes/checksPerReserve {
-		s.uncheckedBytes = 0
-		s.checkSpace()
-	}
-}
+// reclaimer compacts tables after much data was removed.
+type reclaimer struct{ engine }
 
 // Removed data occupies disk space until pebble compacts its tables with the tables that hold the
 // tombstones. Pebble compacts only as new data is written. Writes may stop, because the disk is
@@ -97,11 +58,11 @@ func hasShrunk(shrinkage, tableBytes int64) bool {
 	return shrinkage >= max(minReclaimBytes, tableBytes/shrinkageShare)
 }
 
-// runReclaimer frees the disk space of removed data, until the store is closed.
-func (s *Store) runReclaimer() {
-	for range sleep.Ticks(s.closing, s.cfg.Tick) {
-		if err := s.reclaim(s.closing); err != nil {
-			s.cfg.Log.Debug("reclaim space", "error", err)
+// run frees the disk space of removed data, until the store is closed.
+func (r *reclaimer) run() {
+	for range sleep.Ticks(r.commits.closing, r.cfg.Tick) {
+		if err := r.reclaim(r.commits.closing); err != nil {
+			r.cfg.Log.Debug("reclaim space", "error", err)
 		}
 	}
 }
@@ -109,28 +70,28 @@ func (s *Store) runReclaimer() {
 // reclaim frees the disk space of the data that was removed since its last run, if that is
 // worthwhile. It needs pebble's estimate of the garbage, and checks for that estimate at every
 // tick.
-func (s *Store) reclaim(ctx context.Context) error {
-	removed, shrinkage, err := s.reclaimableBytes(ctx)
+func (r *reclaimer) reclaim(ctx context.Context) error {
+	removed, shrinkage, err := r.reclaimableBytes(ctx)
 	if err != nil || removed == 0 && shrinkage == 0 {
 		return err
 	}
-	if err := s.endJournals(ctx); err != nil {
+	if err := r.endJournals(ctx); err != nil {
 		return err
 	}
 	compacted := false
 	for hasEstimate := false; !hasEstimate; {
-		if err := sleep.For(ctx, s.cfg.Tick); err != nil {
+		if err := sleep.For(ctx, r.cfg.Tick); err != nil {
 			return err
 		}
-		err := s.withInstance(ctx, func(in *instance) (err error) {
-			hasEstimate, compacted, err = s.compactIfWorthwhile(ctx, in, in.uncompacted+removed, shrinkage)
+		err := r.db.withInstance(ctx, func(in *instance) (err error) {
+			hasEstimate, compacted, err = r.compactIfWorthwhile(ctx, in, in.uncompacted+removed, shrinkage)
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return s.withInstance(ctx, func(in *instance) error {
+	return r.db.withInstance(ctx, func(in *instance) error {
 		in.removed.Add(-removed)
 		if in.uncompacted += min(removed, never/4); compacted {
 			in.uncompacted = 0
@@ -144,10 +105,10 @@ func (s *Store) reclaim(ctx context.Context) error {
 
 // reclaimableBytes returns the values of instance.removed and instance.shrinkage. Both results are
 // 0 if they are too low to consider a compaction.
-func (s *Store) reclaimableBytes(ctx context.Context) (removed, shrinkage int64, err error) {
-	err = s.withInstance(ctx, func(in *instance) error {
+func (r *reclaimer) reclaimableBytes(ctx context.Context) (removed, shrinkage int64, err error) {
+	err = r.db.withInstance(ctx, func(in *instance) error {
 		removed, shrinkage = in.removed.Load(), in.shrinkage.Load()
-		if !s.shouldEstimateGarbage(in, removed, shrinkage) {
+		if !r.shouldEstimateGarbage(in, removed, shrinkage) {
 			removed, shrinkage = 0, 0
 		}
 		return nil
@@ -157,8 +118,8 @@ func (s *Store) reclaimableBytes(ctx context.Context) (removed, shrinkage int64,
 
 // shouldEstimateGarbage reports whether enough data has been deleted that a compaction may be
 // worthwhile. If the disk is nearly full, any deletion is enough.
-func (s *Store) shouldEstimateGarbage(in *instance, removed, shrinkage int64) bool {
-	if s.lowSpaceErr.Load() != nil && removed > 0 {
+func (r *reclaimer) shouldEstimateGarbage(in *instance, removed, shrinkage int64) bool {
+	if r.disk.lowSpaceErr.Load() != nil && removed > 0 {
 		return true
 	}
 	if max(removed, shrinkage) < minReclaimBytes {
@@ -168,27 +129,16 @@ func (s *Store) shouldEstimateGarbage(in *instance, removed, shrinkage int64) bo
 	return removed >= max(minReclaimBytes, all/garbageShare) || hasShrunk(shrinkage, all)
 }
 
-// withInstance calls f with the instance locked for reading. f must not wait for a commit, because
-// after a disk failure the committer waits for all readers.
-func (s *Store) withInstance(ctx context.Context, f func(*instance) error) error {
-	in, err := s.acquireInstance(ctx)
-	if err != nil {
-		return err
-	}
-	defer in.inUse.RUnlock()
-	return f(in)
-}
-
 // endJournals flushes all writes to tables and removes the journal files. Only a new, small journal
 // remains.
-func (s *Store) endJournals(ctx context.Context) error {
-	do := func(apply func(*commit) error) error { return s.do(ctx, &op{entries: 1, apply: apply}) }
+func (r *reclaimer) endJournals(ctx context.Context) error {
+	do := func(apply func(*commit) error) error { return r.commits.do(ctx, &op{entries: 1, apply: apply}) }
 	err := do(func(c *commit) error {
 		c.forceRotation = true
 		return nil
 	})
 	if err == nil {
-		err = s.withInstance(ctx, func(in *instance) error { return in.db.Flush() })
+		err = r.db.withInstance(ctx, func(in *instance) error { return in.db.Flush() })
 	}
 	if err == nil {
 		err = do(func(c *commit) error { return c.in.journal.removeFlushed() })
@@ -200,14 +150,14 @@ func (s *Store) endJournals(ctx context.Context) error {
 // count the bytes that were removed since the last such compaction, and those by which the data has
 // shrunk. The first result is false if pebble has not finished estimating the garbage. The second
 // reports whether a compaction was run.
-func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed, shrinkage int64) (hasEstimate, compacted bool, err error) {
+func (r *reclaimer) compactIfWorthwhile(ctx context.Context, in *instance, removed, shrinkage int64) (hasEstimate, compacted bool, err error) {
 	m := in.db.Metrics()
 	if !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0 {
 		return false, false, nil
 	}
 	garbage, all := m.Table.Garbage.PointDeletionsBytesEstimate+m.Table.Garbage.RangeDeletionsBytesEstimate, m.Total().TablesSize
 	share, minBytes := uint64(garbageShare), uint64(minReclaimBytes)
-	isLow := s.lowSpaceErr.Load() != nil
+	isLow := r.disk.lowSpaceErr.Load() != nil
 	if isLow {
 		share, minBytes = garbageShareIfLow, 1
 	}
@@ -218,11 +168,11 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed, 
 	if isLow || hasShrunk(shrinkage, int64(all)) {
 		garbage = max(garbage, min(uint64(shrinkage), uint64(all)))
 	}
-	s.cfg.Log.Debug("store looked for removed messages", "removed", garbage, "of", all)
+	r.cfg.Log.Debug("store looked for removed messages", "removed", garbage, "of", all)
 	if garbage == 0 || garbage*share < uint64(all) || uint64(all) < minBytes {
 		return true, false, nil
 	}
-	s.cfg.Log.Info("store gives back space", "dir", s.cfg.Dir, "removed", garbage, "of", all)
+	r.cfg.Log.Info("store gives back space", "dir", r.cfg.Dir, "removed", garbage, "of", all)
 	return true, true, in.compact(ctx)
 }
 
