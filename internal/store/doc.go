@@ -86,7 +86,7 @@
 //     package [gopush/internal/store/storetest] against the real database.
 //  5. Implement [Source] and [Target] if the store is durable, and test them with storetest.RunCopy.
 //  6. Add a value to the setting store in package config, with the settings of the new store.
-//  7. Add a case to newStoreDriver in internal/node/store.go; its fields say what the node needs to
+//  7. Add a case to NewDriver in internal/config/stores; its fields say what the node needs to
 //     know. The optional interfaces for backups and metrics are in internal/node/storage.go.
 //  8. Add the package to onlyImportedBy in arch_test.go.
 package store
