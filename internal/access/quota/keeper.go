@@ -14,6 +14,7 @@ import (
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemlog"
 )
 
 // Store is the part of store.Backend that the package uses.
@@ -66,11 +67,15 @@ type keeper struct {
 	isShared bool             // other nodes may write samples
 	isUrgent func(Owner) bool // reports whether an owner is at the limit
 
-	loaded, reloaded time.Time // when the last read began, and the last one that read all samples
+	follower *itemlog.Follower
+	reloaded time.Time // when the last read of all samples began
 }
 
 func newKeeper(l *Limiter, isShared bool) *keeper {
-	return &keeper{ledger: l.ledger, store: l.cfg.Store, timeout: l.cfg.StoreTimeout, isShared: isShared, isUrgent: l.isAtLimit}
+	return &keeper{
+		ledger: l.ledger, store: l.cfg.Store, timeout: l.cfg.StoreTimeout, isShared: isShared, isUrgent: l.isAtLimit,
+		follower: itemlog.Follow(syncOverlap, time.Now),
+	}
 }
 
 // sync does the work of one syncInterval.
@@ -126,23 +131,26 @@ func (k *keeper) save(ctx context.Context) error {
 // load reads the samples that this node does not have yet.
 func (k *keeper) load(ctx context.Context) error {
 	now := time.Now()
-	isComplete, from := now.Sub(k.reloaded) >= reloadInterval, ""
-	switch {
-	case isComplete:
-		k.agreeOnSalt(ctx)
-	case !k.isShared:
+	isComplete := now.Sub(k.reloaded) >= reloadInterval
+	if !isComplete && !k.isShared {
 		return nil
-	default:
-		from = timePrefix(k.loaded.Add(-syncOverlap))
 	}
-	stored, err := readSamples(ctx, k.store, from)
+	var stored, replaced []*sample
+	err := k.follower.Sync(ctx, func(ctx context.Context, from, _ time.Time) (err error) {
+		first := timePrefix(from)
+		if isComplete {
+			k.agreeOnSalt(ctx)
+			first = ""
+		}
+		stored, err = readSamples(ctx, k.store, first)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	if k.loaded = now; isComplete {
+	if isComplete {
 		k.reloaded = now
 	}
-	var replaced []*sample
 	k.ledger.update(func(samples map[sampleID]*sample) { replaced = merge(samples, stored, isComplete) })
 	return deleteSamples(ctx, k.store, replaced)
 }
@@ -179,21 +187,16 @@ func (k *keeper) agreeOnSalt(ctx context.Context) {
 
 // readSamples returns the stored samples whose names are not below from.
 func readSamples(ctx context.Context, items store.Items, from string) (all []*sample, err error) {
-	for {
-		page, err := items.ListItems(ctx, sampleSet, from, "", pageSize)
-		if err != nil {
-			return nil, fmt.Errorf("read samples: %w", err)
+	err = itemlog.Scan(ctx, items, sampleSet, from, pageSize, func(it *store.Item) error {
+		if s := decodeSample(it); s != nil {
+			all = append(all, s)
 		}
-		for i := range page {
-			if s := decodeSample(&page[i]); s != nil {
-				all = append(all, s)
-			}
-		}
-		if len(page) < pageSize {
-			return all, nil
-		}
-		from = store.NameAfter(page[len(page)-1].Name)
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read samples: %w", err)
 	}
+	return all, nil
 }
 
 // deleteSamples deletes samples from the store.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // A hold is a period in which departures cause no events, so that clients have time to reconnect
@@ -131,9 +132,7 @@ func (w *holdWriter) put(ctx context.Context, cause string, h hold) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.cfg.Timeout)
-	defer cancel()
-	return w.cfg.Items.PutItems(ctx, []store.Item{{
+	return timed.Items(w.cfg.Items, w.cfg.Timeout).PutItems(ctx, []store.Item{{
 		Set: w.cfg.holdSet(), Name: cause + " " + w.cfg.Nodes.Self(), Value: value, Expires: time.UnixMilli(h.Ends).Add(holdLinger),
 	}})
 }

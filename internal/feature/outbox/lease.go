@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 const (
@@ -56,9 +57,7 @@ func (r *Relay) identifyStore(ctx context.Context) error {
 	if r.lease.store != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	item, _, err := r.cfg.Items.CreateItem(ctx, store.Item{Set: identitySet, Value: []byte(rand.Text())})
+	item, _, err := timed.Items(r.cfg.Items, queryTimeout).CreateItem(ctx, store.Item{Set: identitySet, Value: []byte(rand.Text())})
 	if err != nil {
 		return fmt.Errorf("read the identity of the store: %w", err)
 	}

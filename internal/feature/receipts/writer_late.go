@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // A latePosition is a position whose write took removalsMaxAge or longer. The node may have been
@@ -37,9 +38,7 @@ func (w *writer) applyRemovals(ctx context.Context) error {
 		return err
 	}
 	if items := w.removedLateItems(); len(items) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, w.cfg.StoreTimeout)
-		defer cancel()
-		if err := w.cfg.Store.DeleteItems(ctx, items); err != nil {
+		if err := timed.Items(w.cfg.Store, w.cfg.StoreTimeout).DeleteItems(ctx, items); err != nil {
 			return fmt.Errorf("delete removed positions: %w", err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // If the clock of a backend is ahead, its tokens seem to be issued after a revocation that actually
@@ -35,10 +36,8 @@ func (s *Service) findAhead(ctx context.Context, user string) (seconds []int64, 
 	if seconds, missing, err = s.aheadCommand.Apply(ctx, user); err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
-	defer cancel()
 	prefix := user + userSeparator
-	items, err := s.cfg.Store.ListItems(ctx, aheadSet, prefix, prefix+userSeparator, 0)
+	items, err := timed.Items(s.cfg.Store, s.cfg.StoreTimeout).ListItems(ctx, aheadSet, prefix, prefix+userSeparator, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the times of accepted tokens: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // A node that is killed cannot save when its users left, and saving all online users every few
@@ -157,9 +158,7 @@ func (ls *lastSeen) awaitSave(ctx context.Context, user string) error {
 
 // erase deletes when user was last seen.
 func (ls *lastSeen) erase(ctx context.Context, user string) error {
-	ctx, cancel := context.WithTimeout(ctx, ls.cfg.StoreTimeout)
-	defer cancel()
-	if err := ls.cfg.Store.DeleteItems(ctx, []store.Item{{Set: seenSet, Name: user, Version: store.AnyVersion}}); err != nil {
+	if err := timed.Items(ls.cfg.Store, ls.cfg.StoreTimeout).DeleteItems(ctx, []store.Item{{Set: seenSet, Name: user, Version: store.AnyVersion}}); err != nil {
 		return fmt.Errorf("delete last_seen: %w", err)
 	}
 	return nil
@@ -193,9 +192,7 @@ func (ls *lastSeen) saveHeartbeat(ctx context.Context) {
 }
 
 func (ls *lastSeen) put(ctx context.Context, items []store.Item) error {
-	ctx, cancel := context.WithTimeout(ctx, ls.cfg.StoreTimeout)
-	defer cancel()
-	return ls.cfg.Store.PutItems(ctx, items)
+	return timed.Items(ls.cfg.Store, ls.cfg.StoreTimeout).PutItems(ctx, items)
 }
 
 // read returns from the store when each of the given offline users was last seen, in Unix

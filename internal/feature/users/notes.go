@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/base/sleep"
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // notes saves items in the background, so that accepting a credential never waits for the store.
@@ -80,9 +81,7 @@ func (n *notes) save(ctx context.Context) error {
 	all := slices.Collect(maps.Values(n.unsaved))
 	n.mu.Unlock()
 	for items := range slices.Chunk(all, itemsPerCall) {
-		ctx, cancel := context.WithTimeout(ctx, n.cfg.StoreTimeout)
-		err := n.cfg.Store.PutItems(ctx, items)
-		if cancel(); err != nil {
+		if err := timed.Items(n.cfg.Store, n.cfg.StoreTimeout).PutItems(ctx, items); err != nil {
 			return err
 		}
 		n.forget(items)

@@ -7,13 +7,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/promise"
 	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemlog"
+	"gopush/internal/store/timed"
 )
 
 const (
@@ -26,9 +27,7 @@ const (
 	// At the limit, revocations for further users are refused.
 	maxRevocations = 1_000_000
 
-	// syncOverlap is how far a read of the newest revocations reaches back before the time of the
-	// previous read. It allows for slow writes, and for differences between the clocks of the
-	// nodes.
+	// syncOverlap is how far a read reaches back before the previous read.
 	syncOverlap = time.Minute
 	// fullSyncInterval is how often all revocations are read, in case syncOverlap was not enough.
 	fullSyncInterval = 10 * time.Minute
@@ -43,12 +42,7 @@ var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, whic
 type revocations struct {
 	cfg      *Config
 	failures failures
-
-	syncing chan struct{} // capacity 1; full during a read of the newest revocations
-	// synced is the start time of the last successful read of the newest revocations. It is owned by
-	// the goroutine that has filled the channel "syncing".
-	synced   time.Time
-	syncedAt atomic.Pointer[time.Time] // the same moment by the real clock; nil before the first read
+	follower *itemlog.Follower
 
 	mu     sync.RWMutex
 	byUser map[string]terms // the latest revocation of each user
@@ -57,7 +51,7 @@ type revocations struct {
 
 func newRevocations(cfg *Config) *revocations {
 	return &revocations{
-		cfg: cfg, byUser: map[string]terms{}, syncing: make(chan struct{}, 1),
+		cfg: cfg, byUser: map[string]terms{}, follower: itemlog.Follow(syncOverlap, cfg.Now),
 		failures: failures{log: cfg.Log, failed: "revocations of users cannot be read from the store", recovered: "revocations of users are read again"},
 	}
 }
@@ -141,25 +135,12 @@ func (rs *revocations) create(ctx context.Context, r revocation) (revocation, er
 // maxAge is the age at which this node's copy counts as outdated, for example after a freeze.
 const maxAge = 3 * syncInterval
 
-// syncIfOutdated is like sync, but does nothing if the copy is recent. If the node is frozen during
-// the read, the result is outdated when it arrives, so the age is checked a second time.
+// syncIfOutdated is like sync, but does nothing if the copy is recent.
 func (rs *revocations) syncIfOutdated(ctx context.Context) error {
 	if !rs.cfg.IsShared {
 		return nil
 	}
-	for range 2 {
-		since := time.Now().Add(-maxAge)
-		if rs.isSyncedSince(since) {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
-		err := rs.syncSince(ctx, since)
-		cancel()
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return rs.follower.CatchUp(ctx, maxAge, rs.cfg.StoreTimeout, rs.readNewest)
 }
 
 // load brings the copy up to date. It keeps trying while a shared store does not answer.
@@ -177,34 +158,12 @@ func (rs *revocations) load(ctx context.Context) error {
 }
 
 // sync makes one attempt to bring the copy up to date, and logs if it fails.
-func (rs *revocations) sync(ctx context.Context) error { return rs.syncSince(ctx, time.Now()) }
+func (rs *revocations) sync(ctx context.Context) error { return rs.follower.Sync(ctx, rs.readNewest) }
 
-// isSyncedSince reports whether a successful read has begun after the given time.
-func (rs *revocations) isSyncedSince(since time.Time) bool {
-	at := rs.syncedAt.Load()
-	return at != nil && at.After(since)
-}
-
-// syncSince reads the newest revocations, unless a successful read has begun after the given time.
-func (rs *revocations) syncSince(ctx context.Context, since time.Time) error {
-	if rs.isSyncedSince(since) {
-		return nil
-	}
-	select {
-	case rs.syncing <- struct{}{}:
-		defer func() { <-rs.syncing }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if rs.isSyncedSince(since) {
-		return nil
-	}
-	began, beganAt := rs.cfg.Now(), time.Now()
-	err := rs.readFrom(ctx, secondName(rs.synced.Add(-syncOverlap).Unix()))
-	if rs.failures.report(ctx, err); err == nil {
-		rs.synced = began
-		rs.syncedAt.Store(&beganAt)
-	}
+// readNewest is the itemlog.Reader of the revocations.
+func (rs *revocations) readNewest(ctx context.Context, from, _ time.Time) error {
+	err := rs.readFrom(ctx, secondName(from.Unix()))
+	rs.failures.report(ctx, err)
 	return err
 }
 
@@ -224,29 +183,14 @@ func (rs *revocations) takeFound() (found []revocation) {
 
 // readFrom adds the revocations whose items have at least the given name.
 func (rs *revocations) readFrom(ctx context.Context, from string) error {
-	for {
-		items, err := rs.listPage(ctx, from)
-		if err != nil {
-			return err
+	return itemlog.Scan(ctx, timed.Items(rs.cfg.Store, rs.cfg.StoreTimeout), revokedSet, from, itemsPerCall, func(it *store.Item) error {
+		if r, ok := revocationOf(it); ok && rs.add(r) {
+			rs.mu.Lock()
+			defer rs.mu.Unlock()
+			rs.found = append(rs.found, r)
 		}
-		for i := range items {
-			if r, ok := revocationOf(&items[i]); ok && rs.add(r) {
-				rs.mu.Lock()
-				rs.found = append(rs.found, r)
-				rs.mu.Unlock()
-			}
-		}
-		if len(items) < itemsPerCall {
-			return nil
-		}
-		from = store.NameAfter(items[len(items)-1].Name)
-	}
-}
-
-func (rs *revocations) listPage(ctx context.Context, from string) ([]store.Item, error) {
-	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
-	defer cancel()
-	return rs.cfg.Store.ListItems(ctx, revokedSet, from, "", itemsPerCall)
+		return nil
+	})
 }
 
 func (rs *revocations) forgetExpired(now int64) {

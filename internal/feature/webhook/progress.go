@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/feature/events"
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // The webhook keeps its progress in three items of the store. The position, which is the ID of the
@@ -127,9 +128,7 @@ func (s *Sender) save(ctx context.Context, attempt *Attempt, items ...store.Item
 		}
 		items = append(items, store.Item{Set: itemSet, Name: attemptItem, Value: value})
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.StoreTimeout)
-	defer cancel()
-	if err := s.cfg.Store.PutItems(ctx, items); err != nil {
+	if err := timed.Items(s.cfg.Store, s.cfg.StoreTimeout).PutItems(context.WithoutCancel(ctx), items); err != nil {
 		return fmt.Errorf("save the position in the store: %w", err)
 	}
 	return nil

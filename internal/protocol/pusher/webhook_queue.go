@@ -13,6 +13,7 @@ import (
 	"gopush/internal/feature/occupancy"
 	"gopush/internal/peers"
 	"gopush/internal/store"
+	"gopush/internal/store/timed"
 	"gopush/internal/web"
 )
 
@@ -64,9 +65,7 @@ func namePrefix(unixNano int64) string { return fmt.Sprintf("%016x ", unixNano) 
 
 // list returns up to maxWebhookEvents items of an app, like store.Items.ListItems.
 func (q *webhookQueue) list(ctx context.Context, appID, from, to string) ([]store.Item, error) {
-	ctx, cancel := context.WithTimeout(ctx, q.cfg.Timeout)
-	defer cancel()
-	items, err := q.cfg.Items.ListItems(ctx, webhookSet(appID), from, to, maxWebhookEvents)
+	items, err := timed.Items(q.cfg.Items, q.cfg.Timeout).ListItems(ctx, webhookSet(appID), from, to, maxWebhookEvents)
 	if err != nil {
 		return nil, fmt.Errorf("read from the store: %w", err)
 	}
@@ -79,9 +78,7 @@ func (q *webhookQueue) delete(ctx context.Context, items []store.Item) error {
 	if len(items) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.cfg.Timeout)
-	defer cancel()
-	if err := q.cfg.Items.DeleteItems(ctx, items); err != nil {
+	if err := timed.Items(q.cfg.Items, q.cfg.Timeout).DeleteItems(context.WithoutCancel(ctx), items); err != nil {
 		return fmt.Errorf("delete from the store: %w", err)
 	}
 	return nil
