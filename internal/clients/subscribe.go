@@ -27,6 +27,9 @@ type Subscription struct {
 	Device       Device
 	Recovery     Recovery
 	Roster       Roster
+	// IsForStream means that the client subscribes only to use a stream. As over HTTP, a JWT for the
+	// key may then name the user of a client that has connected without one.
+	IsForStream bool
 
 	isRefresh  bool         // the request only replaces the token of an existing subscription
 	isLiveOnly bool         // the subscription may not resume, so it starts at the present
@@ -64,7 +67,7 @@ const (
 )
 
 // These constants say who has started a subscription. They are stored in gateway.Join.Ref, together
-// with the bit forcedNotices.
+// with the bits forcedNotices and deniedResume.
 const (
 	byClient = iota // the client asked for it; the access rules apply
 	byToken         // the client's connection token, or the connect hook, names the key
@@ -72,10 +75,12 @@ const (
 
 	// forcedNotices means that a backend has granted joins and leaves to this subscription.
 	forcedNotices = 1 << 2
+	// deniedResume means that the subscription was not allowed to resume when it began.
+	deniedResume = 1 << 3
 )
 
 // originOf returns who has started the subscription with the given gateway.Join.Ref.
-func originOf(ref uint16) uint16 { return ref &^ forcedNotices }
+func originOf(ref uint16) uint16 { return ref &^ (forcedNotices | deniedResume) }
 
 // CheckSubscribe returns ErrInvalid, ErrSubscribed or ErrLimit if the client cannot subscribe to
 // key, whatever its rights.
@@ -133,8 +138,13 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 	if sub.Token != "" && mustCheckToken(access, request, sub, &claims) {
 		request.Proof = message.TokenProof
 	}
-	if user := noteKeyUser(s, sub.Token); user != "" {
-		request.User, request.Proof = user, message.TokenProof
+	keyUser := auth.UserOfToken(sub.Token)
+	if sub.IsForStream && claims.Key == j.Key {
+		keyUser = claims.User
+	}
+	user := s.User()
+	if noteKeyUser(s, keyUser) {
+		request.User, request.Proof, user = keyUser, message.TokenProof, cmp.Or(user, keyUser)
 	}
 	switch verdict := access.Decide(request); {
 	case verdict == auth.AskBackend:
@@ -144,7 +154,7 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 		return verdict.Err()
 	case request.Proof == message.NoProof:
 		j.Admit(message.VerifiedToken{})
-	case isJWT && claims.User != s.User():
+	case isJWT && claims.User != user:
 		return auth.ErrOtherUser
 	case sv.isForOtherClient(s, &claims):
 		return auth.ErrOtherClient
@@ -173,16 +183,15 @@ func (sv *Service) isForOtherClient(s gateway.Session, claims *auth.Subscription
 	return sv.guard.Access().ChecksTokens && claims.Client != "" && claims.Client != s.ClientID()
 }
 
-// noteKeyUser returns the user that a registered token for a key names, if the client has connected
-// without a user. Otherwise it returns "". The gateway gives the connection that user once it has
-// checked the token.
-func noteKeyUser(s gateway.Session, token string) string {
-	user := auth.UserOfToken(token)
+// noteKeyUser takes the user that a token for a key names, or "". It reports whether there is such
+// a user, and the client has connected without one. The gateway then gives the connection that user
+// once it has checked the token.
+func noteKeyUser(s gateway.Session, user string) bool {
 	if user == "" || userFor(s, message.NoProof) != "" {
-		return ""
+		return false
 	}
 	clientOf(s).hasKeyUser = true
-	return user
+	return true
 }
 
 // askSubscribeHook makes the gateway ask the backend about j.
@@ -208,6 +217,9 @@ func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.
 	isGranted := originOf(j.Ref) != byClient || client.Proof == message.BackendProof
 	isRequested := !isGranted && (sub.Recovery.IsRequested || sub.Device.Name != "")
 	sub.isLiveOnly = !sv.guard.Access().MayResume(client, isRequested, sub.options.Override.ForceRecovery)
+	if sub.isLiveOnly {
+		j.Ref |= deniedResume
+	}
 	client.Action, client.IsSubscribed = auth.Presence, true
 	switch force := sub.options.Override.ForcePushJoinLeave; {
 	case force != nil && *force:
@@ -277,7 +289,7 @@ func (sv *Service) RefreshSubscription(s gateway.Session, sub *Subscription, do 
 		s.ReportRefusal([]string{key}, sub.Token, gateway.TokenRefused, auth.ErrOtherClient)
 		return ErrDenied
 	}
-	noteKeyUser(s, sub.Token)
+	noteKeyUser(s, auth.UserOfToken(sub.Token))
 	sub.isRefresh, sub.expires, sub.options.Info = true, claims.Expires, claims.Info
 	do.Join = append(do.Join, gateway.Join{Key: key, Token: sub.Token, Secret: true, Encoding: connOf(s).Encoding(), Note: sub})
 	return nil

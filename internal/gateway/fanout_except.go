@@ -20,12 +20,12 @@ type Excluding interface {
 	Excludes(s Session, except uint64) bool
 }
 
-// StreamReading is a Protocol whose clients read streams. The clients of all other protocols are
-// left out of control messages (message.Message.IsControl), and their protocol must skip those in
-// Join.Missed.
+// StreamReading is a Protocol whose clients can read streams. All other clients are left out of
+// control messages (message.Message.IsControl).
 type StreamReading interface {
 	Protocol
-	WantsControlMessages()
+	// WantsControlMessages reports whether the client reads streams.
+	WantsControlMessages(s Session) bool
 }
 
 func hasExcept(m *message.Message) bool {
@@ -38,8 +38,8 @@ func isExcluded(l *loop, c *conn, m *message.Message) bool {
 		return false
 	}
 	if m.IsControl() {
-		_, wantsControl := l.protocolOf(c).(StreamReading)
-		return !wantsControl
+		p, ok := l.protocolOf(c).(StreamReading)
+		return !ok || !p.WantsControlMessages(Session{l, c})
 	}
 	p, ok := l.protocolOf(c).(Excluding)
 	return ok && p.Excludes(Session{l, c}, m.Meta.Except)

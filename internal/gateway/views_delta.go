@@ -13,8 +13,8 @@ import (
 // the key's owner.
 
 // DeltaEncoding is an Encoding whose messages may be patches. Its method Append encodes a whole
-// message. It must not be Prefixed, and its protocol must not be Excluding or StreamReading. The
-// protocol may encode each message of Join.Missed as a patch against the one before it.
+// message. It must not be Prefixed, and its protocol must not be Excluding. The protocol may encode
+// each message of Join.Missed as a patch against the one before it.
 type DeltaEncoding interface {
 	Encoding
 	// AppendPatch is like Append for a client whose last message is base.

@@ -21,7 +21,7 @@ func (n *Node) openCentrifuge() {
 			return n.serverAPI.PublishVersion(ctx, push, version, epoch)
 		},
 	})
-	cfg := centrifuge.Config{Clients: n.access.clients, Keys: n.keys, Positions: n.hub, Receipts: n.receipts, Node: n.name, Log: log}
+	cfg := centrifuge.Config{Clients: n.access.clients, Keys: n.keys, Positions: n.hub, Receipts: n.receipts, Streams: n.streamService, Node: n.name, Log: log}
 	if n.storage.traits.Shared {
 		cfg.Backlog = backlogReader{n.hub}.read
 	}

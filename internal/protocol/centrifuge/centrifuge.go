@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"gopush/internal/clients"
+	"gopush/internal/feature/streams"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/wire/ws"
@@ -52,6 +53,7 @@ type Config struct {
 	Positions Positions
 	Backlog   Backlog // nil unless the store is reached over a network
 	Receipts  Receipts
+	Streams   *streams.Service
 
 	Ping time.Duration // time between pings; 0 means 25 s
 	Node string        // this node's name in the cluster
@@ -195,6 +197,8 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		return nil, p.ack(s, c, cmd, do)
 	case cmd.RPC != nil && cmd.RPC.Method == unreadMethod:
 		return nil, p.unread(s, c, cmd, do)
+	case cmd.RPC != nil && c.readsStreams && (cmd.RPC.Method == readMethod || cmd.RPC.Method == stopMethod):
+		return nil, p.callStream(s, c, cmd, do)
 	case cmd.RPC != nil:
 		return nil, p.cfg.Clients.Call(s, cmd.RPC.Method, cmd.RPC.Data, func(dst, result []byte, err error) []byte {
 			return c.format.appendAnswer(dst, id, &reply{RPC: &rpcResult{c.format.data(result)}}, err)

@@ -14,6 +14,7 @@ type client struct {
 	keepAlive keepAliveMode
 
 	wantsDeletions bool // the client has asked for the notices of deleted messages
+	readsStreams   bool // the client has asked for the parts of durable streams
 
 	unanswered uint16      // the number of pings of any kind that the client has not answered
 	stream     *httpStream // state of the HTTP transport; nil for a WebSocket
@@ -44,4 +45,9 @@ func (c *client) Transport() (transport, protocol string) {
 }
 
 // Encoding implements clients.Conn.
-func (c *client) Encoding() gateway.Encoding { return c.format }
+func (c *client) Encoding() gateway.Encoding {
+	if c.readsStreams {
+		return partFormat{format: c.format}
+	}
+	return c.format
+}

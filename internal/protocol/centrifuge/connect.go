@@ -25,13 +25,18 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	if request.Device, err = parseDevice(request.Data, clients.Device{}); err != nil {
 		return nil, invalid(err)
 	}
+	c.readsStreams = hasOption(request.Data, streamsOption)
 	keepAlive := p.keepAliveFor(c, &request, identity)
 	request.NoPongs = keepAlive == noPongs
 	refreshAt, err := p.cfg.Clients.Identify(s, identity, &request, do)
 	if err != nil {
 		return nil, err
 	}
-	c.keepAlive, c.wantsDeletions = keepAlive, wantsDeletions(request.Data)
+	c.keepAlive, c.wantsDeletions = keepAlive, hasOption(request.Data, "deletions")
+	if c.readsStreams {
+		// The SDKs hide unknown members of the answer, so a notice before it confirms the option.
+		do.Reply = c.format.appendNotice(do.Reply, map[string]any{streamsOption: true})
+	}
 	c.SchedulePing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
 	answer.Connect = &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(identity.Data),

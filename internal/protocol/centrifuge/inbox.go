@@ -63,11 +63,11 @@ func (p *Protocol) countUnread(ctx context.Context, keys []string, markers clien
 	return &reply{RPC: &rpcResult{data}}, nil
 }
 
-// wantsDeletions reports whether the data of a connect command has the member "deletions":true.
+// hasOption reports whether the data of a command has the named member with the value true.
 // Other data is no error, because it may be meant for the application's hooks.
-func wantsDeletions(data []byte) bool {
+func hasOption(data []byte, name string) bool {
 	var members map[string]json.RawMessage
-	return bytes.Contains(data, []byte("deletions")) && json.Unmarshal(data, &members) == nil && string(members["deletions"]) == "true"
+	return bytes.Contains(data, []byte(name)) && json.Unmarshal(data, &members) == nil && string(members[name]) == "true"
 }
 
 var _ gateway.DeletionNotifying = (*Protocol)(nil)

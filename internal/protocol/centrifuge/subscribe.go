@@ -57,6 +57,10 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	}
 	sub := r.convert()
 	sub.ID, sub.Device = id, device
+	if sub.IsForStream = c.readsStreams && hasOption(r.Data, streamsOption); sub.IsForStream {
+		// The client asks for the stored parts itself, so it needs no position.
+		sub.Device, sub.Recovery = clients.Device{}, clients.Recovery{IsRequested: true}
+	}
 	if err := p.cfg.Clients.Subscribe(s, &sub, do); err != nil {
 		return err
 	}
@@ -64,6 +68,8 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	j := &do.Join[len(do.Join)-1]
 	if j.Filter = filter; filter == nil && r.Delta == fossilDelta && policy.Deltas {
 		j.Encoding = deltaFormat{c.format, p.patches}
+	} else if sub.IsForStream {
+		j.Encoding = partFormat{c.format, true}
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (rd *reader) appendPollResponse(dst, payload []byte, at position) []byte {
 }
 
 // WantsControlMessages makes the gateway deliver the messages that close or delete a stream.
-func (live) WantsControlMessages() {}
+func (live) WantsControlMessages(gateway.Session) bool { return true }
 
 // Append implements gateway.Encoding.
 func (live) Append(dst []byte, _ string, _ *message.Message) []byte { return dst }
