@@ -28,7 +28,7 @@ type room struct {
 // newRoom returns an empty key in the given namespace, which is a stream if the path needs one.
 func (c *cell) newRoom(namespace string) *room {
 	r := c.newPlainRoom(namespace)
-	if c.path.Protocol == contract.DurableStreams {
+	if c.path.UsesStreams {
 		r.createStream()
 	}
 	return r

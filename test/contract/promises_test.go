@@ -173,5 +173,5 @@ func keepsItsConnection(p *contract.Path) bool { return p.Kind == contract.Subsc
 // onOrdinaryKeys leaves out the paths that use only streams, whose single messages neither expire
 // nor can be deleted.
 func onOrdinaryKeys(applies func(*contract.Path) bool) func(*contract.Path) bool {
-	return func(p *contract.Path) bool { return p.Protocol != contract.DurableStreams && applies(p) }
+	return func(p *contract.Path) bool { return !p.UsesStreams && applies(p) }
 }

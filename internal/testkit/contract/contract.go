@@ -28,6 +28,8 @@ type Path struct {
 
 	// Channel is the prefix of the name of a Pusher channel, such as "private-".
 	Channel string
+	// UsesStreams means that the keys of the path are streams.
+	UsesStreams bool
 	// IsServerSide means that the client's connection token or the connect hook must name the key.
 	IsServerSide bool
 	// IsPoll means that the subscription is a request that ends with its first message.
@@ -61,8 +63,7 @@ type Path struct {
 // A Protocol is a family of paths that the manual describes together.
 type Protocol int
 
-// These are the protocols. The keys of DurableStreams are streams, and those of Pusher are
-// channels.
+// These are the protocols. The keys of Pusher are channels.
 const (
 	HTTP Protocol = iota
 	Subscriber
@@ -127,7 +128,7 @@ const PusherPrefix = "pusher:1:"
 
 // Paths returns all paths.
 func Paths() []*Path {
-	return slices.Concat(subscriberPaths(), httpPaths(), centrifugePaths(), redisPaths(), streamPaths(), pusherPaths())
+	return slices.Concat(subscriberPaths(), httpPaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
 }
 
 // IsLive reports whether the path delivers new messages after its request has been answered.

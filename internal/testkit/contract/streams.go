@@ -2,6 +2,7 @@ package contract
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 )
 
@@ -40,7 +41,46 @@ func streamPaths() []*Path {
 	}
 	gap := regexp.MustCompile(`^410 |Stream-Closed-Reason:|"streamClosedReason"`)
 	for _, p := range paths {
-		p.Protocol, p.Accepts, p.gap = DurableStreams, tokensAndCookies, gap
+		p.Protocol, p.Accepts, p.gap, p.UsesStreams = DurableStreams, tokensAndCookies, gap, true
 	}
 	return paths
+}
+
+// socketStreamPaths returns the paths on which the JavaScript package uses streams.
+func socketStreamPaths() []*Path {
+	paths := []*Path{
+		{Name: "socket-stream-live", Start: AfterPosition, ask: callsStream("gopush.read_stream")},
+		{
+			Name: "socket-stream-page", Kind: Read, Start: AfterPosition,
+			Covers: []string{"Centrifuge gopush.read_stream"}, ask: callsStream("gopush.read_stream"),
+		},
+		{Name: "socket-stream-stop", Kind: Write, Covers: []string{"Centrifuge gopush.stop_stream"}, ask: callsStream("gopush.stop_stream")},
+	}
+	end, gap := regexp.MustCompile(`"unsubscribe":`), regexp.MustCompile(`"code":410|"end":"abandoned"`)
+	for _, p := range paths {
+		p.Protocol, p.Accepts, p.UsesStreams = Centrifuge, tokensAndCookies, true
+		p.end, p.gap, p.occupy = end, gap, overWebSocket.occupy
+	}
+	return paths
+}
+
+// callsStream returns the request that subscribes to a stream and calls the given method. A client
+// with a token for the key connects anonymously, so only that token names its user.
+func callsStream(method string) func(*Client) bool {
+	const option = `"data":{"gopush_streams":true}`
+	return func(c *Client) bool {
+		var commands []string
+		if c.current() == nil {
+			token := c.UserToken
+			if c.KeyToken != "" {
+				token = ""
+			}
+			c.openWebSocket("/connection/websocket", overWebSocket.handle)
+			commands = append(commands, fmt.Sprintf(`"connect":{"token":%q,%s}`, token, option))
+		}
+		return overWebSocket.call(c, append(commands,
+			fmt.Sprintf(`"subscribe":{"channel":%q,"token":%q,%s}`, c.Key, c.KeyToken, option),
+			fmt.Sprintf(`"rpc":{"method":%q,"data":{"key":%q,"offset":%q}}`, method, c.Key, c.After.Offset),
+		)...)
+	}
 }
