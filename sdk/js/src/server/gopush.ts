@@ -31,6 +31,8 @@ export interface StreamOptions extends CallOptions {
   writerTimeout?: number | undefined;
   /** The seconds after its last use at which the stream is deleted. */
   ttl?: number | undefined;
+  /** The seconds for which the writer joins chunks into one request. The default is 0.02. */
+  appendInterval?: number | undefined;
 }
 
 /** A stored message. Its data is a Uint8Array if the payload is not UTF-8. */
@@ -245,7 +247,10 @@ export class Gopush {
   ): Promise<StreamWriter<string>>;
   createStream<T = unknown>(key: string, options?: StreamOptions): Promise<StreamWriter<T>>;
   async createStream<T>(key: string, options: StreamOptions = {}): Promise<StreamWriter<T>> {
-    const { type = "json", writerTimeout, ttl, signal } = options;
+    const { type = "json", writerTimeout, ttl, appendInterval = 0.02, signal } = options;
+    if (!(appendInterval >= 0 && appendInterval < (writerTimeout || 3600))) {
+      throw new TypeError("gopush: appendInterval is seconds, below writerTimeout or an hour");
+    }
     if (!Object.hasOwn(contentTypes, type)) {
       throw new TypeError('gopush: the type of a stream is "json" or "text"');
     }
@@ -253,7 +258,7 @@ export class Gopush {
     if (writerTimeout !== undefined) headers.set("Stream-Writer-Timeout", String(writerTimeout));
     if (ttl !== undefined) headers.set("Stream-TTL", String(ttl));
     await this.#transport.send({ method: "PUT", path: streamPath(key), headers, signal });
-    return new StreamWriter(this.#transport, streamPath(key), type);
+    return new StreamWriter(this.#transport, streamPath(key), type, appendInterval * 1000);
   }
 
   /**

@@ -55,6 +55,7 @@ export class Transport {
   readonly #retryFor: number;
   readonly #timeout: number;
   readonly #fetch: NonNullable<TransportOptions["fetch"]>;
+  readonly #uncached = uncached();
   #current = 0; // the index of the URL that gets the next request
 
   constructor(options: TransportOptions) {
@@ -120,6 +121,8 @@ export class Transport {
       error = refusal(url, answer);
     } catch (cause) {
       call.signal?.throwIfAborted();
+      // With such an error from fetch, Next.js learns that it cannot render a page in advance.
+      if (typeof Object(cause).digest === "string") throw cause;
       error = networkError(url, cause);
     }
     if (isTemporary(error)) this.avoidNode(index);
@@ -145,7 +148,7 @@ export class Transport {
     try {
       // A redirect would turn a POST into a GET, or send the message to another host.
       const init = { method, headers, body, redirect: "manual", signal: request.signal } as const;
-      const response = await this.#fetch(url, init);
+      const response = await this.#fetch(url, { ...init, ...this.#uncached });
       return { status: response.status, headers: response.headers, text: await response.text() };
     } finally {
       clearTimeout(timer);
@@ -158,6 +161,17 @@ interface Arguments extends CallOptions {
   path?: Record<string, string>;
   query?: Record<string, unknown>;
   body?: unknown;
+}
+
+/** Returns the option of fetch that keeps a framework such as Next.js from caching responses. */
+function uncached(): RequestInit {
+  const init = { cache: "no-store" } as const;
+  try {
+    new Request("http://gopush.invalid", init);
+    return init;
+  } catch {
+    return {}; // Cloudflare Workers with an old compatibility date refuse the option.
+  }
 }
 
 function checkURL(text: string): string {

@@ -10,10 +10,12 @@ export type StreamEnd = "closed" | "stopped";
 
 export const contentTypes = { json: "application/json", text: "text/plain; charset=utf-8" };
 
-const joinMilliseconds = 20; // how long a chunk waits for further chunks
 const watchMilliseconds = 1000; // how often a silent writer asks whether the stream was stopped
 const appendBytes = 16 << 10; // the size at which joined chunks are sent without further waiting
 const maxQueuedAppends = 16; // with more appends in the queue, write waits
+
+// After these errors, the writer's stream has already ended, or another one has taken its key.
+const endedCodes = /^(stream_(closed|stopped|abandoned|not_found|deleted)|content_type)$/;
 
 /**
  * StreamWriter appends to a stream. It joins small chunks, and stores each chunk once and in order,
@@ -23,15 +25,19 @@ export class StreamWriter<T> {
   readonly #transport: Transport;
   readonly #path: string;
   readonly #isText: boolean;
+  readonly #interval: number; // the milliseconds for which a chunk waits for further chunks
   readonly #producer: IdempotentProducer;
   readonly #failure = new AbortController(); // aborts when the stream takes no more appends
   #sending: Promise<void> | undefined; // runs while chunks are not yet stored
+  #hurry = new AbortController(); // aborts when somebody waits for #sending
+  #stopping: Promise<unknown> | undefined; // tells the node that the writer has given up
   #closing: Promise<StreamEnd> | undefined;
   #isWatched = false;
   #highSurrogate = ""; // the first half of a character whose second half is in the next chunk
 
   /** @internal */
-  constructor(transport: Transport, path: string, type: keyof typeof contentTypes) {
+  constructor(transport: Transport, path: string, type: keyof typeof contentTypes, interval: number) {
+    this.#interval = interval;
     this.#transport = transport;
     this.#path = path;
     this.#isText = type === "text";
@@ -63,7 +69,7 @@ export class StreamWriter<T> {
    * has ended, with the code "stream_stopped" after a stop.
    */
   async write(chunk: T): Promise<void> {
-    this.#failure.signal.throwIfAborted();
+    if (this.#failure.signal.aborted) return this.flush();
     if (this.#closing) throw new GopushError("stream_closed", "the writer has closed the stream");
     this.#queue(this.#isText ? this.#wholeCharacters(chunk) : toJSON(chunk));
     if (this.#producer.inFlightCount > maxQueuedAppends) await this.flush();
@@ -71,13 +77,27 @@ export class StreamWriter<T> {
 
   /** Waits until all queued chunks are stored. It throws as write does. */
   async flush(): Promise<void> {
+    if (this.#sending) this.#hurry.abort();
     await this.#sending;
+    await this.#stopping;
     this.#failure.signal.throwIfAborted();
   }
 
   /** Stores the queued chunks and closes the stream. A stop is a result, and not an error. */
   close(): Promise<StreamEnd> {
     return (this.#closing ??= this.#close());
+  }
+
+  /**
+   * Gives up: stores the queued chunks and stops the stream, so that readers do not take the data
+   * for complete. It never throws, and leaves a stream that has ended as it is.
+   */
+  async stop(): Promise<void> {
+    await (this.#closing ?? this.flush()).catch(() => {});
+    if (this.#closing || this.#failure.signal.aborted) return;
+    this.#stopping = this.#sendStop();
+    this.#failure.abort(endedError("stopped"));
+    await this.#stopping;
   }
 
   /**
@@ -90,7 +110,7 @@ export class StreamWriter<T> {
       for await (const chunk of iterate(source, this.signal)) await this.write(chunk);
     } catch (error) {
       if (!this.#failure.signal.aborted) {
-        await this.#stop();
+        await this.stop();
         throw error;
       }
     }
@@ -114,16 +134,16 @@ export class StreamWriter<T> {
 
   async #send(): Promise<void> {
     do {
-      await sleep(joinMilliseconds);
+      await sleep(this.#interval, this.#hurry.signal).catch(() => {});
       await this.#producer.flush();
     } while (this.#producer.pendingCount > 0);
     this.#sending = undefined;
+    this.#hurry = new AbortController();
   }
 
   async #close(): Promise<StreamEnd> {
     try {
-      this.#failure.signal.throwIfAborted();
-      this.#queue(this.#highSurrogate);
+      if (!this.#failure.signal.aborted) this.#queue(this.#highSurrogate);
       await this.flush();
       await this.#producer.close();
       return "closed";
@@ -133,11 +153,10 @@ export class StreamWriter<T> {
     }
   }
 
-  /** Stores the queued chunks and stops the stream, as far as that is possible. */
-  async #stop(): Promise<void> {
-    await this.#sending;
-    await this.#request({ method: "POST", headers: { "Stream-Stop": "true" } }).catch(() => {});
-    this.#failure.abort(endedError("stopped"));
+  /** Stops the stream with retries, as far as that is possible. */
+  async #sendStop(): Promise<void> {
+    const call = { method: "POST", path: this.#path, headers: { "Stream-Stop": "true" } };
+    await this.#transport.send(call).catch(() => {});
   }
 
   /** Sends a request with retries. A failure is final, because later chunks would leave a gap. */
@@ -147,7 +166,11 @@ export class StreamWriter<T> {
       const answer = await this.#transport.send(call);
       return new Response(null, answer);
     } catch (error) {
+      if (!this.#failure.signal.aborted && !endedCodes.test(Object(error).code)) {
+        this.#stopping = this.#sendStop();
+      }
       this.#failure.abort(error);
+      await this.#stopping; // A serverless function may be frozen as soon as it has the error.
       throw error;
     }
   }
@@ -156,7 +179,8 @@ export class StreamWriter<T> {
   async #watch(): Promise<void> {
     this.#isWatched = true;
     const isOpen = () => !this.#closing && !this.#failure.signal.aborted;
-    for (await pause(); isOpen(); await pause()) {
+    const interval = Math.max(watchMilliseconds, this.#interval);
+    for (await pause(interval); isOpen(); await pause(interval)) {
       if (this.#sending) continue;
       try {
         const { headers } = await this.#transport.attempt({ method: "HEAD", path: this.#path });
@@ -175,8 +199,8 @@ export class StreamWriter<T> {
 }
 
 /** Waits for the next check of a stream, without keeping a process of Node.js alive. */
-function pause(): Promise<void> {
-  return new Promise((resolve) => Object(setTimeout(resolve, watchMilliseconds)).unref?.());
+function pause(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => Object(setTimeout(resolve, milliseconds)).unref?.());
 }
 
 /** Returns the error for a closed stream, given the header Stream-Closed-Reason. */

@@ -77,7 +77,34 @@ describe("a writer", { concurrency: true }, () => {
     }, { code: "internal" });
     assert.ok(queued < 20, `${queued} chunks were queued`);
     await assert.rejects(writer.close(), { code: "internal" });
-    assert.deepEqual(await readStream(key), { data: [chunk], end: "open" });
+    assert.deepEqual(await readStream(key), { data: [chunk], end: "stopped" });
+  });
+
+  test("ends its stream in whichever way it gives up", async (t) => {
+    const proxy = await startProxy(t, (i) => (i === 2 ? refuse(500, "internal") : undefined));
+    for (const [client, giveUp] of [
+      [gopush, (writer) => assert.rejects(writer.writeAll(["x".repeat(4 << 20)]), { code: "too_large" })],
+      [gopush, (writer) => assert.rejects(writer.writeAll([1n]), TypeError)],
+      [gopush, (writer) => writer.stop()],
+      [connect({ url: proxy.url }), (writer) => assert.rejects(writer.close(), { code: "internal" })],
+    ]) {
+      const key = uniqueKey();
+      const writer = await client.createStream(key);
+      await writer.write("half");
+      await giveUp(writer);
+      assert.deepEqual(await readStream(key), { data: ["half"], end: "stopped" });
+      assert.ok(writer.signal.aborted);
+    }
+  });
+
+  test("joins the chunks of its interval, but closes without waiting for it", async (t) => {
+    const proxy = await startProxy(t);
+    const writer = await connect({ url: proxy.url }).createStream(uniqueKey(), { appendInterval: 3000 });
+    let next = 0;
+    await until(() => writer.write(next).then(() => ++next === 10));
+    await writer.close();
+    assert.deepEqual(appendsOf(proxy).map(({ body }) => JSON.parse(body)), [range(10)]);
+    await assert.rejects(gopush.createStream(uniqueKey(), { appendInterval: 5, writerTimeout: 5 }), TypeError);
   });
 
   test("notices a stop at its next append, with an API key that may only push", async () => {
@@ -124,6 +151,13 @@ describe("a writer", { concurrency: true }, () => {
     await assert.rejects((await gopush.createStream(key)).writeAll(source()), /the model has failed/);
     assert.deepEqual(await readStream(key), { data: ["half"], end: "stopped" });
   });
+});
+
+test("requests bypass the cache of Next.js, and pass on its signals", async () => {
+  const dynamic = Object.assign(new Error("the page is dynamic"), { digest: "DYNAMIC_SERVER_USAGE" });
+  const client = connect({ fetch: (url, init) => (init.cache === "no-store" ? Promise.reject(dynamic) : fetch(url, init)) });
+  await assert.rejects(client.messages(uniqueKey()), dynamic);
+  await assert.rejects(client.push(uniqueKey(), 1), dynamic);
 });
 
 test("an append without a writer is not repeated after an unknown outcome", async (t) => {
