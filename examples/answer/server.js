@@ -21,21 +21,6 @@ function keyOf(kind, id) {
   return `${kind}:${id}`;
 }
 
-/**
- * Returns a parameter of a request's query.
- * @param {import("../lib/http.js").Request} request
- * @param {string} name
- */
-const parameter = (request, name) => new URLSearchParams(request.url?.split("?")[1]).get(name);
-
-/**
- * Returns the URL at which the AI SDK's transport reads a stream, with a token for only that key.
- * @param {string} key
- */
-async function readUrl(key) {
-  return `${publicUrl}/v1/stream/${key}?token=${await gopush.signToken(user, { channel: key })}`;
-}
-
 // The answers are written by a process of their own, so that you can kill it and see what happens.
 // The next question then starts a new process.
 function startWriter() {
@@ -56,7 +41,6 @@ const routes = {
     return { token: await gopush.signToken(user, { channel: keyOf(kind === "chat" ? "chat" : "answer", id) }) };
   },
 
-  // The AI SDK's transport calls the next two routes, and then reads the stream at streamUrl.
   "POST /api/answer": async (request) => {
     const { id, chat, question, messages } = await readJSON(request);
     if (typeof question !== "string" || question.trim() === "" || question.length > 2000) {
@@ -70,10 +54,7 @@ const routes = {
     await gopush.createStream(key);
     await gopush.appendToStream(chatKey, { id, question });
     child.send({ writeUrl: `${adminUrl}/v1/stream/${key}`, apiKey, messages }, (error) => error && console.error(error));
-    return { streamUrl: await readUrl(key) };
   },
-
-  "GET /api/answer": async (request) => ({ streamUrl: await readUrl(keyOf("answer", parameter(request, "id"))) }),
 
   "POST /api/kill": async (request) => {
     await readJSON(request);

@@ -1,7 +1,6 @@
-// Reads one answer through the AI SDK's transport for Durable Streams.
+// Asks for one answer, and reads its stream, which has the chunks of the AI SDK.
 
-import { createDurableChatTransport } from "@durable-streams/aisdk-transport";
-import { readUIMessageStream } from "ai";
+import { callBackend } from "../../lib/public/page.js";
 
 /** @typedef {import("ai").UIMessage} Message */
 
@@ -18,8 +17,8 @@ export class Answer {
   problem = "";
   /** @type {"streaming" | "complete" | "stopped" | "abandoned" | "failed"} */
   state = "streaming";
+  /** @type {import("gopush").Stream<import("ai").UIMessageChunk>} */
   #stream;
-  #transport;
 
   /**
    * @param {import("gopush").Client} gopush
@@ -31,7 +30,6 @@ export class Answer {
     this.question = question;
     this.onChange = onChange;
     this.#stream = gopush.stream(`answer:${id}`);
-    this.#transport = createDurableChatTransport({ api: "/api/answer", reconnectApi: `/api/answer?id=${id}` });
   }
 
   /**
@@ -42,15 +40,16 @@ export class Answer {
   ask(chat, earlier) {
     const messages = [...earlier, this]
       .flatMap(({ id, question, text }) => [message(`question-${id}`, "user", question), ...(text ? [message(id, "assistant", text)] : [])]);
-    const body = { chat, question: this.question };
-    return this.#read(
-      this.#transport.sendMessages({ chatId: this.id, messages, body, trigger: "submit-message", messageId: undefined, abortSignal: undefined }),
-    );
+    callBackend("/api/answer", { id: this.id, chat, question: this.question, messages })
+      .then(() => this.read(), (error) => this.#update(error.message));
   }
 
-  /** Reads an answer that was requested before a reload or in another tab. */
-  resume() {
-    return this.#read(this.#transport.reconnectToStream({ chatId: this.id }));
+  /** Reads the answer from its start. The package resumes by itself when the network fails. */
+  read() {
+    this.#stream.watch(({ chunks = [], status, end, error }) => {
+      this.text = chunks.map((chunk) => (chunk.type === "text-delta" ? chunk.delta : "")).join("");
+      this.#update(status === "failed" ? error.message : chunks.find((chunk) => chunk.type === "error")?.errorText, end);
+    });
   }
 
   /** Closes the stream for all readers. The node refuses the writer's next append. */
@@ -58,25 +57,13 @@ export class Answer {
     return this.#stream.stop();
   }
 
-  /** @param {Promise<ReadableStream<import("ai").UIMessageChunk> | null>} chunks */
-  async #read(chunks) {
-    try {
-      const stream = await chunks;
-      if (!stream) throw new Error("There is no such answer.");
-      for await (const { parts } of readUIMessageStream({ stream, terminateOnError: true })) {
-        this.text = parts.map((part) => (part.type === "text" ? part.text : "")).join("");
-        this.onChange();
-      }
-      this.state = await this.#findEnd();
-    } catch (error) {
-      this.state = "failed";
-      this.problem = error instanceof Error ? error.message : String(error);
-    }
+  /**
+   * @param {string} [problem]
+   * @param {import("gopush").StreamEnd} [end]
+   */
+  #update(problem = "", end) {
+    this.problem = problem;
+    this.state = problem ? "failed" : (end ?? "streaming");
     this.onChange();
-  }
-
-  /** @returns {Promise<import("gopush").StreamEnd>} why the stream has ended, which the transport does not say */
-  #findEnd() {
-    return new Promise((resolve, reject) => this.#stream.watch(({ status, end, error }) => (end ? resolve(end) : status === "failed" && reject(error))));
   }
 }

@@ -59,5 +59,5 @@ const questions = gopush.stream(`chat:${chat}`);
 questions.watch(({ chunks, error }) => {
   showProblem(error);
   document.body.classList.toggle("ready", chunks !== undefined);
-  chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question).resume());
+  chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question).read());
 });
