@@ -3,16 +3,20 @@ import type { Connection } from "./connection.js";
 import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
 import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
 import { toMember, toMessage, type Member, type Message } from "./message.js";
+import type { Part } from "./stream-content.js";
 
-/** A notice from the node: the read marker has moved, or messages were deleted. */
+/** A notice from the node: a moved read marker, deleted messages, or a part of a stream. */
 export interface Notice {
   read?: { key: string };
   deleted?: { key: string; ids?: string[] };
-  stream?: { key: string };
+  stream?: Part;
+  /** The node serves streams on the connection that it is about to confirm. */
   gopush_streams?: boolean;
 }
 
 export interface KeyListener {
+  /** Whether the listener needs only the parts of a stream, and no messages. */
+  isForStream?: boolean;
   /** Is called when the state changes. With the status "live", `hasGap` reports lost messages. */
   onState(state: State, hasGap: boolean): void;
   onMessage?(message: Message): void;
@@ -29,6 +33,7 @@ export class Key {
   #state: State = loading;
   #subscription?: Subscription;
   #hasJoins = false;
+  #isForStream = false;
   /**
    * The position of the last message. It is undefined until the first subscription has begun, and
    * its epoch is empty if a subscription cannot resume from it.
@@ -50,7 +55,9 @@ export class Key {
     // A subscription cannot ask for joins later, so it is replaced with one that resumes from the
     // same position. A subscription that has failed is repeated once all its listeners have left.
     const lacksJoins = this.#subscription && listener.onMember && !this.#hasJoins;
-    if (lacksJoins || (this.#state.status === "failed" && this.listeners.size === 0)) {
+    const lacksMessages = this.#subscription && this.#isForStream && !listener.isForStream;
+    if (lacksMessages) this.#position = undefined;
+    if (lacksJoins || lacksMessages || (this.#state.status === "failed" && this.listeners.size === 0)) {
       this.unsubscribe();
       this.#interrupt();
     }
@@ -110,33 +117,51 @@ export class Key {
     // the listeners that start together decide together whether they need joins.
     await Promise.resolve();
     if (!isNeeded()) return;
-    let token;
+    let token: string | null | undefined;
     try {
       token = await options.keyToken?.(name);
     } catch (error) {
-      if (!isNeeded()) return;
-      this.#interrupt(wrapError("token_failed", error));
-      setTimeout(() => isNeeded() && this.#subscribe(failures + 1), backoff(failures));
+      if (isNeeded()) this.#retry(failures, wrapError("token_failed", error));
       return;
     }
     if (!isNeeded()) return;
     this.#hasJoins = [...this.listeners].some((listener) => listener.onMember);
+    this.#isForStream = [...this.listeners].every((listener) => listener.isForStream);
     this.#subscription = centrifuge.newSubscription(name, {
+      data: this.#isForStream ? { gopush_streams: true } : undefined,
       token: token ?? "",
       getToken: token ? async () => (await options.keyToken?.(name)) ?? "" : undefined,
       recoverable: true,
       joinLeave: this.#hasJoins,
       since: this.#position?.epoch ? this.#position : undefined,
     });
+    let wasAccepted = false;
     this.#subscription
-      .on("subscribed", (event) => this.handleSubscribed(event))
+      .on("subscribed", (event) => {
+        wasAccepted = true;
+        failures = 0;
+        this.handleSubscribed(event);
+      })
       .on("subscribing", () => this.#state.status === "live" && this.#interrupt(this.#connection.state.error))
       .on("error", ({ error }) => this.#state.status !== "live" && this.#interrupt(fromCentrifuge(error, name)))
-      .on("unsubscribed", (end) => this.handleEnd(end))
+      .on("unsubscribed", (end) => {
+        // The SDK gives up if a refreshed token has already expired, and if the node no longer
+        // accepts the token that the SDK has kept. A new token may help in both cases.
+        const error = fromEnd(end, name);
+        if (!error.temporary && !(token && wasAccepted && error.code === "forbidden")) return this.handleEnd(end);
+        this.unsubscribe();
+        this.#retry(failures, error.temporary ? error : undefined);
+      })
       .on("publication", (event) => this.handlePublication(event))
       .on("join", ({ info }) => this.handleMember(info, true))
       .on("leave", ({ info }) => this.handleMember(info, false))
       .subscribe();
+  }
+
+  #retry(failures: number, error?: GopushError): void {
+    const attempt = this.#attempt;
+    setTimeout(() => attempt === this.#attempt && this.#subscribe(failures + 1), backoff(failures));
+    this.#interrupt(error);
   }
 
   #interrupt(error?: GopushError): void {

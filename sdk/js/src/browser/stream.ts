@@ -1,9 +1,9 @@
-import { stream, type BackoffOptions } from "@durable-streams/client";
 import type { Connection } from "./connection.js";
-import { wrapError } from "./error.js";
-import { authorize } from "./http.js";
-import { backoff, interrupted, type State } from "./live.js";
-import { resolveURL, type Options } from "./options.js";
+import { GopushError, wrapError, type ErrorCode } from "./error.js";
+import { backoff, type State } from "./live.js";
+import type { Options } from "./options.js";
+import { Content } from "./stream-content.js";
+import { readOverSocket, stopOverSocket } from "./stream-socket.js";
 
 export interface StreamData<T = unknown> {
   /** The values of a JSON stream, or the pieces of a text stream, in order. */
@@ -19,67 +19,88 @@ export type StreamState<T = unknown> =
   | (State<StreamData<T>> & { end?: undefined })
   | ({ status: "ended"; end: StreamEnd; error?: undefined } & StreamData<T>);
 
-function streamURL(options: Options, key: string): string {
-  return resolveURL(options, `/v1/stream/${encodeURIComponent(key)}`);
+// A stream reports the end of its access with the same codes on the connection and over HTTP.
+const accessCodes: Partial<Record<ErrorCode, ErrorCode>> = { disconnected: "unauthorized", unsubscribed: "forbidden" };
+
+function hasWebSocket(options: Options): boolean {
+  return !!(options.centrifuge?.websocket ?? globalThis.WebSocket);
 }
 
-export async function stopStream(options: Options, key: string, _open?: () => Connection): Promise<void> {
-  const request = await authorize(options, key);
-  await request(streamURL(options, key), { method: "POST", headers: { "Stream-Stop": "true" } });
+/**
+ * Reports whether the node has refused a credential. An HTTP request may still succeed with it,
+ * because it accepts any token, such as one for a key in place of a connection token.
+ */
+function isRefusal(error?: GopushError): boolean {
+  return /^(unauthorized|forbidden|refused|not_enabled)$/.test(error?.code ?? "");
 }
 
-/** Reads a stream from its start until it ends, fails permanently, or the signal aborts. */
-export async function readStream(options: Options, key: string, set: (state: StreamState) => void, signal: AbortSignal, _open?: () => Connection): Promise<void> {
-  const url = streamURL(options, key);
-  let data: StreamData | undefined;
-  let offset = "-1";
-  let failures = 0;
+function loadHTTP() {
+  return import("./stream-http.js").catch((cause) => Promise.reject(wrapError("offline", cause)));
+}
 
-  /** Reads with one token, and returns at the end of the stream. */
-  async function read(request: typeof fetch): Promise<void> {
-    // The library would retry without a new token, and without telling the app.
-    const backoffOptions = { maxRetries: 0 } as BackoffOptions;
-    const response = await stream({ url, offset, signal, backoffOptions, live: "sse", fetch: request, warnOnHttp: false });
-    const isJSON = /^application\/json/i.test(response.contentType ?? "");
-    try {
-      await new Promise<void>((resolve, reject) => {
-        response.subscribeText((batch) => {
-          // Data that arrives without a new offset is sent again.
-          const isNew = batch.offset !== offset && batch.text !== "";
-          const chunks: unknown[] = !isNew ? [] : isJSON ? JSON.parse(batch.text) : [batch.text];
-          const text = chunks.filter((chunk) => typeof chunk === "string").join("");
-          if (isNew || !data) data = { chunks: (data?.chunks ?? []).concat(chunks), text: (data?.text ?? "") + text };
-          offset = batch.offset;
-          failures = 0;
-          set({ status: "live", ...data });
-          // The library reads ahead, and may report the end with a batch that is not the last one.
-          if (response.streamClosed && response.offset === offset) resolve();
-        });
-        // The library reports its own end before it has delivered the last batch. If the timer
-        // comes first nevertheless, the next attempt reads that batch.
-        response.closed.then(() => setTimeout(reject, 1000, "disconnected"), reject);
-      });
-    } finally {
-      response.cancel();
+export async function stopStream(options: Options, key: string, open: () => Connection): Promise<void> {
+  const connection = hasWebSocket(options) ? open() : undefined;
+  try {
+    await connection?.call(key, (centrifuge) => centrifuge.ready(options.centrifuge?.timeout ?? 5000));
+    if (connection?.hasStreams) return await stopOverSocket(connection, key);
+  } catch (error) {
+    if (!isRefusal(error as GopushError)) throw error;
+  }
+  await (await loadHTTP()).stopOverHTTP(connection?.options ?? options, key);
+}
+
+/**
+ * Reads a stream from its start until it ends, fails permanently, or the signal aborts. It chooses
+ * its reader anew for each connection, because the nodes of a cluster may have different versions.
+ */
+export function readStream(options: Options, key: string, set: (state: StreamState) => void, signal: AbortSignal, open: () => Connection): void {
+  const connection = hasWebSocket(options) ? open() : undefined;
+  const watching = new AbortController();
+  let reading: AbortController | undefined;
+  let usesSocket = false;
+  let wasRefused = false;
+
+  const content = new Content((state) => {
+    if (watching.signal.aborted) return;
+    if (usesSocket && !content.wasLive && isRefusal(state.error)) {
+      wasRefused = true;
+      return startHTTP();
     }
+    if (state.status === "ended" || state.status === "failed") finish();
+    const code = state.error && accessCodes[state.error.code];
+    set(code ? { ...state, error: new GopushError(code, state.error!.message, state.error) } : state);
+  });
+
+  function finish(): void {
+    watching.abort();
+    reading?.abort();
   }
 
-  while (!signal.aborted) {
-    failures++;
-    try {
-      const request = await authorize(options, key);
-      if (signal.aborted) return;
-      await read(request);
-      const { headers } = await request(url, { method: "HEAD", signal });
-      return set({ status: "ended", end: (headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd, ...data! });
-    } catch (cause) {
-      const error = wrapError("offline", cause);
-      // A token that has worked before may have expired, so a refusal counts only if it repeats.
-      if (error.temporary || failures > 0) {
-        set({ ...interrupted(!!data, error), ...data } as StreamState);
-        if (!error.temporary) return;
-      }
-      await new Promise((resolve) => setTimeout(resolve, backoff(failures)));
-    }
+  /** Ends the current reader, and returns the signal for the next one. */
+  function replaceReader(isSocket: boolean): AbortSignal {
+    usesSocket = isSocket;
+    reading?.abort();
+    return (reading = new AbortController()).signal;
   }
+
+  function startHTTP(failures = 0): void {
+    const signal = replaceReader(false);
+    loadHTTP().then(({ readOverHTTP }) => readOverHTTP(connection?.options ?? options, key, content, signal), (error) => {
+      if (!signal.aborted) content.interrupt(error);
+      setTimeout(() => signal.aborted || startHTTP(failures + 1), backoff(failures));
+    });
+  }
+
+  signal.addEventListener("abort", finish);
+  if (!connection) return startHTTP();
+  connection.watch(({ status, error }) => {
+    if (status === "live") {
+      if (wasRefused || !connection.hasStreams) startHTTP();
+      else if (!usesSocket) readOverSocket(connection, key, content, replaceReader(true));
+    } else if (!usesSocket) {
+      if (isRefusal(error)) return startHTTP();
+      reading?.abort(); // The link of the HTTP request has probably failed, too.
+      content.interrupt(error);
+    }
+  }, watching.signal);
 }

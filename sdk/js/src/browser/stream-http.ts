@@ -1,0 +1,68 @@
+// This module is loaded only if the client's connection cannot carry a stream. It uses long polls,
+// because Server-Sent Events change line ends and characters that are split between two appends.
+import { wrapError } from "./error.js";
+import { authorize } from "./http.js";
+import { backoff } from "./live.js";
+import { resolveURL, type Options } from "./options.js";
+import type { Content, Part } from "./stream-content.js";
+import type { StreamEnd } from "./stream.js";
+
+const requestMilliseconds = 30000; // how long a request may take before its link counts as dead
+const pollMilliseconds = 50; // the pause between two polls, in which further appends gather
+
+function streamURL(options: Options, key: string): string {
+  return resolveURL(options, `/v1/stream/${encodeURIComponent(key)}`);
+}
+
+export async function stopOverHTTP(options: Options, key: string): Promise<void> {
+  const request = await authorize(options, key);
+  await request(streamURL(options, key), { method: "POST", headers: { "Stream-Stop": "true" } });
+}
+
+/** Reads a stream until the signal aborts. */
+export async function readOverHTTP(options: Options, key: string, content: Content, signal: AbortSignal): Promise<void> {
+  let request: typeof fetch | undefined;
+  let attempt: AbortController | undefined;
+  signal.addEventListener("abort", () => attempt?.abort());
+  // Only a request that follows a successful one waits for data. If it fails, its token may have
+  // expired or its poll may have been too long, so the app learns of the failure only if it repeats.
+  for (let failures = 1; !signal.aborted; ) {
+    attempt = new AbortController();
+    const timer = setTimeout(() => attempt?.abort(), requestMilliseconds * Math.min(failures || 1, 4));
+    try {
+      request ??= await authorize(options, key);
+      const url = `${streamURL(options, key)}?offset=${content.offset}${failures ? "" : "&live=long-poll"}`;
+      const part = await toPart(key, await request(url, { signal: attempt.signal }));
+      if (!signal.aborted) content.add(part);
+      failures = 0;
+    } catch (cause) {
+      request = undefined;
+      if (failures++ > 0 && !signal.aborted) content.interrupt(wrapError("offline", cause));
+    }
+    clearTimeout(timer);
+    await new Promise((resolve) => setTimeout(resolve, failures ? backoff(failures - 1) : pollMilliseconds));
+  }
+}
+
+async function toPart(key: string, response: Response): Promise<Part> {
+  const { headers } = response;
+  const to = headers.get("Stream-Next-Offset");
+  if (!to) throw new Error(`${key}: the response is not that of a stream`);
+  return {
+    key,
+    to,
+    ...encode(new Uint8Array(await response.arrayBuffer())),
+    json: /^application\/json\s*(;|$)/i.test(headers.get("Content-Type") ?? ""),
+    more: !headers.has("Stream-Up-To-Date"),
+    end: headers.has("Stream-Closed") ? ((headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd) : undefined,
+  };
+}
+
+function encode(bytes: Uint8Array): Pick<Part, "text" | "escaped"> {
+  try {
+    return { text: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) };
+  } catch {
+    // A character is split, or the runtime has no TextDecoder.
+    return { escaped: Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("") };
+  }
+}

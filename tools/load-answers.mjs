@@ -1,0 +1,70 @@
+// Measures how long the JavaScript package takes to load 30 finished answers of 1,000 appends each,
+// and compares it with another version. Both read from the same node, in turns. After
+// "make build deps", run this in the root of the repository:
+//
+//   node --experimental-websocket tools/load-answers.mjs bin/js-7b3f6f3e/sdk/js
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { Gopush } from "../sdk/js/dist/server/index.js";
+
+assert.ok(process.argv[2] && globalThis.WebSocket, "usage: node --experimental-websocket tools/load-answers.mjs OTHER_PACKAGE");
+const folders = [process.argv[2], "sdk/js"];
+const packages = await Promise.all(folders.map((folder) => import(resolve(folder, "dist/browser/index.js"))));
+const jwtSecret = crypto.randomUUID();
+
+/** Starts a node that ends with this program, and returns the URLs of its listeners. */
+async function startNode() {
+  const data = mkdtempSync(join(tmpdir(), "gopush-"));
+  const listeners = ["--public", "--admin", "--ops"].flatMap((flag) => [flag, "127.0.0.1:0"]);
+  const child = spawn("bin/gopush", ["serve", "--data", data, ...listeners, "--namespace", '{"prefix":"answer:","subscribe":"users"}'], {
+    env: { GOPUSH_JWT_HMAC_SECRET: jwtSecret },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  process.on("exit", () => {
+    child.kill("SIGKILL");
+    rmSync(data, { recursive: true, maxRetries: 5 });
+  });
+  const urls = {};
+  for await (const line of createInterface(child.stdout)) {
+    const [name, address] = line.trim().split(/\s+/);
+    urls[name] = `http://${address}`;
+    if (urls.public && urls.admin) return urls;
+  }
+  throw new Error("the node has not started");
+}
+
+const node = await startNode();
+const backend = new Gopush({ url: node.admin, jwtSecret });
+const range = (length) => Array.from({ length }, (_, i) => i);
+const keys = range(30).map((i) => `answer:${i}`);
+const chunks = range(1000).map((i) => ({ type: "text-delta", id: "text", delta: `word${i} ` }));
+
+await Promise.all(keys.map(async (key) => {
+  const writer = await backend.createStream(key);
+  for (const chunk of chunks) await backend.appendToStream(key, chunk);
+  await writer.close();
+}));
+
+async function measure(gopush) {
+  const start = performance.now();
+  const client = gopush.connect({ url: node.public, token: () => backend.signToken("ada") });
+  const states = await Promise.all(keys.map((key) => new Promise((resolve) => client.stream(key).watch((state) => (state.end || state.error) && resolve(state)))));
+  const elapsed = performance.now() - start;
+  client.close();
+  for (const state of states) assert.deepEqual(state, { status: "ended", end: "complete", chunks, text: "" });
+  return elapsed;
+}
+
+const times = packages.map(() => []);
+for (let round = 0; round < 15; round++) {
+  for (const [i, gopush] of packages.entries()) times[i].push(await measure(gopush));
+}
+const medians = times.map((all) => all.sort((a, b) => a - b)[all.length >> 1]);
+folders.forEach((folder, i) => console.log(`${folder}: median ${medians[i].toFixed(0)} ms, fastest ${times[i][0].toFixed(0)} ms`));
+console.log(`ratio of the medians: ${(medians[1] / medians[0]).toFixed(2)}`);
+process.exit();
