@@ -45,6 +45,9 @@ func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, em
 	}
 	c.highWater = m.ID
 	c.state |= hasEmitted
+	if beginsFork(m) {
+		touched = e.disconnectForGap(c) // The subscribers lack what the fork inherits.
+	}
 	c.eachSlot(func(s slot) {
 		e.sinks[s.sink].Post(c, s.ref, m)
 		touched.add(s.sink)

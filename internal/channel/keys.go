@@ -16,10 +16,11 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 	infos := make([]message.KeyInfo, 0, len(keys))
 	for batch := range slices.Chunk(keys, infoBatchKeys) {
 		for i, r := range h.reader.infoBatch(ctx, batch) {
-			if r.Err != nil {
-				return nil, r.Err
+			info, err := h.keyInfo(ctx, batch[i], r.Value, r.Err)
+			if err != nil {
+				return nil, err
 			}
-			infos = append(infos, h.keyInfo(batch[i], r.Value))
+			infos = append(infos, info)
 		}
 	}
 	return infos, nil
@@ -41,15 +42,22 @@ func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[st
 // Info returns what the store knows about key, and the key's number of subscribers.
 func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := h.reader.info(ctx, key)
-	return h.keyInfo(key, info), err
+	return h.keyInfo(ctx, key, info, err)
 }
 
-// keyInfo combines the store's record of key with the key's number of subscribers.
-func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
+// keyInfo combines the store's record of key with the key's number of subscribers. A stream that is
+// deleted or has expired has no messages and does not exist, but IsStream stays set while the store
+// keeps its data.
+func (h *Hub) keyInfo(ctx context.Context, key string, info store.Info, err error) (message.KeyInfo, error) {
+	if err == nil && info.IsStream && h.streams != nil {
+		if info.First, err = h.streams.FirstID(ctx, key); info.First == 0 {
+			info.Length, info.Exists = 0, false
+		}
+	}
 	return message.KeyInfo{
 		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length,
 		First: info.First, Added: info.Added, Since: info.Since, Exists: info.Exists, IsStream: info.IsStream,
-	}
+	}, err
 }
 
 // Delete removes the stored messages of key that have the given IDs, as Store.Delete does. If no

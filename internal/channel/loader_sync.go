@@ -177,7 +177,7 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 // The argument "from" is the last ID that the channel knew before this page. The argument "first"
 // is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
-	return hasGap(found, from) || first && at.isBelowHighWater(found)
+	return message.HasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
 // isBelowHighWater reports whether the first of the given messages is too old to be emitted. The
@@ -188,20 +188,6 @@ func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	return len(found) > 0 && found[0].ID <= at.channel.highWater
-}
-
-// hasGap reports whether a stored message is missing before or between the given messages. Each
-// message names its stored predecessor in Prev, so there is a gap if Prev is higher than the ID of
-// the preceding message in the slice. The first message is compared with the argument "from", the
-// last ID that the caller already has.
-func hasGap(found []message.Message, from int64) bool {
-	for i := range found {
-		if found[i].Prev > from {
-			return true
-		}
-		from = found[i].ID
-	}
-	return false
 }
 
 const syncRetryDelay = time.Second // pause before a failed read of the store is retried

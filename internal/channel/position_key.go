@@ -31,7 +31,7 @@ func (h *Hub) BacklogWithPosition(ctx context.Context, key string, id int64) ([]
 	if err != nil {
 		return nil, 0, err
 	}
-	return b.Messages, h.keyPosition(before, b.Last, b.Since), nil
+	return withoutControl(b.Messages), h.keyPosition(before, b.Last, b.Since), nil
 }
 
 // keyPosition returns the position of a key, given the fields Last and Since of its store.Info. The

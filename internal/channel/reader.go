@@ -78,7 +78,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	}
 	var found []message.Message
 	if upTo > id {
-		if found, err = h.cfg.Store.Range(ctx, key, id+1, upTo, false, pageMessages, pageBytes); err != nil {
+		found, err = h.cfg.Store.Range(ctx, key, id+1, upTo, false, pageMessages, pageBytes)
+		if found, err = h.visible(ctx, key, found, err); err != nil {
 			return Page{}, err
 		}
 	}

@@ -33,6 +33,7 @@ func (h *Hub) Backlog(ctx context.Context, key string, id int64) (store.Backlog,
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}
+	b.Messages, err = h.visible(ctx, key, b.Messages, err)
 	return b, err
 }
 
@@ -50,7 +51,10 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, id)
 	if err == nil {
-		err = h.reader.awaitLastReplicated(ctx, h, key, b.Last)
+		err = h.reader.confirmLast(ctx, h, key, b.Last)
+	}
+	if err == store.ErrStaleRead {
+		err = ErrNotShort // Resume reads again.
 	}
 	if err != nil {
 		return Page{}, err

@@ -15,26 +15,28 @@ import (
 // could resume while a replica is down.
 const failoverTime = time.Minute
 
-// awaitLastReplicated waits until the store's replicas have the messages of key, so that
-// subscribers do not get a message that a failover could still lose. The argument "last" is the ID
-// of the key's newest message, which the store has just returned. No wait is needed if that message
-// is older than failoverTime, or if this node has already recorded it as stored
-// (Channel.lastStored).
-func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, last int64) error {
-	backend, ok := r.store.(store.Replicated)
-	if !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
+// confirmLast calls store.ConfirmStored for the key's last ID, which the store has just returned,
+// so that subscribers do not get a message that a failover could still lose. That is not needed if
+// the message is older than failoverTime, or if this node has already recorded it as stored.
+func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64) error {
+	if _, ok := r.store.(store.Replicated); !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
 		return nil
 	}
-	return backend.AwaitReplicas(ctx, key)
+	return store.ConfirmStored(ctx, r.store, key, last)
 }
 
-// confirmedInfo is like Store.Info, but also waits for the store's replicas if necessary (see
-// awaitLastReplicated). A failover can then no longer lose the key's last message, so its ID
-// (Info.Last) is a safe starting point for subscribers.
+// confirmedInfo is like Store.Info, but a failover can no longer lose the key's last message. So
+// Info.Last is a safe starting point for subscribers.
 func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.Info, error) {
-	info, err := r.info(ctx, key)
-	if err == nil {
-		err = r.awaitLastReplicated(ctx, h, key, info.Last)
+	for missing := int64(0); ; {
+		info, err := r.info(ctx, key)
+		// If the current server reports the same ID, its message has only expired or was deleted.
+		if err != nil || info.Last == missing {
+			return info, err
+		}
+		if err = r.confirmLast(ctx, h, key, info.Last); err != store.ErrStaleRead {
+			return info, err
+		}
+		missing = info.Last
 	}
-	return info, err
 }

@@ -21,6 +21,9 @@ type Streams interface {
 	Prepare(request *message.Push) message.StreamWrite
 	// Serve answers a request, and may block until ctx ends. It stores messages by calling "write".
 	Serve(ctx context.Context, request *message.Push, write func(message.Push) message.Receipt) message.Receipt
+	// FirstID returns the ID of the first message of a stream, or 0 if the stream is deleted or has
+	// expired.
+	FirstID(ctx context.Context, key string) (int64, error)
 }
 
 // SetStreams makes the hub pass requests for streams to s. It must be called before the first push.

@@ -115,6 +115,9 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 	r.newestOnly = r.newestOnly && j.More && len(j.Missed) == 0
+	if excluded := func(m message.Message) bool { return m.IsControl() && isExcluded(l, c, &m) }; slices.ContainsFunc(j.Missed, excluded) {
+		j.Missed = slices.DeleteFunc(slices.Clone(j.Missed), excluded)
+	}
 }
 
 // SkipAnswered advances the subscriptions of c past the messages in Join.Missed, because the answer

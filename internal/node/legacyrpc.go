@@ -16,7 +16,7 @@ func (n *Node) openRPC(cfg *config.Config) {
 		return
 	}
 	rc := legacyrpc.Config{
-		Keys: auditedKeys{n.keys, n.audit.record, partLogger(n.log, "legacy_rpc")}, Excerpts: n.storage.batcher(), Settings: n.settings.rpcSettings,
+		Keys: auditedKeys{n.keys, n.audit.record, partLogger(n.log, "legacy_rpc")}, Excerpts: n.hub.Batcher(), Settings: n.settings.rpcSettings,
 		Metrics: legacyrpc.NewMetrics(n.metrics), Log: partLogger(n.log, "legacy_rpc"),
 	}
 	if m := n.member; m != nil {

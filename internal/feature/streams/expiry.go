@@ -75,6 +75,19 @@ func (s *Service) expiry(ctx context.Context, key string, st *State) (time.Time,
 	return s.renewedExpiry(ctx, key, st)
 }
 
+// hasExpired reports whether the stream r has expired. An old master may lack the append or the
+// renewal that has extended the stream's life, so an expiry is confirmed.
+func (s *Service) hasExpired(ctx context.Context, key string, r *record) (bool, error) {
+	at, err := s.expiry(ctx, key, &r.State)
+	if err != nil || !isDue(at, s.cfg.Now()) {
+		return false, err
+	}
+	if err = store.ConfirmLast(ctx, s.cfg.Store, key, r.messageID); err == nil {
+		at, err = s.expiry(ctx, key, &r.State)
+	}
+	return isDue(at, s.cfg.Now()), err
+}
+
 // renewedExpiry returns the time at which a stream with a TTL expires.
 func (s *Service) renewedExpiry(ctx context.Context, key string, st *State) (time.Time, error) {
 	at := st.Expiry()

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -114,7 +115,7 @@ func (s *Service) forkRequest(ctx context.Context, c Create) (*request, error) {
 		return nil, fmt.Errorf("%w: the data is not JSON", ErrInvalid)
 	}
 	// Reading shows whether the offset is in the source.
-	page, err := s.readPage(ctx, f.Source, &source.State, q.origin.Offset, 1)
+	page, err := s.readPage(ctx, f.Source, &source, q.origin.Offset, 1)
 	if err != nil || f.SubOffset == 0 {
 		return q, err
 	}
@@ -135,24 +136,26 @@ func joinPrefix(chunk []byte, n int64, rest []byte, isJSON bool) ([]byte, error)
 		}
 		return slices.Concat(chunk[:n], rest), nil
 	}
-	values := splitJSON(chunk)
-	if n > int64(len(values)) {
+	joined, count := appendValues([]byte("["), chunk, n)
+	if count < n {
 		return nil, errSubOffset
 	}
-	joined := bytes.Join(append(values[:n], splitJSON(rest)...), []byte(","))
-	return slices.Concat([]byte("["), joined, []byte("]")), nil
+	joined, _ = appendValues(joined, rest, math.MaxInt64)
+	joined[len(joined)-1] = ']'
+	return joined, nil
 }
 
-// splitJSON returns the values in a payload of a JSON stream, with their bytes unchanged.
-func splitJSON(payload []byte) (values [][]byte) {
-	var elements []json.RawMessage
-	if payload = bytes.TrimSpace(payload); len(payload) > 0 && (payload[0] != '[' || json.Unmarshal(payload, &elements) != nil) {
-		return [][]byte{payload}
+// appendValues appends at most "limit" values of a payload of a JSON stream, each unchanged and
+// followed by a comma. It decodes them one by one, because a list could be far larger than the text.
+func appendValues(dst, payload []byte, limit int64) (_ []byte, count int64) {
+	d := json.NewDecoder(bytes.NewReader(payload))
+	if bytes.HasPrefix(bytes.TrimSpace(payload), []byte("[")) {
+		_, _ = d.Token() // This skips the bracket, and cannot fail.
 	}
-	for _, e := range elements {
-		values = append(values, e)
+	for value := new(json.RawMessage); count < limit && d.Decode(value) == nil; count++ {
+		dst = append(append(dst, *value...), ',')
 	}
-	return values
+	return dst, count
 }
 
 // addFork adds the fork that q creates to the list of its source, and returns the source's state.

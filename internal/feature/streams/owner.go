@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // This file answers requests on the node that owns the key. It implements channel.Streams.
@@ -128,7 +129,7 @@ func (w *write) answer() *answer {
 var errBusy = fmt.Errorf("%w: the request has waited too long for other requests to its stream", message.ErrUnavailable)
 
 // Serve implements channel.Streams.
-func (s *Service) Serve(ctx context.Context, push *message.Push, store func(message.Push) message.Receipt) message.Receipt {
+func (s *Service) Serve(ctx context.Context, push *message.Push, publish func(message.Push) message.Receipt) message.Receipt {
 	q, err := decodeRequest(push)
 	if err == nil {
 		err = s.checkNodes()
@@ -142,7 +143,7 @@ func (s *Service) Serve(ctx context.Context, push *message.Push, store func(mess
 	}
 	defer s.cache.unlock(slot)
 	for ctx.Err() == nil {
-		if r, again := s.attempt(ctx, slot, &q, store); !again {
+		if r, again := s.attempt(ctx, slot, &q, publish); !again {
 			return r
 		}
 	}
@@ -150,10 +151,10 @@ func (s *Service) Serve(ctx context.Context, push *message.Push, store func(mess
 }
 
 // attempt tries once to answer q, and reports whether it must be tried again.
-func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store func(message.Push) message.Receipt) (r message.Receipt, again bool) {
+func (s *Service) attempt(ctx context.Context, slot *slot, q *request, publish func(message.Push) message.Receipt) (r message.Receipt, again bool) {
 	w := s.prepareCached(slot, q)
 	if w == nil {
-		before, err := s.loadConfirmed(ctx, slot.key, q)
+		before, err := repeatIfStale(func() (snapshot, error) { return s.load(ctx, slot.key, q) })
 		if err != nil {
 			slot.snapshot.hasFailed = true
 			if err == ErrOrdinaryKey && q.op != opCreate {
@@ -170,17 +171,21 @@ func (s *Service) attempt(ctx context.Context, slot *slot, q *request, store fun
 			return a.receipt(err), false
 		}
 	}
-	r = store(w.push)
+	r = publish(w.push)
 	w.finish(slot, &r)
 	return r, r.Err == nil && w.isInterim || errors.Is(r.Err, message.ErrStreamChanged)
 }
 
-// load reads the state of key from the store.
-func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
+// load reads the state of key from the store, for the request q.
+func (s *Service) load(ctx context.Context, key string, q *request) (snapshot, error) {
 	info, err := s.cfg.Store.Info(ctx, key)
 	switch {
 	// Any reader can create a key without messages, by creating a consumer group.
 	case err != nil || !info.IsStream && info.Length == 0:
+		// When a stream is created, the store itself checks that the key is new.
+		if err == nil && q.op != opCreate {
+			err = store.ConfirmLast(ctx, s.cfg.Store, key, 0)
+		}
 		return snapshot{}, err
 	case !info.IsStream:
 		return snapshot{}, ErrOrdinaryKey
@@ -197,18 +202,18 @@ func (s *Service) load(ctx context.Context, key string) (snapshot, error) {
 	if err == nil {
 		// The answer may say that an append is stored, although its first attempt has had no
 		// answer.
-		err = s.confirmStored(ctx, key, id)
+		err = store.ConfirmStored(ctx, s.cfg.Store, key, id)
 	}
 	if err == nil && info.Last > id {
-		err = s.confirmMissing(ctx, key, info.Last)
+		err = store.ConfirmMissing(ctx, s.cfg.Store, key, info.Last)
 	}
 	if err != nil {
 		return snapshot{}, err
 	}
-	switch at, err := s.expiry(ctx, key, &r.State); {
+	switch hasExpired, err := s.hasExpired(ctx, key, &r); {
 	case err != nil:
 		return snapshot{}, err
-	case isDue(at, s.cfg.Now()):
+	case hasExpired:
 		return snapshot{record: r, condition: expired, last: info.Last}, nil
 	}
 	return snapshot{record: r, condition: alive, last: info.Last}, nil

@@ -3,10 +3,12 @@ package streams
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // replicatedAfter is the age at which a message is assumed to have reached the store's replicas.
@@ -19,32 +21,46 @@ func (s *Service) State(ctx context.Context, key string) (State, error) {
 	return r.State, err
 }
 
-// live returns the record of a stream that can be read, without its tables.
-func (s *Service) live(ctx context.Context, key string) (record, error) {
-	r, err := s.readLive(ctx, key)
-	if err == errStaleRead {
-		// The node has now found the new master, or the stream was deleted between two reads.
-		return s.readLive(ctx, key)
+// FirstID implements channel.Streams.
+func (s *Service) FirstID(ctx context.Context, key string) (int64, error) {
+	r, err := repeatIfStale(func() (record, error) { return s.current(ctx, key) })
+	if isNotFound(err) || errors.Is(err, ErrDeleted) {
+		return 0, nil
 	}
-	return r, err
+	return r.ID, err
 }
 
-func (s *Service) readLive(ctx context.Context, key string) (record, error) {
-	r, id, err := s.head(ctx, key)
-	if err != nil {
-		return record{}, err
+// repeatIfStale calls read a second time after store.ErrStaleRead. The node has then found the new
+// master, or the stream has changed between two reads.
+func repeatIfStale[T any](read func() (T, error)) (T, error) {
+	if result, err := read(); err != store.ErrStaleRead {
+		return result, err
 	}
-	now := s.cfg.Now()
-	expiry, err := s.expiry(ctx, key, &r.State)
-	switch {
-	case err != nil:
-		return record{}, err
-	case r.IsDeleted || isDue(expiry, now):
-		return record{}, r.goneError()
-	case now.Sub(message.IDTime(id)) < replicatedAfter:
-		err = s.confirmStored(ctx, key, id)
+	return read()
+}
+
+// current returns the record of a stream that is neither deleted nor expired, without its tables.
+func (s *Service) current(ctx context.Context, key string) (record, error) {
+	r, _, err := s.head(ctx, key)
+	isGone := r.IsDeleted
+	if err == nil && !isGone {
+		isGone, err = s.hasExpired(ctx, key, &r)
 	}
-	return r, err
+	if err != nil || isGone {
+		return record{}, cmp.Or(err, r.goneError())
+	}
+	return r, nil
+}
+
+// live is like current, but a failover cannot lose the state that it returns.
+func (s *Service) live(ctx context.Context, key string) (record, error) {
+	return repeatIfStale(func() (record, error) {
+		r, err := s.current(ctx, key)
+		if err == nil && s.cfg.Now().Sub(message.IDTime(r.messageID)) < replicatedAfter {
+			err = store.ConfirmStored(ctx, s.cfg.Store, key, r.messageID)
+		}
+		return r, err
+	})
 }
 
 // Read returns the data after an offset, which may be AtTail, and renews the stream's TTL. The page
@@ -59,15 +75,19 @@ func (s *Service) Read(ctx context.Context, key string, offset int64, maxBytes i
 		return Page{}, err
 	}
 	s.closeIfLost(ctx, key, &r)
-	return s.readPage(ctx, key, &r.State, offset, maxBytes)
+	return s.readPage(ctx, key, &r, offset, maxBytes)
 }
 
-func (s *Service) readPage(ctx context.Context, key string, st *State, offset int64, maxBytes int) (Page, error) {
+func (s *Service) readPage(ctx context.Context, key string, r *record, offset int64, maxBytes int) (_ Page, err error) {
+	st := &r.State
 	if offset == AtTail {
 		offset = st.Tail
 	}
+	if offset > r.messageID {
+		err = store.ConfirmMissing(ctx, s.cfg.Store, key, offset)
+	}
 	if offset < 0 || offset > st.Tail {
-		return Page{State: *st}, cmp.Or(s.confirmMissing(ctx, key, offset), fmt.Errorf("%w: it is beyond the end", ErrOffset))
+		return Page{State: *st}, cmp.Or(err, fmt.Errorf("%w: it is beyond the end", ErrOffset))
 	}
 	p := pageReader{Page: Page{State: *st, Next: offset}, service: s, budget: max(maxBytes, 1)}
 	if err := p.read(ctx, key, st, st.Tail); err != nil {
@@ -98,7 +118,7 @@ func (p *pageReader) read(ctx context.Context, key string, st *State, upTo int64
 			return err
 		}
 		if len(found) == 0 {
-			return cmp.Or(p.service.confirmMissing(ctx, key, upTo), errBroken)
+			return cmp.Or(store.ConfirmMissing(ctx, p.service.cfg.Store, key, upTo), errBroken)
 		}
 		if err := p.add(found); err != nil {
 			return err

@@ -1,11 +1,14 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // record is the complete state of a stream. Copies of a record share its tables, so a table is
@@ -182,13 +185,21 @@ func (s *Service) loadTables(ctx context.Context, key string, r *record, id int6
 	return err
 }
 
-// head is like newestConfirmed, but treats an ordinary key as a missing stream.
+// head returns the record in the newest message of key. It treats an ordinary key as a missing
+// stream. ErrNotFound makes clients and the Scheduler give up, so an empty key is confirmed.
 func (s *Service) head(ctx context.Context, key string) (r record, id int64, err error) {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return r, 0, err
 	}
-	if r, id, err = s.newestConfirmed(ctx, key); err == ErrOrdinaryKey {
+	r, err = repeatIfStale(func() (record, error) {
+		r, _, err := s.newest(ctx, key, math.MaxInt64)
+		if err == ErrNotFound {
+			err = cmp.Or(store.ConfirmLast(ctx, s.cfg.Store, key, 0), err)
+		}
+		return r, err
+	})
+	if err == ErrOrdinaryKey {
 		err = fmt.Errorf("%w: %v", ErrNotFound, err)
 	}
-	return r, id, err
+	return r, r.messageID, err
 }

@@ -18,6 +18,11 @@
 //
 // A stream expires by its state alone (expiry.go), so every node stops serving it at the same
 // moment. The leader removes its data later. A fork refers to the data of its source (fork.go).
+//
+// Each message names the previous one with data, so a read notices an offset that is not in the
+// stream. Stores refuse ordinary appends, trims and deletions in a stream atomically. An unstored
+// push to a stream without subscribers is dropped instead of refused, because every unstored push
+// would otherwise have to ask the store.
 package streams
 
 import (

@@ -260,15 +260,7 @@ func (l *groupRead) readBatch(ctx context.Context, maxBytes int) []message.Group
 		reads[i] = l.read
 		reads[i].Key, reads[i].MaxBytes = p.key, max(maxBytes/len(reads), 1)
 	}
-	results := l.readUserBatch(ctx, reads)
-	for i := range results {
-		if r := &results[i]; len(r.Messages) > 0 {
-			// If only control messages were delivered, the caller must read this stream again.
-			r.Messages = l.dropControl(ctx, reads[i].Key, r.Messages)
-			r.TooLarge = len(r.Messages) == 0
-		}
-	}
-	return results
+	return l.readUserBatch(ctx, reads)
 }
 
 // canBatch reports whether readBatch can serve the command. That requires a shared store, at least
@@ -322,7 +314,7 @@ func (l *groupRead) readOne(ctx context.Context, p groupPosition, count, maxByte
 	if d.key = p.key; p.onlyNew {
 		read := l.read
 		read.Key, read.Count, read.MaxBytes = p.key, count, maxBytes
-		d.undelivered, err = l.readVisible(ctx, read)
+		d.undelivered, err = l.groups.ReadGroup(ctx, read)
 	} else {
 		d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, maxBytes)
 	}

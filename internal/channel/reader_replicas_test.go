@@ -1,0 +1,48 @@
+package channel_test
+
+import (
+	"context"
+	"math"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+)
+
+// replacedServer reports a last ID that its successor does not know, until somebody waits for the
+// replicas. Like PostgreSQL, it does not wait in a durable read that finds nothing.
+type replacedServer struct {
+	store.Backend
+	lostID int64
+}
+
+func (*replacedServer) WaitsForReplicas() bool { return true }
+
+func (s *replacedServer) AwaitReplicas(context.Context, string) error {
+	s.lostID = 0
+	return nil
+}
+
+func (s *replacedServer) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+	return s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
+}
+
+func (s *replacedServer) Info(context.Context, string) (store.Info, error) {
+	return store.Info{Last: s.lostID}, nil
+}
+
+func TestResumeIgnoresLastIDOfReplacedServer(t *testing.T) {
+	t.Parallel()
+	s := &replacedServer{memory.New(memory.Config{}), message.IDAt(time.Now())}
+	defer s.Close()
+	h, err := channel.Open(t.Context(), channel.Config{Store: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if page, err := h.Resume(t.Context(), "k", 0, true); err != nil || page.Gap || page.UpTo != 0 {
+		t.Errorf("Resume = %+v, %v; want the page of an empty key", page, err)
+	}
+}

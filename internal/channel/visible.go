@@ -1,0 +1,125 @@
+package channel
+
+import (
+	"context"
+	"slices"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// visible turns the result of a read of the store into what clients may see. Every read for a
+// client passes through it: ranges, batches, catch-ups, counts and consumer groups. The messages of
+// ordinary keys are returned as they are, without a further call of the store. For a stream:
+//
+//   - The messages are left out if the stream is deleted or has expired. The store keeps them for
+//     the stream's forks, or until the leader removes them.
+//   - A fork begins with a gap, because the data that it inherits is stored under another key. A
+//     reader that has this data resumes after the ID of the fork's first message minus 1.
+//
+// Control messages remain, because the gateway sends them to the readers of streams.
+func (h *Hub) visible(ctx context.Context, key string, found []message.Message, err error) ([]message.Message, error) {
+	if err != nil || h.streams == nil || !hasStream(found) {
+		return found, err
+	}
+	first, err := h.streams.FirstID(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if m := &found[0]; beginsFork(m) {
+		m.Prev = max(m.Prev, m.ID-message.IDStep)
+	}
+	return slices.DeleteFunc(found, func(m message.Message) bool { return isOfStream(m) && (first == 0 || m.ID < first) }), nil
+}
+
+func isOfStream(m message.Message) bool { return m.Meta.StreamKind() != message.NoStream }
+
+func hasStream(messages []message.Message) bool { return slices.ContainsFunc(messages, isOfStream) }
+
+// beginsFork reports whether m is the first message of a stream that inherits data.
+func beginsFork(m *message.Message) bool {
+	return m.Meta.StreamKind() == message.StreamBegin && m.Meta.Stream.Before > 0
+}
+
+// withoutControl removes the control messages from the slice, and lets Prev of the others skip
+// them.
+func withoutControl(messages []message.Message) []message.Message {
+	if !hasStream(messages) {
+		return messages
+	}
+	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.IsControl() })
+	for i := range messages {
+		messages[i].Prev = messages[i].VisiblePrev()
+	}
+	return messages
+}
+
+// Range returns messages of key as Store.Range does, but only those that clients may see.
+func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	for extra := 0; ; {
+		found, err := h.cfg.Store.Range(ctx, key, from, to, reverse, limit+extra, maxBytes)
+		found, err = h.visible(ctx, key, found, err)
+		read := len(found)
+		if err != nil || read == 0 {
+			return found, err
+		}
+		last := found[read-1].ID
+		found = withoutControl(found)
+		switch {
+		case len(found) == 0 && reverse:
+			to = last - 1
+		case len(found) == 0:
+			from = last + 1
+		case limit > 0 && len(found) >= limit:
+			return found[:limit], nil
+		case limit > 0 && read == limit+extra:
+			// Control messages have used up the limit. Callers take a short result for the end.
+			extra = 2 * (read - len(found))
+		default:
+			return found, nil
+		}
+	}
+}
+
+// WithoutControl returns a batcher whose excerpts have no control messages.
+func WithoutControl(b store.MessageBatcher) store.MessageBatcher {
+	return visibleBatcher{b, visibleGroups{b.(store.Groups), new(Hub)}}
+}
+
+// Batcher returns a batcher whose results are like those of Range and Groups, or nil if the store
+// does not read in batches.
+func (h *Hub) Batcher() store.MessageBatcher {
+	if b, ok := h.cfg.Store.(store.MessageBatcher); ok {
+		return visibleBatcher{b, visibleGroups{b.(store.Groups), h}}
+	}
+	return nil
+}
+
+type visibleBatcher struct {
+	store  store.MessageBatcher
+	groups visibleGroups
+}
+
+func (b visibleBatcher) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
+	excerpts, err := b.store.RangeBatch(ctx, queries)
+	for i := range excerpts {
+		found, err := b.groups.hub.visible(ctx, queries[i].Key, excerpts[i].Messages, err)
+		if err != nil {
+			return nil, err
+		}
+		excerpts[i].Messages = withoutControl(found)
+	}
+	return excerpts, err
+}
+
+func (b visibleBatcher) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
+	results := b.store.ReadGroupBatch(ctx, reads)
+	for i := range results {
+		if r := &results[i]; len(r.Messages) > 0 {
+			r.Messages, r.Err = b.groups.filter(ctx, reads[i].Key, reads[i].Group, r.Messages, r.Err)
+			// If only control messages were delivered, the caller must read this key again.
+			r.TooLarge = r.Err == nil && len(r.Messages) == 0
+		}
+	}
+	return results
+}
