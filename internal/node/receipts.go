@@ -11,7 +11,7 @@ import (
 // openReceipts creates n.receipts. The gateway needs it, so it is opened before the gateway.
 func (n *Node) openReceipts(cfg *config.Config) {
 	rc := receipts.Config{
-		Nodes: n.peers(), Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
+		Nodes: n.peers(), Store: n.storage.store, Messages: n.hub, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
 		Limits: func() receipts.Limits {
 			c := n.settings.config()
 			return receipts.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser, MaxKeyBytes: int(c.MaxKeyBytes)}
@@ -25,6 +25,12 @@ func (n *Node) openReceipts(cfg *config.Config) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
 	}
 	rc.HasRecentLoss = func() bool { return n.storage.losses != nil && n.storage.losses.hasRecentLoss() }
+	rc.AppOf = func(key string) (id, prefix string) {
+		if app, _ := n.settings.pusherApps().Find(key); app != nil {
+			return app.ID, app.Prefix
+		}
+		return "", ""
+	}
 	rc.Removals = &n.access.removals
 	rc.Detach = func(ctx context.Context, key, user string) error {
 		return n.gateway.StopAcknowledging(ctx, key, user) // n.gateway is opened later

@@ -84,10 +84,10 @@ type Claim struct {
 	Owner Owner
 }
 
-// Dated is a shared store that knows when it was created.
+// Dated is a store that knows when it was created.
 type Dated interface {
-	// Created returns the time at which the store was created or last lost all its data. Message
-	// IDs are based on time, and the result is that time converted to a message ID. It is 0 if the
+	// Created returns the time at which the store was created or last lost data. Message IDs
+	// are based on time, and the result is that time converted to a message ID. It is 0 if the
 	// time is not known. Created does not block.
 	Created() int64
 }

@@ -14,9 +14,13 @@
 // Losing a position is safe: the device then gets messages again, and never skips any. So the
 // limits on their number are enforced by forgetting positions, and not by refusing clients. The
 // positions of temporary devices are an exception; see temporary.go.
+//
+// Unread messages are counted by reading them, because counters would slow down every push and
+// would be wrong after messages expire.
 package receipts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -34,6 +38,11 @@ import (
 type Store interface {
 	store.Items
 	Info(ctx context.Context, key string) (store.Info, error)
+	Messages
+}
+
+// Messages reads messages as store.Store does.
+type Messages interface {
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 }
 
@@ -59,6 +68,8 @@ type Config struct {
 	StoreTimeout time.Duration
 	Limits       func() Limits
 
+	// Messages reads the messages that count as unread. The default is Store.
+	Messages Messages
 	// HighWater returns an upper bound for the IDs of the messages of key that this node has
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
@@ -67,6 +78,9 @@ type Config struct {
 	// devices.
 	StartOfDevice func(ctx context.Context, key string) (int64, error)
 	HasRecentLoss func() bool
+	// AppOf returns the ID and the key prefix of the app to which a temporary device's key belongs.
+	// It may be nil.
+	AppOf func(key string) (id, prefix string)
 	// Quota decides whether a user or token may add a position.
 	Quota Quota
 	// RemoveWebPush removes the Web Push subscriptions that user has for key, or all those of key if
@@ -83,6 +97,8 @@ type Config struct {
 
 // Service reads and moves positions on one node. It is safe for concurrent use.
 type Service struct {
+	prefixes sync.Map // caches the items of prefixSet by their names
+
 	cfg        Config
 	stats      stats
 	registry   *registry
@@ -105,7 +121,7 @@ func New(cfg Config) *Service {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Service{cfg: cfg, counter: newCounter(cfg.Store)}
+	s := &Service{cfg: cfg, counter: newCounter(cmp.Or[Messages](cfg.Messages, cfg.Store))}
 	s.registry = newRegistry(&s.cfg, &s.stats)
 	s.holds.byUser = map[string][]*hold{}
 	s.removalLog = newRemovalLog(&s.cfg, s.applyMissed)

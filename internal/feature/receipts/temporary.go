@@ -77,8 +77,9 @@ func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
 }
 
 // mayHaveLostPosition reports whether a device without a position may have had one. That is so if
-// the device is older than the lifetime of a position, or than the store's record of the key. If
-// the age of the device is unknown, only a recent loss counts, or no device could ever be new.
+// the device is older than the lifetime of a position, the prefix of its app, or the store's record
+// of the key. If the age of the device is unknown, only a recent loss counts, or no device could
+// ever be new.
 func (s *Service) mayHaveLostPosition(ctx context.Context, at slot) (bool, error) {
 	if checker, ok := s.cfg.Store.(store.LossChecker); ok {
 		if err := checker.CheckForLoss(ctx); err != nil {
@@ -92,9 +93,13 @@ func (s *Service) mayHaveLostPosition(ctx context.Context, at slot) (bool, error
 	case age >= at.holder.Temporary.Keep:
 		return true, nil
 	}
+	// A full store cannot save the prefix, but must not keep clients from new messages.
+	if changed, err := s.prefixChanged(ctx, at.key); err != nil || created.Before(changed) {
+		return true, nil
+	}
 	info, err := s.cfg.Store.Info(ctx, at.key)
 	if dated, ok := s.cfg.Store.(store.Dated); ok {
-		// The key's record may have been made before any node had noticed the loss.
+		// The key's record may come from a backup, or from before any node had noticed the loss.
 		info.Since = max(info.Since, dated.Created())
 	}
 	return message.IDAt(created) < info.Since, err

@@ -37,11 +37,11 @@ const (
 // counter counts unread messages. It reads the messages instead of keeping numbers, so the result
 // is right after messages have expired or were deleted, and a push costs nothing.
 type counter struct {
-	store Store
+	store Messages
 	long  chan struct{} // semaphore for the reads of pages after the first
 }
 
-func newCounter(s Store) *counter {
+func newCounter(s Messages) *counter {
 	return &counter{store: s, long: make(chan struct{}, maxLongCounts)}
 }
 
@@ -83,7 +83,7 @@ func (c *counter) readAfter(ctx context.Context, key string, after int64, limit 
 	page, err := c.store.Range(ctx, key, after+1, math.MaxInt64, true, firstPage, firstPageBytes)
 	for err == nil && len(page) > 0 {
 		for i := range page {
-			if len(found.all) == int(limit) && !page[i].IsControl() || bytes > limit.maxBytes() {
+			if len(found.all) == int(limit) || bytes > limit.maxBytes() {
 				found.cutAt = page[i].ID
 				return found, nil
 			}
@@ -110,9 +110,6 @@ func (c *counter) readLaterPage(ctx context.Context, key string, from, to int64)
 }
 
 func (n *newest) add(m *message.Message) {
-	if m.IsControl() {
-		return // No client gets this message, so none can acknowledge it.
-	}
 	n.all = append(n.all, m.ID)
 	if m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User != "" {
 		user := m.Meta.Sender.User

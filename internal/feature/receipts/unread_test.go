@@ -3,6 +3,7 @@ package receipts
 import (
 	"testing"
 
+	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -14,6 +15,9 @@ func TestUnreadCountsOnlyTheDataOfAStream(t *testing.T) {
 	for i := range appends + 2 {
 		m := message.Message{Key: "k", ID: int64(i + 1), Prev: int64(i), Expires: message.Never}
 		m.Meta = &message.Meta{Stream: message.StreamMark{Kind: message.StreamNext}}
+		if i > 1 {
+			m.Meta.Stream.Before = m.Prev
+		}
 		if i == 0 {
 			m.Meta.Stream.Kind = message.StreamBegin
 		} else if i <= appends {
@@ -24,7 +28,11 @@ func TestUnreadCountsOnlyTheDataOfAStream(t *testing.T) {
 		}
 	}
 	got := []Receipt{{}, {Acknowledged: int64(appends + 1)}}
-	err := newCounter(f).count(t.Context(), "k", got, shortCount)
+	hub, err := channel.Open(t.Context(), channel.Config{Store: f.memory})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = newCounter(hub).count(t.Context(), "k", got, shortCount)
 	if err != nil || got[0].Unread != appends || got[0].MoreUnread || got[1].Unread != 0 {
 		t.Errorf("got %+v, %v; want exactly %d unread at the start, and none after the last append", got, err, appends)
 	}
