@@ -58,6 +58,13 @@ func (s *evictionSet) evictAbove(size int) bool {
 	return true
 }
 
+// majority returns the address that has more than half of the connections, or the zero address.
+func (s *evictionSet) majority() fair.Address {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conns.Majority()
+}
+
 // size returns the number of connections in the set.
 func (s *evictionSet) size() int64 {
 	s.mu.Lock()

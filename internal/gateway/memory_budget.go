@@ -17,6 +17,8 @@ type memoryBudget struct {
 
 	LargeHeaders     evictionSet                // connections of net/http whose request has large headers
 	LargeHeaderBytes atomic.Int64               // bytes of memory that these headers use
+	Unsent           evictionSet                // connections of net/http that are writing a long response
+	UnsentBytes      atomic.Int64               // bytes of these writes
 	TopAddress       atomic.Pointer[topAddress] // the result of the last search; see FindTopAddress
 	CatchUpProgress  atomic.Pointer[time.Time]  // when a waiting catch-up of any loop last got memory
 
@@ -25,7 +27,7 @@ type memoryBudget struct {
 
 // Used returns the bytes of memory that all connections use.
 func (mb *memoryBudget) Used() int64 {
-	return mb.LargeHeaderBytes.Load() + mb.loops.Sum(func(l *loop) int64 { return l.memory.Ledger.PublishedTotal() })
+	return mb.LargeHeaderBytes.Load() + mb.UnsentBytes.Load() + mb.loops.Sum(func(l *loop) int64 { return l.memory.Ledger.PublishedTotal() })
 }
 
 // Limit returns the memory budget of all connections in bytes.

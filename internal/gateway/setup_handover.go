@@ -34,6 +34,9 @@ type httpConn struct {
 }
 
 func (c *httpConn) Write(p []byte) (int, error) {
+	if len(p) > longReply {
+		defer c.countUnsent(len(p))()
+	}
 	n, err := c.Conn.Write(p)
 	c.written.Add(int64(n))
 	return n, err

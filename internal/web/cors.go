@@ -19,7 +19,7 @@ import (
 //   - Admin and ops listeners allow the origins in the setting admin_origins.
 
 // exposedHeaders are the response headers that scripts may read besides the standard ones.
-const exposedHeaders = "Retry-After, Gopush-Position, " + replayedHeader
+const exposedHeaders = "Retry-After, Gopush-Position, " + replayedHeader + ", " + gapHeader
 
 // handleCORS sets the CORS headers. It also answers preflight requests, and refuses web pages whose
 // origin is not allowed. It reports whether it has answered the request.

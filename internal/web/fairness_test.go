@@ -10,25 +10,6 @@ import (
 	"gopush/internal/web"
 )
 
-// Callers that stop reading use up the memory budget for history pages of their own address.
-// Callers from other addresses must not be delayed.
-func TestHistoriesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		h := web.Public(nodeWithLargePages(t).Config)
-		_, holding, read := startStalledCallers(t, h)
-		startedAt := time.Now()
-		r := httptest.NewRequestWithContext(t.Context(), "GET", "/1/msg/get?k=k1&m=0", nil)
-		r.RemoteAddr = "198.51.100.7:1"
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, r)
-		if elapsed := time.Since(startedAt); w.Code != 200 || w.Body.Len() < 128<<10 || elapsed > time.Second {
-			t.Errorf("with %d pages held for one address another one gets %d, %d bytes, after %v; want its history at once", holding, w.Code, w.Body.Len(), elapsed)
-		}
-		read()
-	})
-}
-
 // A backend that sends its request bodies slowly does not keep another backend from pushing.
 func TestBodiesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
 	t.Parallel()

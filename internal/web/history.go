@@ -21,31 +21,28 @@ import (
 // history that exceeds one page is read twice: once to compute its size, and once to write it. If
 // messages expire in between, the response is padded with spaces, which JSON ignores.
 //
-// A history holds at most one page in memory, and all requests from one client address together
-// hold at most maxPages pages. A caller that does not read a page within pageTimeout is
-// disconnected to free the memory.
+// A history holds at most one page in memory. A caller that does not read a page within pageTimeout
+// is disconnected to free the memory.
 type history struct {
-	keys Keys
+	cfg *Config
 	// messages read from gopush-cluster's storage servers (see LegacyMessages), sorted by ID
 	legacyMessages []message.Message
-	// limits how many pages of messages the listener's requests hold in memory
-	pageBudget    *fair.Budget
-	callerAddress fair.Address // the address to which the pages are charged in pageBudget
-	key           string
+	callerAddress  fair.Address // the address for which memory is reserved
+	key            string
 	// use the format of /msg/get: each message is a JSON string, and an empty list "pmsgs" is added
 	oldFormat bool
 
 	firstID, lastID int64  // first and last message ID
 	length          int64  // size of the encoded messages in bytes, including commas
 	singlePage      []byte // the encoded messages, if they form a single small page
+	hasGap          bool   // a message is missing before one of the messages
 }
 
 const (
-	// maxPages is how many pages of stored messages the requests from one client address may hold
-	// in memory. Further reads wait. The limit for all addresses together is 25 % higher.
-	maxPages = 64
-	// smallPageBytes is the size up to which a request may keep a page of messages in memory
-	// without counting toward maxPages.
+	// gapHeader reports missing messages, because the body must stay as gopush-cluster sent it.
+	gapHeader = "Gopush-Gap"
+	// smallPageBytes is the size up to which a request may read and keep a page of messages without
+	// reserving memory.
 	smallPageBytes = 64 << 10
 	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
@@ -55,7 +52,7 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	if id == math.MaxInt64 {
 		return nil, nil
 	}
-	h := &history{keys: l.cfg.Keys, pageBudget: l.pageBudget, callerAddress: from, key: key, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
+	h := &history{cfg: &l.cfg, callerAddress: from, key: key, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
 	if l.cfg.LegacyMessages != nil {
 		var err error
 		if h.legacyMessages, err = l.cfg.LegacyMessages.ReadFromMessageProcesses(ctx, key, id); err != nil {
@@ -72,6 +69,7 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 		}
 		if page := h.encode(e.Messages, true); len(page) <= smallPageBytes {
 			h.singlePage, h.length, h.lastID = page, int64(len(page)), e.Messages[len(e.Messages)-1].ID
+			h.hasGap = message.HasGap(e.Messages, max(id, 0))
 			return h, nil
 		}
 	}
@@ -97,30 +95,31 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 // and the ID of the page's last message.
 func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last int64) error) error {
 	for from := h.firstID; ; {
-		last, err := h.readPage(ctx, from, handle)
-		if err != nil || last == 0 || last >= h.lastID {
+		page, last, err := h.readPage(ctx, from)
+		if err != nil || last == 0 {
+			return err
+		}
+		if err := handle(page, last); err != nil || last >= h.lastID {
 			return err
 		}
 		from = last + 1
 	}
 }
 
-// readPage waits for memory, reads the page that starts at the given message ID, and passes the
-// page to the function "handle". It returns the page's last ID, or 0 if there are no more messages.
-func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
-	if err := h.pageBudget.Acquire(ctx, h.callerAddress, 1); err != nil {
-		return 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
-	}
-	defer h.pageBudget.Release(h.callerAddress, 1)
-	found, err := h.keys.Range(ctx, h.key, from, h.lastID, false, 0, maxPageBytes)
+// readPage waits for memory, and reads and encodes the page that starts at the given message ID. It
+// also returns the page's last ID, or 0 if there are no more messages.
+func (h *history) readPage(ctx context.Context, from int64) (page []byte, last int64, err error) {
+	ctx, release, err := h.cfg.ReserveRead(ctx, h.callerAddress, maxPageBytes)
 	if err != nil {
-		return 0, err
+		return nil, 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
 	}
-	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); len(found) == 0 {
-		return 0, nil
+	defer release()
+	found, err := h.cfg.Keys.Range(ctx, h.key, from, h.lastID, false, 0, maxPageBytes)
+	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); err != nil || len(found) == 0 {
+		return nil, 0, err
 	}
-	last = found[len(found)-1].ID
-	return last, handle(h.encode(found, from == h.firstID), last)
+	h.hasGap = h.hasGap || message.HasGap(found, max(from-1, 0))
+	return h.encode(found, from == h.firstID), found[len(found)-1].ID, nil
 }
 
 // encode returns a page of messages as comma-separated JSON values. Unless the parameter "first" is

@@ -192,6 +192,9 @@ func (a *legacyResponse) send(ctx context.Context, w http.ResponseWriter) error 
 	for name, value := range a.header {
 		w.Header().Set(name, value)
 	}
+	if h, ok := a.data.(*history); ok && h.hasGap {
+		w.Header().Set(gapHeader, "true")
+	}
 	setStandardHeaders(w, contentType, int64(size))
 	w.WriteHeader(a.status)
 	io.WriteString(w, head)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"gopush/internal/base/fair"
 	"gopush/internal/message"
 )
 
@@ -27,9 +26,6 @@ type listener struct {
 
 	signedRoutes []*signedRoute
 	dates        dateCache // for the responses that event loops send
-
-	// limits how many pages of stored messages requests hold in memory; see the type history
-	pageBudget *fair.Budget
 }
 
 // listenerHint returns a text that explains what a kind of listener is for, and which listener to
@@ -81,7 +77,7 @@ func getAndHead(h http.Handler) methodHandlers {
 
 func newListener(cfg Config, hint listenerHint) *listener {
 	cfg.setDefaults()
-	l := &listener{cfg: cfg, byPattern: map[string]*pathEntry{}, pageBudget: fair.NewBudget(maxPages)}
+	l := &listener{cfg: cfg, byPattern: map[string]*pathEntry{}}
 	l.notFound = cfg.Metrics.instrument("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l.public {
 			l.setCORSHeaders(w.Header(), r.Header.Get("Origin"))

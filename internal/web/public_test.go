@@ -8,10 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -239,68 +237,6 @@ func TestLongHistoryIsStreamedWithContentLength(t *testing.T) {
 	if got != want || resp.ContentLength != int64(len(want)) {
 		t.Errorf("GET messages = %d bytes, Content-Length %d, want %d bytes of three messages", len(got), resp.ContentLength, len(want))
 	}
-}
-
-// startStalledCallers starts more history requests from one address than the memory budget has
-// pages for. The callers do not read their responses until the returned function is called. The
-// result holding is the number of callers that hold a page in memory. The test must run under
-// synctest.
-func startStalledCallers(t *testing.T, h http.Handler) (answers []stalledWriter, holding int32, read func()) {
-	t.Helper()
-	var held atomic.Int32
-	gate := make(chan struct{})
-	for range 70 {
-		answers = append(answers, stalledWriter{httptest.NewRecorder(), &held, gate})
-	}
-	for _, a := range answers {
-		go h.ServeHTTP(a, httptest.NewRequestWithContext(t.Context(), "GET", "/1/msg/get?k=k1&m=0", nil))
-	}
-	synctest.Wait()
-	return answers, held.Load(), func() { close(gate); synctest.Wait() }
-}
-
-// nodeWithLargePages returns a node whose key k1 has two messages. They are read one at a time, and
-// each is larger than smallPageBytes.
-func nodeWithLargePages(t *testing.T) *fakeNode {
-	t.Helper()
-	n := newFakeNode()
-	n.keys.maxPerRange = 1
-	n.keys.put(t, "k1", `"`+strings.Repeat("0", 64<<10)+`"`, `"`+strings.Repeat("1", 64<<10)+`"`)
-	return n
-}
-
-// stalledWriter is a ResponseWriter that accepts small writes, but blocks the write of a history
-// page until the test lets it continue.
-type stalledWriter struct {
-	*httptest.ResponseRecorder
-	holding *atomic.Int32
-	gate    chan struct{}
-}
-
-func (s stalledWriter) Write(b []byte) (int, error) {
-	if len(b) > 64<<10 {
-		s.holding.Add(1)
-		<-s.gate
-	}
-	return s.ResponseRecorder.Write(b)
-}
-
-// Only a limited number of callers that have stopped reading can hold a history page in memory. The
-// other callers wait, and still get their complete history.
-func TestStalledCallersHoldLimitedPages(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		answers, holding, read := startStalledCallers(t, web.Public(nodeWithLargePages(t).Config))
-		if holding != 64 {
-			t.Errorf("%d pages are held, want 64", holding)
-		}
-		read()
-		for i, a := range answers {
-			if got, want := a.Body.Len(), a.Header().Get("Content-Length"); fmt.Sprint(got) != want || got < 128<<10 {
-				t.Errorf("answer %d has %d bytes, want %s", i, got, want)
-			}
-		}
-	})
 }
 
 func TestLongHistoryIsPaddedIfMessageExpires(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 
 	"gopush/internal/access/auditlog"
 	"gopush/internal/access/auth"
+	"gopush/internal/base/fair"
 	"gopush/internal/base/trust"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -124,6 +125,9 @@ type Config struct {
 	MetricsHandler http.Handler   // serves GET /metrics
 	Level          *slog.LevelVar // the log level that /loglevel reads and sets
 
+	// ReserveRead is gateway.Gateway.ReserveRead. If it is nil, the memory for reads is unlimited.
+	ReserveRead func(ctx context.Context, from fair.Address, maxBytes int) (_ context.Context, release func(), err error)
+
 	BodyBudget *BodyBudget // if nil, the memory for bodies is unlimited
 	Metrics    *Metrics
 	Now        func() time.Time // the default is time.Now
@@ -185,6 +189,11 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.Level == nil {
 		cfg.Level = new(slog.LevelVar)
+	}
+	if cfg.ReserveRead == nil {
+		cfg.ReserveRead = func(ctx context.Context, _ fair.Address, _ int) (context.Context, func(), error) {
+			return ctx, func() {}, nil
+		}
 	}
 	if cfg.BodyBudget == nil {
 		cfg.BodyBudget = NewBodyBudget(math.MaxInt64)

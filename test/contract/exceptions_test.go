@@ -38,4 +38,14 @@ var exceptions = []exception{
 		page: "reference/guarantees.md", quote: "The client uses Redis commands, which have no way to report a gap.",
 		checks: checks(`loss/.*/(xrange|xrevrange|xread)/.*`),
 	},
+	{
+		text: "`/1/msg/get` reports a gap only in a header, and only before a message that it returns.",
+		page: "reference/gopush-cluster.md", quote: "An answer does not report missing messages after its last one",
+		checks: checks(`loss/trimmed/(msg-get|msg-get-old)/nothing-left`),
+	},
+	{
+		text: "Centrifuge's `history` reports a gap only before a publication, in a member that the SDKs ignore.",
+		page: "reference/centrifuge.md", quote: "The SDKs report no gap in a reply to `history`",
+		checks: checks(`loss/trimmed/centrifuge-history/nothing-left`),
+	},
 }

@@ -40,15 +40,22 @@ func (r *room) expectNoGap(client *contract.Client, m contract.Message) {
 }
 
 // resumeAcrossTrimmedMessages removes the oldest messages of a key, of which a client has missed
-// one.
+// one, and then all messages.
 func resumeAcrossTrimmedMessages(c *cell) {
 	r := c.openRoom()
-	first, early, late := r.latest, r.absentUser(), r.absentUser()
-	early.After, late.After = first, first
+	first, early, late, last := r.latest, r.absentUser(), r.absentUser(), r.absentUser()
+	early.After, late.After, last.After = first, first, first
 	missed, next := r.push(), r.push()
 	r.expectNoGap(early, missed)
 	c.node().DeleteMessages(r.key, first.ID, missed.ID)
 	c.check("resume", func() string { return r.findSilentGap(late, missed, next) })
+	c.node().DeleteMessages(r.key)
+	c.check("nothing-left", func() string {
+		if last.Ask() && !testkit.Poll(last.HasGapNotice) {
+			return fmt.Sprintf("the client is not told that all missed messages are gone: %s", last)
+		}
+		return ""
+	})
 }
 
 // resumeAcrossRestore loses a message that a client has missed. The scenario's two events are the

@@ -33,6 +33,14 @@ type addressItems[T any] struct {
 // Len returns the number of items.
 func (c *EvictionSet[T]) Len() int { return c.size }
 
+// Majority returns the address that has more than half of the items, or the zero address.
+func (c *EvictionSet[T]) Majority() Address {
+	if c.size == 0 || 2*c.order[0].count <= c.size {
+		return Address{}
+	}
+	return c.order[0].from
+}
+
 // Add adds an item of an address, and returns its entry for Remove.
 func (c *EvictionSet[T]) Add(from Address, item T) *Entry[T] {
 	if c.byAddress == nil {

@@ -100,12 +100,14 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *HistoryRequest, f fo
 		return nil, false, cmp.Or(err, errHistoryNotShort)
 	}
 	_, to, _ := r.bounds(last)
-	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to || m.IsControl() })
+	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to })
 	if r.Reverse {
 		slices.Reverse(messages)
 	}
 	result = newHistoryResult(last)
-	_, fits = result.add(f, messages[:min(limit, len(messages))], maxBytes)
+	messages = messages[:min(limit, len(messages))]
+	result.Gap = r.hasGap(messages, from)
+	_, fits = result.add(f, messages, maxBytes)
 	return result, fits, nil
 }
 
@@ -144,6 +146,7 @@ func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format,
 		if maxBytes, fits = result.add(f, messages, maxBytes); !fits {
 			return nil, false, nil
 		}
+		result.Gap = result.Gap || r.hasGap(messages, from)
 		left -= len(messages)
 		if last := messages[len(messages)-1].ID; r.Reverse {
 			to = last - 1
@@ -152,6 +155,12 @@ func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format,
 		}
 	}
 	return result, true, nil
+}
+
+// hasGap reports whether r resumes from a position, and a message is missing from the page that
+// begins at the ID "from".
+func (r *HistoryRequest) hasGap(page []message.Message, from int64) bool {
+	return r.Since != nil && !r.Reverse && message.HasGap(page, from-1)
 }
 
 // bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.

@@ -83,6 +83,9 @@ type HistoryResult struct {
 	Publications []Publication `json:"publications"`
 	Epoch        string        `json:"epoch"`
 	Offset       int64         `json:"offset"`
+	// Gap extends the protocol. It means that a message after the requested position is missing
+	// before one of the publications.
+	Gap bool `json:"gap,omitempty"`
 }
 
 type refreshResult struct {

@@ -9,6 +9,10 @@
 //
 // A live reader is an ordinary subscriber of the stream's key. So the gateway catches it up, limits
 // its memory, and disconnects it when its access ends.
+//
+// The bytes for a live reader depend on its own offset, so they are all in the prefix of a message
+// (gateway.Prefixed). After a long poll, the connection returns to net/http. After a PUT, it moves
+// to an event loop, because every writer begins with a PUT.
 package durablestreams
 
 import (
@@ -18,7 +22,6 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
-	"gopush/internal/base/fair"
 	"gopush/internal/feature/streams"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -49,14 +52,12 @@ type Config struct {
 
 // Server serves the streams on all listeners of a node. It is safe for concurrent use.
 type Server struct {
-	cfg   Config
-	pages *fair.Budget // limits the bytes of the pages that are being read or sent
-
+	cfg      Config
 	onDelete func(key string, ids ...int64)
 }
 
 // New returns a Server.
-func New(cfg Config) *Server { return &Server{cfg: cfg, pages: fair.NewBudget(pagesBytes)} }
+func New(cfg Config) *Server { return &Server{cfg: cfg} }
 
 // OnDelete makes s call f, without IDs, whenever a request may have deleted a stream. The function
 // must not block. OnDelete must be called before s serves requests.

@@ -17,11 +17,14 @@ const (
 	maxEventsTime = 10 * time.Minute
 	// minLiveTime is above the time below which clients count a connection as failed.
 	minLiveTime = time.Second
+	// smallEventsBytes is the size up to which events wait for their subscription without a
+	// reservation of memory.
+	smallEventsBytes = 16 << 10
 )
 
 // sendEvents answers a read with Server-Sent Events. They begin with the data of page, if it has
-// any.
-func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte, isEmpty bool) error {
+// any. The function "release" frees the memory that was reserved for the read.
+func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte, isEmpty bool, release func()) error {
 	rd := s.newReader(r.key, q, page, maxEventsTime)
 	var first []byte
 	if !isEmpty {
@@ -39,10 +42,14 @@ func (s *Server) sendEvents(r *request, q query, page *streams.Page, body []byte
 	// A subscription cannot deliver the data that a fork inherits, so the client asks again for
 	// that.
 	if at.ending != streams.Open || page.Next < page.Origin.Offset {
+		release()
 		r.w.WriteHeader(http.StatusOK)
 		_ = http.NewResponseController(r.w).Flush() // Otherwise net/http adds a Content-Length.
 		writePage(r.w, first)
 		return nil
+	}
+	if len(first) <= smallEventsBytes {
+		release()
 	}
 	rd.start = &start{first: first}
 	return s.subscribe(r, rd)

@@ -14,8 +14,6 @@ import (
 const (
 	// pageBytes limits the stored data in one response, unless a single append is larger.
 	pageBytes = 1 << 20
-	// pagesBytes limits the memory of concurrent reads from one IP address. Further reads wait.
-	pagesBytes = 128 << 20
 	// pageTimeout is the time within which a client must read a page.
 	pageTimeout = time.Minute
 )
@@ -50,12 +48,12 @@ func (s *Server) read(r *request) error {
 	if isForScript(r.Request) {
 		return errScript
 	}
-	memory, err := s.reserve(r)
+	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), pageBytes)
 	if err != nil {
-		return err
+		return errBusy
 	}
-	defer memory.shrink(0)
-	page, err := s.cfg.Streams.Read(r.ctx, r.key, q.offset, pageBytes)
+	defer release()
+	page, err := s.cfg.Streams.Read(ctx, r.key, q.offset, pageBytes)
 	switch {
 	case err != nil:
 		return toResponse(err)
@@ -68,40 +66,14 @@ func (s *Server) read(r *request) error {
 		s.cfg.OnRead(r.Request, r.pass.User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
 	}
 	page.Chunks = nil
-	memory.shrink(int64(len(body)))
-	switch {
-	case q.live == liveSSE:
-		return s.sendEvents(r, q, &page, body, isEmpty)
-	case q.live == liveLongPoll && isEmpty && !page.IsClosed():
+	if q.live == liveSSE {
+		return s.sendEvents(r, q, &page, body, isEmpty, release)
+	}
+	if release(); q.live == liveLongPoll && isEmpty && !page.IsClosed() {
 		return s.longPoll(r, q, &page)
 	}
 	s.sendPage(r, q, &page, body, isEmpty)
 	return nil
-}
-
-// A reservation is the memory that a read has taken from Server.pages.
-type reservation struct {
-	budget *fair.Budget
-	from   fair.Address
-	bytes  int64
-}
-
-// reserve waits until there is memory for the largest possible page and for its encoding.
-func (s *Server) reserve(r *request) (reservation, error) {
-	size := min(2*int64(max(pageBytes, s.cfg.Settings().MaxMessageBytes)), pagesBytes)
-	m := reservation{s.pages, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), size}
-	if s.pages.Acquire(r.ctx, m.from, size) != nil {
-		return m, errBusy
-	}
-	return m, nil
-}
-
-// shrink gives back all memory above the given number of bytes.
-func (m *reservation) shrink(bytes int64) {
-	if bytes < m.bytes {
-		m.budget.Release(m.from, m.bytes-bytes)
-		m.bytes = bytes
-	}
 }
 
 // joinChunks returns the data of consecutive chunks. That of a JSON stream is one array.

@@ -86,7 +86,7 @@ func centrifugePaths() []*Path {
 	}
 	end := regexp.MustCompile(`"unsubscribe":|"disconnect":`)
 	// The node omits the member "recovered" if it is false.
-	gap, noGap := regexp.MustCompile(`"was_recovering":true`), regexp.MustCompile(`"recovered":true`)
+	gap, noGap := regexp.MustCompile(`"was_recovering":true|"gap":true`), regexp.MustCompile(`"recovered":true`)
 	for _, p := range paths {
 		p.Protocol, p.end, p.gap, p.noGap = Centrifuge, end, gap, noGap
 		if p.Accepts == 0 {

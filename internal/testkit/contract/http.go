@@ -81,6 +81,7 @@ func httpPaths() []*Path {
 func legacyHistory(name, route, keyParameter, idParameter string) *Path {
 	return &Path{
 		Name: name, Kind: Read, Start: AfterPosition, Right: "history", Accepts: tokens, Covers: []string{"GET " + route},
+		gap: regexp.MustCompile(`Gopush-Gap:`),
 		ask: func(c *Client) bool {
 			target := fmt.Sprintf("%s?%s=%s&%s=%d", route, keyParameter, c.escapedKey(), idParameter, c.After.ID)
 			return c.request("GET", target, "").finish() && c.Has(`"ret":0`)
