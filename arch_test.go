@@ -222,7 +222,7 @@ var parsePackages = sync.OnceValues(func() (all []pkg, err error) {
 // skipped reports whether dir cannot contain packages of this module.
 func skipped(dir string) bool {
 	name := filepath.Base(dir)
-	return name == "testdata" || name == "tools" || name == "sdk" || name == "bin" || name == "node_modules" ||
+	return name == "testdata" || name == "tools" || name == "sdk" || dir == "examples" || name == "bin" || name == "node_modules" ||
 		name != "." && strings.HasPrefix(name, ".")
 }
 
