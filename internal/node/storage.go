@@ -11,7 +11,6 @@ import (
 
 	"gopush/internal/admin"
 	"gopush/internal/admin/health"
-	"gopush/internal/channel"
 	"gopush/internal/cluster/serving"
 	"gopush/internal/config"
 	"gopush/internal/config/stores"
@@ -68,14 +67,6 @@ func (s *storage) setLimits(cfg *config.Config) {
 	s.store.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.store.SetMaxGroupsPerKey(cfg.MaxDevicesPerKey)
 	s.store.SetIdempotencyWindow(time.Duration(cfg.IdempotencyWindow))
-}
-
-// batcher returns the store if it reads messages in batches, and otherwise nil.
-func (s *storage) batcher() store.MessageBatcher {
-	if b, ok := s.store.(store.MessageBatcher); ok {
-		return channel.WithoutControl(b)
-	}
-	return nil
 }
 
 // writeBackup writes a backup of the store to w.
