@@ -83,7 +83,16 @@ export async function stopOverSocket(connection: Connection, key: string): Promi
   const listening = new AbortController();
   try {
     await new Promise<void>((resolve, reject) => {
-      connection.listen(key, { isForStream: true, onState: ({ status, error }) => (status === "live" ? resolve() : error && reject(error)) }, listening.signal);
+      // After a reconnect, the key keeps its last temporary error until it has subscribed again.
+      let isNew = false;
+      connection.listen(key, {
+        isForStream: true,
+        onState({ status, error }) {
+          if (status === "live") resolve();
+          else if (error && (isNew || !error.temporary)) reject(error);
+        },
+      }, listening.signal);
+      isNew = true;
     });
     await connection.rpc("gopush.stop_stream", { key });
   } finally {
