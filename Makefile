@@ -19,6 +19,10 @@ ATONCE   ?= 4
 # With -trimpath, the build cache does not depend on the folder of the clone, so all clones share it.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(shell $(GO) env GOFLAGS))
 
+# The checks reuse linked binaries whose input has not changed; see tools/linkcache.sh.
+export LINKCACHE := $(shell $(GO) env GOCACHE)-gopush
+lint test test-all race: export GOFLAGS := '-toolexec=sh "$(CURDIR)/tools/linkcache.sh"' $(GOFLAGS)
+
 # Without this, each process with the race detector waits for a second before it ends. Tests start hundreds.
 export GORACE := atexit_sleep_ms=0 $(GORACE)
 
@@ -26,7 +30,9 @@ export GORACE := atexit_sleep_ms=0 $(GORACE)
 export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := help
+ifndef OVERLAP
 .NOTPARALLEL:
+endif
 .PHONY: help run chat inbox answer build install sdk docs docs-serve screenshot deps test test-all others check check-release lint stages race redis-next fuzz soak proof bench measure grow peers-deps bench-peers bench-redis bench-cluster bench-keys bench-release bench-render packages FORCE
 
 help: ## List these targets
@@ -89,6 +95,9 @@ deps: bin/nats-server bin/centrifuge $(RELEASES:%=bin/gopush-%) ## List and inst
 STAGE  := bin/runner -times bin/times.json
 GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 
+# The race detector also checks each use of an unsafe pointer. Pebble's code is full of those.
+RACE := -race -gcflags=github.com/cockroachdb/...=-d=checkptr=0
+
 stages: | bin
 	@$(GO) build -o bin/runner ./test/runner
 	@rm -f bin/times.json
@@ -138,13 +147,14 @@ test-all: test others ## Run "make test", then install the dependencies of the o
 	$(STAGE) dependencies $(MAKE) --no-print-directory deps
 	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL) $(SEQUENTIAL)
 	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
-	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) -race -p $$(($(PACKAGES) + 1)) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
+	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) $(RACE) -p $$(($(PACKAGES) + 1)) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
 	@$(STAGE)
 
 others: stages
-	$(STAGE) 'fault injection' $(GOTEST) -race -tags proof ./internal/testkit/fault
+	$(STAGE) 'fault injection' $(GOTEST) $(RACE) -tags proof ./internal/testkit/fault
 	$(STAGE) 'tools module' $(GO) -C tools test -race ./...
 
+check: BESIDE_LINT := stage-deps
 check: lint test-all ## Run all checks that must pass before you push
 
 check-release: SELECTION := release
@@ -156,16 +166,28 @@ check-release: check ## Run "make check" with its repetitions: the complete Chro
 PROOF := ./internal/testkit/fault ./internal/node
 
 lint: stages ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, ESLint, tsc and the checks of the npm package
-	@$(STAGE) website $(MAKE) --no-print-directory docs
-	@$(STAGE) 'go vet' $(MAKE) --no-print-directory lint-vet
-	@$(STAGE) staticcheck $(MAKE) --no-print-directory lint-staticcheck
-	@$(STAGE) 'checks of JavaScript' $(MAKE) --no-print-directory lint-js
+	@$(STAGE) lint-format $(MAKE) --no-print-directory lint-format
+	@$(MAKE) --no-print-directory -j3 OVERLAP=1 BESIDE_LINT=$(BESIDE_LINT) stage-lint-staticcheck stage-lint-site stage-lint-package
 
-.PHONY: lint-vet lint-staticcheck lint-js
+# The target stage-X makes X as a stage. Most linters use one core, so their stages overlap as far
+# as the rules below allow. "make check" installs the dependencies of the tests meanwhile.
+stage-%:
+	@$(STAGE) $* $(MAKE) --no-print-directory OVERLAP= $*
 
-lint-vet:
+stage-lint-staticcheck: stage-lint-vet
+stage-lint-site stage-lint-js: stage-lint-deps
+# Installing the C compiler would disturb a go command that is running.
+stage-deps: stage-lint-deps stage-lint-staticcheck
+# Packing the npm package deletes and rebuilds the files that these stages read.
+stage-lint-package: stage-lint-js $(BESIDE_LINT)
+
+.PHONY: lint-format lint-vet lint-staticcheck lint-deps lint-site lint-js lint-package
+
+lint-format:
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
 		{ echo "run 'go tool -modfile=tools/go.mod gofumpt -w .' for:" $$unformatted; exit 1; }
+
+lint-vet:
 	$(GO) vet ./...
 	$(GO) vet -tags proof $(PROOF)
 	for os in darwin windows; do export GOOS=$$os; \
@@ -178,14 +200,21 @@ lint-staticcheck:
 	$(TOOL) staticcheck -tags proof $(PROOF)
 	$(GO) -C tools tool staticcheck ./...
 
-lint-js:
+# This compiles the JavaScript package, and thereby checks its types.
+lint-deps:
 	@sh tools/deps.sh lint
-	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js .
-	tools/js/node_modules/.bin/tsc --project sdk/js --noEmit
+
+lint-site: lint-deps docs
+	tools/js/node_modules/.bin/tsc --project tools/site
+
+# The pattern matches a temporary file of the website's build.
+lint-js: lint-deps
+	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js --ignore-pattern '**/*.timestamp-*' .
+	tools/js/node_modules/.bin/tsc --project examples
+
+lint-package: lint-deps
 	tools/js/node_modules/.bin/publint --strict sdk/js
 	tools/js/node_modules/.bin/attw --pack sdk/js
-	tools/js/node_modules/.bin/tsc --project examples
-	tools/js/node_modules/.bin/tsc --project tools/site
 
 race: deps others ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 	$(STAGE) 'race detector' $(GOTEST) -race -timeout 45m ./...
@@ -206,8 +235,8 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 10m); PKG=./internal/wire/..
 soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)
 
-proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=TEXT selects runs
-	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.json
+proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=REGEXP selects runs
+	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.jsonl
 	$(GO) test -count=1 -run '^TestTables' ./test/proof -update
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
@@ -269,17 +298,12 @@ bin/durable-streams-caddy:
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-# BUILD_COMMIT builds the target from the commit that is its argument.
-BUILD_COMMIT = source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
-	git archive -o "$$source/source.tar" '$(1)' && tar -C "$$source" -xf "$$source/source.tar" && \
-	$(GO) -C "$$source" build -ldflags '-s -w' -o "$(CURDIR)/$@" ./cmd/gopush
-
 bin/gopush-release: FORCE | bin
-	export CGO_ENABLED=0 && $(call BUILD_COMMIT,$(RELEASE))
+	CGO_ENABLED=0 GO="$(GO)" sh tools/build-commit.sh '$(RELEASE)' $@
 
 # A test builds a missing release itself, but then the tests of several packages do so at once.
 $(RELEASES:%=bin/gopush-%): bin/gopush-%: | bin
-	@$(call BUILD_COMMIT,$*)
+	@GO="$(GO)" sh tools/build-commit.sh $* $@
 
 bin/peers: FORCE
 	$(GO) -C tools build -o ../bin/peers ./peers

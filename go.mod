@@ -2,6 +2,13 @@ module gopush
 
 go 1.26.8
 
+// The pattern ./... skips these large folders, which npm and make may be changing at that moment.
+ignore (
+	./bin
+	./sdk
+	node_modules
+)
+
 require (
 	github.com/BurntSushi/toml v1.6.0
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0

@@ -2,6 +2,8 @@ module gopush/tools
 
 go 1.26.8
 
+ignore node_modules
+
 tool (
 	github.com/goreleaser/nfpm/v2/cmd/nfpm
 	github.com/nats-io/nats-server/v2

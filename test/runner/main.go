@@ -6,7 +6,7 @@
 // If the command is "go test -json", the runner prints what a plain "go test" prints. It ends with
 // the slowest packages and tests, and with the tests that did not run, grouped by reason. The
 // output of any other command is printed unchanged. The second form prints the time of every stage
-// that was run with the same flag -times.
+// that was run with the same flag -times. A stage that fails prints those times too.
 package main
 
 import (

@@ -7,6 +7,7 @@ import (
 
 const events = `{"Action":"output","Package":"a","Test":"TestGood","Output":"=== RUN   TestGood\n"}
 {"Action":"output","Package":"a","Test":"TestGood","Output":"    a_test.go:1: not of interest\n"}
+{"Action":"pass","Package":"a","Test":"TestGood/part","Elapsed":1.2}
 {"Action":"pass","Package":"a","Test":"TestGood","Elapsed":1.5}
 {"Action":"output","Package":"a","Test":"TestStores/redis","Output":"    a_test.go:2: left out: needs redis-server\n"}
 {"Action":"output","Package":"a","Test":"TestStores/redis","Output":"--- SKIP: TestStores/redis (0.00s)\n"}
@@ -63,8 +64,7 @@ Slowest packages:
 Failed:
   b: TestBad TestHangs
 ` + "  c: \n" + `
-Tests and subtests: 1 passed, 3 failed, 1 skipped, 2 left out.
-"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.
+Tests and subtests: 2 passed, 3 failed, 1 skipped, 2 left out.
 `
 
 func TestReportShowsFailuresTimesAndWhatDidNotRun(t *testing.T) {

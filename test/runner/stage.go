@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"slices"
 	"time"
+
+	"gopush/internal/testkit/testenv"
 )
 
 // stage is one command of the checks. The flags of the runner explain its files and its limit.
@@ -30,9 +32,12 @@ func (s *stage) run() error {
 		}
 		flags = []string{"-run", patternOf(only)}
 	}
-	r := newReport(s.out)
+	r, began := newReport(s.out), time.Now()
 	used, err := execute(r, s.withFlags(flags...))
 	r.summarize()
+	if len(r.leftOut) > 0 {
+		fmt.Fprintln(s.out, s.hint())
+	}
 	if err == nil {
 		err = errors.Join(r.checkHasRun(only), s.checkLimit(r))
 	}
@@ -41,12 +46,26 @@ func (s *stage) run() error {
 	}
 	fmt.Fprintf(s.out, "The stage %q took %v.\n\n", s.name, used)
 	if s.timesFile != "" {
-		err = errors.Join(err, recordStage(s.timesFile, stageTime{s.name, used}))
+		err = errors.Join(err, recordStage(s.timesFile, stageTime{s.name, began, used}))
+		if err != nil { // The checks end here, so no later command prints the table.
+			err = errors.Join(err, printStages(s.out, s.timesFile))
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	return nil
+}
+
+// hint says how to run the tests that the stage has left out.
+func (s *stage) hint() string {
+	switch {
+	case os.Getenv(testenv.Variable) != testenv.Quick:
+		return `"make check-release" runs the repetitions.`
+	case s.leftOutFile != "":
+		return `The next stages run the tests that were left out. Only "make check-release" runs the repetitions.`
+	}
+	return `"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.`
 }
 
 // withFlags returns the command of the stage. If that is "go test", it has the given flags, and

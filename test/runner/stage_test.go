@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testkit/testenv"
 )
 
 // fakeGo returns a command that stands in for "go test -json". Its first run prints the first text,
@@ -57,6 +59,38 @@ func TestStageFailsIfALeftOutTestDoesNotRun(t *testing.T) {
 	}
 	if err := s.run(); err == nil || !strings.Contains(err.Error(), "TestA/port_1") {
 		t.Errorf("the test has not run, and the stage ends with %v, want an error that names it", err)
+	}
+}
+
+func TestHintNamesWhatRunsTheRemainingTests(t *testing.T) {
+	const leftOut = `{"Action":"output","Package":"a","Test":"TestA","Output":" a_test.go:1: left out: slow"}
+{"Action":"skip","Package":"a","Test":"TestA"}`
+	for _, c := range []struct{ mode, leftOutFile, want string }{
+		{testenv.Quick, "", `"make test-all" runs`},
+		{testenv.Quick, "left-out", "The next stages run"},
+		{testenv.All, "", `"make check-release" runs`},
+	} {
+		t.Setenv(testenv.Variable, c.mode)
+		var out strings.Builder
+		s := stage{command: fakeGo(t, leftOut, ""), leftOutFile: c.leftOutFile, out: &out}
+		if err := s.run(); err != nil || !strings.HasPrefix(out.String(), c.want) {
+			t.Errorf("%+v: run = %v, and prints\n%s", c, err, &out)
+		}
+	}
+}
+
+func TestFailedStageReportsAllStagesAndCountsOverlapsOnce(t *testing.T) {
+	file, began := filepath.Join(t.TempDir(), "times"), time.Now()
+	for i, name := range []string{"website", "go vet"} {
+		if err := recordStage(file, stageTime{name, began.Add(-time.Duration(i) * time.Second), usage{Elapsed: time.Hour}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out strings.Builder
+	s := stage{name: "broken", command: []string{"sh", "-c", "exit 1"}, timesFile: file, out: &out}
+	err := s.run()
+	if !regexp.MustCompile(`go vet\n.*website\n.*broken\n +3601.0s .*total\n$`).MatchString(out.String()) {
+		t.Errorf("run = %v, and prints\n%s\nwant three stages that took 3601 s in all", err, &out)
 	}
 }
 

@@ -23,9 +23,6 @@ func (r *report) summarize() {
 		r.printTests(r.failed)
 	}
 	fmt.Fprintf(r.w, "\nTests and subtests: %d passed, %d failed, %d skipped, %d left out.\n", r.passed, len(r.failed), skipped, leftOut)
-	if leftOut > 0 {
-		fmt.Fprintln(r.w, `"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.`)
-	}
 }
 
 // printGroups prints tests by reason and returns their number.

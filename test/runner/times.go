@@ -2,11 +2,12 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -63,9 +64,23 @@ func (ts *times) testsSlowerThan(limit time.Duration) (slow []test) {
 	return slow
 }
 
+// firstOfEachTest keeps only the first entry of each top-level test, so that the subtests of one
+// test cannot fill a list.
+func firstOfEachTest(tests []test) (first []test) {
+	seen := map[test]bool{}
+	for _, t := range tests {
+		name, _, _ := strings.Cut(t.Name, "/")
+		if top := (test{t.Package, name}); !seen[top] {
+			seen[top] = true
+			first = append(first, t)
+		}
+	}
+	return first
+}
+
 // print prints the slowest packages and tests.
 func (ts *times) print(w io.Writer) {
-	if slow := ts.testsSlowerThan(time.Second); len(slow) > 0 {
+	if slow := firstOfEachTest(ts.testsSlowerThan(time.Second)); len(slow) > 0 {
 		fmt.Fprintln(w, "\nSlowest tests:")
 		for _, t := range slow[:min(len(slow), slowestTests)] {
 			fmt.Fprintf(w, "%8.1fs  %v\n", ts.tests[t].Seconds(), t)
@@ -80,32 +95,44 @@ func (ts *times) print(w io.Writer) {
 	}
 }
 
-// stageTime is an entry in the file of the flag -times.
+// stageTime is a line in the file of the flag -times.
 type stageTime struct {
-	Name string
-	Used usage
+	Name  string
+	Began time.Time
+	Used  usage
 }
 
-// recordStage adds a stage to the file, which need not exist.
+// recordStage appends a stage to the file, which need not exist. Several runners may do so at once.
 func recordStage(file string, s stageTime) error {
-	var stages []stageTime
-	if err := readJSON(file, &stages); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	f, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
 		return err
 	}
-	return writeJSON(file, append(stages, s))
+	return errors.Join(json.NewEncoder(f).Encode(s), f.Close())
 }
 
-// printStages prints the times in the file, and their sum.
+// printStages prints the times in the file, and their total. Stages may overlap, so the total
+// elapsed time runs from the first beginning to the last end.
 func printStages(w io.Writer, file string) error {
-	var stages []stageTime
-	if err := readJSON(file, &stages); err != nil {
+	text, err := os.ReadFile(file)
+	if err != nil {
 		return err
 	}
+	var stages []stageTime
+	for line := range strings.Lines(string(text)) {
+		var s stageTime
+		if err := json.Unmarshal([]byte(line), &s); err != nil {
+			return fmt.Errorf("read %s: %w", file, err)
+		}
+		stages = append(stages, s)
+	}
+	slices.SortFunc(stages, func(a, b stageTime) int { return a.Began.Compare(b.Began) })
 	var total usage
 	printHeading(w, "Stages")
 	for _, s := range stages {
 		printRow(w, s.Name, s.Used)
-		total = usage{total.Elapsed + s.Used.Elapsed, total.Processor + s.Used.Processor}
+		total.Elapsed = max(total.Elapsed, s.Began.Sub(stages[0].Began)+s.Used.Elapsed)
+		total.Processor += s.Used.Processor
 	}
 	printRow(w, "total", total)
 	return nil

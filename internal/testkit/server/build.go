@@ -174,19 +174,8 @@ func buildCommit(commit string) (binary string, err error) {
 	if _, err := os.Stat(binary); err == nil {
 		return binary, nil
 	}
-	source, err := os.MkdirTemp("", "gopush-"+commit)
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(source)
-	if _, err := runCommand(root, "git", "archive", "-o", filepath.Join(source, "source.tar"), commit); err != nil {
-		return "", err
-	}
-	if _, err := runCommand(source, "tar", "-xf", "source.tar"); err != nil {
-		return "", err
-	}
-	// With -trimpath, the build cache does not depend on the name of the temporary folder.
-	return binary, goBuild(source, binary, "-trimpath", "./cmd/gopush")
+	_, err = runCommand(root, "sh", "tools/build-commit.sh", commit, binary)
+	return binary, err
 }
 
 // goBuild runs "go build" in dir, and atomically replaces binary with the result. The tests of
