@@ -85,7 +85,7 @@ func chromiumCommand(t *testing.T) launcher {
 		flags := []string{
 			"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--force-prefers-reduced-motion",
 			"--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-			"--disable-quic", "--disable-breakpad", "--no-proxy-server", "--remote-debugging-pipe",
+			"--disable-quic", "--disable-breakpad", "--no-proxy-server",
 			"--disable-background-timer-throttling", "--disable-renderer-backgrounding",
 			"--host-resolver-rules=MAP " + webSite + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost",
 			"--user-data-dir=" + profile,
@@ -183,7 +183,22 @@ func (b *browser) start(launch launcher) error {
 	go b.read()
 	// The proxies of the tests have self-signed certificates.
 	capabilities["acceptInsecureCerts"] = true
-	return b.call("session.new", jsonObject{"capabilities": jsonObject{"alwaysMatch": capabilities}}, nil)
+	return b.openSession(capabilities)
+}
+
+func (b *browser) openSession(capabilities jsonObject) error {
+	var session struct {
+		Capabilities struct {
+			Chromium struct{ DebuggerAddress string } `json:"goog:chromeOptions"`
+		}
+	}
+	if err := b.call("session.new", jsonObject{"capabilities": jsonObject{"alwaysMatch": capabilities}}, &session); err != nil {
+		return err
+	}
+	if addr := session.Capabilities.Chromium.DebuggerAddress; addr != "" {
+		return removeMapperLog(addr)
+	}
+	return nil
 }
 
 // pollBrowser is like testkit.Poll, but waits for up to browserTimeout instead of WaitTimeout,
