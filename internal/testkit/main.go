@@ -5,14 +5,29 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"runtime/debug"
+	"strconv"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 	"gopush/internal/testkit/server"
 )
 
-// Main builds gopush, runs the tests and exits. The TestMain of every package must call it.
+// gcPercent is the value of GOGC for tests and their nodes. They have little live data, so with the
+// default they would collect garbage very often.
+const gcPercent = 400
+
+// Main builds gopush, runs the tests and exits. The TestMain of every package must call it, or
+// MainWithDefaultGC.
 func Main(m *testing.M) {
+	os.Setenv("GOGC", strconv.Itoa(gcPercent))
+	MainWithDefaultGC(m)
+}
+
+// MainWithDefaultGC is like Main, but nodes collect garbage as they do in production. It is for
+// packages that check the resident memory of a node.
+func MainWithDefaultGC(m *testing.M) {
+	debug.SetGCPercent(gcPercent)
 	if _, err := server.Build(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -26,6 +41,9 @@ func Main(m *testing.M) {
 	// With cgo, the store allocates its caches with malloc. Limit malloc to one arena, because with
 	// many arenas a node would retain nearly three times as much memory.
 	os.Setenv("MALLOC_ARENA_MAX", "1")
+	// With this variable, Node.js parses all root certificates when it starts, which more than
+	// doubles the cost of a start. The scripts of the tests connect only to the tests' own servers.
+	os.Unsetenv("NODE_EXTRA_CA_CERTS")
 	redis.SetLogger(discardLogger{}) // Some tests stop nodes on purpose, and go-redis would log that.
 	os.Exit(m.Run())
 }

@@ -13,6 +13,7 @@ import (
 
 // ResidentMemory returns the resident memory of the process in bytes. The race detector never
 // releases its own memory, so in a race build it returns the figure of the Go runtime instead.
+// The package of the test must use MainWithDefaultGC.
 func (n *Node) ResidentMemory() int {
 	n.T.Helper()
 	if server.Race {

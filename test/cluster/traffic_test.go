@@ -215,7 +215,7 @@ func (tr *traffic) awaitMore(count int64, keys ...string) {
 		return sum
 	}
 	// WaitTimeout limits the time without progress, because the total time depends on the machine.
-	for left, deadline := remaining(), time.Now().Add(testkit.WaitTimeout); left > 0; time.Sleep(2 * time.Millisecond) {
+	for left, deadline := remaining(), time.Now().Add(testkit.WaitTimeout); left > 0; time.Sleep(pushInterval) {
 		if now := remaining(); now < left {
 			left, deadline = now, time.Now().Add(testkit.WaitTimeout)
 		} else if time.Now().After(deadline) {

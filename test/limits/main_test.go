@@ -11,5 +11,5 @@ func TestMain(m *testing.M) {
 	if addr := os.Getenv(reconnectVariable); addr != "" {
 		os.Exit(reconnectMain(addr))
 	}
-	testkit.Main(m)
+	testkit.MainWithDefaultGC(m)
 }

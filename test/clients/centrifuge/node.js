@@ -1,10 +1,12 @@
 // node.js json|protobuf: drive.js in Node. Requests come on standard input, events go to standard output, one JSON object a line.
 
+import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { EventSource } from "eventsource";
-import WebSocket from "ws";
 import { drive } from "./drive.js";
 
+// The tests start this program hundreds of times, and an import of ws would nearly double that cost.
+const WebSocket = createRequire(import.meta.url)("ws");
 const protobuf = process.argv[2] === "protobuf";
 const { Centrifuge } = await import(protobuf ? "centrifuge/build/protobuf" : "centrifuge");
 const browser = { websocket: WebSocket, eventsource: EventSource, fetch, readableStream: ReadableStream };
