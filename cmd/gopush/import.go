@@ -57,8 +57,13 @@ func (c *importCentrifugoCmd) Run(app *kong.Kong) error {
 		return errors.New("nothing was imported; change a copy of the configuration as described above, and run the command again")
 	}
 	// The configuration may be meant for another machine, so a missing certificate is no failure.
-	if _, err := config.Load(result.Flags(), nil); err != nil {
+	if cfg, err := config.Load(result.Flags(), nil); err != nil {
 		printError(stderr, fmt.Errorf("warning: a node will not start until you correct this in the result:\n%w", err))
+		fmt.Fprintln(stderr, "gopush: then run gopush check-config, which may have further warnings")
+	} else {
+		for _, warning := range cfg.Warnings() {
+			fmt.Fprintln(stderr, "gopush: warning:", warning)
+		}
 	}
 	_, err = fmt.Fprintf(app.Stdout, "# Imported from a configuration of Centrifugo %d.\n\n%s", result.Version, result.TOML())
 	return err

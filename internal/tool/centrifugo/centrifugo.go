@@ -19,8 +19,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"gopush/internal/base/charset"
 )
 
 // Source is a configuration of Centrifugo.
@@ -107,6 +105,7 @@ func translate(version int, document map[string]any, environ []string) *translat
 	t.translateStore()
 	t.translateProcess()
 	t.reportUnsupported()
+	t.reportPlaceholders()
 	return t
 }
 
@@ -136,12 +135,8 @@ func detectVersion(as5, as6 *translation) (int, error) {
 
 // reportUnknown adds notes about the options that the translation has not read.
 func (t *translation) reportUnknown(other *translation) {
-	for _, name := range t.unread() {
-		if mistyped := charset.DescribeMistyped(name); mistyped != "" {
-			t.note("The name is mistyped: "+mistyped+".", name)
-		}
-	}
 	ofOther := other.knownOnlyTo(t)
+	t.checkSections(ofOther)
 	t.note(fmt.Sprintf("Centrifugo %d ignores the options of version %d, and so does the import. "+
 		"If you need one, rename it and run the command again.", t.version, other.version), ofOther...)
 	t.note(fmt.Sprintf("Unknown to the open-source Centrifugo %s, which ignores it. Check the spelling. "+

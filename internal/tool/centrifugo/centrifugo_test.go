@@ -103,6 +103,8 @@ func TestOptionsAreTranslated(t *testing.T) {
 		{`{"port": "9000", "internal_port": 9001, "api_key": "a long API key"}`, "", `admin = [":9001"]`, "allow_short_secrets"},
 		{`{"token_hmac_secret_key": 12345}`, "", "allow_short_secrets = true", ""},
 		{`{"token_hmac_secret_key": "old", "token_jwks_public_endpoint": "https://login.example/keys"}`, "", "jwt.jwks_url", "hmac"},
+		{`{"client_user_connection_limit": 3}`, "", "max_connections_per_user = 3", ""},
+		{"", "CENTRIFUGO_CLIENT_USER_CONNECTION_LIMIT=2", "max_connections_per_user = 2", ""},
 		{`{"health": true}`, "", `allowed_origins = ["https://none.invalid"]`, ""},
 		{`{"allowed_origins": ["*.a.example", "http://localhost:*", "https://b.example/"]}`, "", `["https://*.a.example", "http://*.a.example"]`, ""},
 		{`{"channel": {"namespace_boundary": ".", "namespaces": [{"name": "a.b"}, {"name": "cd"}]}}`, "", `prefix = "cd."`, "a.b"},
@@ -148,7 +150,22 @@ func TestOtherOptionsAreListed(t *testing.T) {
 		{`{}`, "CENTRIFUGO_CHANNEL_NAMESPACES_NONE_PRESENCE=1", "CENTRIFUGO_CHANNEL_NAMESPACES_NONE_PRESENCE", "Unknown"},
 		{`{"log": {"level": "warn"}, "node": {"name": "n"}, "api_key": "k"}`, "", "api_key", "ignores the options of version 5"},
 		{`{"grpc_api": {"enabled": true}}`, "", "grpc_api.enabled", "no gRPC"},
-		{"{\"api_key\u00a0\": \"k\"}", "", "api_key\u00a0", "U+00A0"},
+		{`{"client_expired_sub_close_delay": "5s"}`, "", "client_expired_sub_close_delay", "as soon as its token expires"},
+		{`{"client.expired_sub_close_delay": "25s"}`, "", "client.expired_sub_close_delay", "as soon as its token expires"},
+		{`{"api_key": "{{ .Values.key }}"}`, "", "api_key", "placeholder"},
+		{`{"allowed_origins": ["https://${HOST}"]}`, "", "allowed_origins", "placeholder"},
+		{
+			`{"proxy_connect_endpoint": "http://b", "proxy_http_headers": ["X-A"], "proxy_static_http_headers": {"x-a": "1"}}`, "",
+			"proxy_static_http_headers", "prefers a client's header X-A",
+		},
+		{
+			`{"client.proxy.connect": {"enabled": true, "endpoint": "http://b", "http_headers": ["x-a"], "http.static_headers": {"X-A": "1"}}}`, "",
+			"client.proxy.connect.http.static_headers", "prefers a client's header X-A",
+		},
+		{`{"engine": "redis", "redis_sentinel_address": "s:1", "redis_sentinel_master_name": "m", "redis_tls": true}`, "", "redis_tls", "Sentinels"},
+		{`{"engine": "redis", "redis_sentinel_address": "s:1", "redis_sentinel_master_name": "m", "redis_sentinel_tls": true}`, "", "redis_sentinel_tls", "Sentinels"},
+		{`{"engine": {"type": "redis", "redis.address": "redis+sentinel://s?sentinel_master_name=m&tls_enabled=1"}}`, "", "engine.redis.address", "Sentinels"},
+		{`{"engine": "redis", "redis_tls": true, "redis_tls_insecure_skip_verify": true}`, "", "redis_tls_insecure_skip_verify", "always verifies"},
 		{`{"user_subscribe_to_personal": true}`, "", "user_subscribe_to_personal", "only its user"},
 		{`{"grpc_api": true}`, "", "grpc_api", "no gRPC"},
 		{`{}`, "CENTRIFUGO_UNI_SSE_ENABLED=1", "CENTRIFUGO_UNI_SSE_ENABLED", "unidirectional"},
@@ -174,8 +191,9 @@ func TestTranslatedOptionsAreNotCalledUnused(t *testing.T) {
 	for _, text := range []string{
 		`{"granular_proxy_mode": true, "connect_proxy_name": "ab", "rpc_proxy_name": "ab", "proxies": [{"name": "ab", "endpoint": "http://b"}]}`,
 		`{"engine": {"type": "redis", "redis": {"address": "r:6379"}}, "http_api": {"external": true}}`,
+		`{"engine": {"type": "redis", "redis": {"address": "rediss+sentinel://s:1?sentinel_master_name=m"}}}`,
 	} {
-		if notes := fmt.Sprint(importText(t, text).Notes); regexp.MustCompile("left out|does not use|Unknown").MatchString(notes) {
+		if notes := fmt.Sprint(importText(t, text).Notes); regexp.MustCompile("left out|does not use|Unknown|Sentinels").MatchString(notes) {
 			t.Errorf("%s has the notes %s", text, notes)
 		}
 	}
@@ -189,7 +207,14 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		"subscription_token_issuer_regex: ^app\nseparate_subscription_token_config: true",
 		"client.subscription_token.enabled: true",
 		"client.token.hmac_previous_secret_key_valid_until: 1\nclient.token.hmac_previous_secret_key: hunter2",
-		"client.user_connection_limit: 1",
+		"api_key\u00a0: hunter2",
+		"\u00a0\u00a0api_key: hunter2",
+		"client\u200b:\n  channel_limit: 1",
+		"redis_password\u00a0: hunter2\nengine: redis",
+		"client.token:\n  hmac_secret_key:\u00a0hunter2\nlog.level: info",
+		"client.token:\n  audience:hunter2\nlog.level: info",
+		"client.token:\n  - audience: hunter2\nlog.level: info",
+		"engine:\n  type:\u00a0redis\nclient.insecure: true\nnode.name: n",
 		"client_connection_rate_limit: 100",
 		"client.expired_close_delay: 5s",
 		"user_personal_single_connection: true\nuser_subscribe_to_personal: true",
@@ -222,6 +247,20 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		}
 		if messages := fmt.Sprint(result.Failures, result.Notes); strings.Contains(messages, "hunter2") {
 			t.Errorf("%q: a message quotes a value: %s", text, messages)
+		}
+	}
+}
+
+func TestMistypedNamesFail(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`{"api_key ": "hunter2"}`:                          "api_key ",
+		"http_api: {key:hunter2}":                          "http_api.key",
+		"http_api: {key:\u00a0hunter2}":                    "http_api.key",
+		"namespaces: [{name: ab, channel_regex\u00a0: a}]": "namespaces[ab].channel_regex\u00a0",
+	} {
+		if got := names(importText(t, text).Failures); !slices.Equal(got, []string{want}) {
+			t.Errorf("%q: got failures about %q, want one about %q", text, got, want)
 		}
 	}
 }

@@ -13,6 +13,9 @@ func (t *translation) translateLimits() {
 	if n := t.number("client.connection_limit"); n > 0 {
 		b.set("max_connections", n)
 	}
+	if n := t.number("client.user_connection_limit"); n > 0 {
+		b.set("max_connections_per_user", n)
+	}
 	if n := t.number("channel.max_length"); n > 0 {
 		b.set("max_key_bytes", clamp(t, n, 1, 255, "channel.max_length"))
 	}
@@ -25,16 +28,22 @@ func (t *translation) translateLimits() {
 		b.set("client_publish_rate", int64(0))
 		b.set("client_publish_bytes", int64(0))
 	}
-	t.refuse("gopush cannot limit the connections of one user. Remove the option, and consider max_connections_per_address.", "client.user_connection_limit")
 	t.refuse("gopush cannot limit the rate of all new connections. Remove the option, and consider max_handshakes_per_address and max_joining.",
 		"client.connection_rate_limit")
-	for _, path := range []string{"client.expired_close_delay", "client.expired_sub_close_delay"} {
-		const reason = "gopush lets a client stay for 25s after its token has expired. "
-		if delay := t.duration(path); delay > 0 && delay < 25*time.Second {
-			t.refuse(reason+"Remove the option, and shorten the lifetime of your tokens instead.", path)
-		} else if delay > 25*time.Second {
-			t.advise(reason+"Check that your clients get a new token within this time.", path)
-		}
+	t.reportGracePeriods()
+}
+
+// reportGracePeriods reports the times for which Centrifugo tolerates an expired token.
+func (t *translation) reportGracePeriods() {
+	const path, reason = "client.expired_close_delay", "gopush keeps a connection for 25s after its connection token has expired. "
+	if delay := t.duration(path); delay > 0 && delay < 25*time.Second {
+		t.refuse(reason+"Remove the option, and shorten the lifetime of your tokens instead.", path)
+	} else if delay > 25*time.Second {
+		t.advise(reason+"Check that your clients get a new token within this time.", path)
+	}
+	if path := "client.expired_sub_close_delay"; t.duration(path) > 0 {
+		t.advise("gopush ends a subscription as soon as its token expires. It asks for the next token 25s before that, "+
+			"or when a third of a short lifetime is left. Check that your clients get a new token within this time.", path)
 	}
 }
 

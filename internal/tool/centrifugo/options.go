@@ -29,6 +29,7 @@ type options struct {
 	byPath     map[string]*option // options in the file; in version 5, also environment variables
 	byVariable map[string]*option // in version 6, the environment variables by name
 	paths      map[*option]string
+	sought     []string // the paths that the translation has looked for
 	// custom holds the variables CENTRIFUGO_VAR_…, to which the values of headers may refer.
 	custom map[string]string
 }
@@ -49,6 +50,8 @@ func newOptions(version int, document map[string]any, environ []string) *options
 		case strings.HasPrefix(name, variablePrefix+"VAR_"):
 			o.custom[name] = value
 		case !ok || value == "" || isFromKubernetes(name, value):
+		case describeMistypedName(name) != "":
+			o.fail(describeMistypedName(name), name)
 		case version == 5:
 			o.addVariableOfVersion5(pathOf(strings.ToLower(rest)), &option{name: name, value: value, isVariable: true})
 		default:
@@ -75,7 +78,11 @@ func isFromKubernetes(name, value string) bool {
 func (o *options) addTable(prefix string, table map[string]any, locate func(string) (path, name string)) {
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		dotted, value := prefix+strings.ToLower(key), table[key] // Centrifugo ignores the case of names.
-		if nested, ok := asTable(value); ok && !strings.HasSuffix(dotted, "_headers") {
+		if mistake := describeMistypedName(key); mistake != "" {
+			withoutValue, _, _ := strings.Cut(dotted, ":") // The value may be a secret.
+			_, name := locate(withoutValue)
+			o.fail(mistake, name)
+		} else if nested, ok := asTable(value); ok && !strings.HasSuffix(dotted, "_headers") {
 			o.addTable(dotted+".", nested, locate)
 		} else if value != nil {
 			path, name := locate(dotted)
@@ -116,6 +123,7 @@ func variableOf(path string) string {
 // find returns the option at path, or nil if it is not set, and marks it as read. A variable
 // overrides the file.
 func (o *options) find(path string) (found *option) {
+	o.sought = append(o.sought, path)
 	for _, candidate := range []*option{o.byPath[path], o.byVariable[variableOf(path)]} {
 		if candidate != nil {
 			candidate.isRead, found = true, candidate

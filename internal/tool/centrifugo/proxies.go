@@ -195,7 +195,10 @@ func (t *translation) translateHeaders(b *block) {
 				t.refuse("The proxies have different values for the header "+name+", but all hooks of gopush get the same headers. "+
 					"Give each value a header of its own.", p.staticHeaders)
 			}
-			static[name] = value
+			if static[name] = value; passed[name] {
+				t.advise("Centrifugo prefers a client's header "+name+" to the static one, but gopush always sends the static one, to every hook. "+
+					"If a handler needs the client's value, remove the header from hooks.static_headers or rename it there.", p.staticHeaders)
+			}
 		}
 		return strings.Join(slices.Sorted(maps.Keys(own)), " "), p.staticHeaders
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 )
 
@@ -42,14 +43,14 @@ type redisLogin struct {
 	addresses                              []string
 	user, password, database               string
 	master, sentinelUser, sentinelPassword string
-	usesTLS                                bool
+	usesTLS, sentinelsUseTLS               bool
 }
 
 func (t *translation) translateRedis(b *block, section string) {
 	r := redisLogin{
 		user: t.text(section + "user"), password: t.text(section + "password"), database: t.text(section + "db"),
 		master: t.text(section + "sentinel_master_name"), sentinelUser: t.text(section + "sentinel_user"), sentinelPassword: t.text(section + "sentinel_password"),
-		usesTLS: t.isOn(section + "tls.enabled"),
+		usesTLS: t.isOn(section + "tls.enabled"), sentinelsUseTLS: t.isOn(section + "sentinel_tls.enabled"),
 	}
 	path := section + "address"
 	for _, other := range []string{section + "sentinel_address", section + "cluster_address"} {
@@ -72,7 +73,14 @@ func (t *translation) translateRedis(b *block, section string) {
 		b.setText("redis.tls_ca", t.pemFile(section+"tls.server_ca_pem", "redis-ca.pem"))
 		b.setText("redis.tls_cert", t.pemFile(section+"tls.cert_pem", "redis-cert.pem"))
 		b.setText("redis.tls_key", t.pemFile(section+"tls.key_pem", "redis-key.pem"))
+		t.advise("gopush always verifies the certificate of Redis, for the host in its address. Use an address that the certificate names, "+
+			"and set redis.tls_ca if you have your own CA.", section+"tls.insecure_skip_verify", section+"tls.server_name")
 	}
+	if r.master != "" && r.usesTLS != r.sentinelsUseTLS {
+		t.advise("Centrifugo uses TLS for only one of Redis and its Sentinels here, but redis.tls applies to both. "+
+			"A node cannot connect until both accept TLS and redis.tls is true.", path, section+"tls.enabled", section+"sentinel_tls.enabled")
+	}
+	t.advise("The Sentinels have no TLS settings of their own in gopush. Check that redis.tls_ca and redis.tls_cert suit them, too.", section+"sentinel_tls.*")
 }
 
 // addShard adds what the address of a shard says, and reports whether gopush can use the address.
@@ -93,7 +101,11 @@ func (r *redisLogin) addShard(address string) bool {
 	r.database = cmp.Or(strings.Trim(u.Path, "/"), r.database)
 	r.master = cmp.Or(query.Get("sentinel_master_name"), r.master)
 	r.sentinelUser, r.sentinelPassword = cmp.Or(query.Get("sentinel_user"), r.sentinelUser), cmp.Or(query.Get("sentinel_password"), r.sentinelPassword)
-	r.usesTLS = r.usesTLS || strings.HasPrefix(u.Scheme, "rediss") || query.Get("tls_enabled") == "true"
+	asksForTLS := func(parameter string) bool {
+		isOn, _ := strconv.ParseBool(query.Get(parameter)) // A missing parameter means false.
+		return isOn || strings.HasPrefix(u.Scheme, "rediss")
+	}
+	r.usesTLS, r.sentinelsUseTLS = r.usesTLS || asksForTLS("tls_enabled"), r.sentinelsUseTLS || asksForTLS("sentinel_tls_enabled")
 	return true
 }
 
