@@ -42,10 +42,15 @@ func (l *limits) checkPush(p *message.Push) error {
 			return err
 		}
 	}
-	if limit := l.maxMessageBytes.Load(); int64(len(p.Payload)) > limit {
+	if limit := int(l.maxMessageBytes.Load()); len(p.Payload) > limit && !isStreamBatch(p, limit) {
 		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
 	}
 	return p.Meta.Check()
+}
+
+// isStreamBatch reports whether p is for a stream, and no larger than a producer's batch may be.
+func isStreamBatch(p *message.Push, maxMessageBytes int) bool {
+	return p.Meta != nil && p.Meta.Stream.Kind != message.NoStream && len(p.Payload) <= message.MaxStreamBatchBytes(maxMessageBytes)
 }
 
 // checkIdemKey checks a push that has an idempotency key. It returns an error if the idempotency

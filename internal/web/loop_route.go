@@ -100,10 +100,15 @@ func (rt *loopRoute) appendResponse(dst []byte, answer LoopAnswer, receipt messa
 	return slices.Insert(dst, start, line...), status
 }
 
-// ReadPayload is like ReadBody, but the body may be only as large as one message.
-func (c *Caller) ReadPayload(w http.ResponseWriter) ([]byte, error) {
+// ReadPayload is like ReadBody, but the body may be only as large as one message, or as the batch
+// of a stream's producer.
+func (c *Caller) ReadPayload(w http.ResponseWriter, isBatch bool) ([]byte, error) {
 	if err := checkNoEncoding(c.request); err != nil {
 		return nil, err
 	}
-	return readBody(w, c.request, "max_message_bytes", c.listener.cfg.Settings().MaxMessageBytes)
+	limit := c.listener.cfg.Settings().MaxMessageBytes
+	if isBatch {
+		limit = message.MaxStreamBatchBytes(limit)
+	}
+	return readBody(w, c.request, "max_message_bytes", limit)
 }

@@ -65,7 +65,7 @@ func TestInvalidAppendsChangeNothing(t *testing.T) {
 	f.append("s", withSeq(text("x"), strings.Repeat("9", 256)), streams.ErrInvalid)
 	f.append("s", text(""), streams.ErrInvalid)
 	f.append("s", streams.Append{ContentType: "text/html", Payload: []byte("x")}, streams.ErrContentType)
-	f.append("s", text(strings.Repeat("x", 1<<20+1)), message.ErrTooLarge)
+	f.append("s", text(strings.Repeat("x", 3<<20+1)), message.ErrTooLarge)
 	f.append("s", numbered("b", "p", 0, 0), nil)
 	f.wantContent("s", "ab")
 }

@@ -49,7 +49,7 @@ const maxBodyBeforeTakeBack = 64 << 10
 
 // readFirstPayload returns the data with which a PUT begins a stream.
 func (s *Server) readFirstPayload(r *request, c *streams.Create) ([]byte, error) {
-	body, err := web.CallerOf(r.Request).ReadPayload(r.w)
+	body, err := web.CallerOf(r.Request).ReadPayload(r.w, false)
 	if err != nil || len(body) == 0 {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (s *Server) append(r *request) error {
 	if err := checkSingle(h, headerSeq, headerProducerID, headerProducerEpoch, headerProducerSeq); err != nil {
 		return err
 	}
-	body, err := web.CallerOf(r.Request).ReadPayload(r.w)
+	body, err := web.CallerOf(r.Request).ReadPayload(r.w, h.Get(headerProducerID) != "")
 	if err != nil {
 		return err
 	}
