@@ -18,7 +18,7 @@ func (db *DB) Maintain(ctx context.Context, statements ...string) error {
 	}
 	direct, err := isDirect(ctx, conn.Conn())
 	if direct {
-		statements = append([]string{"SET statement_timeout = 0; SET lock_timeout = 0"}, statements...)
+		statements = append([]string{liftSessionTimeoutsSQL}, statements...)
 	}
 	for i := 0; err == nil && i < len(statements); i++ {
 		err = conn.Conn().PgConn().Exec(ctx, db.Schema().Expand(statements[i])).Close()

@@ -80,7 +80,7 @@ func (db *DB) Migrate(ctx context.Context, parts ...Part) error {
 func (db *DB) migrate(ctx context.Context, part Part) error {
 	ctx, cancel := context.WithTimeout(ctx, migrationTimeout)
 	defer cancel()
-	return db.Run(ctx, Local, Statement{SQL: "SET LOCAL statement_timeout = 0"}, Statement{SQL: db.Schema().migration(part)})
+	return db.Run(ctx, Local, Statement{SQL: LiftTimeoutsSQL}, Statement{SQL: db.Schema().migration(part)})
 }
 
 // installed returns the format and the revision that part has in the database. Both are 0 if the

@@ -16,7 +16,7 @@ import (
 // The statements of a copy call no function of a later revision, so that the source needs no
 // migration.
 const (
-	copySettingsSQL = `SELECT set_config('statement_timeout', '0', true), set_config('jit', 'off', true),
+	copySettingsSQL = `SELECT set_config('jit', 'off', true),
 		set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true)`
 	readOnlySQL = "SELECT set_config('transaction_read_only', 'on', true)"
 
@@ -111,7 +111,7 @@ func (s *source) read(ctx context.Context, scan func(pgx.Rows) error, sql string
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	var scanErr error
-	err := s.db.Run(ctx, pg.ReadOnly, pg.Statement{SQL: readOnlySQL}, pg.Statement{SQL: copySettingsSQL}, pg.Statement{
+	err := s.db.Run(ctx, pg.ReadOnly, pg.Statement{SQL: readOnlySQL}, pg.Statement{SQL: pg.LiftTimeoutsSQL}, pg.Statement{SQL: copySettingsSQL}, pg.Statement{
 		SQL: sql, Args: args,
 		Scan: func(rows pgx.Rows) error {
 			if scanErr = scan(rows); scanErr != nil {

@@ -97,7 +97,7 @@ func (t *target) DeleteMark(ctx context.Context, mark store.Item) error {
 func (t *target) write(ctx context.Context, statements ...pg.Statement) error {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	return t.db.Run(ctx, pg.Durable, append([]pg.Statement{{SQL: copySettingsSQL}}, statements...)...)
+	return t.db.Run(ctx, pg.Durable, append([]pg.Statement{{SQL: pg.LiftTimeoutsSQL}, {SQL: copySettingsSQL}}, statements...)...)
 }
 
 // Clear implements store.Target.
