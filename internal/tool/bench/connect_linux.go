@@ -62,7 +62,7 @@ func idleLayout(s subject, connections int) layout {
 func (t *trial) pushToEachConnection(ctx context.Context) (stats, error) {
 	err := t.publish(ctx, schedule{messages: len(t.sent)})
 	if ignoreStall(err) != nil {
-		return stats{}, err
+		return newStats(), err
 	}
 	return t.coordinator.finish(ctx, t.sent)
 }

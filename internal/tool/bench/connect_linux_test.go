@@ -2,6 +2,9 @@ package bench_test
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,5 +54,17 @@ func TestIdleReportsMissingConnections(t *testing.T) {
 	})
 	if want := (bench.Tally{Lost: 3, Closed: 3}); report == nil || report.Tally != want || !errors.Is(err, bench.ErrFailed) {
 		t.Errorf("Idle counted %+v (%v), want %+v", report, err, want)
+	}
+}
+
+func TestConnectReportsRefusedPushes(t *testing.T) {
+	t.Parallel()
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	defer admin.Close()
+	target := newFakeNode(t).Target
+	target.Admin = admin.Listener.Addr().String()
+	_, err := bench.Connect(t.Context(), bench.ConnectConfig{Config: bench.Config{Subjects: []string{"gopush tcp"}, Target: &target}, Connections: 3})
+	if err == nil || !strings.Contains(err.Error(), "401") {
+		t.Errorf("Connect returned %v, want an error with the status 401", err)
 	}
 }
