@@ -1,0 +1,34 @@
+package zookeeper_test
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"gopush/internal/cluster"
+	"gopush/internal/testkit/server"
+)
+
+func TestGuideRemovesCometProcessBeforeItsSessionEnds(t *testing.T) {
+	t.Parallel()
+	srv := server.StartZooKeeper(t)
+	guide, err := os.ReadFile("../../../docs/migrate/gopush-cluster.md")
+	command := regexp.MustCompile(`(?m)^delete (\S+)$`).FindSubmatch(guide)
+	if command == nil {
+		t.Fatalf("the guide has no command that deletes an entry (error: %v)", err)
+	}
+	create(t, newClient(t, srv.Addr), "/gopush-cluster-comet/node1/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
+	ours := cluster.Node{Name: "gopush1", Weight: 1, Admin: []string{"10.0.0.1:6970"}}
+	p := start(t, srv.Addr, "", ours)
+	if err := p.Join(p.ctx); err != nil {
+		t.Fatal(err)
+	}
+	ours.Self = true
+	p.wantReport(t, ours, cluster.Node{Name: "node1", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
+	if err := newClient(t, srv.Addr).Delete(string(command[1]), -1); err != nil {
+		t.Fatal(err)
+	}
+	p.wantReport(t, ours)
+}
