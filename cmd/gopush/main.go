@@ -161,6 +161,7 @@ func (line commandLine) parse() (*cli, *kong.Context, error) {
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 100}),
 		kong.Vars{"version": version()},
 		kong.Bind(line),
+		line.omitUnusedCommands(),
 	)
 	parser, err := kong.New(&c, options...)
 	if err != nil {
