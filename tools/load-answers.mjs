@@ -6,7 +6,9 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
@@ -50,9 +52,15 @@ await Promise.all(keys.map(async (key) => {
   await writer.close();
 }));
 
-async function measure(gopush) {
+// A page fetches its tokens from a backend. Signing them in place shows the cost of the reads alone.
+const sign = () => backend.signToken("ada");
+const app = createServer(async (_, response) => response.end(await sign()));
+await once(app.listen(0, "127.0.0.1"), "listening");
+const tokenSources = { fetched: async () => (await fetch(`http://127.0.0.1:${app.address().port}`)).text(), "signed in place": sign };
+
+async function measure(gopush, token) {
   const start = performance.now();
-  const client = gopush.connect({ url: node.public, token: () => backend.signToken("ada") });
+  const client = gopush.connect({ url: node.public, token });
   const states = await Promise.all(keys.map((key) => new Promise((resolve) => client.stream(key).watch((state) => (state.end || state.error) && resolve(state)))));
   const elapsed = performance.now() - start;
   client.close();
@@ -60,11 +68,12 @@ async function measure(gopush) {
   return elapsed;
 }
 
-const times = packages.map(() => []);
-for (let round = 0; round < 15; round++) {
-  for (const [i, gopush] of packages.entries()) times[i].push(await measure(gopush));
+for (const [name, token] of Object.entries(tokenSources)) {
+  const times = packages.map(() => []);
+  for (let round = 0; round < 15; round++) {
+    for (const [i, gopush] of packages.entries()) times[i].push(await measure(gopush, token));
+  }
+  const [other, own] = times.map((all) => all.sort((a, b) => a - b)[all.length >> 1]);
+  console.log(`tokens ${name}: median ${own.toFixed(0)} ms, other version ${other.toFixed(0)} ms, ratio ${(own / other).toFixed(2)}`);
 }
-const medians = times.map((all) => all.sort((a, b) => a - b)[all.length >> 1]);
-folders.forEach((folder, i) => console.log(`${folder}: median ${medians[i].toFixed(0)} ms, fastest ${times[i][0].toFixed(0)} ms`));
-console.log(`ratio of the medians: ${(medians[1] / medians[0]).toFixed(2)}`);
 process.exit();

@@ -35,7 +35,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	c.keepAlive, c.wantsDeletions = keepAlive, hasOption(request.Data, "deletions")
 	if c.readsStreams {
 		// The SDKs hide unknown members of the answer, so a notice before it confirms the option.
-		do.Reply = c.format.appendNotice(do.Reply, map[string]any{streamsOption: true})
+		do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Message: &messagePush{[]byte(`{"` + streamsOption + `":true}`)}}})
 	}
 	c.SchedulePing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
 	answer.Connect = &connectResult{

@@ -46,7 +46,7 @@ type partFormat struct {
 // Append implements gateway.Encoding.
 func (f partFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	if m.Meta.StreamKind() != message.NoStream {
-		dst = f.appendPart(dst, durablestreams.PartOfMessage(key, m))
+		dst = f.appendPart(dst, func(dst []byte) []byte { return durablestreams.AppendPartOf(dst, key, m) })
 		if f.onlyParts || m.IsControl() {
 			return dst
 		}
@@ -54,13 +54,15 @@ func (f partFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	return f.format.Append(dst, key, m)
 }
 
-func (f format) appendPart(dst []byte, part durablestreams.Part) []byte {
-	return f.appendNotice(dst, map[string]any{"stream": part})
-}
-
-// appendNotice appends a push that the SDKs pass to the handler of the event "message".
-func (f format) appendNotice(dst []byte, notice map[string]any) []byte {
-	return f.appendReply(dst, &reply{Push: &push{Message: &messagePush{appendUnescaped(nil, notice)}}})
+// appendPart appends a push with the part that the function "part" appends. The SDKs pass it to the
+// handler of the event "message".
+func (f format) appendPart(dst []byte, part func(dst []byte) []byte) []byte {
+	if f != frameJSON {
+		return f.appendReply(dst, &reply{Push: &push{Message: &messagePush{append(part([]byte(`{"stream":`)), '}')}}})
+	}
+	// The usual format skips appendReply, which would scan and copy the data again.
+	line := part(append(dst, `{"push":{"message":{"data":{"stream":`...))
+	return append(message.EscapeLineBreaks(line, len(dst)), "}}}}\n"...)
 }
 
 var _ gateway.StreamReading = (*Protocol)(nil)
@@ -128,7 +130,7 @@ func (c streamCall) read(ctx context.Context, dst []byte) ([]byte, func(gateway.
 	if c.offset == streams.AtTail {
 		c.offset = page.Next
 	}
-	dst = c.format.appendPart(dst, durablestreams.PartOfPage(c.key, c.offset, &page))
+	dst = c.format.appendPart(dst, func(dst []byte) []byte { return durablestreams.AppendPart(dst, c.key, c.offset, &page) })
 	result := fmt.Appendf(nil, `{"recheck_ms":%d}`, durablestreams.RecheckInterval(&page.State, time.Now()).Milliseconds())
 	return c.format.appendAnswer(dst, c.id, &reply{RPC: &rpcResult{result}}, nil), nil
 }

@@ -91,21 +91,16 @@ func (f format) appendSeparator(dst []byte) []byte {
 	return f.appendTerminator(dst)
 }
 
-// appendJSON appends r as JSON, or an empty object if r is nil.
+// appendJSON appends r as JSON, or an empty object if r is nil. It does not escape HTML characters,
+// so that a payload has the same bytes in a reply as in a push.
 func appendJSON(dst []byte, r *reply) []byte {
 	if r == nil {
 		return append(dst, "{}"...)
 	}
-	return appendUnescaped(dst, r)
-}
-
-// appendUnescaped appends a reply, or a value for one, as JSON. It does not escape HTML characters,
-// so that a payload has the same bytes in a reply as in a push.
-func appendUnescaped(dst []byte, value any) []byte {
 	text := bytes.NewBuffer(dst)
 	e := json.NewEncoder(text)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(value) // Encoding cannot fail, because a reply contains only valid JSON.
+	_ = e.Encode(r) // Encoding cannot fail, because a reply contains only valid JSON.
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 

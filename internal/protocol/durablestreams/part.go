@@ -1,6 +1,7 @@
 package durablestreams
 
 import (
+	"bytes"
 	"cmp"
 	"net/url"
 	"time"
@@ -11,50 +12,57 @@ import (
 	"gopush/internal/web"
 )
 
-// A Part is the data of a stream between two offsets, for a protocol that carries many streams on
-// one connection. The offsets are those of this package, so a reader can change between protocols.
-type Part struct {
-	Key string `json:"key"`
-	// From and To are empty if the stream was deleted.
-	From string `json:"from,omitempty"`
-	To   string `json:"to,omitempty"`
-	// Text holds the data if that is valid UTF-8. Otherwise Escaped holds it, percent-encoded.
-	Text    string `json:"text,omitempty"`
-	Escaped string `json:"escaped,omitempty"`
-	IsJSON  bool   `json:"json,omitempty"` // the data is an array of JSON values
-	HasMore bool   `json:"more,omitempty"` // stored data follows, for which the reader must ask
-	End     string `json:"end,omitempty"`  // why the stream ends at To; empty if it continues
+// A part is a JSON object with the data of a stream between two offsets, for a protocol that
+// carries many streams on one connection. docs/reference/streams.md lists its members. The offsets
+// are those of this package, so a reader can change between protocols.
+
+// AppendPart appends the part for a page that was read from the given offset, as one line. It
+// avoids encoding/json, which took as long as reading the page from the store.
+func AppendPart(dst []byte, key string, from int64, page *streams.Page) []byte {
+	dst = message.AppendKey(append(dst, `{"key":`...), key)
+	dst = appendOffset(append(dst, `,"from":"`...), from)
+	dst = append(appendOffset(append(dst, `","to":"`...), page.Next), '"')
+	if at := positionAfter(page); !at.isUpToDate {
+		dst = append(dst, `,"more":true`...)
+	} else if at.ending != streams.Open {
+		dst = message.AppendKey(append(dst, `,"end":`...), cmp.Or(closedReason(at.ending), "complete"))
+	}
+	switch data := joinChunks(page.IsJSON(), page.Chunks); {
+	case page.IsJSON():
+		dst = append(append(dst, `,"values":`...), toOneLine(data)...)
+	case utf8.Valid(data):
+		dst = message.AppendKey(append(dst, `,"text":`...), string(data))
+	default:
+		dst = message.AppendKey(append(dst, `,"escaped":`...), url.PathEscape(string(data)))
+	}
+	return append(dst, '}')
 }
 
-// PartOfPage returns the part for a page that was read from the given offset.
-func PartOfPage(key string, from int64, page *streams.Page) Part {
-	at := positionAfter(page)
-	p := Part{Key: key, From: formatOffset(from), To: formatOffset(at.offset), IsJSON: page.IsJSON(), HasMore: !at.isUpToDate}
-	if at.ending != streams.Open {
-		p.End = cmp.Or(closedReason(at.ending), "complete")
+// toOneLine returns JSON without line ends. Each append has passed checkJSON, so line ends occur
+// only between tokens.
+func toOneLine(data []byte) []byte {
+	for _, end := range []byte("\r\n") {
+		if bytes.IndexByte(data, end) >= 0 {
+			data = bytes.ReplaceAll(data, []byte{end}, nil)
+		}
 	}
-	if data := joinChunks(p.IsJSON, page.Chunks); utf8.Valid(data) {
-		p.Text = string(data)
-	} else {
-		p.Escaped = url.PathEscape(string(data))
-	}
-	return p
+	return data
 }
 
-// PartOfMessage returns the part for one message of a stream.
-func PartOfMessage(key string, m *message.Message) Part {
+// AppendPartOf appends the part for one message of a stream.
+func AppendPartOf(dst []byte, key string, m *message.Message) []byte {
 	st, ok := streams.StateOf(m)
 	if !ok || st.IsDeleted {
-		return Part{Key: key}
+		return append(message.AppendKey(append(dst, `{"key":`...), key), '}')
 	}
 	page := streams.Page{State: st, Next: st.Tail}
 	if !m.IsControl() {
 		page.Chunks = []streams.Chunk{{Payload: m.Payload}}
 	}
-	return PartOfPage(key, m.VisiblePrev(), &page)
+	return AppendPart(dst, key, m.VisiblePrev(), &page)
 }
 
-// ParseOffset parses an offset of a Part, "-1" for the start, or "now" for streams.AtTail.
+// ParseOffset parses an offset of a part, "-1" for the start, or "now" for streams.AtTail.
 func ParseOffset(text string) (int64, error) { return parseOffset("offset", text) }
 
 // Refusal returns the response for an error of package streams, or nil for any other error.

@@ -9,7 +9,7 @@ export interface Part {
   to?: string;
   text?: string;
   escaped?: string;
-  json?: boolean;
+  values?: unknown[];
   more?: boolean;
   end?: StreamEnd;
 }
@@ -45,7 +45,7 @@ export class Content {
   add(part: Part): void {
     if (part.to === this.offset && !part.end && this.#state?.status === "live") return;
     const decoded = this.#decode(part);
-    const added: unknown[] = !decoded ? [] : part.json ? JSON.parse(decoded) : [decoded];
+    const added = part.values ?? (decoded ? [decoded] : []);
     const { chunks = [], text = "" } = this.#data ?? {};
     this.#data = { chunks: chunks.concat(added), text: text + added.filter((chunk) => typeof chunk === "string").join("") };
     this.offset = part.to!;

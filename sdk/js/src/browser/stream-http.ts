@@ -48,11 +48,11 @@ async function toPart(key: string, response: Response): Promise<Part> {
   const { headers } = response;
   const to = headers.get("Stream-Next-Offset");
   if (!to) throw new Error(`${key}: the response is not that of a stream`);
+  const isJSON = /^application\/json\s*(;|$)/i.test(headers.get("Content-Type") ?? "");
   return {
     key,
     to,
-    ...encode(new Uint8Array(await response.arrayBuffer())),
-    json: /^application\/json\s*(;|$)/i.test(headers.get("Content-Type") ?? ""),
+    ...(isJSON ? { values: JSON.parse((await response.text()) || "[]") } : encode(new Uint8Array(await response.arrayBuffer()))),
     more: !headers.has("Stream-Up-To-Date"),
     end: headers.has("Stream-Closed") ? ((headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd) : undefined,
   };
