@@ -81,11 +81,6 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 	}
 }
 
-// WithoutControl returns a batcher whose excerpts have no control messages.
-func WithoutControl(b store.MessageBatcher) store.MessageBatcher {
-	return visibleBatcher{b, visibleGroups{b.(store.Groups), new(Hub)}}
-}
-
 // Batcher returns a batcher whose results are like those of Range and Groups, or nil if the store
 // does not read in batches.
 func (h *Hub) Batcher() store.MessageBatcher {
