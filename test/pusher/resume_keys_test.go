@@ -31,5 +31,5 @@ func TestPageGetsNoControlMessageOfAStream(t *testing.T) {
 			t.Fatalf("%s: %d %s", request[0], a.Status, a.Body)
 		}
 	}
-	openPage(t, n, "/s/page").expectEvents("a", "1")
+	openPage(t, n, "/s/page").expect("message", "a", "1")
 }
