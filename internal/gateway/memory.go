@@ -189,7 +189,7 @@ func (mg *memoryGuard) CloseLargest(l *loop, limit int64, budget int) (more bool
 // close closes c for lack of memory, and removes it from the loop. At most once a second, it logs
 // that, with the number of such closes so far.
 func (mg *memoryGuard) close(l *loop, c *conn) {
-	if g := l.g; g.memory.closes.Allow(time.Second) {
+	if g := l.g; g.memory.Closes.Allow(time.Second) {
 		g.cfg.Log.Warn("connections hold more than max_memory_bytes: those that hold most are closed",
 			"max_memory_bytes", g.limits.Load().MaxMemory, "held", g.memory.Used(), "closed", g.Stats.Closed[Memory].Load()+1,
 			"peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "bytes", c.aux.account.Bytes())

@@ -22,7 +22,7 @@ type memoryBudget struct {
 	TopAddress       atomic.Pointer[topAddress] // the result of the last search; see FindTopAddress
 	CatchUpProgress  atomic.Pointer[time.Time]  // when a waiting catch-up of any loop last got memory
 
-	closes pace.Throttle // limits the log lines about connections that are closed for memory
+	Closes pace.Throttle // limits the log lines about connections that are closed for memory
 }
 
 // Used returns the bytes of memory that all connections use.

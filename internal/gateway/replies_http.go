@@ -52,7 +52,7 @@ func (g *Gateway) hasRoomForResponse(from fair.Address, deadline time.Time) bool
 // closeUnsentAbove closes connections until the unsent responses have at most "limit" bytes.
 func (g *Gateway) closeUnsentAbove(limit int64) {
 	for g.memory.UnsentBytes.Load() > limit && g.memory.Unsent.evictAbove(0) {
-		if closed := g.Stats.Closed[Memory].Add(1); g.memory.closes.Allow(time.Second) {
+		if closed := g.Stats.Closed[Memory].Add(1); g.memory.Closes.Allow(time.Second) {
 			g.cfg.Log.Warn("unread HTTP responses exceed their share of max_memory_bytes: the oldest are closed", "closed", closed)
 		}
 	}
