@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/feature/streams"
+	"gopush/internal/message"
 )
 
 const (
@@ -48,7 +49,8 @@ func (s *Server) read(r *request) error {
 	if isForScript(r.Request) {
 		return errScript
 	}
-	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), pageBytes)
+	largest := max(pageBytes, message.MaxStreamBatchBytes(s.cfg.Settings().MaxMessageBytes))
+	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), largest)
 	if err != nil {
 		return errBusy
 	}
