@@ -60,7 +60,7 @@ type extra struct {
 	// gateway handles the expiry of subscription tokens.
 	expiries  map[string]int64
 	publishes []heldPublish // in order; the publish hook has been called for the first one
-	// the backend's answer for Service.authorizeRead, kept until the request is repeated
+	// the backend's answer for Service.GrantRead, kept until the request is repeated
 	permission *permission
 	closeCause error // see Client.CloseCause
 }

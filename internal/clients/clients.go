@@ -1,9 +1,10 @@
-// Package clients decides what a client may do, and does it. It lies between the gateway and the
-// protocols: a protocol parses a request, calls this package, and encodes the result or the error.
+// Package clients collects the credentials of clients, and does what they ask for. It lies between
+// the gateway and the protocols: a protocol parses a request, calls this package, and encodes the
+// result or the error.
 //
-//	protocol ─> Service or Guard ─┬─> auth.Access.Decide: the namespaces, rules and markers
-//	                              ├─> hooks: the application's backend
-//	                              └─> gateway.Step: subscribe, push, close
+//	protocol ─> Service or Guard ─> grant.Claim ─> authority.Authority ─> grant.Grant
+//	                                                                          │
+//	                               gateway.Step: subscribe, read, push <──────┘
 //
 // Clients prove their rights in one of three ways:
 //
@@ -27,11 +28,11 @@ import (
 	"log/slog"
 	"sync"
 
-	"gopush/internal/access/auth"
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/presence"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Keys accepts pushes for the keys of all nodes. *channel.Hub and *cluster.Cluster implement it.
@@ -42,7 +43,7 @@ type Keys interface {
 
 // Config holds the parts of the node that a Service needs. All fields except Quota are required.
 type Config struct {
-	Guard    *Guard // has the access rules, the verifier of JWTs and the hooks
+	Guard    *Guard // has the authority, and verifies tokens
 	Gateway  *gateway.Gateway
 	Keys     Keys
 	Presence *presence.Presence
@@ -76,17 +77,18 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, guard: cfg.Guard, startPosition: cfg.Keys.Position()}
 }
 
-// decide decides whether the client may perform an action on key.
-func (sv *Service) decide(s gateway.Session, action auth.Action, key string) auth.Verdict {
-	return sv.guard.Access().Decide(accessRequest(s, action, key, proofFor(s, key)))
-}
-
-// accessRequest describes to auth.Access that a client with the given proof for key wants to
-// perform an action on that key.
-func accessRequest(s gateway.Session, action auth.Action, key string, proof message.Proof) auth.Request {
-	return auth.Request{
-		Action: action, Key: key, User: userFor(s, proof), Proof: proof, WithRules: true, IsConnected: true, IsSubscribed: s.Subscribes(key, gateway.Live),
+// claim describes the client of s, which needs the given rights in key. Its credential for the key
+// is that of its subscription, if it has one.
+func (sv *Service) claim(s gateway.Session, key string, need grant.Rights) grant.Claim {
+	client := clientOf(s)
+	c := grant.Claim{Key: key, Need: need, Rules: grant.Connected, User: s.User(), HasKeyUser: client.hasKeyUser, Since: sv.guard.Stamp()}
+	if client.isConfined {
+		c.Rules = grant.Signed
 	}
+	if s.Subscribes(key, gateway.Live) {
+		c.Pass, c.IsSubscribed, c.IsListed = s.Pass(key), true, originOf(s.Ref(key)) != byClient
+	}
+	return c
 }
 
 // checkKey returns ErrInvalid or ErrNamespace if no client may ask for key.
@@ -98,23 +100,4 @@ func (sv *Service) checkKey(s gateway.Session, key string) error {
 		return accessError(err)
 	}
 	return nil
-}
-
-// proofFor returns the kind of credential that the client has for key. A subscription that the
-// server has started counts as a token for the key, because the backend has granted it.
-func proofFor(s gateway.Session, key string) message.Proof {
-	if originOf(s.Ref(key)) != byClient {
-		return message.TokenProof
-	}
-	return s.Proof(key)
-}
-
-// userFor returns the user to assume when checking access to a key for which the client has the
-// given proof. If the connection has its user only from the token for one key, that user gives no
-// access to other keys, and the result for those is "".
-func userFor(s gateway.Session, proof message.Proof) string {
-	if clientOf(s).hasKeyUser && proof != message.TokenProof {
-		return ""
-	}
-	return s.User()
 }

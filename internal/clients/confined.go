@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -35,6 +36,16 @@ func (sv *Service) IsBanned(user string, issuedAt time.Time) bool {
 	return !sv.cfg.AcceptUser(user, issuedAt.Unix())
 }
 
+// Stamp returns the stamp for the signatures that a backend makes from now on.
+func (sv *Service) Stamp() grant.Stamp { return sv.guard.Stamp() }
+
+// IsRemoved reports whether a signature with the given stamp may be older than a removal of user
+// from key.
+func (sv *Service) IsRemoved(user, key string, since grant.Stamp) bool {
+	_, err := sv.guard.Grant(grant.Claim{Key: key, Rules: grant.Signed, User: user, Since: since})
+	return err != nil
+}
+
 // SignIn gives a confined client a user. The client may have subscribed before, so from now on its
 // pongs also cancel the user's wake-ups in those keys.
 func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
@@ -60,11 +71,15 @@ func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user str
 	if limit := s.Limits().MaxMessageBytes; limit > 0 && len(push.Payload) > limit {
 		return ErrTooLarge
 	}
+	g, err := sv.guard.Grant(sv.claim(s, push.Key, grant.Publish))
+	if err != nil {
+		return accessError(err)
+	}
 	push.Meta.Sender = &message.Sender{User: user, Client: s.ClientID()}
 	if err := sv.chargeQuota(s, user, &push); err != nil {
 		return err
 	}
-	startPush(push, answer, do)
+	startPush(g, push, answer, do)
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // The methods in this file are the actions of a backend on the connections of this node. Each
@@ -50,8 +50,8 @@ func (sv *Service) visit(ctx context.Context, who Selection, f func(gateway.Sess
 	return selected, ctx.Err()
 }
 
-// Grant is a subscription that a backend starts. The access rules do not apply to it.
-type Grant struct {
+// ServerSubscription is a subscription that a backend starts. The access rules do not apply to it.
+type ServerSubscription struct {
 	Key      string
 	Options  auth.Options
 	Expires  time.Time // zero means that the subscription ends with the connection
@@ -67,7 +67,7 @@ const subscribeWait = 700 * time.Millisecond
 // Service and are not confined. It waits for the subscriptions, so that the clients do not miss a
 // message that the backend publishes right afterwards. The result "failure" is the error of a
 // subscription that has failed. A client that is already subscribed is not a failure.
-func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g Grant) (selected int, failure, err error) {
+func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g ServerSubscription) (selected int, failure, err error) {
 	var (
 		// remaining counts the subscriptions in progress. It starts at 1, so that it cannot reach 0
 		// while subscriptions are still being started.
@@ -90,12 +90,10 @@ func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g Grant) (s
 		}
 		remaining.Add(1)
 		// The step waits while the connection is busy, so a removal can overtake it.
-		isRemoved := s.WatchRemoval(g.Key)
+		claim := sv.listedClaim(s, g.Key)
 		s.Do(func(s gateway.Session, do *gateway.Step) {
 			sub := &Subscription{Key: g.Key, Recovery: g.Recovery, endsAt: g.Expires, done: done}
-			if isRemoved() {
-				done(Explained{ErrInternal, message.ErrRemoved})
-			} else if err := sv.SubscribeGranted(s, sub, g.Options, do); err != nil {
+			if err := sv.subscribeListed(s, sub, g.Options, claim, do); err != nil {
 				done(err)
 			}
 		})
@@ -122,7 +120,7 @@ const UnsubscribedByBackend gateway.Reason = 0
 // UnsubscribeUser ends the subscriptions of the selected clients to key, or to all keys if key is
 // empty. It also invalidates the user's permissions that have not led to a subscription yet.
 func (sv *Service) UnsubscribeUser(ctx context.Context, who Selection, key string) (selected int, err error) {
-	if err := sv.cfg.Gateway.NoteRemoval(ctx, message.Removal{User: who.User, Key: key}); err != nil {
+	if err := sv.cfg.Gateway.NoteRemoval(ctx, grant.Removal{User: who.User, Key: key}); err != nil {
 		return 0, err
 	}
 	who.withMembers = true
@@ -132,10 +130,6 @@ func (sv *Service) UnsubscribeUser(ctx context.Context, who Selection, key strin
 			return
 		}
 		s.EndAll(key, gateway.Kicked)
-		// A read that still waits for the store could return messages that are pushed from now on.
-		if s.IsReading(key) {
-			s.Disconnect()
-		}
 	})
 }
 
@@ -146,7 +140,7 @@ func (sv *Service) RefreshUser(ctx context.Context, who Selection, expires time.
 	return sv.visit(ctx, who, func(s gateway.Session) {
 		switch c := identifiedClient(s); {
 		case c == nil:
-		case hasPassed(expires):
+		case !expires.IsZero() && !expires.After(time.Now()):
 			c.closeExpired(s)
 		default:
 			s.Do(func(s gateway.Session, _ *gateway.Step) { c.expireAt(s, expires) })

@@ -6,6 +6,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // The error of a client's request is ErrPending, a Code, an Explained, or a *hooks.Refusal with the
@@ -55,13 +56,13 @@ func (e Explained) Error() string { return e.Code.Error() + ": " + e.Cause.Error
 // Unwrap returns e.Code.
 func (e Explained) Unwrap() error { return e.Code }
 
-// accessError converts the error of a token check, or of a hook, to the error for the client.
+// accessError converts the error of a token check, a grant or a hook to the error for the client.
 func accessError(err error) error {
 	if refusal, ok := errors.AsType[*hooks.Refusal](err); ok {
 		return refusal
 	}
 	switch {
-	case errors.Is(err, hooks.ErrFailed):
+	case errors.Is(err, hooks.ErrFailed), errors.Is(err, grant.ErrRemoved):
 		return Explained{ErrInternal, err}
 	case errors.Is(err, auth.ErrNamespace):
 		return ErrNamespace

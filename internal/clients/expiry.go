@@ -8,7 +8,6 @@ import (
 
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
-	"gopush/internal/message"
 )
 
 // A connection expires at the time that its token or a backend has set. Either the client sends a
@@ -126,7 +125,7 @@ func (sv *Service) expire(s gateway.Session, c *Client, do *gateway.Step) {
 // it is asked again at the time "retry".
 func (sv *Service) refreshByHook(s gateway.Session, c *Client, retry time.Time) {
 	c.expireAt(s, retry)
-	from := caller(s, message.NoProof)
+	from := sv.caller(s, "")
 	callHook(s, s.Defer(0), func(ctx context.Context) step {
 		result, err := sv.guard.Hooks.Refresh(ctx, from)
 		return func(s gateway.Session, do *gateway.Step) {
@@ -157,7 +156,7 @@ func (c *Client) applyRefresh(s gateway.Session, result *hooks.Refreshed) {
 // refreshSubscriptionByHook is like refreshByHook, but for the subscription to key.
 func (sv *Service) refreshSubscriptionByHook(s gateway.Session, c *Client, key string, retry time.Time) {
 	c.setExpiry(key, retry)
-	from := caller(s, proofFor(s, key))
+	from := sv.caller(s, key)
 	callHook(s, s.Defer(len(key)), func(ctx context.Context) step {
 		result, err := sv.guard.Hooks.SubRefresh(ctx, from, key)
 		return func(s gateway.Session, do *gateway.Step) {

@@ -4,21 +4,20 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"gopush/internal/access/auth"
-	"gopush/internal/access/hooks"
+	"gopush/internal/access/authority"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
-// Guard admits the clients that send their credential together with a key: those of the subscriber
-// protocol, of Server-Sent Events, of JSON lines, of Redis, and of single HTTP requests. It finds
-// out who a client is, lets auth.Access decide, and asks the backend where that is needed.
+// Guard verifies the credentials of the clients that send one together with a key: those of the
+// subscriber protocol, of Server-Sent Events, of JSON lines, of Redis, and of single HTTP requests.
+// The result of a verification is called a pass.
 //
 //	token ─> Authorize ──────────┐
-//	no token ─> connect hook ────┴─> auth.Access.Decide ─┬─ allowed or refused
-//	                                                     └─ subscribe hook
+//	no token ─> connect hook ────┴─> pass ─> grant.Claim ─> authority.Authority
 //
 // Each key is judged by the credential that was sent for it. A token for one key names the user of
 // the connection, but opens no other key.
@@ -26,17 +25,9 @@ import (
 // All fields are required, and must not change once the Guard is in use. It is safe for concurrent
 // use.
 type Guard struct {
-	Access func() *auth.Access // returns the current access decisions
-	Tokens *auth.Tokens        // must also accept the tokens that the field JWT verifies
-	JWT    *auth.JWT
-	Hooks  *hooks.Client
+	*authority.Authority
+	Tokens *auth.Tokens // must also accept the tokens that the field JWT verifies
 	Log    *slog.Logger
-}
-
-// Decide decides whether a client may perform an action on key. Here and in the rest of the
-// package, a pass is the result of verifying the client's token.
-func (g *Guard) Decide(action auth.Action, key string, pass message.VerifiedToken) auth.Verdict {
-	return g.Access().Decide(auth.Request{Action: action, Key: key, User: pass.User(), Proof: pass.Proof()})
 }
 
 // NeedsTokens reports whether clients need a token for the keys that no namespace covers.
@@ -77,7 +68,7 @@ func (g *Guard) ChecksToken(key, token string) bool {
 // Authorize checks the token that a client has sent for key. It may block. If key is empty, the
 // token must be a connection token. Authorize returns the same errors as auth.Tokens.Admit.
 //
-// Success does not mean that the client may use the key: pass the result to Decide. If the token
+// Success does not mean that the client may use the key: that needs a grant. If the token
 // does not apply to the key, but the client may get access without a token, Authorize returns the
 // zero value and no error.
 func (g *Guard) Authorize(ctx context.Context, key, token string) (message.VerifiedToken, error) {
@@ -101,7 +92,7 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 		return g.identify(ctx, token)
 	}
 	pass, err := g.Tokens.Admit(ctx, key, token)
-	if isForeign(err) && g.Decide(auth.Subscribe, key, message.VerifiedToken{}) >= auth.AskBackend {
+	if isForeign(err) && g.Verdict(grant.Claim{Key: key, Need: grant.Subscribe}) >= auth.AskBackend {
 		// Ignore the token, because the client may get access without it. A client may send one
 		// token for several keys, or a token that only the backend knows.
 		return message.VerifiedToken{}, nil
@@ -165,42 +156,10 @@ func (g *Guard) AuthorizeSecret(ctx context.Context, key, token string) (pass me
 	return pass, err
 }
 
-// MayResume reports whether the client c, which has sent token for key, may read the stored
-// messages that it has missed.
-func (g *Guard) MayResume(key, token string, c auth.Admitted) bool {
-	a := g.Access()
-	if a.Namespaces.For(key).Resume == namespace.ResumeDefault {
-		return true
-	}
-	if c.Pass.Proof() == message.TokenProof {
+// readOverride sets c.ForceRecovery from token, if that is the credential of c.
+func (g *Guard) readOverride(c *grant.Claim, token string) {
+	if c.Pass.Proof() == message.TokenProof && g.Access().Namespaces.For(c.Key).Resume != namespace.ResumeDefault {
 		claims, _ := g.peekClaims(token)
 		c.ForceRecovery = claims.Override.ForceRecovery
 	}
-	// Only Centrifuge clients can get the right to resume from an override.
-	if c.ForceRecovery != nil && *c.ForceRecovery {
-		c.ForceRecovery = nil
-	}
-	r := auth.Request{Key: key, User: c.Pass.User(), Proof: c.Pass.Proof()}
-	// A key that the client could not subscribe to by itself counts as the server's subscription.
-	return a.MayResume(r, !c.IsListed || g.Allows(key, c.Pass), c.ForceRecovery)
 }
-
-// AskSubscribe asks the subscribe hook whether a client may read key. It blocks, and returns the
-// errors of hooks.Client.Subscribe. The parameter "identity" is the result of checking token. If
-// that result does not identify the client, the token is sent to the backend.
-func (g *Guard) AskSubscribe(ctx context.Context, from hooks.Caller, key, token string, identity message.VerifiedToken) (message.VerifiedToken, auth.Options, error) {
-	if b := identity.Bearer; b != nil {
-		from.User, from.Meta, token = b.User, b.Meta, ""
-	}
-	answer, err := g.Hooks.Subscribe(ctx, from, hooks.SubscribeRequest{Key: key, Token: token})
-	if err == nil && hasPassed(answer.Expires) {
-		err = auth.ErrExpired
-	}
-	if err != nil {
-		return message.VerifiedToken{}, auth.Options{}, err
-	}
-	return g.JWT.BackendPass(identity, answer.Expires), answer.Options, nil
-}
-
-// hasPassed reports whether t is a time in the past. The zero time means never.
-func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }

@@ -11,19 +11,18 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
 // Allows implements gateway.Guard.
 func (g *Guard) Allows(key string, pass message.VerifiedToken) bool {
-	return g.Decide(auth.Subscribe, key, pass) == auth.Allowed
+	return g.Verdict(grant.Claim{Key: key, Need: grant.Subscribe, Pass: pass}) == auth.Allowed
 }
-
-// IsSealed implements gateway.Guard.
-func (g *Guard) IsSealed(key string) bool { return g.Access().IsSealed(key) }
 
 // notifiesAll reports whether all subscribers of key may get its joins and leaves.
 func (g *Guard) notifiesAll(key string) bool {
@@ -36,7 +35,7 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 	needsConnect, needsBackend := g.needsConnectHook(joins), false
 	for i := range joins {
 		j := &joins[i]
-		switch verdict := g.Decide(auth.Subscribe, j.Key, j.Pass()); {
+		switch verdict := g.Verdict(j.Claim); {
 		case j.Why != 0, verdict == auth.Allowed:
 		case !j.WasAsked() && (verdict == auth.AskBackend || needsConnect && g.userCouldSubscribe(j.Key)):
 			needsBackend = true
@@ -51,7 +50,7 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 		g.checkResume(joins)
 		g.checkNotices(joins)
 	}
-	if refused := g.firstRefused(joins); refused != nil {
+	if refused := firstRefused(joins); refused != nil {
 		for i := range joins {
 			joins[i].Why, joins[i].Err, joins[i].Retry = refused.Why, refused.Err, refused.Retry
 		}
@@ -61,16 +60,13 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 }
 
 // firstRefused returns the first subscription that has been refused, or nil. It also refuses a
-// subscription itself in two cases: the signer of its JWT has stopped being trusted while the
-// backend was being asked, or its user differs from the user of an earlier subscription in joins.
-func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
+// subscription whose user differs from the user of an earlier subscription in joins.
+func firstRefused(joins []gateway.Join) *gateway.Join {
 	firstUser := ""
 	for i := range joins {
 		j := &joins[i]
-		switch user := j.Pass().User(); {
+		switch user := j.Claim.Pass.User(); {
 		case j.Why != 0:
-		case j.WasAsked() && g.JWT.IsWithdrawn(j.Pass().Tag()):
-			j.Why, j.Err = gateway.TokenRefused, auth.ErrWithdrawn
 		case firstUser == "":
 			firstUser = user
 		case user != "" && user != firstUser:
@@ -87,17 +83,20 @@ func (g *Guard) firstRefused(joins []gateway.Join) *gateway.Join {
 // protocols could not tell a client that its position was ignored.
 func (g *Guard) checkResume(joins []gateway.Join) {
 	for i := range joins {
-		if j := &joins[i]; j.Why == 0 && !g.limitResume(j, auth.Admitted{Pass: j.Pass()}) {
+		if j := &joins[i]; j.Why == 0 && !g.limitResume(j) {
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: auth.ErrResume}
 		}
 	}
 }
 
-// limitResume keeps earlier messages from j if its client c may not resume. It returns false if j
+// limitResume keeps earlier messages from j if its client may not resume. It returns false if j
 // must be refused for that.
-func (g *Guard) limitResume(j *gateway.Join, c auth.Admitted) bool {
-	switch {
-	case !j.Resume && j.Device == "", g.MayResume(j.Key, j.Token, c):
+func (g *Guard) limitResume(j *gateway.Join) bool {
+	if !j.Resume && j.Device == "" {
+		return true
+	}
+	switch g.readOverride(&j.Claim, j.Token); {
+	case g.MayResume(j.Claim):
 		return true
 	case j.Now && j.Device == "":
 		// The ID that stands for the present can be lower than the IDs of the latest messages.
@@ -127,7 +126,7 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 		case !j.Notices:
 		case !g.hasNotices(j.Key):
 			j.Notices = false
-		case g.notifiesAll(j.Key) || g.Access().Decide(presenceRequest(j)) == auth.Allowed:
+		case g.notifiesAll(j.Key) || g.seesMembers(j.Claim):
 			granted = true
 		default:
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: errNoticesDenied}
@@ -139,9 +138,10 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 	}
 }
 
-// presenceRequest describes the client of j as a subscriber that asks for presence.
-func presenceRequest(j *gateway.Join) auth.Request {
-	return auth.Request{Action: auth.Presence, Key: j.Key, User: j.Pass().User(), Proof: j.Pass().Proof(), IsSubscribed: true}
+// seesMembers reports whether the client of c has the right to presence once it has subscribed.
+func (g *Guard) seesMembers(c grant.Claim) bool {
+	c.Need, c.IsSubscribed = grant.Presence, true
+	return g.Verdict(c) == auth.Allowed
 }
 
 // hasNotices reports whether the namespace of key enables notices of joins and leaves.
@@ -158,7 +158,7 @@ func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 	if r == nil || !g.Hooks.Has(hooks.Connect) || slices.ContainsFunc(joins, func(j gateway.Join) bool { return j.Token != "" || j.WasAsked() }) {
 		return false
 	}
-	return g.Hooks.Forwarded(r) != "" || slices.ContainsFunc(joins, func(j gateway.Join) bool { return !g.Allows(j.Key, j.Pass()) })
+	return g.Hooks.Forwarded(r) != "" || slices.ContainsFunc(joins, func(j gateway.Join) bool { return !g.Allows(j.Key, j.Claim.Pass) })
 }
 
 // userCouldSubscribe reports whether a client without a token could be allowed to subscribe to key
@@ -178,7 +178,7 @@ func (g *Guard) ask(s gateway.Session, joins []gateway.Join, needsConnect bool) 
 		if needsConnect {
 			q.connectKeys = append(q.connectKeys, j.Key)
 		}
-		if needsConnect || !g.Allows(j.Key, j.Pass()) {
+		if needsConnect || !g.Allows(j.Key, j.Claim.Pass) {
 			j.Ask = q.ask
 		}
 	}
@@ -215,40 +215,31 @@ type question struct {
 	connectErr  error
 }
 
-// ask implements Join.Ask: it calls the hooks for one subscription, and records the resulting pass
-// in j. Afterwards, Review decides whether that pass allows the subscription.
+// ask implements Join.Ask: it calls the hooks for one subscription, and puts their answers into the
+// claim of j.
 func (q *question) ask(ctx context.Context, j *gateway.Join) error {
-	pass := j.Pass()
 	if q.connectKeys != nil {
 		q.connectOnce.Do(func() { q.identity, q.connectErr = q.guard.askConnect(ctx, q.from, q.connectKeys...) })
 		if q.connectErr != nil {
 			return explain(j, q.connectErr)
 		}
-		pass = q.guard.JWT.IdentityPass(q.identity)
+		j.Claim.Pass = q.guard.JWT.IdentityPass(q.identity)
 	}
-	if q.guard.Decide(auth.Subscribe, j.Key, pass) == auth.AskBackend {
-		var (
-			options auth.Options
-			err     error
-		)
-		if pass, options, err = q.guard.AskSubscribe(ctx, q.from, j.Key, j.Token, pass); err != nil {
-			return explain(j, err)
-		}
-		if !q.guard.limitResume(j, auth.Admitted{Pass: pass, ForceRecovery: options.Override.ForceRecovery}) {
-			return explain(j, auth.ErrResume)
-		}
-		describeMember(j, &options)
+	if q.guard.Verdict(j.Claim) != auth.AskBackend {
+		return nil
 	}
-	j.Admit(pass)
+	g, answer, err := q.guard.Ask(ctx, j.Claim, authority.Question{From: q.from, Token: j.Token})
+	if err != nil {
+		return explain(j, err)
+	}
+	j.Admit(g)
+	describeMember(j, &answer.Options)
 	return nil
 }
 
 // askConnect asks the connect hook who a client is that wants to read the given keys.
 func (g *Guard) askConnect(ctx context.Context, from hooks.Caller, keys ...string) (*auth.Connection, error) {
 	answer, err := g.Hooks.Connect(ctx, from, hooks.ConnectRequest{Channels: keys})
-	if err == nil && hasPassed(answer.Expires) {
-		err = auth.ErrExpired
-	}
 	return &answer.Connection, err
 }
 

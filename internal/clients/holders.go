@@ -5,9 +5,10 @@ import (
 	"errors"
 
 	"gopush/internal/access/auth"
-	"gopush/internal/access/hooks"
+	"gopush/internal/access/authority"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // ReadMarkers finds out whose read markers a client may ask about in several keys. Unlike a
@@ -17,47 +18,47 @@ type ReadMarkers struct {
 	// call Holder in gateway.Step.Ask instead of gateway.Step.Work.
 	AsksBackend bool
 
-	hooks *hooks.Client
-	byKey map[string]readMarker
+	service *Service
+	byKey   map[string]readMarker
 }
 
 type readMarker struct {
-	holder message.Holder
-	err    error
-	asker  *hooks.Caller // not nil if the backend decides
+	claim    grant.Claim
+	question *authority.Question // not nil if the backend decides
 }
 
 // ReadMarkers applies the rules of Holder to each of the keys, which must be valid.
 func (sv *Service) ReadMarkers(s gateway.Session, keys []string) ReadMarkers {
-	all := ReadMarkers{hooks: sv.guard.Hooks, byKey: make(map[string]readMarker, len(keys))}
+	all := ReadMarkers{service: sv, byKey: make(map[string]readMarker, len(keys))}
 	for _, key := range keys {
-		verdict := auth.Allowed
-		if !s.Subscribes(key, gateway.Live) {
-			verdict = sv.decide(s, auth.Subscribe, key)
-		}
-		var m readMarker
-		switch m.holder, m.err = s.Holder(key, ""); {
-		case verdict != auth.Allowed && verdict != auth.AskBackend:
-			m.err = message.ErrToken
-		case verdict == auth.AskBackend && m.err == nil:
-			m.asker, all.AsksBackend = new(caller(s, proofFor(s, key))), true
+		m := readMarker{claim: sv.claim(s, key, grant.Subscribe)}
+		if sv.guard.Verdict(m.claim) == auth.AskBackend {
+			m.question, all.AsksBackend = &authority.Question{From: sv.caller(s, key)}, true
 		}
 		all.byKey[key] = m
 	}
 	return all
 }
 
-// Holder returns the holder of the client's read marker in key, which must be one of the keys that
-// Service.ReadMarkers got. If the client is refused, the error matches message.ErrToken or
-// message.ErrAnonymous. Holder may block, and is safe for concurrent use.
-func (all ReadMarkers) Holder(ctx context.Context, key string) (message.Holder, error) {
-	m := all.byKey[key]
-	if m.asker == nil {
-		return m.holder, m.err
+// Holder returns the client's grant for key, and the holder of its read marker. The key must be one
+// of those that Service.ReadMarkers got. If the client is refused, the error matches
+// message.ErrToken or message.ErrAnonymous. Holder may block, and is safe for concurrent use.
+func (all ReadMarkers) Holder(ctx context.Context, key string) (grant.Grant, message.Holder, error) {
+	sv, m := all.service, all.byKey[key]
+	holder, anonymous := sv.cfg.Gateway.HolderOf(m.claim.User, m.claim.Pass, "")
+	g, err := sv.guard.Grant(m.claim)
+	if err == authority.ErrAsk && m.question != nil {
+		if anonymous != nil {
+			return g, holder, anonymous
+		}
+		g, _, err = sv.guard.Ask(ctx, m.claim, *m.question)
 	}
-	_, err := all.hooks.Subscribe(ctx, *m.asker, hooks.SubscribeRequest{Key: key})
-	if err != nil && !errors.Is(err, message.ErrToken) {
-		err = Explained{ErrInternal, err}
+	switch {
+	case errors.Is(err, message.ErrToken):
+		// Only this key is refused, even if the cause is an expiry.
+		return g, holder, message.ErrToken
+	case err != nil:
+		return g, holder, Explained{ErrInternal, err}
 	}
-	return m.holder, err
+	return g, holder, anonymous
 }

@@ -8,7 +8,6 @@ import (
 
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
-	"gopush/internal/message"
 )
 
 // The hooks for connect and subscribe hold back the connection's later requests, because those
@@ -30,11 +29,12 @@ func callHook(s gateway.Session, request gateway.Deferred, call func(context.Con
 // Forwarded returns the headers of r that the hooks get. See hooks.Client.Forwarded.
 func (sv *Service) Forwarded(r *http.Request) hooks.Headers { return sv.guard.Hooks.Forwarded(r) }
 
-// caller describes the connection to a hook. The proof is that for the key about which the hook
-// decides, or message.NoProof. A user whom only the token for another key has named is left out,
-// because the backend would give that client all rights of the user.
-func caller(s gateway.Session, proof message.Proof) hooks.Caller {
-	from := hooks.Caller{Client: s.ClientID(), User: userFor(s, proof), Address: s.Address()}
+// caller describes the connection to a hook that decides about key, which may be empty. It leaves
+// out a user that only the token for another key has named, because the backend would give that
+// client all rights of the user.
+func (sv *Service) caller(s gateway.Session, key string) hooks.Caller {
+	claim := sv.claim(s, key, 0)
+	from := hooks.Caller{Client: s.ClientID(), User: claim.EntitledUser(), Address: s.Address()}
 	from.Transport, from.Protocol = connOf(s).Transport()
 	if extra := clientOf(s).extra; extra != nil {
 		from.Meta, from.Headers = extra.meta, extra.headers
@@ -90,7 +90,7 @@ func (sv *Service) Call(s gateway.Session, method string, data []byte, answer An
 	case limit > 0 && size > limit:
 		return ErrTooLarge
 	}
-	from, data := caller(s, message.NoProof), bytes.Clone(data)
+	from, data := sv.caller(s, ""), bytes.Clone(data)
 	callHook(s, s.Defer(size), func(ctx context.Context) step {
 		result, err := sv.guard.Hooks.RPC(ctx, from, method, data)
 		if err != nil {

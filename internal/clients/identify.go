@@ -13,6 +13,7 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -37,8 +38,9 @@ type ConnectRequest struct {
 // that verifies credentials of its own fills in an Identity itself.
 type Identity struct {
 	hooks.Connected
-	ByHook bool
-	err    error
+	ByHook  bool
+	askedAt grant.Stamp // when the connect hook was called
+	err     error
 }
 
 // Authenticate finds out who a connecting client is. It checks the token, or asks the connect hook
@@ -79,11 +81,11 @@ func (sv *Service) checksToken(token string) bool {
 const maxConnectHookWait = 2 * time.Minute
 
 func (sv *Service) askConnectHook(s gateway.Session, r *ConnectRequest, do *gateway.Step) {
-	from := caller(s, message.NoProof)
+	from := sv.caller(s, "")
 	request := hooks.ConnectRequest{Name: r.Name, Version: r.Version, Data: bytes.Clone(r.Data), Channels: slices.Sorted(maps.Keys(r.Subs))}
 	s.SetDue(maxConnectHookWait) // It is no longer the client that the connection waits for.
 	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		found := &Identity{ByHook: true}
+		found := &Identity{ByHook: true, askedAt: sv.guard.Stamp()}
 		found.Connected, found.err = sv.guard.Hooks.Connect(ctx, from, request)
 		return dst, func(s gateway.Session) {
 			clientOf(s).checked = found

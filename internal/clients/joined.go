@@ -8,6 +8,7 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Subscribed is the outcome of a Subscription.
@@ -84,7 +85,7 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		recovery = Recovery{IsWanted: true}
 	}
 	policy, isComplete := sv.guard.Access().Namespaces.For(j.Key), !recovery.IsForeign && !j.HasGap && !sub.isLiveOnly
-	if !sub.expires.IsZero() && j.Pass().RecheckIn == 0 {
+	if !sub.expires.IsZero() && j.Claim.Pass.RecheckIn == 0 {
 		// The sub_refresh hook decides when the token expires; see Guard.AuthorizeSecret.
 		sub.endsAt, sub.expires = sub.expires, time.Time{}
 	}
@@ -100,11 +101,6 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		}
 		result.RefreshAt = refreshTime(sub.expires)
 		return nil
-	// The access rules allowed the subscription when it was requested, but they have changed since
-	// then and now forbid it.
-	case !sv.mayStay(s, j.Key):
-		s.Unsubscribe(j.Key, gateway.Live)
-		return ErrDenied
 	case originOf(j.Ref) == byClient && recovery.IsWanted && recovery.FailsOnGap && !isComplete && !policy.Cache && !sub.isLiveOnly:
 		s.Unsubscribe(j.Key, gateway.Live)
 		return ErrGap
@@ -119,7 +115,7 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 // joinError returns the error for a subscription that the gateway has refused.
 func joinError(j *gateway.Join) error {
 	switch {
-	case errors.Is(j.Err, hooks.ErrRefused), errors.Is(j.Err, hooks.ErrFailed):
+	case errors.Is(j.Err, hooks.ErrRefused), errors.Is(j.Err, hooks.ErrFailed), errors.Is(j.Err, grant.ErrRemoved):
 		return accessError(j.Err)
 	case errors.Is(j.Err, message.ErrAnonymous):
 		return Explained{ErrDenied, message.ErrAnonymous}

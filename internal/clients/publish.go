@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 
-	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/hooks"
 	"gopush/internal/access/quota"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -23,12 +24,13 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	if err := sv.checkKey(s, key); err != nil {
 		return err
 	}
-	verdict, limits := sv.decide(s, auth.Publish, key), s.Limits()
+	claim, limits := sv.claim(s, key, grant.Publish), s.Limits()
+	g, err := sv.guard.Grant(claim)
 	switch {
 	case len(payload) == 0:
 		return ErrInvalid
-	case verdict != auth.Allowed && verdict != auth.AskBackend:
-		return ErrDenied
+	case err != nil && err != authority.ErrAsk:
+		return accessError(err)
 	case limits.MaxMessageBytes > 0 && len(payload) > limits.MaxMessageBytes:
 		return ErrTooLarge
 	}
@@ -45,16 +47,18 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 		return err
 	}
 	push.Payload = bytes.Clone(push.Payload)
-	if verdict == auth.AskBackend {
-		sv.queuePublish(s, heldPublish{push, answer, s.Defer(len(push.Key) + push.Size())})
+	if err == authority.ErrAsk {
+		sv.queuePublish(s, heldPublish{claim, push, answer, s.Defer(len(push.Key) + push.Size())})
 		return nil
 	}
-	startPush(push, answer, do)
+	startPush(g, push, answer, do)
 	return nil
 }
 
-// startPush makes the gateway push a client's message, and answer with the outcome.
-func startPush(push message.Push, answer Answer, do *gateway.Step) {
+// startPush makes the gateway push a client's message to the key of g, and answer with the outcome.
+// The grant must have been issued in this turn of the event loop.
+func startPush(g grant.Grant, push message.Push, answer Answer, do *gateway.Step) {
+	push.Key = g.Key()
 	do.Push = []message.Push{push}
 	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte {
 		return answer(dst, nil, pushError(receipts[0].Err))
@@ -105,6 +109,7 @@ func pushError(err error) error {
 
 // heldPublish is a publish that needs the approval of the publish hook.
 type heldPublish struct {
+	claim   grant.Claim
 	push    message.Push
 	answer  Answer
 	request gateway.Deferred
@@ -121,7 +126,7 @@ func (sv *Service) queuePublish(s gateway.Session, held heldPublish) {
 
 func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 	held := extra.publishes[0]
-	from, owner := caller(s, proofFor(s, held.push.Key)), quota.Owner{User: s.User(), Address: s.Address()}
+	from, owner := sv.caller(s, held.push.Key), quota.Owner{User: s.User(), Address: s.Address()}
 	thenNext := func(answer step) step {
 		return func(s gateway.Session, do *gateway.Step) {
 			answer(s, do)
@@ -135,6 +140,11 @@ func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 	}
 	callHook(s, held.request, func(ctx context.Context) step {
 		result, err := sv.guard.Hooks.Publish(ctx, from, held.push.Key, held.push.Payload)
+		if err == nil {
+			claim := held.claim
+			claim.IsApproved = true
+			_, err = sv.guard.Grant(claim)
+		}
 		if err != nil {
 			return thenNext(held.answer.refuse(err))
 		}

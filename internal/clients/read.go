@@ -4,117 +4,108 @@ import (
 	"context"
 	"errors"
 
-	"gopush/internal/access/auth"
-	"gopush/internal/access/hooks"
+	"gopush/internal/access/authority"
 	"gopush/internal/feature/presence"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
-// The methods in this file check that a client may read something. The read itself may block, so
-// the protocol makes it in gateway.Step.Work, with the value that the method returns.
+// The methods in this file obtain the grants for reads. A read may block, so the protocol makes it
+// in gateway.Step.Work.
 
-// permission is the backend's answer about a client that wants to read a key without subscribing.
+// permission is the outcome of asking the backend about a client that wants to read a key without
+// subscribing.
 type permission struct {
-	key string
-	err error
+	key   string
+	grant grant.Grant
+	err   error
 }
 
-// authorizeRead returns an error unless the client may perform an action on key without
-// subscribing. If the backend must be asked, the first call starts that and returns ErrPending, and
-// the second call returns the result.
-func (sv *Service) authorizeRead(s gateway.Session, action auth.Action, key string, do *gateway.Step) error {
-	if err := sv.checkKey(s, key); err != nil {
-		return err
-	}
-	if p := sv.guard.Access().Namespaces.For(key); action == auth.Presence && !p.ListsMembers() || action == auth.History && p.HidesHistory {
-		return ErrNotAvailable
-	}
+// GrantRead returns a grant with the given rights in key, to which the client need not subscribe.
+// If the backend must be asked, the first call starts that and returns ErrPending, and the second
+// call returns the result.
+func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, do *gateway.Step) (grant.Grant, error) {
+	c, claim := clientOf(s), sv.claim(s, key, need)
 	var asked *permission
-	c := clientOf(s)
 	if c.extra != nil {
 		asked, c.extra.permission = c.extra.permission, nil
 	}
-	switch verdict := sv.decide(s, action, key); {
-	case verdict == auth.Allowed:
-		return nil
-	case verdict != auth.AskBackend:
-		return ErrDenied
-	// An answer about another key belongs to a request that has ended without it, for example after
-	// a reload.
-	case asked == nil || asked.key != key:
-	case asked.err != nil:
-		return c.refuse(asked.err, do)
-	default:
-		return nil
+	if err := sv.checkRead(s, &claim); err != nil {
+		return grant.Grant{}, err
 	}
-	from := caller(s, proofFor(s, key))
-	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		_, err := sv.guard.Hooks.Subscribe(ctx, from, hooks.SubscribeRequest{Key: key})
-		return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, err} }
-	}
-	return ErrPending
-}
-
-// History checks that the client may read the stored messages of key. Between reading and sending
-// them, the protocol must call confirm with the first and the last ID, or with zeros if it sends no
-// message. That function records the read. It returns message.ErrRemoved if the backend has removed
-// the client from the key in the meantime, and the messages must then not be sent.
-func (sv *Service) History(s gateway.Session, key string, do *gateway.Step) (confirm func(first, last int64) error, err error) {
-	if err := sv.authorizeRead(s, auth.History, key, do); err != nil {
-		return nil, err
-	}
-	report, isRemoved := s.ReadReport(), s.WatchRemoval(key)
-	return func(first, last int64) error {
-		if isRemoved() {
-			return message.ErrRemoved
+	g, err := sv.guard.Grant(claim)
+	// An answer about another key belongs to a request that has ended without it.
+	if err == authority.ErrAsk && asked != nil && asked.key == key {
+		g, err = asked.grant, asked.err
+	} else if err == authority.ErrAsk {
+		q := authority.Question{From: sv.caller(s, key)}
+		do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+			g, err := sv.guard.Resolve(ctx, claim, q)
+			return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, g, err} }
 		}
-		if first != 0 {
-			report.Add(key, first, last)
-		}
-		return nil
-	}, nil
-}
-
-// Holder checks that the client may acknowledge the messages of key. It returns the holder of the
-// device's position, or of the read marker if device is empty.
-func (sv *Service) Holder(s gateway.Session, key, device string, do *gateway.Step) (message.Holder, error) {
-	if !s.Subscribes(key, gateway.Live) {
-		if err := sv.authorizeRead(s, auth.Subscribe, key, do); err != nil {
-			return message.Holder{}, err
-		}
+		return g, ErrPending
 	}
-	holder, err := s.Holder(key, device)
 	if err != nil {
-		return holder, Explained{ErrDenied, err}
+		return g, c.refuse(err, do)
 	}
-	return holder, nil
+	return g, nil
+}
+
+// checkRead returns an error if no client could make the read that c describes.
+func (sv *Service) checkRead(s gateway.Session, c *grant.Claim) error {
+	if c.Need == grant.Subscribe && c.IsSubscribed {
+		return nil // A backend may have subscribed the client to a key that it could not ask for.
+	}
+	if err := sv.checkKey(s, c.Key); err != nil {
+		return err
+	}
+	if p := sv.guard.Access().Namespaces.For(c.Key); c.Need == grant.Presence && !p.ListsMembers() || c.Need == grant.History && p.HidesHistory {
+		return ErrNotAvailable
+	}
+	return nil
+}
+
+// Holder returns the grant of a client that may acknowledge the messages of key. It also returns
+// the holder of the device's position, or of the read marker if device is empty.
+func (sv *Service) Holder(s gateway.Session, key, device string, do *gateway.Step) (grant.Grant, message.Holder, error) {
+	g, err := sv.GrantRead(s, key, grant.Subscribe, do)
+	if err != nil {
+		return g, message.Holder{}, err
+	}
+	holder, err := sv.cfg.Gateway.HolderOf(s.User(), g.Pass(), device)
+	if err != nil {
+		return g, holder, Explained{ErrDenied, err}
+	}
+	return g, holder, nil
 }
 
 // Members gives a client access to the members of one key in the whole cluster. Its methods may
 // block.
 type Members struct {
-	cfg *Config
-	key string
+	cfg   *Config
+	grant grant.Grant
 }
 
 // Members checks that the client may see the members of key.
 func (sv *Service) Members(s gateway.Session, key string, do *gateway.Step) (Members, error) {
-	if err := sv.authorizeRead(s, auth.Presence, key, do); err != nil {
-		return Members{}, err
-	}
-	return Members{&sv.cfg, key}, nil
+	g, err := sv.GrantRead(s, key, grant.Presence, do)
+	return Members{&sv.cfg, g}, err
 }
 
 // List returns the members. If there are more than limit, the error is ErrTooManyMembers.
 func (m Members) List(ctx context.Context, limit int) ([]message.Sender, error) {
-	members, err := m.cfg.Presence.Members(ctx, m.key, limit)
+	members, err := grant.Use(m.grant, grant.Presence, func(key string) ([]message.Sender, error) {
+		return m.cfg.Presence.Members(ctx, key, limit)
+	})
 	return members, m.convertError(err)
 }
 
 // Count returns the numbers of connections and users.
 func (m Members) Count(ctx context.Context) (presence.Stats, error) {
-	stats, err := m.cfg.Presence.Stats(ctx, m.key)
+	stats, err := grant.Use(m.grant, grant.Presence, func(key string) (presence.Stats, error) {
+		return m.cfg.Presence.Stats(ctx, key)
+	})
 	return stats, m.convertError(err)
 }
 
@@ -124,14 +115,14 @@ func (m Members) convertError(err error) error {
 	if err == nil {
 		return nil
 	}
-	m.cfg.Log.Debug("presence not read", "key", m.key, "err", err)
+	m.cfg.Log.Debug("presence not read", "key", m.grant.Key(), "err", err)
 	switch {
 	case errors.Is(err, presence.ErrTooMany):
 		return ErrTooManyMembers
 	case errors.Is(err, presence.ErrNotKept):
 		return ErrNotAvailable
-	case errors.Is(err, message.ErrUnavailable):
-		return ErrInternal
+	case errors.Is(err, message.ErrUnavailable), errors.Is(err, message.ErrToken), errors.Is(err, grant.ErrRemoved):
+		return accessError(err)
 	}
 	return ErrOldNodes
 }

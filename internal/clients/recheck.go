@@ -5,6 +5,8 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Recheck applies the current JWT keys and access rules to all clients. It closes the connections
@@ -19,34 +21,34 @@ func (sv *Service) Recheck(ctx context.Context) (ended int) {
 			c.closeExpired(s)
 		case c != nil:
 			s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
-				return sv.mayStay(s, sub.Key), sv.mayKeepNotices(s, sub.Key)
+				stays, getsNotices = sv.guard.rights(sv.claim(s, sub.Key, grant.Subscribe))
+				return stays, getsNotices || s.Ref(sub.Key)&forcedNotices != 0
 			})
 		case s.Kind() == gateway.Public:
-			ended += s.EndForbidden(sv.guard.rights)
+			ended += s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
+				return sv.guard.rights(claimOfSubscriber(s, sub))
+			})
 		}
 		return ctx.Err() == nil
 	})
 	return ended
 }
 
-// mayStay reports whether the current access rules allow the client's subscription to key.
-func (sv *Service) mayStay(s gateway.Session, key string) bool {
-	if originOf(s.Ref(key)) != byClient {
-		return !sv.guard.IsSealed(key)
-	}
-	return sv.decide(s, auth.Subscribe, key) == auth.Allowed
+// rights reports whether the subscriber of c may stay, and whether it may get joins and leaves.
+func (g *Guard) rights(c grant.Claim) (stays, getsNotices bool) {
+	return g.Verdict(c) == auth.Allowed, g.notifiesAll(c.Key) || g.seesMembers(c)
 }
 
-// mayKeepNotices reports whether the client may still get the joins and leaves of key.
-func (sv *Service) mayKeepNotices(s gateway.Session, key string) bool {
-	return s.Ref(key)&forcedNotices != 0 || sv.guard.notifiesAll(key) || sv.decide(s, auth.Presence, key) == auth.Allowed
-}
-
-// rights implements gateway.Rights for the clients that g has admitted.
-func (g *Guard) rights(s gateway.Subscriber) (stays, getsNotices bool) {
-	access := g.Access()
-	allows := func(action auth.Action) bool {
-		return access.Decide(auth.Request{Action: action, Key: s.Key, User: s.User, Proof: s.Proof, IsSubscribed: true}) == auth.Allowed
+// claimOfSubscriber describes a subscription of a client that sends a credential with each key.
+func claimOfSubscriber(s gateway.Session, sub gateway.Subscriber) grant.Claim {
+	c := grant.Claim{Key: sub.Key, Need: grant.Subscribe, Pass: s.Pass(sub.Key), IsSubscribed: true}
+	if sub.Reads {
+		c.Need |= grant.History
 	}
-	return allows(auth.Subscribe) && (!s.Reads || allows(auth.History)), g.notifiesAll(s.Key) || allows(auth.Presence)
+	// Count the user only if the subscription was made with a credential. Otherwise the
+	// subscription would keep the user's rights after the user's credential has ended.
+	if c.Pass.Tag() != 0 {
+		c.Pass.Bearer = &message.Bearer{Identity: s.Identity()}
+	}
+	return c
 }

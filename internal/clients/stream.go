@@ -1,29 +1,27 @@
 package clients
 
 import (
+	"errors"
+
 	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
-// Stream checks that the client may use the stream at key. The client must subscribe to the key,
-// and must be allowed to resume that subscription. The result "confirm" is that of History.
-func (sv *Service) Stream(s gateway.Session, key string) (confirm func(first, last int64) error, err error) {
-	if !s.Subscribes(key, gateway.Live) {
-		return nil, ErrDenied
+// Stream returns the grant of a client that may use the stream at key. The client must subscribe to
+// the key, and must be allowed to resume that subscription.
+func (sv *Service) Stream(s gateway.Session, key string) (grant.Grant, error) {
+	claim := sv.claim(s, key, grant.Subscribe|grant.Resume)
+	claim.AsksToResume = true
+	switch g, err := sv.guard.Grant(claim); {
+	case !claim.IsSubscribed:
+		return grant.Grant{}, ErrDenied
+	case s.Ref(key)&deniedResume != 0, errors.Is(err, auth.ErrResume):
+		return grant.Grant{}, Explained{ErrDenied, auth.ErrResume}
+	case err != nil:
+		// The subscription is about to end, and the client then learns the cause.
+		return g, Explained{ErrInternal, err}
+	default:
+		return g, nil
 	}
-	ref, client := s.Ref(key), accessRequest(s, auth.Subscribe, key, proofFor(s, key))
-	if ref&deniedResume != 0 || !sv.guard.Access().MayResume(client, originOf(ref) == byClient, nil) {
-		return nil, Explained{ErrDenied, auth.ErrResume}
-	}
-	report, isRemoved := s.ReadReport(), s.WatchRemoval(key)
-	return func(first, last int64) error {
-		if isRemoved() {
-			return message.ErrRemoved
-		}
-		if first != 0 {
-			report.Add(key, first, last)
-		}
-		return nil
-	}, nil
 }

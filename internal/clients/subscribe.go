@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
-	"gopush/internal/access/hooks"
+	"gopush/internal/access/authority"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -118,63 +119,64 @@ func (sv *Service) Subscribe(s gateway.Session, sub *Subscription, do *gateway.S
 	if err := sv.CheckSubscribe(s, sub.Key, do); err != nil {
 		return err
 	}
-	j := gateway.Join{Key: sub.Key, Token: sub.Token}
+	j := gateway.Join{JoinRequest: gateway.JoinRequest{Key: sub.Key, Token: sub.Token}}
 	if err := sv.admit(s, &j, sub); err != nil {
-		j.Admit(message.VerifiedToken{}) // The gateway checks nothing, and only records the refusal.
-		j.Why, j.Err = gateway.TokenRefused, err
+		j.Refuse(err) // The gateway only records the refusal.
 	}
 	sv.addJoin(s, &j, sub, do)
 	return nil
 }
 
-// admit tells the gateway how to check the subscription: not at all, by its token, or by asking the
-// backend. It returns an error if the subscription is refused without any check.
+// admit tells the gateway how to complete the claim of j: not at all, by checking its token, or by
+// asking the backend. It returns an error if the subscription is refused without any check.
 func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) error {
-	access, request := sv.guard.Access(), accessRequest(s, auth.Subscribe, j.Key, message.NoProof)
-	if err := access.CheckKey(j.Key); err != nil {
+	j.Claim = sv.claim(s, j.Key, grant.Subscribe)
+	j.Claim.AsksToResume = sub.Recovery.IsRequested || sub.Device.Name != ""
+	if err := sv.guard.Access().CheckKey(j.Key); err != nil {
 		return err
 	}
 	claims, isJWT := sv.guard.peekClaims(sub.Token)
-	if sub.Token != "" && mustCheckToken(access, request, sub, &claims) {
-		request.Proof = message.TokenProof
-	}
 	keyUser := auth.UserOfToken(sub.Token)
 	if sub.IsForStream && claims.Key == j.Key {
 		keyUser = claims.User
 	}
-	user := s.User()
-	if noteKeyUser(s, keyUser) {
-		request.User, request.Proof, user = keyUser, message.TokenProof, cmp.Or(user, keyUser)
+	if !noteKeyUser(s, keyUser) {
+		keyUser = ""
 	}
-	switch verdict := access.Decide(request); {
+	j.Secret = keyUser != "" || sub.Token != "" && sv.mustCheckToken(j.Claim, sub, &claims)
+	expected := j.Claim // the claim as it will be if the token is valid
+	if j.Secret {
+		expected.User, expected.Pass = cmp.Or(keyUser, j.Claim.EntitledUser()), auth.AssumedPass(true, nil)
+	}
+	switch verdict := sv.guard.Verdict(expected); {
 	case verdict == auth.AskBackend:
 		sv.askSubscribeHook(s, j, sub)
 		return nil
 	case verdict != auth.Allowed:
 		return verdict.Err()
-	case request.Proof == message.NoProof:
-		j.Admit(message.VerifiedToken{})
-	case isJWT && claims.User != user:
+	case !j.Secret:
+	case isJWT && claims.User != cmp.Or(s.User(), keyUser):
 		return auth.ErrOtherUser
 	case sv.isForOtherClient(s, &claims):
 		return auth.ErrOtherClient
 	default:
-		j.Secret, sub.expires, sub.options = true, claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
+		sub.expires, sub.options = claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
 	}
-	sv.applyOptions(j, sub, request)
+	sv.applyOptions(j, sub, expected)
 	return nil
 }
 
 // mustCheckToken reports whether the token of sub, which has the given claims, must be checked. By
 // default, a token that makes no difference is ignored.
-func mustCheckToken(access *auth.Access, request auth.Request, sub *Subscription, claims *auth.Subscription) bool {
-	policy, override := access.Namespaces.For(request.Key), claims.Override
+func (sv *Service) mustCheckToken(client grant.Claim, sub *Subscription, claims *auth.Subscription) bool {
+	access := sv.guard.Access()
+	policy, override := access.Namespaces.For(client.Key), claims.Override
 	if policy.Resume == namespace.ResumeDefault {
 		override.ForceRecovery = nil
 	}
 	// Without a user, a device belongs to the token.
-	holdsPosition := sub.Device.Name != "" && request.User == ""
-	return access.ChecksTokens || holdsPosition || claims.Info != nil || override != auth.Override{} || access.UsesToken(request)
+	holdsPosition := sub.Device.Name != "" && client.EntitledUser() == ""
+	return access.ChecksTokens || holdsPosition || claims.Info != nil || override != auth.Override{} || sv.guard.UsesToken(client)
 }
 
 // isForOtherClient reports whether a subscription token with the given claims is bound to another
@@ -187,7 +189,7 @@ func (sv *Service) isForOtherClient(s gateway.Session, claims *auth.Subscription
 // a user, and the client has connected without one. The gateway then gives the connection that user
 // once it has checked the token.
 func noteKeyUser(s gateway.Session, user string) bool {
-	if user == "" || userFor(s, message.NoProof) != "" {
+	if user == "" || s.User() != "" && !clientOf(s).hasKeyUser {
 		return false
 	}
 	clientOf(s).hasKeyUser = true
@@ -196,31 +198,32 @@ func noteKeyUser(s gateway.Session, user string) bool {
 
 // askSubscribeHook makes the gateway ask the backend about j.
 func (sv *Service) askSubscribeHook(s gateway.Session, j *gateway.Join, sub *Subscription) {
-	from, admitted := caller(s, message.NoProof), accessRequest(s, auth.Subscribe, j.Key, message.BackendProof)
-	request := hooks.SubscribeRequest{Key: j.Key, Token: sub.Token, Data: bytes.Clone(sub.Data)}
+	q := authority.Question{From: sv.caller(s, j.Key), Token: sub.Token, Data: bytes.Clone(sub.Data)}
 	j.Ask = func(ctx context.Context, j *gateway.Join) error {
-		result, err := sv.guard.Hooks.Subscribe(ctx, from, request)
-		if err == nil {
-			// The event loop does not use sub until the gateway calls Joined.
-			sub.options, sub.endsAt = result.Options, result.Expires
-			sv.applyOptions(j, sub, admitted)
-			sv.limitToPresent(j, sub)
+		g, answer, err := sv.guard.Ask(ctx, j.Claim, q)
+		if err != nil {
+			return err
 		}
-		return err
+		j.Admit(g)
+		j.Claim.Pass.RecheckIn = 0 // The Service ends the subscription, or asks the sub_refresh hook.
+		// The event loop does not use sub until the gateway calls Joined.
+		sub.options, sub.endsAt = answer.Options, answer.Expires
+		sv.applyOptions(j, sub, j.Claim)
+		sv.limitToPresent(j, sub)
+		return nil
 	}
 }
 
 // applyOptions sets how the subscription j takes part in presence, and whether it may resume. The
-// request describes the client as it is once it has subscribed.
-func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.Request) {
+// claim describes the client as it is once its credential has been checked.
+func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client grant.Claim) {
 	describeMember(j, &sub.options)
-	isGranted := originOf(j.Ref) != byClient || client.Proof == message.BackendProof
-	isRequested := !isGranted && (sub.Recovery.IsRequested || sub.Device.Name != "")
-	sub.isLiveOnly = !sv.guard.Access().MayResume(client, isRequested, sub.options.Override.ForceRecovery)
+	client.ForceRecovery = sub.options.Override.ForceRecovery
+	j.Claim.ForceRecovery, sub.isLiveOnly = client.ForceRecovery, !sv.guard.MayResume(client)
 	if sub.isLiveOnly {
 		j.Ref |= deniedResume
 	}
-	client.Action, client.IsSubscribed = auth.Presence, true
+	isGranted := client.IsListed || client.Proof() == message.BackendProof
 	switch force := sub.options.Override.ForcePushJoinLeave; {
 	case force != nil && *force:
 		j.Notices, j.Ref = true, j.Ref|forcedNotices
@@ -230,7 +233,7 @@ func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client auth.
 	// notices.
 	case isGranted && sv.guard.Access().Namespaces.For(j.Key).Markers != namespace.MarkersDefault:
 	default:
-		j.Notices = sub.WantsNotices && sv.guard.Access().Decide(client) == auth.Allowed
+		j.Notices = sub.WantsNotices && sv.guard.seesMembers(client)
 	}
 }
 
@@ -291,7 +294,10 @@ func (sv *Service) RefreshSubscription(s gateway.Session, sub *Subscription, do 
 	}
 	noteKeyUser(s, auth.UserOfToken(sub.Token))
 	sub.isRefresh, sub.expires, sub.options.Info = true, claims.Expires, claims.Info
-	do.Join = append(do.Join, gateway.Join{Key: key, Token: sub.Token, Secret: true, Encoding: connOf(s).Encoding(), Note: sub})
+	do.Join = append(do.Join, gateway.Join{
+		JoinRequest: gateway.JoinRequest{Key: key, Token: sub.Token, Encoding: connOf(s).Encoding(), Note: sub},
+		JoinGrant:   gateway.JoinGrant{Claim: sv.claim(s, key, grant.Subscribe), Secret: true},
+	})
 	return nil
 }
 

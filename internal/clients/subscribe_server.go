@@ -6,6 +6,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // A server-side subscription is one that a backend has granted. The access rules do not apply to
@@ -15,10 +16,21 @@ import (
 // options. A protocol that verifies a signature of its own calls it. The subscription uses the
 // connection's device.
 func (sv *Service) SubscribeGranted(s gateway.Session, sub *Subscription, options auth.Options, do *gateway.Step) error {
+	return sv.subscribeListed(s, sub, options, sv.listedClaim(s, sub.Key), do)
+}
+
+// listedClaim describes a client that a backend subscribes to key now.
+func (sv *Service) listedClaim(s gateway.Session, key string) grant.Claim {
+	c := sv.claim(s, key, grant.Subscribe)
+	c.Pass, c.IsListed = message.VerifiedToken{}, true
+	return c
+}
+
+func (sv *Service) subscribeListed(s gateway.Session, sub *Subscription, options auth.Options, c grant.Claim, do *gateway.Step) error {
 	err := sv.CheckSubscribe(s, sub.Key, do)
 	if err == nil {
 		sub.options = options
-		sv.addServerJoin(s, sub, byServer, message.VerifiedToken{}, do)
+		sv.addServerJoin(s, sub, byServer, c, do)
 	}
 	return err
 }
@@ -31,11 +43,18 @@ func (sv *Service) addTokenSubscriptions(s gateway.Session, id *Identity, r *Con
 		pass.Hash = sha256.Sum256([]byte(r.Token))
 	}
 	for _, key := range id.Channels {
+		c := sv.listedClaim(s, key)
+		if c.Pass = pass; id.ByHook {
+			c.Since = id.askedAt
+		}
 		switch {
 		case !s.Subscribes(key, gateway.Live):
-			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, pass, do)
+			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, c, do)
 		case originOf(s.Ref(key)) == byToken:
-			s.Admit(key, pass)
+			// If there is no grant, the removal or reload that is the cause ends the subscription.
+			if g, err := sv.guard.Grant(c); err == nil {
+				s.Admit(g)
+			}
 			s.SetKeyInfo(key, string(id.Subs[key].Info))
 		}
 	}
@@ -54,7 +73,7 @@ func (sv *Service) addPersonalSubscription(s gateway.Session, r *ConnectRequest,
 			sv.cfg.Log.Warn("a user gets no personal key, because that key would be invalid", "user", s.User(), "err", err)
 		})
 	} else if !containsKey(do.Join, key) {
-		sv.addServerJoin(s, r.subscription(key, auth.Options{}), byServer, message.VerifiedToken{}, do)
+		sv.addServerJoin(s, r.subscription(key, auth.Options{}), byServer, sv.listedClaim(s, key), do)
 	}
 }
 
@@ -64,13 +83,15 @@ func (r *ConnectRequest) subscription(key string, options auth.Options) *Subscri
 	return &Subscription{Key: key, Note: r.Note, WantsNotices: wish.WantsNotices, Recovery: wish.Recovery, options: options}
 }
 
-func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin uint16, pass message.VerifiedToken, do *gateway.Step) {
-	j := gateway.Join{Key: sub.Key, Ref: origin}
-	if j.Admit(pass); atSubscriptionLimit(s, do) {
+func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin uint16, c grant.Claim, do *gateway.Step) {
+	j := gateway.Join{JoinRequest: gateway.JoinRequest{Key: sub.Key, Ref: origin}}
+	if sub.Roster.Member != nil {
+		c.User = sub.Roster.Member.User
+	}
+	if j.Claim = c; atSubscriptionLimit(s, do) {
 		j.Why = gateway.SubscriberLimit
 	}
 	sub.Device = clientOf(s).Device()
-	sv.applyOptions(&j, sub, accessRequest(s, auth.Subscribe, j.Key, message.TokenProof))
-	sub.isLiveOnly = sub.isLiveOnly && !clientOf(s).isConfined
+	sv.applyOptions(&j, sub, c)
 	sv.addJoin(s, &j, sub, do)
 }

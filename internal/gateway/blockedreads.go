@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // A blocking read, such as XREAD BLOCK, waits for stored messages. It "follows" its keys: the
@@ -34,8 +35,9 @@ type blockedReads struct {
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
 	Keys []string // the keys to read, without duplicates
-	// the result of the token check for each key; nil if no tokens are needed
-	Passes []message.VerifiedToken
+	// Grants has a grant for each key, issued in this turn of the event loop. Backends need none.
+	// The gateway does not keep the slice.
+	Grants []grant.Grant
 	// After holds, for each key, the ID after which messages are wanted. The special value
 	// message.LastID stands for the key's newest message, until Try replaces it with the actual ID.
 	// After is nil for a consumer group.
@@ -121,11 +123,13 @@ func (br *blockedReads) setState(l *loop, read *blockedRead, s readState) {
 // Start starts the blocking read w on c.
 func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 	l.requests.AddEffort(effortPerPush + len(w.Keys)*effortPerName)
+	if c.kind() == Public && len(w.Grants) < len(w.Keys) {
+		l.requests.Answers = w.Fail(l.requests.Answers, message.ErrToken)
+		return
+	}
 	c.ensureRequestState().exclusive = true
 	if br.continuesPrevious(l, c, w) {
-		for i := range w.Passes {
-			l.tokens.KeepPass(l, c, l.subs.ByName(c, subscriptionName{name: w.Keys[i]}), w.Passes[i])
-		}
+		w.admit(Session{l, c})
 		br.block(l, c.aux.blockedRead)
 		return
 	}
@@ -133,6 +137,7 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 	read := &blockedRead{Wait: w, conn: c.id, positions: positions{after: slices.Clone(w.After)}, heapIndex: -1}
 	c.ensureAux().blockedRead = read
 	upToDate, isBehind, err := br.follow(l, c, read)
+	w.admit(Session{l, c})
 	switch {
 	case upToDate:
 		br.block(l, read)
@@ -146,6 +151,14 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 			l.requests.Answers = w.Fail(l.requests.Answers, err)
 		}
 	}
+}
+
+// admit makes the read end with the credentials of its grants.
+func (w *Wait) admit(s Session) {
+	for _, g := range w.Grants {
+		s.Admit(g)
+	}
+	w.Grants = nil
 }
 
 // continuesPrevious reports whether the read w continues directly after the previous reply of c.
@@ -190,9 +203,6 @@ func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, i
 			return false, false, err
 		}
 		s.keyIndex = uint16(i)
-		if read.Passes != nil {
-			l.tokens.KeepPass(l, c, s, read.Passes[i])
-		}
 		if read.Append == nil {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/base/pace"
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // checker is the shared part that makes the checks of a subscription that may block: of its token,
@@ -19,6 +20,30 @@ type checker struct {
 	cfg      *Config
 	slots    chan struct{} // semaphore that limits how many subscriptions are checked at once
 	failures pace.Throttle // limits the log lines about failed checks, which clients can cause
+}
+
+// BeginClaims starts the claims of the requested subscriptions that have none yet.
+func (ck *checker) BeginClaims(joins []Join) {
+	for i := range joins {
+		if j := &joins[i]; j.Claim.Key == "" && !j.admitted {
+			j.Claim = grant.Claim{Key: j.Key, Need: grant.Subscribe, Since: ck.cfg.Issuer.Stamp()}
+		}
+	}
+}
+
+// Grant returns the grant for j, or refuses j. It does not block.
+func (ck *checker) Grant(j *Join) (g grant.Grant, ok bool) {
+	claim := j.Claim
+	if claim.Need |= grant.Subscribe; j.Resume || j.Device != "" {
+		claim.Need |= grant.Resume
+	}
+	g, err := ck.cfg.Issuer.Grant(claim)
+	if err != nil {
+		j.Refuse(err)
+		return g, false
+	}
+	j.Claim.Pass = g.Pass()
+	return g, true
 }
 
 // AreChecked reports whether the requested subscriptions need no further checks.
@@ -85,13 +110,13 @@ func (ck *checker) Check(from fair.Address, j *Join) {
 // mustStartReceiving reports whether the node must start receiving the messages of j.Key. It does
 // not do so for a client that may still be refused.
 func (ck *checker) mustStartReceiving(j *Join) bool {
-	return j.Way != Pattern && !ck.cfg.Keys.Receiving(j.Key) && j.Ask == nil && (!ck.IsGuarded(j) || ck.cfg.Guard.Allows(j.Key, j.pass))
+	return j.Way != Pattern && !ck.cfg.Keys.Receiving(j.Key) && j.Ask == nil && (!ck.IsGuarded(j) || ck.cfg.Guard.Allows(j.Key, j.Claim.Pass))
 }
 
 // tokenCheckFor returns the function that checks the token of j, or nil if it needs no check.
 func (ck *checker) tokenCheckFor(j *Join) func(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	switch {
-	case j.admitted || j.Ask != nil:
+	case j.admitted || j.Ask != nil || !j.Secret && j.Claim.Rules != grant.PerKey:
 		return nil
 	case j.Secret && ck.cfg.AuthorizeToken != nil:
 		return ck.cfg.AuthorizeToken
@@ -112,8 +137,8 @@ func (ck *checker) authorize(j *Join) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), ck.cfg.StoreTimeout)
 	defer cancel()
-	j.revocations = 1 + ck.revocations()
-	j.pass, err = check(ctx, j.Key, j.Token)
+	j.Claim.Since, j.revocations = ck.cfg.Issuer.Stamp(), 1+ck.revocations()
+	j.Claim.Pass, err = check(ctx, j.Key, j.Token)
 	return err
 }
 
@@ -145,7 +170,7 @@ func (ck *checker) startReceiving(key string) error {
 
 // IsGuarded reports whether Config.Guard judges j.
 func (ck *checker) IsGuarded(j *Join) bool {
-	return j.reviewed || ck.cfg.Guard != nil && !j.admitted && !j.Secret && j.Ask == nil
+	return j.reviewed || ck.cfg.Guard != nil && !j.admitted && j.Claim.Rules == grant.PerKey
 }
 
 // ReadPosition makes j resume from its saved position, if it needs one. A failure refuses j,
@@ -156,14 +181,13 @@ func (ck *checker) ReadPosition(from fair.Address, j *Join) {
 	}
 	ck.slots <- struct{}{}
 	defer func() { <-ck.slots }()
-	if ck.cfg.Removals.Since(j.removals, j.holder.User, j.Key) {
-		// Reading the position would register the device of a user who may have been removed.
-		j.Why, j.Err, j.Retry = AuthFailed, Explained{message.ErrRemoved}, time.Second
+	g, ok := ck.Grant(j)
+	if !ok {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), ck.cfg.StoreTimeout)
 	defer cancel()
-	position, err := ck.cfg.Positions.Position(ctx, j.Key, *j.holder)
+	position, err := ck.cfg.Positions.Position(ctx, g, *j.holder)
 	switch {
 	case errors.Is(err, message.ErrPositionUnsaved):
 		j.holder, j.AssumeGap = nil, true

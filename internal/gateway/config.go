@@ -10,6 +10,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -152,11 +153,13 @@ type Config struct {
 	// Authorize checks the token that a subscriber of key has sent. It may block. The gateway keeps
 	// the Tag of the result, to find the connection when the token is revoked. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken refuses the token, and other errors close the
-	// connection. If Authorize and Guard are nil, all clients may subscribe.
+	// connection. If Authorize and Issuer are nil, all clients may subscribe.
 	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
-	// Guard decides who may subscribe to which keys. If it is nil, every client whose token
-	// Authorize accepts may subscribe.
+	// Issuer decides about every subscription. If it is nil, every client whose token Authorize
+	// accepts may subscribe, unless it is removed meanwhile.
+	Issuer grant.Issuer
+	// Guard asks the hooks about the clients that send a token with each key. It may be nil.
 	Guard Guard
 
 	// AuthorizeToken replaces Authorize for subscriptions that set Join.Secret. If it is nil,
@@ -177,7 +180,7 @@ type Config struct {
 	// Revocations must be set if Authorize is set.
 	Revocations func() uint64
 	// Removals is where NoteRemoval records removals. It may be nil if that method is never called.
-	Removals *message.Removals
+	Removals *grant.Removals
 
 	// MayServe reports whether the node may serve clients. When it returns false, the gateway closes
 	// their connections without sending them anything newer, and rejects new clients. Call

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // A client that names a device (Join.Device) has a saved position in the key. If it sends no ID to
@@ -19,7 +20,7 @@ import (
 // documents the methods. Only Position and Flush may block.
 type Positions interface {
 	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
-	Position(ctx context.Context, key string, h message.Holder) (int64, error)
+	Position(ctx context.Context, g grant.Grant, h message.Holder) (int64, error)
 	Confirm(key string, h message.Holder, id int64)
 	Flush(ctx context.Context) error
 }
@@ -45,7 +46,7 @@ func (d *devices) Prepare(l *loop, c *conn, joins []Join) (mustRead bool) {
 		if j.Why != 0 || j.holder != nil || j.Device == "" && (!j.DefaultDevice || j.Filter != nil) {
 			continue
 		}
-		switch holder, err := (Session{l, c}).holderOf(j.pass, j.deviceName()); {
+		switch holder, err := l.g.HolderOf(l.users.Of(c), j.Claim.Pass, j.deviceName()); {
 		case err == nil:
 			j.holder = &holder
 		case j.Device != "":
@@ -72,22 +73,12 @@ func (j *Join) recordedDevice() string {
 	return j.holder.Device
 }
 
-func (s Session) holderOf(pass message.VerifiedToken, device string) (message.Holder, error) {
-	if s.l.g.cfg.Positions == nil {
+// HolderOf calls Positions.HolderOf. Without Config.Positions, all clients are anonymous.
+func (g *Gateway) HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error) {
+	if g.cfg.Positions == nil {
 		return message.Holder{}, message.ErrAnonymous
 	}
-	return s.l.g.cfg.Positions.HolderOf(s.User(), pass, device)
-}
-
-// Holder returns the holder of the client's position in key: that of the given device, or the read
-// marker if device is empty. A client without a user must have subscribed to key with a token. The
-// error wraps message.ErrAnonymous or message.ErrDevice.
-func (s Session) Holder(key, device string) (message.Holder, error) {
-	var pass message.VerifiedToken
-	if sub := s.liveSubscription(key); sub != nil {
-		pass = s.l.tokens.PassOf(s.c, sub)
-	}
-	return s.holderOf(pass, device)
+	return g.cfg.Positions.HolderOf(user, pass, device)
 }
 
 // Join is called when c has made the subscription s that the request j asks for.

@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // StopAcknowledging stops pongs from acknowledging messages in the present subscriptions of user to
 // key, or to all keys if key is empty. The subscriptions stay. It also calls NoteRemoval, so that
 // requests in progress create no position. It fails only if ctx ends.
 func (g *Gateway) StopAcknowledging(ctx context.Context, key, user string) error {
-	if err := g.NoteRemoval(ctx, message.Removal{User: user, Key: key}); err != nil {
+	if err := g.NoteRemoval(ctx, grant.Removal{User: user, Key: key}); err != nil {
 		return err
 	}
 	return g.VisitUser(ctx, user, func(s Session) {

@@ -59,7 +59,7 @@ func (s Session) TemporaryHolder(key string) (message.Holder, bool) {
 // UseDefaultDevice gives an existing subscription to key the effect of Join.DefaultDevice and
 // Join.Pongs. It is for a client that gets its user after it has subscribed.
 func (s Session) UseDefaultDevice(key string) {
-	holder, err := s.holderOf(message.VerifiedToken{}, message.DefaultDevice)
+	holder, err := s.l.g.HolderOf(s.User(), message.VerifiedToken{}, message.DefaultDevice)
 	sub := s.liveSubscription(key)
 	if err != nil || sub == nil {
 		return

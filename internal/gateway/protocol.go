@@ -68,8 +68,6 @@ type Step struct {
 	Work     func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
 	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
 	Busy     []byte // the answer if too many jobs are queued to run Work
-	// Keys lists the keys whose messages Work may return to a client; see Session.IsReading.
-	Keys []string
 
 	// Ask is like Work, but for work that waits for the application's backend. It takes no worker
 	// from the store's reads, and its context has no timeout. MaxReply and Short do not apply.

@@ -53,7 +53,6 @@ type call struct {
 	callback         func(Session)           // called by the loop when the call is done; may be nil
 	singlePush       [1]message.Push         // storage for a request with a single push
 	work             work                    // runs when all earlier calls have been answered
-	keys             []string                // see Step.Keys
 	short            shortWork               // tried before call.work; nil if absent or already tried
 	busyReply        []byte                  // the reply if the pool's queue is full
 	postReceiptsFunc func([]message.Receipt) // the method value call.postReceipts, allocated once
@@ -315,7 +314,7 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	rq.effort += effortPerPush
 	call := rq.newCall(l)
 	call.conn, call.bytes, call.exclusive, call.rereads = c.id, n, true, n == 0
-	call.work, call.keys, call.reserved, call.busyReply = do.Work, do.Keys, reservationFor(do.MaxReply), do.Busy
+	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
 	if call.short = do.Short; do.Ask != nil {
 		call.work, call.asks, call.reserved, call.short = do.Ask, true, 0, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/base/trust"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Session is a protocol's view of a connection. It is valid only during the call that it was passed
@@ -174,11 +174,11 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 	return true
 }
 
-// Admit replaces the token of the client's subscription to key. The argument "pass" is the result
-// of checking the new token, and determines when the subscription expires.
-func (s Session) Admit(key string, pass message.VerifiedToken) {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		s.l.tokens.KeepPass(s.l, s.c, sub, pass)
+// Admit replaces the credential of the client's subscription to the key of g, which determines when
+// the subscription expires. The grant must have been issued in this turn of the event loop.
+func (s Session) Admit(g grant.Grant) {
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: g.Key()}); sub != nil {
+		s.l.tokens.KeepPass(s.l, s.c, sub, g.Pass())
 	}
 }
 

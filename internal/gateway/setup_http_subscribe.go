@@ -21,8 +21,9 @@ import (
 // that the client has disconnected.
 func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol, state any, joins []Join) error {
 	for i := range joins {
-		joins[i].Request, joins[i].removals = r, ln.g.cfg.Removals.Count()
+		joins[i].Request = r
 	}
+	ln.g.checker.BeginClaims(joins)
 	err := ln.takeOver(w, r, func(from fair.Address) error {
 		checked, err := ln.g.checkAll(r.Context(), from, joins)
 		if checked != nil {

@@ -1,15 +1,12 @@
 package gateway
 
 import (
-	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
 	"gopush/internal/base/fair"
 	"gopush/internal/message"
-	"gopush/internal/message/tagfilter"
 )
 
 // Before a client subscribes, its tokens are checked, and the node starts receiving the messages of
@@ -22,109 +19,6 @@ import (
 // check, and the node starts receiving only afterwards. See subscriptions_join_guard.go. The
 // saved position of a device is read last; see devices.go.
 
-// Join is a subscription that a client asks for.
-type Join struct {
-	Key    string // a key, or a pattern if Way is Pattern
-	Token  string // "" if the client sent none
-	Secret bool   // Token is required even if subscribers normally need none
-	// Request is the HTTP request that asks for the subscription, or nil. Only Config.Guard uses it.
-	Request *http.Request
-	// Ask replaces the token check. It runs on a goroutine of its own, and may wait for the
-	// application's backend. It may change the Join. Unless it calls Admit, the subscription gets
-	// message.BackendProof and never expires. An error that wraps message.ErrToken refuses the
-	// subscription with TokenRefused, and any other error with AuthFailed.
-	Ask func(context.Context, *Join) error
-
-	Way      Way // 0 means Live
-	Encoding Encoding
-	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
-	Note     any    // the protocol's own data about the request; the gateway does not use it
-
-	// Filter selects the messages that the client gets, live and in a catch-up. Its position moves
-	// past the others, so they cause no gap. It is nil if the client gets all messages, and must be
-	// nil for a pattern. The protocol must have checked that the key's namespace allows filters.
-	Filter *tagfilter.Filter
-
-	// Notices means that the client gets the joins and leaves of the key, if Encoding is a
-	// NoticeEncoding. The protocol must have checked that the client has the right to presence.
-	Notices     bool
-	Info        string // compact JSON that describes the client to the key's other members, or ""
-	Unlisted    bool   // the client is left out of the key's presence
-	Unannounced bool   // the client's join and leave are not sent to anybody
-
-	// Member makes the client a member of the key's roster, and sends it the other members' joins
-	// and leaves. The protocol must be a RosterProtocol; see rosters.go.
-	Member *Member
-	// MaxMembers refuses a Member whose user is new if the key has this many users. The reason is
-	// SubscriberLimit with ErrTooManyMembers. 0 means no limit.
-	MaxMembers int
-	// Counted makes the subscription count in the key's CountRoster, and sends the client that
-	// count after the answer and when it changes. The protocol must be a RosterProtocol.
-	Counted  bool
-	Observer SubscriptionObserver // is notified when the subscription starts and stops; may be nil
-
-	Resume bool  // the client gets all stored messages with an ID above After
-	After  int64 // with Resume: the ID of the last message that the client has
-	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
-	Check  bool  // with Resume: set HasGap and Missed before Protocol.Joined is called
-	// With Check, AssumeGap sets HasGap even if no stored message is missing.
-	AssumeGap bool
-	Now       bool // the ID in After stands for the present moment, so no gap is reported
-	// Watch means that the client is an administrator who only observes. The subscription is not
-	// reported to package records.
-	Watch bool
-
-	// Device names the client's device, and must pass message.CheckDevice. If Resume is not set, or
-	// Now is, the gateway sets Resume and After from the device's saved position. Check may then be
-	// set without Resume. An anonymous client is refused with an error that wraps
-	// message.ErrAnonymous.
-	Device string
-	// DefaultDevice means that a client without Device acknowledges as message.DefaultDevice, unless
-	// it is anonymous. The subscription does not start from that position.
-	DefaultDevice bool
-	Pongs         bool // the client's pongs move the position of its device; see Pinging
-
-	// The following fields hold the result when Protocol.Joined is called.
-	Why    Reason        // why the subscription was refused; 0 if it succeeded
-	Err    error         // details for Why; may be nil
-	Retry  time.Duration // time until the client may try again; 0 if unknown
-	Again  bool          // the client already had this kind of subscription to Key
-	HasGap bool          // with Check: some messages with IDs above After no longer exist
-	From   int64         // the client is sent all messages with IDs above this one
-
-	Restored bool // After is the saved position of Device
-	// With Member, and unless Again is set, Members holds the key's users on all nodes, including
-	// the client's own, in no particular order. The client is then sent each change of this list.
-	Members []Member
-
-	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
-	// must contain them. More reports whether other stored messages follow the answer.
-	Missed []message.Message
-	More   bool
-
-	holder *message.Holder // whose position the subscription uses; nil if it uses none
-	first  firstPage
-	pass   message.VerifiedToken
-	// admitted means that the token check is skipped. Either no token is needed, or the field
-	// "pass" holds the result of the protocol's own check.
-	admitted bool
-	checked  bool // all checks have been made
-	reviewed bool // Config.Guard has seen the subscription
-	asked    bool // Ask has been called
-	// revocations detects tokens that are revoked after their check. It is 1 plus the value that
-	// Config.Revocations returned at the time of the check, or 0 if the protocol checked the token.
-	revocations uint64
-	removals    uint64 // the count of Config.Removals when the subscription was requested
-}
-
-// Admit tells the gateway to skip the token check, because no token is needed or the protocol has
-// already checked it. The argument is the result of the protocol's check.
-func (j *Join) Admit(pass message.VerifiedToken) { j.pass, j.admitted = pass, true }
-
-// MarkReceiving tells the gateway that the node already receives the messages of the key, or soon
-// will, so that no further check is needed.
-func (j *Join) MarkReceiving() { j.checked = true }
-
 // Subscribe subscribes c and answers the client, either now or when the checks are done.
 func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
 	l.requests.AddEffort(len(joins) * effortPerName)
@@ -134,9 +28,7 @@ func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
 			return
 		}
 	}
-	for i := range joins {
-		joins[i].removals = l.g.cfg.Removals.Count()
-	}
+	l.g.checker.BeginClaims(joins)
 	ss.CheckAndJoin(l, c, joins)
 }
 
@@ -148,6 +40,15 @@ func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 		ss.checkInPool(l, c, joins, l.g.checker.Check)
 	case ss.review(l, c, joins):
 		ss.askBackend(l, c, joins)
+	default:
+		ss.grantAll(l, c, joins)
+		ss.readAndJoin(l, c, joins)
+	}
+}
+
+// readAndJoin starts the next read that the requested subscriptions need, or else subscribes c.
+func (ss *subscriptions) readAndJoin(l *loop, c *conn, joins []Join) {
+	switch {
 	case l.devices.Prepare(l, c, joins):
 		ss.checkInPool(l, c, joins, l.g.checker.ReadPosition)
 	case slices.ContainsFunc(joins, needsFirstPage):
@@ -210,8 +111,6 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 		ss.refuseAll(l, c, joins, Draining, a.retryTime())
 		return
 	}
-	ss.refuseSealed(l, c, joins)
-	l.refuseRemoved(c, joins)
 	if ss.identify(l, c, joins); c.exceedsUserLimit() {
 		ss.refuseAll(l, c, joins, UserLimit, 0)
 		return
@@ -235,7 +134,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	way, name := kindSet(max(j.Way, Live)), subscriptionName{j.Key, j.Way == Pattern}
 	s := ss.ByName(c, name)
 	if j.Again = s != nil && s.kinds&way != 0; j.Again {
-		l.tokens.KeepPass(l, c, s, j.pass)
+		l.tokens.KeepPass(l, c, s, j.Claim.Pass)
 		ss.observe(l, c, s, j)
 		return
 	}
@@ -254,7 +153,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	if j.Relay {
 		s.kinds |= relayed
 	}
-	l.tokens.KeepPass(l, c, s, j.pass)
+	l.tokens.KeepPass(l, c, s, j.Claim.Pass)
 	ss.observe(l, c, s, j)
 	l.rosters.Join(l, c, s, j)
 	switch {

@@ -1,16 +1,18 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
-// Guard decides who may subscribe to which keys. It judges the subscriptions whose protocol has
-// used none of Join.Secret, Join.Ask and Join.Admit. Its methods must not block.
+// Guard completes the claims of the subscriptions whose protocol has left JoinGrant empty. Its
+// methods must not block.
 type Guard interface {
 	// ChecksToken reports whether Config.Authorize must check token, which may be empty.
 	ChecksToken(key, token string) bool
@@ -21,9 +23,6 @@ type Guard interface {
 	// subscriptions by setting Join.Why, or sets Join.Ask. It is called again after every step that
 	// has blocked, so the last call sees the settings that are in force when the client subscribes.
 	Review(s Session, joins []Join)
-	// IsSealed reports whether key is closed to all clients of public listeners, even to those that
-	// their protocol has admitted.
-	IsSealed(key string) bool
 }
 
 // Explained wraps an error in Join.Err whose text may be sent to the client.
@@ -41,12 +40,6 @@ func (j *Join) explanation() string {
 	}
 	return ""
 }
-
-// Pass returns the result of the token check, or the value last passed to Admit.
-func (j *Join) Pass() message.VerifiedToken { return j.pass }
-
-// WasAsked reports whether Join.Ask has been called.
-func (j *Join) WasAsked() bool { return j.asked }
 
 // review lets the Guard judge the requested subscriptions of c, and reports whether the backend
 // must be asked about any of them. A protocol leaves either all or none of the subscriptions of a
@@ -86,9 +79,6 @@ func (ss *subscriptions) askBackend(l *loop, c *conn, joins []Join) {
 func (j *Join) askBackend(ctx context.Context) {
 	ask := j.Ask
 	j.Ask, j.asked, j.admitted, j.checked, j.revocations = nil, true, true, false, 0
-	if !j.reviewed {
-		message.BackendProof.Mark(&j.pass.Hash)
-	}
 	switch j.Err = ask(ctx, j); {
 	case j.Err == nil:
 	case isRefusal(j.Err):
@@ -98,14 +88,16 @@ func (j *Join) askBackend(ctx context.Context) {
 	}
 }
 
-// refuseSealed refuses the requested subscriptions to keys that the Guard has sealed.
-func (ss *subscriptions) refuseSealed(l *loop, c *conn, joins []Join) {
-	if l.g.cfg.Guard == nil || c.kind() != Public {
-		return
-	}
+// grantAll refuses the requested subscriptions for which Config.Issuer gives no grant now.
+func (ss *subscriptions) grantAll(l *loop, c *conn, joins []Join) {
 	for i := range joins {
-		if j := &joins[i]; j.Why == 0 && l.g.cfg.Guard.IsSealed(j.Key) {
-			j.Why, j.Err = TokenRefused, message.ErrToken
+		switch j := &joins[i]; {
+		case j.Why != 0:
+		case j.Claim.Key != j.Key, j.Claim.Rules == grant.Backend && c.kind() == Public:
+			j.Refuse(message.ErrToken)
+		default:
+			j.Claim.User = cmp.Or(j.Claim.User, l.users.Of(c))
+			l.g.checker.Grant(j)
 		}
 	}
 }
@@ -115,7 +107,7 @@ func (ss *subscriptions) refuseSealed(l *loop, c *conn, joins []Join) {
 func (ss *subscriptions) identify(l *loop, c *conn, joins []Join) {
 	for i := range joins {
 		j, s := &joins[i], Session{l, c}
-		bearer := j.pass.Bearer
+		bearer := j.Claim.Pass.Bearer
 		if j.Why != 0 || bearer == nil {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // eventLog is an Observer that records the joins and leaves. All keys but "unobserved" are rooms.
@@ -116,19 +117,19 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 			l.Kick(ch, ref, nil, make(chan int, 1))
 		},
 		"kick by token": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit("k", pass)
+			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
 			ch, ref := set(l, c)
 			l.Kick(ch, ref, []uint64{pass.Tag()}, make(chan int, 1))
 		},
 		"token expiry": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit("k", pass)
+			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
 			l.g.cfg.Extend = func(context.Context, string, message.VerifiedToken, time.Duration) (message.VerifiedToken, error) {
 				return message.VerifiedToken{}, message.ErrToken
 			}
 			l.tokens.QueueCheck(l, c)
 		},
 		"token revocation": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit("k", pass)
+			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
 			l.tokens.endRevoked(l, c, func(uint64) bool { return true })
 		},
 		"lost messages": func(_ *observedClient, l *loop, c *conn) { l.DisconnectForGap(set(l, c)) },
@@ -154,9 +155,9 @@ func TestEveryEndOfSubscriptionIsAnnouncedOnce(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, first=%v", name, isFirst), func(t *testing.T) {
 				f := newObservedClient(t)
 				if !isFirst {
-					f.join(Join{Key: "unobserved"})
+					f.join(Join{JoinRequest: JoinRequest{Key: "unobserved"}})
 				}
-				f.join(Join{Key: "k", Info: "ann"})
+				f.join(Join{JoinRequest: JoinRequest{Key: "k", Info: "ann"}})
 				f.wantEvents("joined k as ann")
 				f.run(func() { end(f, f.loop, f.session.c) })
 				f.wantEvents("left k")
@@ -174,7 +175,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
 	for _, way := range []Way{Live, Live, Shard} {
-		f.join(Join{Key: "k", Way: way, Info: "ann"})
+		f.join(Join{JoinRequest: JoinRequest{Key: "k", Way: way, Info: "ann"}})
 	}
 	f.wantEvents("joined k as ann")
 	f.run(func() { f.session.Unsubscribe("k", Live) })
@@ -185,7 +186,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &blockedRead{Wait: &Wait{Keys: []string{"k"}}}) })
 	f.run(func() { f.session.Unsubscribe("k", Shard) })
 	f.wantEvents("left k")
-	f.join(Join{Key: "k", Info: "bob"})
+	f.join(Join{JoinRequest: JoinRequest{Key: "k", Info: "bob"}})
 	f.run(f.closeAll)
 	f.wantEvents("joined k as bob", "left k")
 }
@@ -193,9 +194,9 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 func TestObserverIgnoresPatternsWatchersAndRefusedSubscriptions(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
-	f.join(Join{Key: "k*", Way: Pattern, Info: "ann"})
-	f.join(Join{Key: "watched", Watch: true, Notices: true})
-	f.join(Join{Key: "k", Secret: true, Token: "wrong", Info: "ann"})
+	f.join(Join{JoinRequest: JoinRequest{Key: "k*", Way: Pattern, Info: "ann"}})
+	f.join(Join{JoinRequest: JoinRequest{Key: "watched", Watch: true, Notices: true}})
+	f.join(Join{JoinRequest: JoinRequest{Key: "k", Token: "wrong", Info: "ann"}, JoinGrant: JoinGrant{Secret: true}})
 	f.run(f.closeAll)
 	f.wantEvents()
 }

@@ -105,7 +105,7 @@ func runStreams(t *testing.T, seed uint64) {
 					after = p[r.IntN(len(p))]
 				}
 				s.keys, s.seen[key] = append(s.keys, key), after
-				joins = append(joins, Join{Key: key, After: after})
+				joins = append(joins, Join{JoinRequest: JoinRequest{Key: key, After: after}})
 			}
 			all = append(all, s)
 			logf("stream fd %d %v pos %v", c.fd, joins, s.pos)

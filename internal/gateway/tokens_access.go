@@ -2,20 +2,18 @@ package gateway
 
 import "gopush/internal/message"
 
-// Proof returns the kind of credential with which the client has subscribed to key. It returns
-// message.NoProof if the client has not subscribed.
-func (s Session) Proof(key string) message.Proof {
+// Pass returns what the client's subscription to key has kept of its credential, which does not
+// include the user. It returns the zero value if the client has not subscribed.
+func (s Session) Pass(key string) message.VerifiedToken {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		return message.ProofOf(sub.tag)
+		return s.l.tokens.PassOf(s.c, sub)
 	}
-	return message.NoProof
+	return message.VerifiedToken{}
 }
 
 // Subscriber describes a subscription to Session.EndForbidden.
 type Subscriber struct {
 	Key   string
-	User  string // empty unless the subscription was made with a credential
-	Proof message.Proof
 	Reads bool // a blocking read waits on the key
 }
 
@@ -27,12 +25,7 @@ type Rights func(Subscriber) (stays, getsNotices bool)
 func (s Session) EndForbidden(rights Rights) (ended int) {
 	var forbidden []string
 	for sub := range s.c.subscriptions() {
-		who := Subscriber{Key: s.l.subs.NameOf(sub.ref).name, Proof: message.ProofOf(sub.tag), Reads: sub.kinds&follows != 0}
-		// Count the user only if the subscription was made with a credential. Otherwise the
-		// subscription would keep the user's rights after the user's credential has ended.
-		if sub.tag != 0 {
-			who.User = s.User()
-		}
+		who := Subscriber{Key: s.l.subs.NameOf(sub.ref).name, Reads: sub.kinds&follows != 0}
 		if stays, getsNotices := rights(who); !stays {
 			forbidden = append(forbidden, who.Key)
 		} else if !getsNotices {

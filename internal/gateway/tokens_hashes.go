@@ -100,11 +100,11 @@ func (tc *tokenChecker) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool
 }
 
 // PassOf returns the hash of the token of the subscription s of c, as a pass that is due for its
-// next check. It returns the zero value if s has no token that expires or can be revoked.
+// next check. If s has no token that expires or can be revoked, the pass has only the tag.
 func (tc *tokenChecker) PassOf(c *conn, s *subscription) message.VerifiedToken {
 	hash, ok := tc.hashOf(c, s)
 	if !ok {
-		return message.VerifiedToken{}
+		return message.VerifiedToken{Hash: joinHash(s.tag, new([hashRestSize]byte))}
 	}
 	return message.VerifiedToken{Hash: hash, RecheckIn: tick}
 }

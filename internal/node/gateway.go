@@ -24,7 +24,7 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 		gc.MayServe = lease.IsHeld
 	}
 	guard := n.access.guard
-	gc.Guard, gc.Authorize, gc.AuthorizeToken = guard, guard.Authorize, guard.AuthorizeSecret
+	gc.Issuer, gc.Guard, gc.Authorize, gc.AuthorizeToken = guard.Authority, guard, guard.Authorize, guard.AuthorizeSecret
 	gc.Extend, gc.Revocations, gc.Removals = guard.Tokens.Extend, guard.Tokens.Revocations, &n.access.removals
 	return gc
 }

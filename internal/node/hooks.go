@@ -10,7 +10,7 @@ import (
 	"gopush/internal/access/readers"
 	"gopush/internal/clients"
 	"gopush/internal/config"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // clientAccess holds the components that identify clients and decide what they may do.
@@ -19,13 +19,13 @@ type clientAccess struct {
 	guard    *clients.Guard
 	clients  *clients.Service
 	readers  *readers.Log
-	removals message.Removals
+	removals grant.Removals
 }
 
 // openHooks creates the client that calls the backend's hooks.
 func (n *Node) openHooks(cfg *config.Config) {
 	client := hooks.New(hookSettings(cfg), partLogger(n.log, "hooks"))
-	client.Removals, client.IsAppUser = &n.access.removals, n.settings.isAppUser
+	client.IsAppUser = n.settings.isAppUser
 	client.RegisterMetrics(n.metrics)
 	n.access.hooks = client
 	n.tasks = append(n.tasks, func(ctx context.Context) {

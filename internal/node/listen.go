@@ -6,7 +6,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"gopush/internal/access/auth"
 	"gopush/internal/config/certs"
 	"gopush/internal/gateway"
 	"gopush/internal/web"
@@ -77,8 +76,7 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 func (n *Node) webConfig() web.Config {
 	return web.Config{
 		Keys: n.keys, Excerpts: n.hub.Batcher(), ReserveRead: n.gateway.ReserveRead, Settings: n.settings.web.Load, Addresses: n.subscriberAddresses, RecordAction: n.audit.record, LegacyMessages: n.legacyMessages(),
-		Tokens: n.access.guard.Tokens, CheckHistory: n.checkRead(auth.History), OnHistoryRead: n.recordHistoryRead,
-		Removals:    &n.access.removals,
+		Tokens: n.access.guard.Tokens, GrantHistory: n.httpClients().History, OnHistoryRead: n.recordHistoryRead,
 		ReadyChecks: n.monitor.readyChecks(), SharedChecks: n.monitor.sharedChecks(), Stats: legacyStats{n.hub, n.settings}, Started: n.started, Now: n.faults.now(), Level: n.level,
 		MetricsHandler: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
 		BodyBudget:     web.NewBodyBudget(maxMemory(n.settings.config()) / bodiesShare), Metrics: web.NewMetrics(n.metrics), Log: partLogger(n.log, "web"),

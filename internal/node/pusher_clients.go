@@ -8,6 +8,6 @@ import (
 // servePusherClients makes ln serve the WebSocket side of Pusher's protocol.
 func (n *Node) servePusherClients(ln *gateway.Listener) {
 	ln.ServeWebSocketIf(pusher.IsClientPath, pusher.New(pusher.Config{
-		Apps: n.settings.pusherApps, Clients: n.access.clients, Removals: &n.access.removals, Reporter: n.pusherHooks,
+		Apps: n.settings.pusherApps, Clients: n.access.clients, Reporter: n.pusherHooks,
 	}))
 }

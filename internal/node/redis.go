@@ -33,7 +33,7 @@ func (n *Node) redisConfig() command.Config {
 	}
 	guard := n.access.guard
 	rc.Guard, rc.Authorize, rc.Revocations = guard, redisTokens{guard, n.records, n.log}.admit, guard.Tokens.Revocations
-	rc.Refused, rc.Removals = n.recordRedisRefusal, &n.access.removals
+	rc.Refused, rc.Issuer = n.recordRedisRefusal, guard.Authority
 	return rc
 }
 

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 
-	"gopush/internal/access/auth"
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/sse"
@@ -24,7 +23,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 // publicStreams returns the routes of the public listener ln for subscriptions that begin with a
 // request to net/http, and for presence, receipts, Web Push and Pusher's API.
 func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
-	events, socket := n.sseConfig(ln), ln.WebSocket(centrifugePath)
+	events, socket, admit := n.sseConfig(ln), ln.WebSocket(centrifugePath), n.httpClients()
 	routes := []web.Route{
 		{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe},
 		{Pattern: "GET /v1/sub", Serve: events.Subscribe},
@@ -34,11 +33,11 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		}},
 		{Pattern: "POST /connection/http_stream", Serve: n.centrifuge.Stream(ln)},
 		{Pattern: "GET /connection/sse", Serve: n.centrifuge.Stream(ln)},
-		n.presence.PublicRoute(n.checkRead(auth.Presence)),
+		n.presence.PublicRoute(admit.Presence),
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 		pusher.HealthRoute(),
 	}
-	return slices.Concat(routes, n.receipts.PublicRoutes(n.checkClient), n.webPush.PublicRoutes(n.admitClient), n.pusherRoutes(), n.streams.PublicRoutes(ln))
+	return slices.Concat(routes, n.receipts.PublicRoutes(admit.Subscriber), n.webPush.PublicRoutes(admit.Subscriber), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {

@@ -155,8 +155,8 @@ func (s *settings) maxConnections() int {
 func newWebSettings(cfg *config.Config) *web.Settings {
 	return &web.Settings{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
-		OpenHistory: cfg.LegacyHistory == "open", RevocationsKeep: time.Duration(cfg.RevocationsKeep),
-		APIKeys: newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
+		RevocationsKeep: time.Duration(cfg.RevocationsKeep),
+		APIKeys:         newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
 		Pages:           trust.OriginPolicy{Allowed: cfg.AllowedOrigins, BlockRemoteSites: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
 		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
 		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,

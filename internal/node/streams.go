@@ -23,8 +23,8 @@ func (n *Node) openStreams(cfg *config.Config) {
 	n.keys = keysWithStreams{n.keys, n.hub, service}
 	n.tasks = append(n.tasks, func(ctx context.Context) { scheduler.Run(ctx, service) })
 	n.streams = durablestreams.New(durablestreams.Config{
-		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.checkReader,
-		OnRead: n.recordHistoryRead, Removals: &n.access.removals, Now: n.faults.now(),
+		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.httpClients().StreamReader,
+		OnRead: n.recordHistoryRead, Now: n.faults.now(),
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/readers"
 	"gopush/internal/clients"
 	"gopush/internal/config"
@@ -26,6 +27,7 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 	}
 	// The registry is needed with auth = none too, for namespaces and for tokens that name a user.
 	tokens := n.newTokens()
+	tokens.Removals = &n.access.removals
 	tokens.AcceptJWTs(verifier)
 	if cfg.Auth == "token" {
 		n.tokens = tokens
@@ -33,7 +35,8 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 	n.openHooks(cfg)
 	n.access.readers = readers.NewLog(newReaderSettings(cfg), n.storage.store, n.log)
 	n.tasks = append(n.tasks, n.access.readers.Run)
-	n.access.guard = &clients.Guard{Access: n.settings.access, Tokens: tokens, JWT: verifier, Hooks: n.access.hooks, Log: partLogger(n.log, "tokens")}
+	issuer := &authority.Authority{Access: n.settings.access, JWT: verifier, Hooks: n.access.hooks, Removals: &n.access.removals, IsBanned: n.users.Revoked}
+	n.access.guard = &clients.Guard{Authority: issuer, Tokens: tokens, Log: partLogger(n.log, "tokens")}
 	return nil
 }
 

@@ -23,8 +23,7 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 		Contact: cfg.WebPushSubject(), PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: roots,
 		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Quota: n.quota, Nodes: n.peers(),
-		Access: n.settings.access, JWT: n.jwt.verifier, AskSubscribe: n.access.guard.AskSubscribe,
-		Revoked: n.users.Revoked, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
+		Authority: n.access.guard.Authority, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
 		Log: partLogger(n.log, "webpush"),
 	})
 	if err != nil {

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/hooks"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/wire/proxy"
 )
 
@@ -90,6 +92,9 @@ func toError(err error) *Error {
 	// Omit the details, which contain the address of the identity provider.
 	case errors.Is(err, auth.ErrKeySet):
 		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", auth.ErrKeySet.Error()+", try again later"
+		p.Header = map[string]string{"Retry-After": "1"}
+	case errors.Is(err, grant.ErrRemoved), errors.Is(err, hooks.ErrFailed), errors.Is(err, hooks.ErrRefused):
+		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", p.Message+", try again later"
 		p.Header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrTooLarge):
 		p.Status, p.Code = http.StatusRequestEntityTooLarge, "too_large"

@@ -18,6 +18,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/base/trust"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 	"gopush/internal/store/memory"
 	"gopush/internal/web"
@@ -190,7 +191,9 @@ type fakeNode struct {
 	web.Config
 	keys     *fakeKeys
 	settings *web.Settings
-	log      *logBuffer
+
+	hasOpenHistory bool
+	log            *logBuffer
 }
 
 // logBuffer collects the log output of all levels.
@@ -226,6 +229,12 @@ func newFakeNode() *fakeNode {
 		},
 		Now: func() time.Time { return now },
 		Log: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	}
+	n.GrantHistory = func(r *http.Request, key, token string) (_ grant.Grant, err error) {
+		if n.Tokens != nil && !n.hasOpenHistory {
+			_, err = n.Tokens.Check(r.Context(), key, token)
+		}
+		return grant.ForBackend(key), err
 	}
 	return n
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/wire/http1"
 )
 
@@ -109,37 +110,23 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	}
 	// The query parameter takes precedence, because the Authorization header may be meant for a
 	// proxy.
-	user, err := l.checkHistory(r, key, cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization"))))
+	g, err := l.cfg.GrantHistory(r, key, cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization"))))
 	if err != nil {
 		return nil, err
 	}
-	removals := l.cfg.Removals.Count()
 	if l.cfg.LegacyMessages != nil {
 		id = l.cfg.LegacyMessages.StoredID(id)
 	}
-	h, err := readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), key, id, l.oldFormat)
+	h, err := grant.Use(g, grant.History, func(key string) (*history, error) {
+		return readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), key, id, l.oldFormat)
+	})
 	if h == nil || err != nil {
 		return nil, err // Without messages, the response has no data field.
 	}
-	if l.cfg.Removals.Since(removals, user, key) {
-		return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, message.ErrRemoved)
-	}
-	if user != "" && l.cfg.OnHistoryRead != nil {
+	if user := g.Pass().User(); user != "" && l.cfg.OnHistoryRead != nil {
 		l.cfg.OnHistoryRead(r, user, key, h.firstID, h.lastID)
 	}
 	return h, nil
-}
-
-// checkHistory returns an error unless the client that sent r and token may read the stored
-// messages of key. It also returns the client's user, if that is known.
-func (l *listener) checkHistory(r *http.Request, key, token string) (user string, err error) {
-	if l.cfg.CheckHistory != nil {
-		return l.cfg.CheckHistory(r, key, token)
-	}
-	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
-		_, err = l.cfg.Tokens.Check(r.Context(), key, token)
-	}
-	return "", err
 }
 
 // parseLastID parses an ID like message.ParseWholeID. It also accepts a signed number, as

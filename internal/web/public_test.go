@@ -202,7 +202,7 @@ func TestHistoryNeedsToken(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			n := newFakeNode().withTokens(t)
-			n.settings.OpenHistory = tt.open
+			n.hasOpenHistory = tt.open
 			n.keys.put(t, "k1", "1")
 			wantResponse(t, doRequest(web.Public(n.Config), "GET", tt.target, ""), "GET "+tt.target, 200, tt.want)
 		})

@@ -30,6 +30,7 @@ import (
 	"gopush/internal/base/fair"
 	"gopush/internal/base/trust"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -88,11 +89,9 @@ type Config struct {
 	Excerpts ExcerptReader    // nil if the store runs in this process
 	Settings func() *Settings // required; returns the current settings, never nil
 	Tokens   *auth.Tokens     // nil if no tokens can be registered
-	// CheckHistory returns an error unless the client that sent r and token may read the stored
-	// messages of key. It may block. If it is nil, clients need a token from Tokens, if that is set.
-	CheckHistory func(r *http.Request, key, token string) (user string, err error)
-	// Removals makes such a read fail if its client is removed from the key meanwhile. It may be nil.
-	Removals *message.Removals
+	// GrantHistory returns the grant of the client that sent r and token, if it may read the stored
+	// messages of key. It may block, and is required for public listeners.
+	GrantHistory func(r *http.Request, key, token string) (grant.Grant, error)
 	// OnHistoryRead is called when a user has been sent the messages of key with IDs from first to
 	// last.
 	OnHistoryRead  func(r *http.Request, user, key string, first, last int64)
@@ -146,7 +145,6 @@ type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
 	Namespaces      *namespace.Table // gives the lifetime of a message whose push does not specify one
-	OpenHistory     bool             // /1/msg/get needs no token; set by legacy_history = open
 
 	Access *auth.Access // what the clients of public listeners may do
 	// RevocationsKeep is how long the tokens of a user stay revoked. It limits the lifetime of new

@@ -58,13 +58,14 @@ func (v Verdict) Err() error {
 	return ErrNotAllowed
 }
 
-// Access decides what the clients of public listeners may do, on every protocol. It is immutable,
-// and a reload replaces it. With the zero value, clients need a token for every key.
+// Access holds the rules for the clients of public listeners, which package authority applies. It
+// is immutable, and a reload replaces it. With the zero value, clients need a token for every key.
 type Access struct {
 	Namespaces *namespace.Table
 	// OpenByDefault means that all clients may read the keys for which no namespace sets a class. It
 	// stands for auth = none. Otherwise clients need a token for these keys.
 	OpenByDefault bool
+	OpenHistory   bool // stands for legacy_history = open
 	IgnoreMarkers bool // "$" and "#" have no special meaning in keys
 	// HasUsers means that clients can get a user from a JWT. Without users, nobody could read a key
 	// such as "room#1", so the marker "#" is ignored in keys for which no class is set.
@@ -166,42 +167,20 @@ func (a *Access) MayResume(r Request, isRequested bool, override *bool) bool {
 	return a.Decide(r) == Allowed
 }
 
-// Admitted is a client that may subscribe to a key, and has sent an HTTP request for that key.
-type Admitted struct {
-	Pass message.VerifiedToken
-	// IsListed means that the client's connection token, or the connect hook, has the key in
-	// "channels" or "subs". That holds for as long as Pass is valid.
-	IsListed bool
-	// ForceRecovery is the override of the subscribe hook, or nil; see Access.MayResume.
-	ForceRecovery *bool
-}
-
-// Standing is what a client has shown for a key.
-type Standing struct {
-	Key, User string
-	Proof     message.Proof
-	IsListed  bool // see Admitted
-}
-
-// Standing returns what c has shown for key.
-func (c *Admitted) Standing(key string) Standing {
-	return Standing{key, c.Pass.User(), c.Pass.Proof(), c.IsListed}
-}
-
-// DecideAnyProtocol decides whether a client could subscribe to a key with at least one protocol.
-// It therefore considers the setting "rules", and the keys to which the node itself subscribes a
-// client.
-func (a *Access) DecideAnyProtocol(s Standing) Verdict {
-	owner, isPersonal := a.ownerOf(s.Key)
-	isOwn := isPersonal && owner == s.User && owner != "" && s.Proof == message.IdentityProof
-	if (s.IsListed || isOwn) && !a.IsSealed(s.Key) {
+// DecideAnyProtocol decides whether the client of r could subscribe with at least one protocol. It
+// therefore considers the setting "rules", and the personal key to which the node itself subscribes
+// a client.
+func (a *Access) DecideAnyProtocol(r Request) Verdict {
+	if owner, _ := a.ownerOf(r.Key); owner == r.User && owner != "" && r.Proof == message.IdentityProof && !a.IsSealed(r.Key) {
 		return Allowed
 	}
-	r := Request{Action: Subscribe, Key: s.Key, User: s.User, Proof: s.Proof}
 	verdict := a.Decide(r)
 	r.WithRules = true
 	return max(verdict, a.Decide(r))
 }
+
+// HasOpenHistory reports whether /1/msg/get needs no token for key.
+func (a *Access) HasOpenHistory(key string) bool { return a.OpenHistory && a.IsDefault(key) }
 
 // holdsKey reports whether the client belongs to the class namespace.Token. A client that the
 // backend's hook has admitted as a subscriber also belongs to that class, for all actions except

@@ -1,5 +1,7 @@
 package auth
 
+import "gopush/internal/message/grant"
+
 // ForgetAll empties the cache of valid tokens. A node calls it when it may have missed the
 // revocations of other nodes. Like Forget, it increments Revocations.
 func (t *Tokens) ForgetAll() {
@@ -8,4 +10,5 @@ func (t *Tokens) ForgetAll() {
 	defer c.mu.Unlock()
 	c.revocations.Add(1)
 	c.current, c.previous, c.size = nil, nil, 0
+	t.Removals.Add(grant.Removal{AllTokens: true})
 }

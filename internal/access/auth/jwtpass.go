@@ -103,22 +103,42 @@ func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.VerifiedT
 	return message.VerifiedToken{Hash: digest, RecheckIn: min(max(expires.Sub(now), 1), MaxLifetime)}
 }
 
-// Extend checks a JWT again that Admit has accepted, and returns the result with a new time for the
-// next check. It fails with ErrExpired once the token has expired, and with ErrWithdrawn if its
-// signer is no longer trusted.
-func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ time.Duration) (message.VerifiedToken, error) {
-	expires, ok := jwtExpiry(pass)
-	if !ok {
-		return message.VerifiedToken{}, message.ErrToken
+// Confirm checks again a pass that is based on a JWT or on the answer of a hook, and updates the
+// time until its next check. It fails with ErrExpired or ErrWithdrawn. It does not block, so it
+// returns the pass of a registered token unchanged.
+func (j *JWT) Confirm(pass message.VerifiedToken) (message.VerifiedToken, error) {
+	if pass.Tag() == 0 {
+		return pass, nil
 	}
-	now := j.now()
-	switch {
-	case !now.Before(expires):
-		return message.VerifiedToken{}, ErrExpired
-	case j.IsWithdrawn(pass.Tag()):
+	if expires, ok := jwtExpiry(pass); ok {
+		left := expires.Sub(j.now())
+		if left <= 0 {
+			return message.VerifiedToken{}, ErrExpired
+		}
+		pass.RecheckIn = min(pass.RecheckIn, left)
+	}
+	if j.IsWithdrawn(pass.Tag()) {
 		return message.VerifiedToken{}, ErrWithdrawn
 	}
-	return jwtPass(pass.Hash, expires, now), nil
+	return pass, nil
+}
+
+// Extend is like Confirm, for a subscription that has kept only the hash of an expiring JWT.
+func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ time.Duration) (message.VerifiedToken, error) {
+	if !IsExpiringJWT(pass) {
+		return message.VerifiedToken{}, message.ErrToken
+	}
+	return j.Confirm(message.VerifiedToken{Hash: pass.Hash, RecheckIn: MaxLifetime})
+}
+
+// AssumedPass returns a pass that stands for a token for the key, or for a credential that names
+// the user. The caller is responsible for verifying that credential, and for its expiry.
+func AssumedPass(isForKey bool, bearer *message.Bearer) message.VerifiedToken {
+	pass := message.VerifiedToken{Hash: [sha256.Size]byte{1}, Bearer: bearer}
+	if !isForKey {
+		message.IdentityProof.Mark(&pass.Hash)
+	}
+	return pass
 }
 
 // IsExpiringJWT reports whether pass belongs to a JWT that has an expiry.

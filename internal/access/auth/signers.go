@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/access/jwtkey"
+	"gopush/internal/message"
 )
 
 // A Signer is a number that identifies the origin of verified tokens: their signing key, issuer and
@@ -17,6 +19,30 @@ type Signer uint32
 
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
 func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
+
+// SigningKeyOf returns a short hash of the key that has signed the JWT of pass, or nil if pass has
+// no trusted signer. Unlike a Signer, it is the same on all nodes, and after a restart.
+func (j *JWT) SigningKeyOf(pass message.VerifiedToken) []byte {
+	signer := Signer(uint32(pass.Tag()))
+	s := j.signersOf(signer)
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if o := s.origins[signer]; o != nil {
+		return slices.Clone(o.key[:8])
+	}
+	return nil
+}
+
+// HasSigningKey reports whether the key for which SigningKeyOf has returned hash is accepted.
+func (j *JWT) HasSigningKey(hash []byte) bool {
+	return j.signers.accepts(hash) || j.separate.signers.accepts(hash)
+}
+
+func (s *signers) accepts(hash []byte) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.ContainsFunc(s.accepted, func(key jwtkey.Key) bool { return bytes.HasPrefix(key.Fingerprint[:], hash) })
+}
 
 // firstSeparateSigner is below the Signers of the tokens that JWTConfig.Subscriptions verifies, and
 // above all other Signers.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 const (
@@ -54,6 +55,10 @@ type Store interface {
 // Tokens registers, checks and revokes the tokens that allow clients to subscribe. A key may have
 // several tokens. Each expires when it has not been used for its lifetime.
 type Tokens struct {
+	// Removals records the revoked tokens, which ends the requests that are using them. It may be
+	// nil, and must be set before the first call.
+	Removals *grant.Removals
+
 	store  Store                           // set by NewTokens, never changed
 	now    func() time.Time                // set by NewTokens, never changed
 	notify func(key string, tags []uint64) // notifies other nodes of a revocation; may be nil
@@ -236,7 +241,15 @@ func (t *Tokens) Revoke(ctx context.Context, key string, tokens ...string) (tags
 // Forget removes revoked tokens from the cache: the tokens of key with the given tags, or all
 // tokens of key if no tag is given. It does not notify other nodes. Forget increments Revocations,
 // so the caller must call it before closing the connections that use these tokens.
-func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.invalidate(key, tags) }
+func (t *Tokens) Forget(key string, tags ...uint64) {
+	t.cache.invalidate(key, tags)
+	if len(tags) == 0 {
+		t.Removals.Add(grant.Removal{Key: key, AllTokens: true})
+	}
+	for _, tag := range tags {
+		t.Removals.Add(grant.Removal{Key: key, Token: tag})
+	}
+}
 
 // Revocations counts the calls of Revoke and Forget that have taken effect. It also grows when a
 // signer of JWTs is withdrawn.

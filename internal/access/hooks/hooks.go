@@ -104,11 +104,8 @@ func (r *Refusal) Is(target error) bool {
 var ErrRefused = errors.New("the backend refused")
 
 // Client calls the hooks. It is safe for concurrent use. The methods that are named after a hook
-// block for up to Settings.Timeout. Their error is a *Refusal or wraps ErrFailed.
+// block for up to Settings.Timeout. Their error wraps a *Refusal or ErrFailed.
 type Client struct {
-	// Removals makes Connect and Subscribe fail if the user is removed from a key while the backend
-	// grants it. It may be nil, and must be set before the first call.
-	Removals *message.Removals
 	// IsAppUser reports whether a user belongs to an app, so that Connect must not return that
 	// user. It may be nil, and must be set before the first call.
 	IsAppUser func(user string) bool

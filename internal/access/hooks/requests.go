@@ -14,8 +14,11 @@ import (
 	"gopush/internal/message"
 )
 
-// errOutdated replaces a permission that the backend may have given before it removed the client.
-var errOutdated = fmt.Errorf("%w in time: %w", ErrFailed, message.ErrRemoved)
+// errExpired replaces an answer whose expire_at has passed. Centrifugo uses the same code.
+var errExpired = fmt.Errorf("%w: %w", auth.ErrExpired, &Refusal{Code: 110, Text: "expired"})
+
+// hasPassed reports whether t is a time in the past. The zero time means never.
+func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
 
 // ConnectRequest holds what a client sent when it connected. All fields may be empty.
 type ConnectRequest struct {
@@ -37,7 +40,7 @@ type Connected struct {
 
 // Connect asks the backend who a client without a token is.
 func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (found Connected, err error) {
-	issuedAt, removals := time.Now().Unix(), c.Removals.Count()
+	issuedAt := time.Now().Unix()
 	err = c.call(ctx, Connect, &from, request{Name: r.Name, Version: r.Version, Data: r.Data, Channels: r.Channels}, func(r *result) (err error) {
 		if r == nil && c.settings.Load().AdmitsByDefault {
 			return nil
@@ -51,8 +54,8 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 		}
 		return err
 	})
-	if err == nil && slices.ContainsFunc(found.Channels, func(key string) bool { return c.Removals.Since(removals, found.User, key) }) {
-		return Connected{}, errOutdated
+	if err == nil && hasPassed(found.Expires) {
+		return Connected{}, errExpired
 	}
 	return found, err
 }
@@ -122,7 +125,7 @@ func (c *Client) refresh(ctx context.Context, kind Kind, from *Caller, key strin
 			return nil
 		}
 		found.Expires = r.expires()
-		found.Expired = r.Expired || !found.Expires.IsZero() && !found.Expires.After(time.Now())
+		found.Expired = r.Expired || hasPassed(found.Expires)
 		var infoErr, metaErr error
 		found.Info, infoErr = r.info()
 		found.Meta, metaErr = compactInfo("meta", r.Meta)
@@ -146,7 +149,6 @@ type Subscribed struct {
 
 // Subscribe asks the backend whether a client may subscribe to a key.
 func (c *Client) Subscribe(ctx context.Context, from Caller, r SubscribeRequest) (found Subscribed, err error) {
-	removals := c.Removals.Count()
 	err = c.call(ctx, Subscribe, &from, request{Channel: r.Key, Token: r.Token, Data: r.Data}, func(r *result) (err error) {
 		if r == nil {
 			return errNoResult
@@ -155,8 +157,8 @@ func (c *Client) Subscribe(ctx context.Context, from Caller, r SubscribeRequest)
 		found.Options, err = r.options()
 		return err
 	})
-	if err == nil && c.Removals.Since(removals, from.User, r.Key) {
-		return Subscribed{}, errOutdated
+	if err == nil && hasPassed(found.Expires) {
+		return Subscribed{}, errExpired
 	}
 	return found, err
 }

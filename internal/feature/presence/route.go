@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/web"
 )
@@ -24,14 +25,13 @@ func (p *Presence) Routes() []web.Route {
 		if err != nil {
 			return nil, err
 		}
-		return p.servePage(r, params)
+		return p.servePage(r, grant.ForBackend(r.PathValue("key")), params)
 	}}}
 }
 
-// PublicRoute returns the route of the public listeners. The function "authorize" returns an error
-// unless the client that sent the request and the token may see the members of the key. Its other
-// result is ignored.
-func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string) (user string, err error)) web.Route {
+// PublicRoute returns the route of the public listeners. The function "authorize" returns the grant
+// of the client that sent the request and the token.
+func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string) (grant.Grant, error)) web.Route {
 	return web.Route{Pattern: "GET /v1/presence/{key}", JSON: func(r *http.Request) (any, error) {
 		params, err := web.ParseQuery(r, "limit", "after", "token")
 		if err != nil {
@@ -41,22 +41,23 @@ func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string
 		if !p.cfg.Namespaces().For(key).ListsMembers() {
 			return nil, toResponse(ErrNotKept)
 		}
-		if _, err := authorize(r, key, web.ClientToken(r)); err != nil {
+		g, err := authorize(r, key, web.ClientToken(r))
+		if err != nil {
 			return nil, err
 		}
-		return p.servePage(r, params)
+		return p.servePage(r, g, params)
 	}}
 }
 
-// servePage answers a request for the members of the key in the path of r.
-func (p *Presence) servePage(r *http.Request, params url.Values) (pageResponse, error) {
-	q := Query{Key: r.PathValue("key"), After: params.Get("after"), Limit: defaultPageSize, Count: true}
+// servePage answers a request for the members of the key of g.
+func (p *Presence) servePage(r *http.Request, g grant.Grant, params url.Values) (pageResponse, error) {
+	q := Query{Key: g.Key(), After: params.Get("after"), Limit: defaultPageSize, Count: true}
 	if params.Has("limit") {
 		if q.Limit, _ = strconv.Atoi(params.Get("limit")); q.Limit < 1 || q.Limit > maxPageSize {
 			return pageResponse{}, web.BadParameter("limit is a number from 1 to %d", maxPageSize)
 		}
 	}
-	page, err := p.Find(r.Context(), q)
+	page, err := grant.Use(g, grant.Presence, func(string) (Page, error) { return p.Find(r.Context(), q) })
 	return pageResponse(page), toResponse(err)
 }
 

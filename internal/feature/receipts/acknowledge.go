@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Ack is a client's request to move its position, which is the highest ID that it has acknowledged.
 type Ack struct {
-	Key    string
+	Grant  grant.Grant // names the key
 	Holder message.Holder
 	ID     int64
 	Client string // the ID of the connection that sent the request, or empty
@@ -39,17 +40,14 @@ func newReceipt(h message.Holder, p position) Receipt {
 // ID changes nothing, and is not an error. The error is message.ErrNotIssued if the key has not had
 // a message with such a high ID. After any other error, the caller should repeat the request.
 func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
-	removals := s.cfg.Removals.Count()
-	id, err := s.checkID(ctx, a.Key, a.ID)
+	key := a.Grant.Key()
+	id, err := grant.Use(a.Grant, grant.Subscribe, func(key string) (int64, error) { return s.checkID(ctx, key, a.ID) })
 	if err != nil {
 		return Receipt{}, err
 	}
-	at := slot{a.Key, a.Holder}
-	defer s.Hold(a.Key, a.Holder.User)()
-	old, owned, err := s.load(ctx, at)
-	if err == nil {
-		err = s.checkNotRemoved(ctx, at, removals)
-	}
+	at := slot{key, a.Holder}
+	defer s.Hold(key, a.Holder.User)()
+	old, owned, err := s.loadGranted(ctx, a.Grant, a.Holder)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -58,9 +56,9 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 		return Receipt{}, fmt.Errorf("save a position: %w", err)
 	}
 	s.stats.acknowledged.Add(1)
-	receipt, err := s.describe(ctx, at, current, fullCount)
+	receipt, err := s.describe(ctx, a.Grant, a.Holder, current, fullCount)
 	if err == nil && current.id > old.id && a.Holder.IsReadMarker() && a.Holder.User != "" {
-		s.markers.announce(ctx, message.ReadMarker{Key: a.Key, User: a.Holder.User, ID: current.id, Unread: receipt.Unread, Client: a.Client})
+		s.markers.announce(ctx, message.ReadMarker{Key: key, User: a.Holder.User, ID: current.id, Unread: receipt.Unread, Client: a.Client})
 	}
 	return receipt, err
 }
@@ -81,32 +79,31 @@ func (s *Service) save(ctx context.Context, at slot, p position, owned map[messa
 	return s.cfg.Store.PutItems(ctx, s.registry.appendItems(nil, at, p, s.cfg.Now()))
 }
 
-// Status returns the position of h in key. It does not move the position, and does not create one.
-func (s *Service) Status(ctx context.Context, key string, h message.Holder) (Receipt, error) {
-	return s.status(ctx, slot{key, h}, fullCount)
+// Status returns the position of h in the key of g. It neither moves nor creates a position.
+func (s *Service) Status(ctx context.Context, g grant.Grant, h message.Holder) (Receipt, error) {
+	return s.status(ctx, g, h, fullCount)
 }
 
-func (s *Service) status(ctx context.Context, at slot, limit countLimit) (Receipt, error) {
+func (s *Service) status(ctx context.Context, g grant.Grant, h message.Holder, limit countLimit) (Receipt, error) {
+	at := slot{g.Key(), h}
 	if !at.holder.IsReadMarker() { // A read marker is written as soon as it moves.
 		s.flusher.flushIfResponsive(ctx)
 	}
-	removals := s.cfg.Removals.Count()
 	defer s.Hold(at.key, at.holder.User)()
-	current, owned, err := s.load(ctx, at)
-	if err == nil {
-		err = s.checkNotRemoved(ctx, at, removals)
-	}
+	current, owned, err := s.loadGranted(ctx, g, h)
 	if err != nil {
 		return Receipt{}, err
 	}
 	s.renew(at, owned)
-	return s.describe(ctx, at, current, limit)
+	return s.describe(ctx, g, h, current, limit)
 }
 
-func (s *Service) describe(ctx context.Context, at slot, p position, limit countLimit) (Receipt, error) {
-	receipts := []Receipt{newReceipt(at.holder, p)}
-	err := s.counter.count(ctx, at.key, receipts, limit)
-	return receipts[0], err
+func (s *Service) describe(ctx context.Context, g grant.Grant, h message.Holder, p position, limit countLimit) (Receipt, error) {
+	return grant.Use(g, grant.Subscribe, func(key string) (Receipt, error) {
+		receipts := []Receipt{newReceipt(h, p)}
+		err := s.counter.count(ctx, key, receipts, limit)
+		return receipts[0], err
+	})
 }
 
 // checkID returns the position that results from acknowledging id, or message.ErrNotIssued.

@@ -8,6 +8,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 const (
@@ -56,10 +57,10 @@ type refusalJSON struct {
 	Message string `json:"message"`
 }
 
-// HolderFunc returns the holder of the read marker that a caller asks about in key. It may block,
+// HolderFunc returns a caller's grant for key, and the holder of the read marker. It may block,
 // and is called concurrently. If the caller may not ask about that key, the error must match
 // message.ErrToken, message.ErrUnknownKey or message.ErrAnonymous.
-type HolderFunc func(key string) (message.Holder, error)
+type HolderFunc func(key string) (grant.Grant, message.Holder, error)
 
 // Count returns the read marker and the unread count in each of the keys, in order. It creates no
 // position. A key that the caller may not ask about gets an error in the result. Any other failure
@@ -69,13 +70,13 @@ func (s *Service) Count(ctx context.Context, keys []string, holderOf HolderFunc)
 	err := parallel.Each(len(keys), concurrentCounts, func(i int) error {
 		count := &counts[i]
 		count.Key = keys[i]
-		holder, err := holderOf(count.Key)
+		g, holder, err := holderOf(count.Key)
 		if count.Error = describeRefusal(err); count.Error != nil {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		receipt, err := s.status(ctx, slot{count.Key, holder}, shortCount)
+		receipt, err := s.status(ctx, g, holder, shortCount)
 		count.statusJSON = new(receipt.status())
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
@@ -94,7 +95,7 @@ func (f *fixture) expectPosition(key string, h message.Holder, want int64) {
 
 func (f *fixture) expectAck(h message.Holder, id, want int64, unread int) {
 	f.t.Helper()
-	got, err := f.service.Acknowledge(f.t.Context(), Ack{Key: "k", Holder: h, ID: id})
+	got, err := f.service.Acknowledge(f.t.Context(), Ack{Grant: grant.ForBackend("k"), Holder: h, ID: id})
 	if got.Acknowledged != want || got.Unread != unread || err != nil {
 		f.t.Fatalf("Acknowledge(%+v, %d) = %+v, %v; want the position %d and %d unread", h, id, got, err, want, unread)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
@@ -66,13 +66,13 @@ func runWithFreezeFixture(t *testing.T, test func(f *freezeFixture)) {
 		shared := memory.New(memory.Config{})
 		defer shared.Close()
 		newNode := func(s Store) *Service {
-			removals := new(message.Removals)
+			removals := new(grant.Removals)
 			return New(Config{
 				Nodes: unreachableNode{}, Store: s, StoreTimeout: 2 * time.Second, Quota: fakeQuota{new(atomic.Bool)},
 				Limits:   func() Limits { return Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4} },
 				Removals: removals,
 				Detach: func(_ context.Context, key, user string) error {
-					removals.Add(message.Removal{User: user, Key: key})
+					removals.Add(grant.Removal{User: user, Key: key})
 					return nil
 				},
 			})
@@ -81,7 +81,7 @@ func runWithFreezeFixture(t *testing.T, test func(f *freezeFixture)) {
 		f.frozen = newNode(&f.pausingStore)
 		go f.frozen.flusher.run(t.Context())
 		for _, user := range []string{"removed", "stays"} {
-			if _, err := f.frozen.Acknowledge(t.Context(), Ack{Key: "k", Holder: device(user, "phone")}); err != nil {
+			if _, err := f.frozen.Acknowledge(t.Context(), Ack{Grant: grant.ForBackend("k"), Holder: device(user, "phone")}); err != nil {
 				t.Fatal(err)
 			}
 			f.frozen.Confirm("k", device(user, "phone"), 1)
@@ -177,7 +177,7 @@ func TestFailedRegistrationIsNotQueuedAfterARemoval(t *testing.T) {
 			}
 		}
 		_, err := f.frozen.Position(f.t.Context(), "k", device("removed", "tablet"))
-		if queued := f.frozen.writer.unwritten(); !errors.Is(err, message.ErrRemoved) || queued != 1 {
+		if queued := f.frozen.writer.unwritten(); !errors.Is(err, grant.ErrRemoved) || queued != 1 {
 			f.t.Errorf("Position returned %v and left %d positions queued; want ErrRemoved and 1", err, queued)
 		}
 	})

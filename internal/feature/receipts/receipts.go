@@ -30,6 +30,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/quota"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -89,7 +90,7 @@ type Config struct {
 	// Detach records in Removals that user is removed from key, or from all keys if key is empty. It
 	// also stops the user's present subscriptions from calling Confirm. Both fields may be nil.
 	Detach   func(ctx context.Context, key, user string) error
-	Removals *message.Removals
+	Removals *grant.Removals
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging
@@ -171,28 +172,25 @@ func (s *Service) HolderOf(user string, pass message.VerifiedToken, device strin
 
 // Position returns the ID after which a subscription of the device h starts. For a new device it
 // returns 0, and registers the device. It may block, and fails if the store cannot be read, or if
-// the user is removed from the key meanwhile.
+// the grant ends meanwhile.
 //
 // A new temporary device starts at the present instead. Its position is also valid if the error is
 // message.ErrPositionLost or message.ErrPositionUnsaved.
-func (s *Service) Position(ctx context.Context, key string, h message.Holder) (int64, error) {
+func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder) (int64, error) {
 	if h.IsTemporary() {
-		return s.temporaryPosition(ctx, slot{key, h})
+		return s.temporaryPosition(ctx, slot{g.Key(), h})
 	}
-	at, removals := slot{key, h}, s.cfg.Removals.Count()
+	at := slot{g.Key(), h}
 	s.flusher.flushIfResponsive(ctx)
-	defer s.Hold(key, h.User)()
-	current, owned, err := s.load(ctx, at)
-	if err == nil {
-		err = s.checkNotRemoved(ctx, at, removals)
-	}
+	defer s.Hold(at.key, h.User)()
+	current, owned, err := s.loadGranted(ctx, g, h)
 	if err != nil {
 		return 0, err
 	}
 	if _, isStored := owned[h]; !isStored {
 		err := s.registry.register(ctx, at, current, len(owned) == 0)
-		if s.isRemovedSince(removals, at) {
-			return 0, errRemoved // Queuing the position now could undo the removal.
+		if ended := g.Check(grant.Subscribe); ended != nil {
+			return 0, ended // Queuing the position now could undo a removal.
 		}
 		if err != nil {
 			s.writer.add(at, current) // The writer tries again, and reports what fails.
@@ -207,6 +205,15 @@ func (s *Service) Position(ctx context.Context, key string, h message.Holder) (i
 func (s *Service) Confirm(key string, h message.Holder, id int64) {
 	s.stats.confirmed.Add(1)
 	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()})
+}
+
+// loadGranted is like load, but fails if g has ended when the store has answered. It first reads the
+// removals that the node has missed, in case it was frozen during the call.
+func (s *Service) loadGranted(ctx context.Context, g grant.Grant, h message.Holder) (current position, owned map[message.Holder]record, err error) {
+	if current, owned, err = s.load(ctx, slot{g.Key(), h}); err == nil {
+		err = s.CatchUp(ctx)
+	}
+	return current, owned, cmp.Or(err, g.Check(grant.Subscribe))
 }
 
 // load returns the current position in a slot, which may not have been written yet. It also returns

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 )
 
@@ -22,7 +23,7 @@ func TestPositionsOnlyMoveForwardAndNotBeyondTheNewestMessage(t *testing.T) {
 	f.expectAck(phone, 1, 2, 1)
 	f.service.Confirm("k", phone, 1)
 	f.expectList("k", "ann/phone=2+1")
-	if _, err := f.service.Acknowledge(t.Context(), Ack{Key: "k", Holder: phone, ID: 4}); !errors.Is(err, message.ErrNotIssued) {
+	if _, err := f.service.Acknowledge(t.Context(), Ack{Grant: grant.ForBackend("k"), Holder: phone, ID: 4}); !errors.Is(err, message.ErrNotIssued) {
 		t.Errorf("acknowledging a future ID: %v, want ErrNotIssued", err)
 	}
 	f.highWater.Store(9) // an unstored message
@@ -37,7 +38,7 @@ func TestRepeatedAcknowledgementNeedsAConfirmedWrite(t *testing.T) {
 	f.expectAck(device("ann", "phone"), 2, 2, 0)
 	f.failsWrites.Store(true)
 	for id := range int64(2) {
-		if _, err := f.service.Acknowledge(t.Context(), Ack{Key: "k", Holder: device("ann", "phone"), ID: id + 1}); err == nil {
+		if _, err := f.service.Acknowledge(t.Context(), Ack{Grant: grant.ForBackend("k"), Holder: device("ann", "phone"), ID: id + 1}); err == nil {
 			t.Errorf("the acknowledgement of %d succeeded although the store confirms no writes", id+1)
 		}
 	}
@@ -102,7 +103,9 @@ func TestConcurrentRegistrationsKeepTheLimit(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 100 {
 		f.service.Confirm("k", device("ann", fmt.Sprint("c", i)), 0)
-		wg.Go(func() { _, _ = f.service.Position(t.Context(), "k", device("ann", fmt.Sprint("p", i))) })
+		wg.Go(func() {
+			_, _ = f.service.Position(t.Context(), grant.ForBackend("k"), device("ann", fmt.Sprint("p", i)))
+		})
 	}
 	wg.Wait()
 	if page, err := f.service.List(t.Context(), Query{Key: "k"}); err != nil || len(page.Receipts) > 3 {

@@ -162,25 +162,6 @@ func (s *Service) detach(ctx context.Context, r removal) error {
 	return s.cfg.Detach(ctx, r.Key, r.User)
 }
 
-var errRemoved = fmt.Errorf("%w: %w", message.ErrUnavailable, message.ErrRemoved)
-
-// checkNotRemoved returns an error if the user of a slot may have been removed from its key since
-// Config.Removals had the given count. An operation calls it before it writes a position, in case
-// the node was frozen during the operation.
-func (s *Service) checkNotRemoved(ctx context.Context, at slot, count uint64) error {
-	if err := s.CatchUp(ctx); err != nil {
-		return err
-	}
-	if s.isRemovedSince(count, at) {
-		return errRemoved
-	}
-	return nil
-}
-
-func (s *Service) isRemovedSince(count uint64, at slot) bool {
-	return at.holder.User != "" && s.cfg.Removals.Since(count, at.holder.User, at.key)
-}
-
 // CatchUp applies the removals that this node has missed because it was frozen or cut off. It reads
 // the store only if the last read began more than a second ago.
 func (s *Service) CatchUp(ctx context.Context) error {

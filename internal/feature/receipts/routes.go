@@ -12,14 +12,15 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/web"
 )
 
 const defaultPageSize = 100
 
-// Authorizer returns the pass of the client that sent r, or an error unless that client may
+// Authorizer returns the grant of the client that sent r, or an error unless that client may
 // subscribe to key.
-type Authorizer func(r *http.Request, key string) (message.VerifiedToken, error)
+type Authorizer func(r *http.Request, key string) (grant.Grant, error)
 
 // PublicRoutes returns the routes of the public listeners.
 func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
@@ -92,11 +93,11 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 	if hasBody(r) {
 		return nil, web.BadBody("this path takes no body; send the ID and the device as ?id=ID&device=NAME")
 	}
-	a := Ack{Key: r.PathValue("key")}
+	var a Ack
 	if a.ID, err = message.ParseWholeID(params.Get("id")); err != nil {
 		return nil, web.BadParameter("id is the ID of the last message that the client has handled: %v", err)
 	}
-	if a.Holder, err = h.identify(r, params); err != nil {
+	if a.Grant, a.Holder, err = h.identify(r, params); err != nil {
 		return nil, err
 	}
 	return h.service.answerAck(r, a)
@@ -125,29 +126,27 @@ func (h publicHandlers) serveStatus(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	holder, err := h.identify(r, params)
+	g, holder, err := h.identify(r, params)
 	if err != nil {
 		return nil, err
 	}
-	receipt, err := h.service.Status(r.Context(), r.PathValue("key"), holder)
+	receipt, err := h.service.Status(r.Context(), g, holder)
 	return receipt.status(), err
 }
 
-// identify returns the holder of the position that a request is about.
-func (h publicHandlers) identify(r *http.Request, params url.Values) (message.Holder, error) {
+// identify returns the client's grant, and the holder of the position that a request is about.
+func (h publicHandlers) identify(r *http.Request, params url.Values) (g grant.Grant, holder message.Holder, err error) {
 	// An empty name is refused, so that an unset variable in an app does not mark messages as read.
 	if err := message.CheckDevice(params.Get("device")); err != nil && params.Has("device") {
-		return message.Holder{}, web.BadParameter("%v", err)
+		return g, holder, web.BadParameter("%v", err)
 	}
-	pass, err := h.authorize(r, r.PathValue("key"))
-	if err != nil {
-		return message.Holder{}, err
+	if g, err = h.authorize(r, r.PathValue("key")); err != nil {
+		return g, holder, err
 	}
-	holder, err := h.service.HolderOf("", pass, params.Get("device"))
-	if err != nil {
-		return holder, &web.Error{Status: http.StatusForbidden, Code: "anonymous", Message: err.Error()}
+	if holder, err = h.service.HolderOf("", g.Pass(), params.Get("device")); err != nil {
+		return g, holder, &web.Error{Status: http.StatusForbidden, Code: "anonymous", Message: err.Error()}
 	}
-	return holder, nil
+	return g, holder, nil
 }
 
 func (s *Service) serveList(r *http.Request) (any, error) {
@@ -186,9 +185,10 @@ func (s *Service) serveMarkRead(r *http.Request) (any, error) {
 	case !params.Has("user"):
 		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: "name the user who has read the messages, as ?user=USER"}
 	}
-	a := Ack{Key: r.PathValue("key"), Holder: message.Holder{User: params.Get("user")}}
+	key, user := r.PathValue("key"), params.Get("user")
+	a := Ack{Grant: grant.OnBehalfOf(user, key, s.cfg.Removals), Holder: message.Holder{User: user}}
 	if !params.Has("id") {
-		info, err := s.cfg.Store.Info(r.Context(), a.Key)
+		info, err := s.cfg.Store.Info(r.Context(), key)
 		if err != nil {
 			return nil, fmt.Errorf("read the last ID: %w", err)
 		}

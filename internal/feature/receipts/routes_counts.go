@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/web"
 )
 
@@ -13,12 +14,11 @@ func (h publicHandlers) serveCounts(r *http.Request) (any, error) {
 	if _, err := web.ParseQuery(r, "token"); err != nil {
 		return nil, err
 	}
-	return h.service.answerCounts(r, func(key string) (message.Holder, error) {
-		pass, err := h.authorize(r, key)
-		if err != nil {
-			return message.Holder{}, err
+	return h.service.answerCounts(r, func(key string) (g grant.Grant, holder message.Holder, err error) {
+		if g, err = h.authorize(r, key); err == nil {
+			holder, err = h.service.HolderOf("", g.Pass(), "")
 		}
-		return h.service.HolderOf("", pass, "")
+		return g, holder, err
 	})
 }
 
@@ -31,7 +31,9 @@ func (s *Service) serveUserCounts(r *http.Request) (any, error) {
 	if err := checkUser(holder.User); err != nil {
 		return nil, err
 	}
-	return s.answerCounts(r, func(string) (message.Holder, error) { return holder, nil })
+	return s.answerCounts(r, func(key string) (grant.Grant, message.Holder, error) {
+		return grant.OnBehalfOf(holder.User, key, s.cfg.Removals), holder, nil
+	})
 }
 
 // answerCounts returns the counts of the keys in the body of r.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/quota"
 	"gopush/internal/channel"
 	"gopush/internal/feature/events"
@@ -22,6 +23,7 @@ import (
 	"gopush/internal/feature/webpush"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -36,6 +38,9 @@ type features struct {
 	keeper    *keeper.Keeper
 	wake      *wake.Service
 	webPush   *webpush.Service
+
+	removals  *grant.Removals
+	authority *authority.Authority
 }
 
 func (f *features) backgroundTasks() []func(context.Context) {
@@ -65,7 +70,8 @@ func (p *process) open() (err error) {
 }
 
 func (p *process) openUsers(s remoteStore, log *slog.Logger) (err error) {
-	removals := new(message.Removals)
+	removals := new(grant.Removals)
+	p.removals = removals
 	p.users, err = users.Open(p.ctx, users.Config{
 		Nodes: p.nodes, Store: s, IsShared: true, StoreTimeout: storeTimeout, Removals: removals, Log: log,
 		RevocationsKeep: always(keep), LastSeenKeep: always(time.Duration(0)),
@@ -80,7 +86,7 @@ func (p *process) openUsers(s remoteStore, log *slog.Logger) (err error) {
 			return p.webPush.RemoveFromKey(ctx, key, user)
 		},
 		Detach: func(_ context.Context, key, user string) error {
-			removals.Add(message.Removal{User: user, Key: key})
+			removals.Add(grant.Removal{User: user, Key: key})
 			return nil
 		},
 	})
@@ -118,11 +124,17 @@ func (p *process) openWakeUps(s remoteStore, client *http.Client, log *slog.Logg
 		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Readers: len(rooms), Namespaces: always(table), Now: time.Now, Log: log,
 		Positions: p.readPositions, Banned: p.users.Banned, AppendEvents: p.events.Append,
 	})
+	verifier, err := auth.NewJWT(auth.JWTConfig{})
+	if err != nil {
+		return err
+	}
+	p.authority = &authority.Authority{
+		Access: always(&auth.Access{Namespaces: table, OpenByDefault: true}), JWT: verifier, Removals: p.removals, IsBanned: p.users.Revoked,
+	}
 	p.webPush, err = webpush.New(webpush.Config{
 		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Contact: "mailto:ops@example.com", Services: []string{pushHost}, Client: client, Log: log,
-		Settings: always(webpush.Settings{Timeout: 2 * time.Second, TTL: keep, Keep: keep, MaxPerUser: 10}),
-		Access:   always(&auth.Access{Namespaces: table, OpenByDefault: true}),
-		Revoked:  p.users.Revoked, Acknowledged: p.readHighestPosition, AddResults: p.wake.AddResults,
+		Settings:  always(webpush.Settings{Timeout: 2 * time.Second, TTL: keep, Keep: keep, MaxPerUser: 10}),
+		Authority: p.authority, Acknowledged: p.readHighestPosition, AddResults: p.wake.AddResults,
 	})
 	p.wake.SetNotifier(p.webPush)
 	p.hub.SetDeadlines(p.wake)
@@ -148,7 +160,7 @@ func (p *process) readHighestPosition(ctx context.Context, key string, owner mes
 
 // register gives user a position and a Web Push subscription in key.
 func (p *process) register(ctx context.Context, key, user string) error {
-	if _, err := p.receipts.Position(ctx, key, message.Holder{User: user, Device: "phone"}); err != nil {
+	if _, err := p.receipts.Position(ctx, grant.OnBehalfOf(user, key, p.removals), message.Holder{User: user, Device: "phone"}); err != nil {
 		return err
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/v1/webpush/"+key, strings.NewReader(p.w.browser.subscription(user)))
@@ -156,8 +168,11 @@ func (p *process) register(ctx context.Context, key, user string) error {
 		return err
 	}
 	r.SetPathValue("key", key)
-	client := auth.Admitted{IsListed: true, Pass: message.VerifiedToken{Bearer: &message.Bearer{Identity: message.Identity{User: user}}}}
-	for _, route := range p.webPush.PublicRoutes(func(*http.Request, string) (auth.Admitted, error) { return client, nil }) {
+	claim := grant.Claim{
+		Key: key, Need: grant.Subscribe, Since: p.authority.Stamp(), IsListed: true,
+		Pass: auth.AssumedPass(false, &message.Bearer{Identity: message.Identity{User: user}}),
+	}
+	for _, route := range p.webPush.PublicRoutes(func(*http.Request, string) (grant.Grant, error) { return p.authority.Grant(claim) }) {
 		if strings.HasPrefix(route.Pattern, http.MethodPost) {
 			_, err = route.JSON(r)
 		}

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/users"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 var (
@@ -117,7 +118,7 @@ func (w *world) acknowledge(r *rand.Rand) {
 		if isPong {
 			p.receipts.Confirm(m.key, holder, m.id)
 		} else {
-			_, err = p.receipts.Acknowledge(ctx, receipts.Ack{Key: m.key, Holder: holder, ID: m.id})
+			_, err = p.receipts.Acknowledge(ctx, receipts.Ack{Grant: grant.OnBehalfOf(holder.User, m.key, p.removals), Holder: holder, ID: m.id})
 		}
 		return err
 	})

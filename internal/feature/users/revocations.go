@@ -12,6 +12,7 @@ import (
 	"gopush/internal/base/promise"
 	"gopush/internal/base/sleep"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/store"
 	"gopush/internal/store/itemlog"
 	"gopush/internal/store/timed"
@@ -93,7 +94,7 @@ func (rs *revocations) add(r revocation) bool {
 	r.inherit(&known)
 	rs.byUser[r.User] = r.terms
 	if rs.cfg.Removals != nil {
-		rs.cfg.Removals.Add(message.Removal{User: r.User})
+		rs.cfg.Removals.Add(grant.Removal{User: r.User})
 	}
 	return true
 }

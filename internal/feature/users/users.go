@@ -21,6 +21,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -40,7 +41,7 @@ type Config struct {
 	// Quota decides whether the store has room for last_seen. It may be nil.
 	Quota *quota.Limiter
 	// Removals records each revocation, for the requests that are in progress. It may be nil.
-	Removals *message.Removals
+	Removals *grant.Removals
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging

@@ -34,7 +34,7 @@ func (s *Service) confirm(ctx context.Context, j *job) error {
 	case sub == nil:
 		err = errUnsubscribed
 	default:
-		err = s.checkCredential(ctx, j.Key, &sub.Grant)
+		err = s.checkCredential(ctx, j.Key, &sub.Credential)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnconfirmed, err)

@@ -129,7 +129,7 @@ func (s *Service) enqueue(ctx context.Context, jobs map[string]*job, subscriptio
 		queues  = map[*queue]bool{}
 	)
 	for _, sub := range subscriptions {
-		template := jobs[sub.Grant.User]
+		template := jobs[sub.Credential.User]
 		if template == nil || sub.isDamaged {
 			continue
 		}
@@ -144,7 +144,7 @@ func (s *Service) enqueue(ctx context.Context, jobs map[string]*job, subscriptio
 		j, q := *template, s.queues[to.service]
 		j.Subscription, queues[q] = sub.id, true
 		item, progress := j.item(q, j.firstDue()), j.progressItem(false)
-		s.cfg.Quota.Charge(sub.Grant.payer(), quota.Item(quota.WebPush, j.Key, &item), quota.Item(quota.WebPush, j.Key, &progress))
+		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Item(quota.WebPush, j.Key, &item), quota.Item(quota.WebPush, j.Key, &progress))
 		items = append(items, item, progress)
 	}
 	for j, results := range refused {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/authority"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -40,12 +41,13 @@ func newRoom(t *testing.T, members int) (*Service, *countingStore, []*subscripti
 	t.Cleanup(func() { items.Close() })
 	s, err := New(Config{
 		Contact: "mailto:a@example.com", Services: []string{testService}, Store: items, StoreTimeout: time.Minute, Log: slog.New(slog.DiscardHandler),
-		Settings: func() Settings { return Settings{Timeout: time.Minute} }, Revoked: func(string, int64) bool { return false },
+		Settings:  func() Settings { return Settings{Timeout: time.Minute} },
+		Authority: &authority.Authority{IsBanned: func(string, int64) bool { return false }},
 	})
 	var all []*subscription
 	for i := 0; i < members && err == nil; i++ {
-		sub := &subscription{Endpoint: "https://" + testService + "/1", Grant: grant{User: fmt.Sprint(i)}, key: "room"}
-		sub.id = newSubscriptionID(message.Holder{User: sub.Grant.User}, sub.Endpoint)
+		sub := &subscription{Endpoint: "https://" + testService + "/1", Credential: credential{User: fmt.Sprint(i)}, key: "room"}
+		sub.id = newSubscriptionID(message.Holder{User: sub.Credential.User}, sub.Endpoint)
 		all, err = append(all, sub), s.registry.put(t.Context(), sub, 1)
 	}
 	if err != nil {
@@ -60,7 +62,7 @@ func notifyEach(t *testing.T, s *Service, subscriptions []*subscription, n wake.
 	t.Helper()
 	var all []wake.Notification
 	for _, sub := range subscriptions {
-		n.Users = []string{sub.Grant.User}
+		n.Users = []string{sub.Credential.User}
 		all = append(all, n)
 	}
 	err := s.Notify(t.Context(), "room", all)
@@ -129,7 +131,7 @@ func TestRemovalDuringASlowConnectStopsTheRequest(t *testing.T) {
 		q.client.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 			<-time.After(maxConfirmationAge)
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			return conn, errors.Join(err, s.RemoveUser(ctx, members[0].Grant.User))
+			return conn, errors.Join(err, s.RemoveUser(ctx, members[0].Credential.User))
 		}
 		r, _ := http.NewRequest(http.MethodPost, server.URL, strings.NewReader("secret")) // The URL is valid.
 		a := s.postIfConfirmed(t.Context(), q, &job{Key: "room", Subscription: members[0].id}, r)
@@ -143,7 +145,7 @@ func TestBanAfterTheCheckOfTheCredentialUndoesTheRegistration(t *testing.T) {
 	t.Parallel()
 	s, _, members := newRoom(t, 1)
 	s.cfg.Settings = func() Settings { return Settings{Keep: time.Hour, MaxPerUser: 1} }
-	s.cfg.Revoked = func(string, int64) bool { return true }
+	s.cfg.Authority.IsBanned = func(string, int64) bool { return true }
 	_, public, _ := GenerateKey() // It fails only if the system has no randomness.
 	body := &pushSubscription{P256DH: public, Auth: strings.Repeat("A", 22)}
 	_, err := s.serveRegister(httptest.NewRequest(http.MethodPost, "/", nil), members[0], body)

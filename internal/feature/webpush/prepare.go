@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // prepare returns the notification for j, or nil if all its messages are acknowledged or deleted.
@@ -12,12 +13,12 @@ func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*noti
 	if err != nil {
 		return nil, err
 	}
-	position, err := s.cfg.Acknowledged(ctx, j.Key, sub.Grant.owner())
+	position, err := s.cfg.Acknowledged(ctx, j.Key, sub.Credential.owner())
 	from := max(j.First, position+1)
 	if err != nil || from > j.Last {
 		return nil, err
 	}
-	maySeePayload, err := s.checkGrant(ctx, j.Key, &sub.Grant)
+	g, maySeePayload, err := s.renewGrant(ctx, j.Key, &sub.Credential)
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +26,9 @@ func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*noti
 	defer func() { <-s.readers }()
 	readCtx, cancel := s.withStoreTimeout(ctx)
 	defer cancel()
-	found, err := s.cfg.Store.Range(readCtx, j.Key, from, j.Last, false, 1, 0)
+	found, err := grant.Use(g, grant.Subscribe, func(key string) ([]message.Message, error) {
+		return s.cfg.Store.Range(readCtx, key, from, j.Last, false, 1, 0)
+	})
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

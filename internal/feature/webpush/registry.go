@@ -88,10 +88,10 @@ func (r registry) put(ctx context.Context, s *subscription, maxPerOwner int) err
 		return err
 	}
 	// A renewal takes no more space, so it is not refused.
-	if err := r.quota.Check(s.Grant.payer(), quota.WebPush); err != nil && isNew {
+	if err := r.quota.Check(s.Credential.payer(), quota.WebPush); err != nil && isNew {
 		return fmt.Errorf("%w: %w", errNoSpace, err)
 	}
-	r.quota.Charge(s.Grant.payer(), quota.Item(quota.WebPush, s.key, &item), quota.Item(quota.WebPush, s.key, &index))
+	r.quota.Charge(s.Credential.payer(), quota.Item(quota.WebPush, s.key, &item), quota.Item(quota.WebPush, s.key, &index))
 	if err := r.items.PutItems(ctx, []store.Item{index}); err != nil {
 		return err
 	}

@@ -24,18 +24,18 @@ func (s *Service) addResult(ctx context.Context, j *job, sub *subscription, a an
 // appendResult appends the result for an answer, and charges it to the owner of the subscription.
 // If there is no room for that owner, it appends nothing.
 func (s *Service) appendResult(results []wake.Result, j *job, sub *subscription, a answer) []wake.Result {
-	if s.cfg.Quota.Check(sub.Grant.payer(), quota.WebPush) != nil {
+	if s.cfg.Quota.Check(sub.Credential.payer(), quota.WebPush) != nil {
 		return results
 	}
 	r := wake.Result{
-		Receiver: sub.host(), User: sub.Grant.User, Target: string(sub.id), Time: time.Now(), Keep: cmp.Or(j.Keep, wake.Retention),
+		Receiver: sub.host(), User: sub.Credential.User, Target: string(sub.id), Time: time.Now(), Keep: cmp.Or(j.Keep, wake.Retention),
 		Status: a.status, Reason: a.reason, IsRetried: a.outcome == failed, IsRemoved: a.isRemoved,
 	}
 	if a.err != nil {
 		r.Error = a.err.Error()
 	}
 	if j.Failures == 0 { // The result of a later attempt replaces this one.
-		s.cfg.Quota.Charge(sub.Grant.payer(), quota.Timed(quota.WebPush, j.Key, resultBytes+len(j.Key)+2*len(r.User)+len(r.Error), r.Keep))
+		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Timed(quota.WebPush, j.Key, resultBytes+len(j.Key)+2*len(r.User)+len(r.Error), r.Keep))
 	}
 	return append(results, r)
 }

@@ -63,7 +63,7 @@ func (s *Service) serveList(r *http.Request) (any, error) {
 		found, page.Next = found[:limit], found[limit-1].id
 	}
 	for _, sub := range found {
-		page.Subscriptions = append(page.Subscriptions, listed{sub.id, sub.Grant.User, sub.host(), time.UnixMilli(sub.renewed).UTC(), sub.expires.UTC()})
+		page.Subscriptions = append(page.Subscriptions, listed{sub.id, sub.Credential.User, sub.host(), time.UnixMilli(sub.renewed).UTC(), sub.expires.UTC()})
 	}
 	return page, err
 }

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/message/grant"
 	"gopush/internal/web"
 )
 
-// Authorizer returns the client that sent r, or an error unless that client may subscribe to key.
-type Authorizer func(r *http.Request, key string) (auth.Admitted, error)
+// Authorizer returns the grant of the client that sent r, if that client may subscribe to key.
+type Authorizer func(r *http.Request, key string) (grant.Grant, error)
 
 // PublicRoutes returns the routes of the public listeners.
 func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
@@ -62,14 +63,17 @@ func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *sub
 		}
 		key := r.PathValue("key")
 		client, err := authorize(r, key)
+		if err == nil {
+			err = client.Check(grant.Subscribe)
+		}
 		if err != nil {
 			return nil, err
 		}
-		g, err := s.newGrant(r.Context(), key, web.ClientToken(r), client)
+		c, err := s.newCredential(client)
 		if err != nil {
 			return nil, &web.Error{Status: http.StatusForbidden, Code: "anonymous", Message: err.Error()}
 		}
-		return serve(r, &subscription{Endpoint: body.Endpoint, Grant: g, key: key, id: newSubscriptionID(g.owner(), body.Endpoint)}, &body)
+		return serve(r, &subscription{Endpoint: body.Endpoint, Credential: c, key: key, id: newSubscriptionID(c.owner(), body.Endpoint)}, &body)
 	}
 }
 
@@ -107,7 +111,7 @@ func (s *Service) serveRegister(r *http.Request, sub *subscription, body *pushSu
 	err = s.registry.put(ctx, sub, settings.MaxPerUser)
 	// A ban that came after the check of the credential may have missed the subscription. Even a
 	// write that has failed may have stored it.
-	if g := &sub.Grant; g.User != "" && s.cfg.Revoked(g.User, g.IssuedAt) {
+	if c := &sub.Credential; c.User != "" && s.cfg.Authority.IsBanned(c.User, c.IssuedAt) {
 		removeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 		defer cancel()
 		return nil, cmp.Or(s.registry.remove(removeCtx, sub), auth.ErrRevoked)

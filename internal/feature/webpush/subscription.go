@@ -19,9 +19,9 @@ import (
 
 // subscription is the registration of one browser for one key. The store keeps it as JSON.
 type subscription struct {
-	Endpoint string      `json:"endpoint"`
-	Keys     browserKeys `json:"keys"`
-	Grant    grant       `json:"grant"`
+	Endpoint   string      `json:"endpoint"`
+	Keys       browserKeys `json:"keys"`
+	Credential credential  `json:"grant"`
 
 	// The following fields are not in the JSON. They come from the set, name, version and expiry of
 	// the store's item.

@@ -21,8 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"gopush/internal/access/auth"
-	"gopush/internal/access/hooks"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/wake"
@@ -62,12 +61,7 @@ type Config struct {
 	Quota        *quota.Limiter // may be nil
 	Nodes        peers.Nodes    // only the leader of package events sends
 
-	Access func() *auth.Access // returns the current access decisions
-	JWT    *auth.JWT
-	// AskSubscribe is clients.Guard.AskSubscribe.
-	AskSubscribe func(ctx context.Context, from hooks.Caller, key, token string, identity message.VerifiedToken) (message.VerifiedToken, auth.Options, error)
-	// Revoked reports whether the tokens that were issued to user at the given Unix time are revoked.
-	Revoked func(user string, issuedAt int64) bool
+	Authority *authority.Authority
 	// Acknowledged returns the highest position that a user or a token has in key, or 0.
 	Acknowledged func(ctx context.Context, key string, owner message.Holder) (int64, error)
 	// AddResults is wake.Service.AddResults.
@@ -143,7 +137,7 @@ func (s *Service) Users(ctx context.Context, key string) (users []string, err er
 	err = s.registry.eachPage(ctx, key, "", func(_ context.Context, page []*subscription) error {
 		for _, sub := range page {
 			if !sub.isDamaged {
-				users = append(users, sub.Grant.User)
+				users = append(users, sub.Credential.User)
 			}
 		}
 		return nil

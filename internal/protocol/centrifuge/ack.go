@@ -10,6 +10,7 @@ import (
 	"gopush/internal/feature/receipts"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // ackMethod is the method of the rpc with which a client acknowledges explicitly. The node answers
@@ -19,7 +20,7 @@ const ackMethod = "gopush.ack"
 // Receipts moves and reports positions. *receipts.Service implements it.
 type Receipts interface {
 	Acknowledge(ctx context.Context, a receipts.Ack) (receipts.Receipt, error)
-	Status(ctx context.Context, key string, h message.Holder) (receipts.Receipt, error)
+	Status(ctx context.Context, g grant.Grant, h message.Holder) (receipts.Receipt, error)
 	Count(ctx context.Context, keys []string, holderOf receipts.HolderFunc) (receipts.Counts, error)
 }
 
@@ -86,11 +87,11 @@ func (p *Protocol) ack(s gateway.Session, c *client, cmd *command, do *gateway.S
 	if err != nil {
 		return invalid(err)
 	}
-	holder, err := p.cfg.Clients.Holder(s, r.key, r.device, do)
+	g, holder, err := p.cfg.Clients.Holder(s, r.key, r.device, do)
 	if err != nil {
 		return err
 	}
-	ack := receipts.Ack{Key: r.key, Holder: holder, ID: r.id, Client: s.ClientID()}
+	ack := receipts.Ack{Grant: g, Holder: holder, ID: r.id, Client: s.ClientID()}
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) { return p.acknowledge(ctx, ack, r.hasID) })
 	return nil
 }
@@ -105,7 +106,7 @@ func (p *Protocol) acknowledge(ctx context.Context, a receipts.Ack, hasID bool) 
 	if hasID {
 		receipt, err = p.cfg.Receipts.Acknowledge(ctx, a)
 	} else {
-		receipt, err = p.cfg.Receipts.Status(ctx, a.Key, a.Holder)
+		receipt, err = p.cfg.Receipts.Status(ctx, a.Grant, a.Holder)
 	}
 	switch {
 	case errors.Is(err, message.ErrNotIssued):
@@ -113,7 +114,7 @@ func (p *Protocol) acknowledge(ctx context.Context, a receipts.Ack, hasID bool) 
 	case errors.Is(err, receipts.ErrNoRoom):
 		return nil, clients.Explained{Code: clients.ErrBusy, Cause: err}
 	case err != nil:
-		p.cfg.Log.Debug("acknowledgement failed", "key", a.Key, "err", err)
+		p.cfg.Log.Debug("acknowledgement failed", "key", a.Grant.Key(), "err", err)
 		return nil, clients.ErrInternal
 	}
 	// Strings and numbers can always be encoded.

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/feature/streams"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/protocol/durablestreams"
 )
 
@@ -88,11 +89,11 @@ func (p *Protocol) callStream(s gateway.Session, c *client, cmd *command, do *ga
 	if err != nil {
 		return invalid(err)
 	}
-	confirm, err := p.cfg.Clients.Stream(s, key)
+	g, err := p.cfg.Clients.Stream(s, key)
 	if err != nil {
 		return err
 	}
-	call := streamCall{&p.cfg, c.format, cmd.ID, key, offset, confirm}
+	call := streamCall{&p.cfg, c.format, cmd.ID, g, offset, s.ReadReport()}
 	switch {
 	case cmd.RPC.Method == readMethod:
 		do.Work, do.MaxReply = call.read, max(partBytes, s.Limits().MaxPendingBytes)
@@ -108,38 +109,38 @@ func (p *Protocol) callStream(s gateway.Session, c *client, cmd *command, do *ga
 // A streamCall is a call that the client may make. Its methods read and stop are values for
 // gateway.Step.Work.
 type streamCall struct {
-	cfg     *Config
-	format  format
-	id      uint32
-	key     string
-	offset  int64
-	confirm func(first, last int64) error
+	cfg    *Config
+	format format
+	id     uint32
+	grant  grant.Grant
+	offset int64
+	report gateway.ReadReport
 }
 
 // read appends a part, and then the answer. The part is not inside the answer, because SDKs discard
 // an answer that comes after their timeout, so a slow link would never get a large part.
 func (c streamCall) read(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-	page, err := c.cfg.Streams.Read(ctx, c.key, c.offset, partBytes)
-	var first, last int64
-	if len(page.Chunks) > 0 {
-		first, last = page.Chunks[0].Offset, page.Next
-	}
-	if err = cmp.Or(c.confirm(first, last), err); err != nil {
+	page, err := grant.Use(c.grant, grant.Resume, func(key string) (streams.Page, error) {
+		return c.cfg.Streams.Read(ctx, key, c.offset, partBytes)
+	})
+	if err != nil {
 		return c.appendError(dst, err), nil
+	}
+	if len(page.Chunks) > 0 {
+		c.report.Add(c.grant.Key(), page.Chunks[0].Offset, page.Next)
 	}
 	if c.offset == streams.AtTail {
 		c.offset = page.Next
 	}
-	dst = c.format.appendPart(dst, func(dst []byte) []byte { return durablestreams.AppendPart(dst, c.key, c.offset, &page) })
+	dst = c.format.appendPart(dst, func(dst []byte) []byte { return durablestreams.AppendPart(dst, c.grant.Key(), c.offset, &page) })
 	result := fmt.Appendf(nil, `{"recheck_ms":%d}`, durablestreams.RecheckInterval(&page.State, time.Now()).Milliseconds())
 	return c.format.appendAnswer(dst, c.id, &reply{RPC: &rpcResult{result}}, nil), nil
 }
 
 func (c streamCall) stop(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-	err := c.confirm(0, 0)
-	if err == nil {
-		_, err = c.cfg.Streams.Stop(ctx, c.key)
-	}
+	_, err := grant.Use(c.grant, grant.Resume, func(key string) (streams.Result, error) {
+		return c.cfg.Streams.Stop(ctx, key)
+	})
 	if err != nil {
 		return c.appendError(dst, err), nil
 	}
@@ -152,6 +153,6 @@ func (c streamCall) appendError(dst []byte, err error) []byte {
 	if r := durablestreams.Refusal(err); r != nil {
 		e = &Error{uint32(r.Status), r.Message, r.Status >= http.StatusInternalServerError}
 	}
-	c.cfg.Log.Debug("call for a stream failed", "key", c.key, "err", err)
+	c.cfg.Log.Debug("call for a stream failed", "key", c.grant.Key(), "err", err)
 	return c.format.appendAnswer(dst, c.id, &reply{Error: e}, nil)
 }

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/clients"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // errLongHistory is the error for a history request whose messages do not fit into one answer.
@@ -25,38 +26,41 @@ const (
 	messageEnvelope = 40   // maximum overhead per message in an answer, in bytes
 )
 
+// A historyReader is Protocol.readHistory or Protocol.readShortHistory.
+type historyReader func(ctx context.Context, r *HistoryRequest, f format, maxBytes int) (result *HistoryResult, fits bool, err error)
+
 // history answers a history command with the stored messages after the requested position. If the
 // request sets reverse, it answers with the messages before that position.
 func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gateway.Step) error {
 	r, id, encoding, maxBytes := cmd.History, cmd.ID, c.format, s.Limits().MaxPendingBytes
-	confirm, err := p.cfg.Clients.History(s, r.Channel, do)
+	g, err := p.cfg.Clients.GrantRead(s, r.Channel, grant.History, do)
 	switch {
 	case err != nil:
 		return err
 	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
 		return clients.ErrGap
 	}
-	answer := func(result *HistoryResult, fits bool, err error) (*reply, error) {
-		var first, last int64
-		if err == nil && fits && len(result.Publications) > 0 {
-			first, last = result.Publications[0].Offset, result.Publications[len(result.Publications)-1].Offset
+	report := s.ReadReport()
+	answer := func(ctx context.Context, read historyReader) (*reply, error) {
+		var fits bool
+		result, err := grant.Use(g, grant.History, func(string) (result *HistoryResult, err error) {
+			result, fits, err = read(ctx, r, encoding, maxBytes-historyEnvelope)
+			return result, err
+		})
+		err = p.historyError(r, fits, err)
+		if err == nil && len(result.Publications) > 0 {
+			report.Add(r.Channel, result.Publications[0].Offset, result.Publications[len(result.Publications)-1].Offset)
 		}
-		if err == nil {
-			err = confirm(first, last)
-		}
-		return &reply{History: result}, p.historyError(r, fits, err)
+		return &reply{History: result}, err
 	}
 	do.MaxReply = maxBytes
-	encoding.answerLater(id, do, func(ctx context.Context) (*reply, error) {
-		return answer(p.readHistory(ctx, r, encoding, maxBytes-historyEnvelope))
-	})
+	encoding.answerLater(id, do, func(ctx context.Context) (*reply, error) { return answer(ctx, p.readHistory) })
 	if p.cfg.Backlog != nil {
 		do.Short = func(ctx context.Context, dst []byte) ([]byte, bool) {
-			result, fits, err := p.readShortHistory(ctx, r, encoding, maxBytes-historyEnvelope)
+			reply, err := answer(ctx, p.readShortHistory)
 			if errors.Is(err, errHistoryNotShort) {
 				return dst, false
 			}
-			reply, err := answer(result, fits, err)
 			return encoding.appendAnswer(dst, id, reply, err), true
 		}
 	}
@@ -77,6 +81,8 @@ func (p *Protocol) History(ctx context.Context, r *HistoryRequest, maxBytes int)
 // results of readHistory or readShortHistory.
 func (p *Protocol) historyError(r *HistoryRequest, fits bool, err error) error {
 	switch {
+	case errors.Is(err, errHistoryNotShort):
+		return err
 	case err != nil:
 		p.cfg.Log.Debug("history not read", "key", r.Channel, "err", err)
 		return clients.ErrInternal

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/feature/receipts"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 const (
@@ -52,7 +53,9 @@ func (p *Protocol) unread(s gateway.Session, c *client, cmd *command, do *gatewa
 func (p *Protocol) countUnread(ctx context.Context, keys []string, markers clients.ReadMarkers) (*reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, unreadTimeout)
 	defer cancel()
-	counts, err := p.cfg.Receipts.Count(ctx, keys, func(key string) (message.Holder, error) { return markers.Holder(ctx, key) })
+	counts, err := p.cfg.Receipts.Count(ctx, keys, func(key string) (grant.Grant, message.Holder, error) {
+		return markers.Holder(ctx, key)
+	})
 	if explained, ok := errors.AsType[clients.Explained](err); ok {
 		return nil, explained
 	} else if err != nil {

@@ -25,6 +25,7 @@ import (
 	"gopush/internal/feature/streams"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/web"
 )
 
@@ -41,13 +42,12 @@ type Config struct {
 	Streams  *streams.Service
 	Gateway  *gateway.Gateway
 	Settings func() *web.Settings
-	// Admit returns the verified credential of the client that sent r to a public listener, or an
-	// error if that client may not subscribe to key. It may block.
-	Admit func(r *http.Request, key string) (message.VerifiedToken, error)
+	// Admit returns the grant of the client that sent r to a public listener, if that client may
+	// subscribe to key and resume. It may block.
+	Admit func(r *http.Request, key string) (grant.Grant, error)
 	// OnRead is called when a client reads the stored appends with the IDs from first to last.
-	OnRead   func(r *http.Request, user, key string, first, last int64)
-	Removals *message.Removals
-	Now      func() time.Time
+	OnRead func(r *http.Request, user, key string, first, last int64)
+	Now    func() time.Time
 }
 
 // Server serves the streams on all listeners of a node. It is safe for concurrent use.
@@ -72,10 +72,8 @@ type request struct {
 	// ctx has a timeout. A write continues if its caller disconnects.
 	ctx context.Context
 
-	// The following fields are set on public listeners.
+	grant    grant.Grant
 	isPublic bool
-	pass     message.VerifiedToken
-	removals uint64 // the count of Config.Removals before the client was admitted
 }
 
 // AdminRoutes returns the routes of the admin listener ln. Reading reveals payloads, so it needs
@@ -83,10 +81,10 @@ type request struct {
 func (s *Server) AdminRoutes(ln *gateway.Listener) []web.Route {
 	return []web.Route{
 		{Pattern: "PUT " + path, Right: auth.Push, Serve: s.handler(ln, s.create)},
-		{Pattern: "POST " + path, Right: auth.Push, Serve: s.handler(ln, s.append)},
+		{Pattern: "POST " + path, Right: auth.Push, Serve: s.handler(ln, forBackends(s.append))},
 		{Pattern: "DELETE " + path, Serve: s.handler(ln, s.delete)},
-		{Pattern: "GET " + path, Serve: s.handler(ln, s.read)},
-		{Pattern: "HEAD " + path, Serve: s.handler(ln, s.describe)},
+		{Pattern: "GET " + path, Serve: s.handler(ln, forBackends(s.read))},
+		{Pattern: "HEAD " + path, Serve: s.handler(ln, forBackends(s.describe))},
 	}
 }
 
@@ -125,15 +123,19 @@ func (s *Server) forReaders(serve func(*request) error) func(*request) error {
 		if err := s.cfg.Gateway.CheckOrigin(r.Request); err != nil {
 			return err
 		}
-		r.isPublic, r.removals = true, s.cfg.Removals.Count()
-		if r.pass, err = s.cfg.Admit(r.Request, r.key); err != nil {
+		r.isPublic = true
+		if r.grant, err = s.cfg.Admit(r.Request, r.key); err != nil {
 			return err
 		}
 		return serve(r)
 	}
 }
 
-// wasRemoved reports whether the client of r may have lost its access since it was admitted.
-func (s *Server) wasRemoved(r *request) bool {
-	return r.isPublic && s.cfg.Removals.Since(r.removals, r.pass.User(), r.key)
+// forBackends wraps a function that also serves clients, for a listener that has checked the
+// caller's API key.
+func forBackends(serve func(*request) error) func(*request) error {
+	return func(r *request) error {
+		r.grant = grant.ForBackend(r.key)
+		return serve(r)
+	}
 }

@@ -46,7 +46,6 @@ var (
 	}
 	errStopDenied = &web.Error{Status: http.StatusForbidden, Code: "stop_denied", Message: "readers may not stop this stream; set stream_stop = true in its namespace"}
 	errScript     = &web.Error{Status: http.StatusForbidden, Code: "script", Message: "a stream cannot be loaded as a script"}
-	errRemoved    = unavailable("unavailable", message.ErrRemoved.Error())
 	errBusy       = unavailable("busy", "too many reads of streams are in progress; try again later")
 )
 

@@ -86,14 +86,13 @@ func (s *Server) subscribe(r *request, rd *reader) error {
 	var headers strings.Builder
 	_ = r.w.Header().Write(&headers) // Writing to a strings.Builder cannot fail.
 	rd.headers = unique.Make(headers.String())
-	rd.start.wasRemoved = func() bool { return s.wasRemoved(r) }
 	protocol := live{s.cfg.Streams}
 	// A long poll is too short to count as a member of the key.
-	join := gateway.Join{
+	join := gateway.Join{JoinRequest: gateway.JoinRequest{
 		Key: r.key, Encoding: protocol, Resume: true, After: max(rd.offset, rd.streamID-1), Relay: true,
 		Watch: !r.isPublic, Unlisted: rd.isPoll, Unannounced: rd.isPoll,
-	}
-	join.Admit(r.pass)
+	}}
+	join.Admit(r.grant)
 	sent := r.Request
 	if !r.isPublic {
 		// The admin listener has checked the origin by its own setting.

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/base/fair"
 	"gopush/internal/feature/streams"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 const (
@@ -21,7 +22,9 @@ const (
 
 // describe serves HEAD.
 func (s *Server) describe(r *request) error {
-	st, err := s.cfg.Streams.State(r.ctx, r.key)
+	st, err := grant.Use(r.grant, grant.Resume, func(key string) (streams.State, error) {
+		return s.cfg.Streams.State(r.ctx, key)
+	})
 	if err != nil {
 		return toResponse(err)
 	}
@@ -55,17 +58,16 @@ func (s *Server) read(r *request) error {
 		return errBusy
 	}
 	defer release()
-	page, err := s.cfg.Streams.Read(ctx, r.key, q.offset, pageBytes)
-	switch {
-	case err != nil:
+	page, err := grant.Use(r.grant, grant.Resume, func(key string) (streams.Page, error) {
+		return s.cfg.Streams.Read(ctx, key, q.offset, pageBytes)
+	})
+	if err != nil {
 		return toResponse(err)
-	case s.wasRemoved(r):
-		return errRemoved
 	}
 	body := joinChunks(page.IsJSON(), page.Chunks)
 	isEmpty := len(page.Chunks) == 0
 	if r.isPublic && !isEmpty {
-		s.cfg.OnRead(r.Request, r.pass.User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
+		s.cfg.OnRead(r.Request, r.grant.Pass().User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
 	}
 	page.Chunks = nil
 	if q.live == liveSSE {

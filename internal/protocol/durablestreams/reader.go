@@ -55,8 +55,7 @@ type reader struct {
 
 // start holds what a reader needs only until it has subscribed.
 type start struct {
-	first      []byte // the first events
-	wasRemoved func() bool
+	first []byte // the first events
 }
 
 // live is the gateway's protocol for live reads, and also the encoding of their subscriptions. Each
@@ -73,10 +72,6 @@ func (live) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer 
 	rd.start = nil
 	if refusal := gateway.RefusalOfAny(joins); refusal != nil {
 		return rd.appendError(dst, &web.Error{Status: refusal.Status, Code: refusal.Code, Message: refusal.Text}), false
-	}
-	if start.wasRemoved() {
-		joins[0].Why = gateway.AuthFailed
-		return rd.appendError(dst, errRemoved), false
 	}
 	s.SetListenOnly()
 	rd.setTimer(s)

@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/feature/streams"
+	"gopush/internal/message/grant"
 	"gopush/internal/web"
 )
 
@@ -148,7 +149,9 @@ func (s *Server) stop(r *request) error {
 	if r.ContentLength != 0 {
 		return web.BadBody("a request with %s has no body", headerStop)
 	}
-	result, err := s.cfg.Streams.Stop(r.ctx, r.key)
+	result, err := grant.Use(r.grant, grant.Resume, func(key string) (streams.Result, error) {
+		return s.cfg.Streams.Stop(r.ctx, key)
+	})
 	if err != nil {
 		return toResponse(err)
 	}

@@ -43,7 +43,7 @@ func parsePath(path string) (appKey, device string) {
 // Opened implements gateway.WebSocket. A wrong request is refused only after the handshake, because
 // clients understand close codes, but not HTTP statuses.
 func (p *Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) {
-	c := &client{socket: newSocketID(), removals: p.cfg.Removals.Count(), openedAt: uint32(time.Now().Unix())}
+	c := &client{socket: newSocketID(), since: p.cfg.Clients.Stamp(), openedAt: uint32(time.Now().Unix())}
 	s.SetState(c)
 	appKey, deviceName := parsePath(r.URL.Path)
 	app := p.cfg.Apps().ByAppKey(appKey)

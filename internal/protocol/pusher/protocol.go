@@ -9,14 +9,13 @@ import (
 
 	"gopush/internal/clients"
 	"gopush/internal/gateway"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Config holds the parts of the node that the WebSocket side needs.
 type Config struct {
 	Apps     func() *Apps // returns the current apps
 	Clients  *clients.Service
-	Removals *message.Removals
 	Reporter Reporter // may be nil
 }
 
@@ -80,7 +79,7 @@ type client struct {
 	socket   socketID
 	resumed  *resumption     // nil unless the client has sent gopush:resume
 	member   *gateway.Member // of the latest subscription to a presence channel, or nil
-	removals uint64          // the count of Config.Removals when the connection opened
+	since    grant.Stamp     // when the connection opened; see removal.go
 	openedAt uint32          // in Unix seconds; all signatures for the socket count as issued then
 
 	closeCode  uint16 // if not 0, the code with which the protocol closes the connection

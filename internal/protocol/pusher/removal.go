@@ -26,7 +26,7 @@ func (p *Protocol) hasMissedRemoval(s gateway.Session, c *client, user string) b
 // connection opened.
 func (p *Protocol) isRemoved(c *client, user, key string) bool {
 	kind, _ := kindOf(c.channelOf(key))
-	return kind != publicChannel && p.cfg.Removals.Since(c.removals, user, key)
+	return kind != publicChannel && p.cfg.Clients.IsRemoved(user, key, c.since)
 }
 
 // renewSocket closes the connection, and tells the client to reconnect at once.

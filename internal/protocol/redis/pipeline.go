@@ -28,7 +28,7 @@ func fillPipeline(pipeline *command.Pipeline, in []byte, limits resp.Limits, inl
 // parsed and run again. After the pipeline has run, Session.SkipFinished skips the finished
 // requests.
 func (p *Protocol) runPipeline(c *client, pipeline *command.Pipeline, do *gateway.Step) {
-	do.MaxReply, do.Busy, do.Keys = pipeline.MaxBytes(), p.busyReply, pipeline.Keys
+	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		return pipeline.Run(ctx, dst), func(gateway.Session) { c.SetPipeline(pipeline) }
 	}

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/protocol/redis/command"
 	"gopush/internal/wire/resp"
 )
@@ -50,7 +51,7 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 // scheduleWork tells the gateway to run a command on a goroutine that may block.
 func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step) {
 	work, mute, isCheck := step.Work, step.Mute, step.Kind == command.Check
-	do.MaxReply, do.Busy, do.Keys = step.MaxReplyBytes, p.busyReply, step.Keys
+	do.MaxReply, do.Busy = step.MaxReplyBytes, p.busyReply
 	if mute {
 		do.Busy = nil
 	}
@@ -101,8 +102,8 @@ func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 		return
 	}
 	for _, key := range s.Names(gateway.Live | gateway.Shard) {
-		if p.server.MaySubscribe(c.Session, key) {
-			s.Admit(key, p.server.Pass(c.Session, key))
+		if g, ok := p.server.RenewGrant(c.Session, s.User(), key); ok {
+			s.Admit(g)
 		}
 	}
 }
@@ -166,9 +167,12 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *command.Step, d
 	do.Join = make([]gateway.Join, len(step.Names))
 	for i, name := range step.Names {
 		j := &do.Join[i]
-		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.MessageFormat(step.SubscriptionKind), Relay: true}
-		// Package command has already checked the token, so the gateway need not check it again.
-		j.Admit(p.server.Pass(c.Session, j.Key))
+		*j = gateway.Join{JoinRequest: gateway.JoinRequest{Key: string(name), Way: way, Encoding: c.MessageFormat(step.SubscriptionKind), Relay: true}}
+		if step.Grants != nil {
+			j.Admit(step.Grants[i])
+		} else {
+			j.Admit(grant.ForBackend(j.Key)) // The gateway refuses this on a public listener.
+		}
 		j.MarkReceiving()
 		switch {
 		case s.Subscribes(j.Key, way):
@@ -268,17 +272,11 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *ga
 	}
 	do.Wait = &gateway.Wait{
 		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.TimeoutReply,
-		Mute: step.Mute, Size: w.Size, MaxReply: w.MaxReplyBytes, RepeatsKey: w.RepeatsKey,
+		Mute: step.Mute, Size: w.Size, MaxReply: w.MaxReplyBytes, RepeatsKey: w.RepeatsKey, Grants: step.Grants,
 	}
 	if short, maxBytes := w.TrySmall, min(w.MaxReplyBytes, gateway.ShortReply); short != nil {
 		do.Wait.Short = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool, bool) {
 			return short(ctx, dst, after, maxBytes)
-		}
-	}
-	if c.UsesTokens() {
-		do.Wait.Passes = make([]message.VerifiedToken, len(w.Keys))
-		for i, key := range w.Keys {
-			do.Wait.Passes[i] = p.server.Pass(c.Session, key)
 		}
 	}
 }

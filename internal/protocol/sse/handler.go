@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
-	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Config holds the parts of the node that the handler needs.
@@ -49,7 +49,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		joins[i].Encoding = f
 		if cfg.Admission != nil {
 			joins[i].Watch = true
-			joins[i].Admit(message.VerifiedToken{})
+			joins[i].Admit(grant.ForBackend(joins[i].Key))
 		}
 	}
 	head := w.Header().Clone()

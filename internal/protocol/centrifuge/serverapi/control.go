@@ -205,10 +205,10 @@ func (a *API) controlLocal(ctx context.Context, r controlRequest) (_ []outcome, 
 }
 
 // grant returns the subscription that r describes.
-func (r *controlRequest) grant() clients.Grant {
+func (r *controlRequest) grant() clients.ServerSubscription {
 	var info bytes.Buffer
 	_ = json.Compact(&info, r.Info) // The info is valid JSON, or empty.
-	g := clients.Grant{Key: r.Channel, Options: auth.Options{Info: info.Bytes(), Data: r.Data}, Expires: r.expiry()}
+	g := clients.ServerSubscription{Key: r.Channel, Options: auth.Options{Info: info.Bytes(), Data: r.Data}, Expires: r.expiry()}
 	_ = g.Options.Override.UnmarshalJSON(r.Override) // It ignores what it cannot read, and never fails.
 	if len(r.BinaryData) > 0 {
 		g.Options.Data = r.BinaryData

@@ -85,7 +85,7 @@ func (s *Server) CloseRevoked(ctx context.Context) int {
 // not, it has either written an error reply or scheduled a token check that must run first.
 func (c *call) checkKeys() bool {
 	var stale []authorizedKey
-	maxBytes := c.limits().MaxKeyBytes
+	maxBytes, since := c.limits().MaxKeyBytes, c.server.cfg.Issuer.Stamp()
 	first, end, step := c.command.keyRange(c.args)
 	for i := first; i < end; i += step {
 		if !c.checkKey(c.args[i], maxBytes) || !c.checkOpened(c.args[i], &stale) {
@@ -99,7 +99,7 @@ func (c *call) checkKeys() bool {
 		c.scheduleTokenCheck(stale)
 		return false
 	}
-	return !c.session.is(guarded) || c.checkGuardedKeys()
+	return c.session.is(admin) || c.grantKeys(since)
 }
 
 // checkKey reports whether key is valid and has at most maxBytes bytes. If not, it writes an error

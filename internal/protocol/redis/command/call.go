@@ -87,16 +87,12 @@ func (c *call) schedule(f func(ctx context.Context, r *reply)) {
 
 // scheduleThen is like schedule, but f may return a function that updates the session afterwards.
 func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)) {
-	isRESP3, stats := c.resp3, &c.server.Stats
+	isRESP3, stats, grants := c.resp3, &c.server.Stats, c.step.Grants
 	c.step.Kind = Work
-	if !c.session.is(admin) {
-		for i, end, step := c.command.keyRange(c.args); i < end; i += step {
-			c.step.Keys = append(c.step.Keys, string(c.args[i]))
-		}
-	}
 	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
 		r := reply{dst: dst, resp3: isRESP3}
-		then := f(ctx, &r)
+		var then func(*Session)
+		r.useGrants(grants, func() { then = f(ctx, &r) })
 		stats.countReply(r.dst[len(dst):])
 		return r.dst, then
 	}

@@ -18,6 +18,7 @@ import (
 
 	"gopush/internal/access/hooks"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Keys gives commands access to keys and their messages. *channel.Hub implements it. All methods
@@ -148,8 +149,8 @@ type Step struct {
 	// Work appends the reply to dst, and may block. If Work returns a function, the code that
 	// serves the connection must call that function afterwards to update the session.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
-	// Keys lists the keys that Work uses. It is nil for a backend, which cannot be removed from a key.
-	Keys []string
+	// Grants has a grant for each key of the command, in order. It is nil for a backend.
+	Grants []grant.Grant
 
 	// Ask replaces Work in a step of the kind Check that waits for the application's backend. Like
 	// Work, it returns a function that updates the session.

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/base/trust"
 	"gopush/internal/feature/usergroups"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
 )
 
@@ -38,17 +39,17 @@ type Config struct {
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
 	// means that the check failed. If Authorize and Guard are nil, all clients may access every key.
 	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
-	// Guard decides which keys a client of a public listener may read. It needs Authorize. If Guard
-	// is nil, a client may read the keys for which Authorize has accepted its token.
-	Guard Guard
+	// Issuer decides about each key in the commands of a public listener's clients. If Issuer and
+	// Guard are nil, a client may read the keys for which Authorize has accepted its token. Guard
+	// needs both Issuer and Authorize.
+	Issuer grant.Issuer
+	Guard  Guard
 	// Refused is called when a namespace or the subscribe hook has not let a client subscribe to
 	// key. The user may be empty. Refused must not block, and may be nil.
 	Refused func(key, user string, err error)
 	// Revocations returns a number that changes whenever a token is revoked. It is required if
 	// Authorize is set.
 	Revocations func() uint64
-	// Removals says when a session must forget a permission from the subscribe hook. It may be nil.
-	Removals *message.Removals
 
 	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
 	// if name is "" or "default". It does not block.

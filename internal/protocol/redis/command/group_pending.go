@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // xack is XACK key group id [id ...].
@@ -15,7 +16,7 @@ func xack(c *call) {
 		return
 	}
 	ids, ok := parseMessageIDs(c.args[3:])
-	receipts, removals := c.server.cfg.Receipts, c.server.cfg.Removals
+	receipts, grants := c.server.cfg.Receipts, c.step.Grants
 	holder, hasHolder := c.holderOf(&g)
 	c.schedule(func(ctx context.Context, r *reply) {
 		switch {
@@ -24,7 +25,6 @@ func xack(c *call) {
 		case len(ids) == 0:
 			r.int(0)
 		default:
-			before := removals.Count()
 			if hasHolder {
 				defer receipts.Hold(g.key, holder.User)()
 			}
@@ -35,7 +35,7 @@ func xack(c *call) {
 			if hasHolder && n > 0 && err == nil {
 				// The user may have been removed despite the call to Hold, because a removal does
 				// not wait for a node that is frozen or cut off.
-				if id := g.highestAcknowledged(ctx, ids, n); !removals.Since(before, holder.User, g.key) {
+				if id := g.highestAcknowledged(ctx, ids, n); grants[0].Check(grant.Subscribe) == nil {
 					receipts.Confirm(g.key, holder, id)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/protocol/redis/command"
 )
 
@@ -22,16 +23,16 @@ func (r *fakeReceipts) Confirm(_ string, _ message.Holder, id int64) {
 
 func (*fakeReceipts) Hold(_, _ string) func() { return func() {} }
 
-// removingGroups removes a user from the key during each call of Ack.
+// removingGroups can remove all users from the key during each call of Ack.
 type removingGroups struct {
 	command.Groups
-	removals message.Removals
-	user     string // empty to remove nobody
+	removals grant.Removals
+	removes  bool
 }
 
 func (g *removingGroups) Ack(_ context.Context, key, _ string, ids ...int64) (int, error) {
-	if g.user != "" {
-		g.removals.Add(message.Removal{User: g.user, Key: key})
+	if g.removes {
+		g.removals.Add(grant.Removal{Key: key, AllUsers: true})
 	}
 	return len(ids), nil
 }
@@ -39,11 +40,11 @@ func (g *removingGroups) Ack(_ context.Context, key, _ string, ids ...int64) (in
 func TestXACKMovesNoPositionIfItsUserIsRemovedMeanwhile(t *testing.T) {
 	t.Parallel()
 	f, groups, receipts := newFakeNode().withTokens(map[string]string{"k": "secret"}), &removingGroups{}, &fakeReceipts{}
-	f.Groups, f.Removals, f.Receipts = groups, &groups.removals, receipts
+	f.Groups, f.Issuer, f.Receipts = groups, &groups.removals, receipts
 	c := f.connect(t, command.Trust{})
 	c.wantReplies(row{"AUTH k secret", "+OK"}, row{"XACK k phone 1-4", ":1"})
-	groups.user = "ann"
-	c.wantReplies(row{"XACK k phone 2-4", ":1"})
+	groups.removes = true
+	c.wantReplies(row{"XACK k phone 2-4", "-TRYAGAIN " + grant.ErrRemoved.Error()})
 	if want := []string{"1-4"}; !slices.Equal(receipts.confirmed, want) {
 		t.Errorf("the confirmed IDs are %q, want %q", receipts.confirmed, want)
 	}

@@ -7,20 +7,22 @@ import (
 	"strings"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
 	"gopush/internal/access/hooks"
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
-// Guard decides what the clients of public listeners may read. *clients.Guard implements it, and
-// documents the methods. Only AskSubscribe blocks.
+// Guard applies the namespaces to the clients of public listeners. *clients.Guard implements it,
+// and documents the methods. Only Ask blocks.
 type Guard interface {
-	Decide(action auth.Action, key string, pass message.VerifiedToken) auth.Verdict
+	Verdict(c grant.Claim) auth.Verdict
 	NeedsTokens() bool
 	IsDefault(key string) bool
 	ChecksToken(key, token string) bool
 	IsConnectionToken(token string) bool
-	AskSubscribe(ctx context.Context, from hooks.Caller, key, token string, identity message.VerifiedToken) (message.VerifiedToken, auth.Options, error)
+	Ask(ctx context.Context, c grant.Claim, q authority.Question) (grant.Grant, hooks.Subscribed, error)
 }
 
 // identityKey is the name under which a keyring holds a connection token. It cannot collide with a
@@ -30,46 +32,42 @@ const identityKey = ""
 // maxConcurrentAsks is the number of keys of one command about which the backend is asked at once.
 const maxConcurrentAsks = 32
 
-// needs says which rights a command needs for its keys.
-type needs struct{ subscribe, history, count bool }
-
 // needs returns the rights that the command needs for its keys. XREAD and the commands of consumer
 // groups deliver both stored and new messages, so they need both rights.
-func (c *definition) needs() needs {
-	isChannel := c.rights.has(keysAreChannels)
-	follows := c.rights.has(growsGroups) || c.name == "xack" || strings.HasPrefix(c.name, "xread")
-	return needs{subscribe: isChannel || follows, history: !isChannel, count: c.rights.has(countsSubscribers)}
+func (c *definition) needs() grant.Rights {
+	switch {
+	case c.rights.has(countsSubscribers):
+		return grant.Subscribe | grant.Count
+	case c.rights.has(keysAreChannels):
+		return grant.Subscribe
+	case c.rights.has(growsGroups), c.name == "xack", strings.HasPrefix(c.name, "xread"):
+		return grant.Subscribe | grant.History
+	}
+	return grant.History
 }
 
-// decide returns the best verdict that a credential of the session c gets for key, and the pass of
-// that credential. A session has up to two: a token for the key, and a connection token.
-func (s *Server) decide(c *Session, key string, n needs) (auth.Verdict, message.VerifiedToken) {
-	best, pass := auth.Denied, message.VerifiedToken{}
-	for _, name := range [...]string{key, identityKey} {
-		if o := c.keyring().entry(name); o != nil && !o.isUnverified {
-			if verdict := s.verdict(key, n, o.pass); verdict > best {
-				best, pass = verdict, s.currentPass(o)
-			}
+// withCredential adds to a claim the credential of the session c that gets the best verdict. A
+// session has up to two: one for the key, and a connection token. The claim's stamp must have been
+// taken before the tokens were last found valid.
+func (s *Server) withCredential(c *Session, anonymous grant.Claim) grant.Claim {
+	best, bestVerdict := anonymous, auth.NeedsToken
+	for _, name := range [...]string{anonymous.Key, identityKey} {
+		o := c.keyring().entry(name)
+		if o == nil || o.isUnverified {
+			continue
+		}
+		claim := anonymous
+		if claim.Pass = s.currentPass(o); o.isFromBackend() {
+			claim.Since = o.askedAt
+		}
+		if !c.is(guarded) {
+			return claim
+		}
+		if verdict := s.cfg.Guard.Verdict(claim); verdict > bestVerdict {
+			best, bestVerdict = claim, verdict
 		}
 	}
-	if best < auth.AskBackend {
-		return s.verdict(key, n, message.VerifiedToken{}), message.VerifiedToken{}
-	}
-	return best, pass
-}
-
-func (s *Server) verdict(key string, n needs, pass message.VerifiedToken) auth.Verdict {
-	verdict := auth.Allowed
-	if n.subscribe {
-		verdict = s.cfg.Guard.Decide(auth.Subscribe, key, pass)
-	}
-	if n.history {
-		verdict = min(verdict, s.cfg.Guard.Decide(auth.History, key, pass))
-	}
-	if n.count {
-		verdict = min(verdict, s.cfg.Guard.Decide(auth.Count, key, pass))
-	}
-	return verdict
+	return best
 }
 
 // namesGuardedKeys reports whether namespaces decide about all keys of the command. A client may
@@ -87,27 +85,29 @@ func (c *call) namesGuardedKeys() bool {
 	return first < end
 }
 
-// checkGuardedKeys reports whether the Guard lets the session use the keys of the command. If not,
-// it has either written an error reply or scheduled a question to the backend.
-func (c *call) checkGuardedKeys() bool {
+// grantKeys puts a grant for each key of the command into Step.Grants, and reports whether it has
+// got all. If not, it has either written an error reply or scheduled a question to the backend.
+func (c *call) grantKeys(since grant.Stamp) bool {
 	if extra := c.session.extra; extra != nil && extra.askErr != nil {
-		c.refuseAsked(extra.askErr)
+		c.refuse(extra.askErr)
 		extra.askErr = nil
 		return false
 	}
-	var questions []authorizedKey
+	var questions []grant.Claim
+	need, user := c.command.needs(), c.session.Identity().User
 	first, end, step := c.command.keyRange(c.args)
 	for i := first; i < end; i += step {
-		key := string(c.args[i])
-		switch verdict, pass := c.server.decide(c.session, key, c.command.needs()); verdict {
-		case auth.Allowed:
-		case auth.AskBackend:
-			questions = append(questions, authorizedKey{key: key, pass: pass})
+		claim := c.server.withCredential(c.session, grant.Claim{Key: string(c.args[i]), Need: need, User: user, Since: since})
+		switch g, err := c.server.cfg.Issuer.Grant(claim); {
+		case err == nil:
+			c.step.Grants = append(c.step.Grants, g)
+		case err == authority.ErrAsk:
+			questions = append(questions, claim)
 		default:
-			if c.command.needs().subscribe && !c.server.cfg.Guard.IsDefault(key) {
-				c.server.reportRefusal(key, c.session.Identity().User, auth.ErrNotAllowed)
+			if claim.Need&grant.Subscribe != 0 && c.session.is(guarded) && !c.server.cfg.Guard.IsDefault(claim.Key) {
+				c.server.reportRefusal(claim.Key, claim.User, auth.ErrNotAllowed)
 			}
-			c.error(c.noPermissionText())
+			c.refuse(err)
 			return false
 		}
 	}
@@ -115,7 +115,7 @@ func (c *call) checkGuardedKeys() bool {
 		c.scheduleAsk(questions)
 		return false
 	}
-	if first < end {
+	if first < end && c.session.is(guarded) {
 		c.session.set(admitted, true)
 	}
 	return true
@@ -127,8 +127,8 @@ func (s *Server) reportRefusal(key, user string, err error) {
 	}
 }
 
-// refuseAsked writes the reply to a command that the backend has not allowed.
-func (c *call) refuseAsked(err error) {
+// refuse writes the reply to a command that has not got its grants.
+func (c *call) refuse(err error) {
 	if errors.Is(err, message.ErrToken) {
 		c.error(c.noPermissionText())
 	} else {
@@ -136,33 +136,56 @@ func (c *call) refuseAsked(err error) {
 	}
 }
 
-// scheduleAsk schedules a step that asks the subscribe hook about the given keys, each with the
-// pass that identifies the client. The command is repeated after that step.
-func (c *call) scheduleAsk(questions []authorizedKey) {
+// useGrants calls f, which writes the reply to a command, if the grants are valid. If one of them
+// has ended when f returns, it replaces that reply by an error. It reports whether the reply is the
+// one that f has written.
+func (r *reply) useGrants(grants []grant.Grant, f func()) bool {
+	from := len(r.dst)
+	areValid := func() bool {
+		for _, g := range grants {
+			if err := g.Check(0); err != nil {
+				r.dst = r.dst[:from]
+				r.errorReply(err)
+				return false
+			}
+		}
+		return true
+	}
+	if !areValid() {
+		return false
+	}
+	f()
+	return areValid()
+}
+
+// scheduleAsk schedules a step that asks the subscribe hook about the given claims. The command is
+// repeated after that step.
+func (c *call) scheduleAsk(claims []grant.Claim) {
 	server, ring := c.server, c.session.keyring()
-	if len(ring)+len(questions) > maxOpenKeys {
+	if len(ring)+len(claims) > maxOpenKeys {
 		c.errorReply(errTooManyOpenKeys)
 		return
 	}
-	for i := range questions {
-		questions[i].removals = server.cfg.Removals.Count()
-		if o := ring.entry(questions[i].key); o != nil {
-			questions[i].token = o.token
+	answers := make([]authorizedKey, len(claims))
+	for i, claim := range claims {
+		answers[i] = authorizedKey{key: claim.Key, askedAt: claim.Since}
+		if o := ring.entry(claim.Key); o != nil {
+			answers[i].token = o.token
 		}
 	}
 	c.step.Kind = Check
 	c.step.Ask = func(ctx context.Context, from hooks.Caller) func(*Session) {
-		err := parallel.Each(len(questions), maxConcurrentAsks, func(i int) (err error) {
-			o := &questions[i]
-			user := o.pass.User()
-			o.pass, _, err = server.cfg.Guard.AskSubscribe(ctx, from, o.key, o.token, o.pass)
+		err := parallel.Each(len(claims), maxConcurrentAsks, func(i int) error {
+			o := &answers[i]
+			g, _, err := server.cfg.Guard.Ask(ctx, claims[i], authority.Question{From: from, Token: o.token})
 			if err != nil {
-				server.reportRefusal(o.key, user, err)
+				server.reportRefusal(o.key, claims[i].Pass.User(), err)
 			}
+			o.pass = g.Pass()
 			server.setRecheckTime(o)
 			return err
 		})
-		return func(s *Session) { s.applyAnswers(questions, err) }
+		return func(s *Session) { s.applyAnswers(answers, err) }
 	}
 }
 
@@ -202,6 +225,12 @@ func (s *Server) MaySubscribe(c *Session, key string) bool {
 	if !c.is(guarded) {
 		return c.keyring().entry(key) != nil || !c.is(needsTokens)
 	}
-	verdict, _ := s.decide(c, key, needs{subscribe: true})
-	return verdict == auth.Allowed
+	return s.cfg.Guard.Verdict(s.withCredential(c, grant.Claim{Key: key, Need: grant.Subscribe})) == auth.Allowed
+}
+
+// RenewGrant returns a grant with the latest credential of the session c, for a key to which it
+// subscribes. It reports whether there is such a grant.
+func (s *Server) RenewGrant(c *Session, user, key string) (g grant.Grant, ok bool) {
+	g, err := s.cfg.Issuer.Grant(s.withCredential(c, grant.Claim{Key: key, Need: grant.Subscribe, User: user, Since: s.cfg.Issuer.Stamp()}))
+	return g, err == nil && s.MaySubscribe(c, key)
 }

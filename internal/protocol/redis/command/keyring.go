@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // keyring holds the keys that a session has opened, sorted by key. A client opens a key by sending
@@ -23,8 +24,7 @@ type authorizedKey struct {
 	// expires. It is zero if the token sets no such time.
 	recheckAt time.Time
 	lastCheck tokenCheck
-	// removals is the count of Config.Removals when the subscribe hook was asked about the key.
-	removals uint64
+	askedAt   grant.Stamp // when the subscribe hook was asked about the key
 	// checkErr is the error of the token's last check. The next command that uses the key replies
 	// with this error and clears it.
 	checkErr error
@@ -126,7 +126,8 @@ func (c *call) checkEntry(o *authorizedKey, stale *[]authorizedKey) bool {
 		o.checkErr = nil
 		return false
 	case o.isFromBackend():
-		if c.server.isRecheckDue(o) || c.server.cfg.Removals.Since(o.removals, c.session.Identity().User, o.key) {
+		answer := grant.Claim{Key: o.key, Pass: o.pass, User: c.session.Identity().User, Since: o.askedAt}
+		if _, err := c.server.cfg.Issuer.Grant(answer); err != nil {
 			o.pass, o.isUnverified = message.VerifiedToken{}, true // The backend is asked again.
 			o.lastCheck, o.recheckAt = c.server.newTokenCheck(), time.Time{}
 		}
@@ -216,19 +217,6 @@ func (s *Session) keyring() keyring {
 		return nil
 	}
 	return s.extra.keyring
-}
-
-// Pass returns the result of verifying the token with which the session c may subscribe to key. It
-// returns the zero value if there is no such token, for example because c needs none.
-func (s *Server) Pass(c *Session, key string) message.VerifiedToken {
-	if c.is(guarded) {
-		_, pass := s.decide(c, key, needs{subscribe: true})
-		return pass
-	}
-	if o := c.keyring().entry(key); o != nil {
-		return s.currentPass(o)
-	}
-	return message.VerifiedToken{}
 }
 
 // currentPass returns o.pass, with the time that is left until its next check.

@@ -43,8 +43,6 @@ const pipelinedCommands = "del exists memory|usage pttl ttl type unlink xack xau
 
 // Pipeline is a sequence of independent commands of one connection.
 type Pipeline struct {
-	Keys []string // the Step.Keys of all commands
-
 	server  *Server
 	session *Session
 	peer    Peer // used only by Add
@@ -188,7 +186,7 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 		reply, _ := work(ctx, nil)
 		return reply, true
 	}
-	p.bytes, p.Keys = p.bytes+budget, append(p.Keys, step.Keys...)
+	p.bytes += budget
 	p.steps = append(p.steps, pipelineStep{size: size, budget: budget, run: run, smallRead: try != nil})
 	return true
 }
@@ -279,12 +277,13 @@ func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxB
 	if c.server.cfg.Batches == nil {
 		return
 	}
-	isRESP3, stats := c.resp3, &c.server.Stats
+	isRESP3, stats, grants := c.resp3, &c.server.Stats, c.step.Grants
 	c.step.smallReadKeys = keys
 	c.step.smallRead = func(ctx context.Context, maxBytes int) ([]byte, bool) {
 		r := reply{resp3: isRESP3}
-		finished := f(ctx, &r, maxBytes)
+		var finished bool
+		isRefused := !r.useGrants(grants, func() { finished = f(ctx, &r, maxBytes) })
 		stats.countReply(r.dst)
-		return r.dst, finished
+		return r.dst, finished || isRefused
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"gopush/internal/message/grant"
 	"gopush/internal/wire/resp"
 )
 
@@ -22,6 +23,9 @@ type Server struct {
 
 // New returns a Server that uses cfg.
 func New(cfg Config) *Server {
+	if cfg.Issuer == nil {
+		cfg.Issuer = (*grant.Removals)(nil)
+	}
 	commands, numbered := newTable()
 	return &Server{cfg: cfg, commands: commands, unsupported: unsupportedCommandSet(), numbered: numbered, scanCursors: newScanCursors()}
 }

@@ -1,0 +1,91 @@
+// Package authority has the one procedure that gives a client access to a key: Authority.Grant.
+// Protocols and features only collect credentials, and describe them in a grant.Claim.
+//
+//	Claim ─> banned? ─> removed? ─> expired or withdrawn? ─> the namespace's rules ─┬─> Grant
+//	  ^                                                                             ├─> refusal
+//	  └──────────────── the answer of the subscribe hook <─ Ask <─ ErrAsk <─────────┘
+//
+// A grant.Grant calls the same procedure again whenever it is used.
+package authority
+
+import (
+	"context"
+	"fmt"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/access/hooks"
+	"gopush/internal/message/grant"
+)
+
+// ErrAsk means that a hook must decide about a claim: the publish hook for grant.Publish, and
+// otherwise the subscribe hook. To a caller that cannot ask, it is a refusal.
+var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
+
+// Authority implements grant.Issuer. All fields are required, and must not change once it is in
+// use. It is safe for concurrent use, and only Ask and Resolve block.
+type Authority struct {
+	Access   func() *auth.Access // returns the current access rules
+	JWT      *auth.JWT
+	Hooks    *hooks.Client
+	Removals *grant.Removals
+	// IsBanned reports whether a ban applies to a credential with the given Unix time of issue.
+	IsBanned func(user string, issuedAt int64) bool
+}
+
+// Stamp implements grant.Issuer.
+func (a *Authority) Stamp() grant.Stamp { return a.Removals.Stamp() }
+
+// Grant implements grant.Issuer. Its error may be ErrAsk.
+func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
+	switch {
+	case c.Rules == grant.Backend:
+		return grant.ForBackend(c.Key), nil
+	case c.Pass.User() != "" && a.IsBanned(c.Pass.User(), c.Pass.Bearer.IssuedAt):
+		return grant.Grant{}, auth.ErrRevoked
+	case a.Removals.Affect(&c):
+		return grant.Grant{}, grant.ErrRemoved
+	}
+	if c.Pass, err = a.JWT.Confirm(c.Pass); err != nil {
+		return grant.Grant{}, err
+	}
+	switch verdict := a.Verdict(c); {
+	case verdict == auth.AskBackend:
+		return grant.Grant{}, ErrAsk
+	case verdict != auth.Allowed:
+		return grant.Grant{}, verdict.Err()
+	case c.Need&grant.Resume != 0 && !a.MayResume(c):
+		return grant.Grant{}, auth.ErrResume
+	}
+	return grant.New(a, c), nil
+}
+
+// A Question has what the subscribe hook gets in addition to a claim.
+type Question struct {
+	From  hooks.Caller
+	Token string // is sent only if the claim's pass does not identify the client
+	Data  []byte
+}
+
+// Resolve is like Grant, but asks the subscribe hook if that is needed.
+func (a *Authority) Resolve(ctx context.Context, c grant.Claim, q Question) (grant.Grant, error) {
+	g, err := a.Grant(c)
+	if err == ErrAsk {
+		g, _, err = a.Ask(ctx, c, q)
+	}
+	return g, err
+}
+
+// Ask asks the subscribe hook about c, and then calls Grant with the answer as the credential. It
+// also returns the errors of hooks.Client.Subscribe.
+func (a *Authority) Ask(ctx context.Context, c grant.Claim, q Question) (grant.Grant, hooks.Subscribed, error) {
+	if b := c.Pass.Bearer; b != nil {
+		q.From.User, q.From.Meta, q.Token = b.User, b.Meta, ""
+	}
+	answer, err := a.Hooks.Subscribe(ctx, q.From, hooks.SubscribeRequest{Key: c.Key, Token: q.Token, Data: q.Data})
+	if err != nil {
+		return grant.Grant{}, answer, err
+	}
+	c.Pass, c.ForceRecovery = a.JWT.BackendPass(c.Pass, answer.Expires), answer.Override.ForceRecovery
+	g, err := a.Grant(c)
+	return g, answer, err
+}

@@ -1,0 +1,144 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
+	"gopush/internal/access/hooks"
+	"gopush/internal/base/fair"
+	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/users"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+	"gopush/internal/web"
+)
+
+// HTTP obtains the grants for single requests to public listeners. All fields are required. Its
+// methods may block, and return the errors of Guard.Authorize and of authority.Authority.Resolve.
+type HTTP struct {
+	Guard    *Guard
+	Gateway  *gateway.Gateway
+	Users    *users.Service
+	Receipts *receipts.Service
+	// CheckLease returns an error while the node may not serve clients.
+	CheckLease func() error
+}
+
+// Subscriber returns the grant of a client that may subscribe to key, with any protocol. It is for
+// requests that accompany a subscription, such as acknowledgements.
+//
+// The hooks get the cookies of r, so the caller must have checked the origin of the request.
+func (h *HTTP) Subscriber(r *http.Request, key string) (grant.Grant, error) {
+	return h.admitSubscriber(r, key, grant.Subscribe)
+}
+
+// StreamReader is like Subscriber, but the client must also be allowed to resume.
+func (h *HTTP) StreamReader(r *http.Request, key string) (grant.Grant, error) {
+	return h.admitSubscriber(r, key, grant.Subscribe|grant.Resume)
+}
+
+func (h *HTTP) admitSubscriber(r *http.Request, key string, need grant.Rights) (grant.Grant, error) {
+	ctx, q := r.Context(), h.question(r, web.ClientToken(r))
+	q.From.Headers = h.Guard.Hooks.Forwarded(r)
+	c := grant.Claim{Key: key, Need: need, Rules: grant.AnyProtocol, Since: h.Guard.Stamp()}
+	if err := h.Guard.identifyClient(ctx, &c, q); err != nil {
+		return grant.Grant{}, err
+	}
+	g, err := h.Guard.Resolve(ctx, c, q)
+	if err == nil && c.Pass.User() != "" {
+		err = h.hold(ctx, g)
+	}
+	return g, err
+}
+
+// hold is called for a request that may store something for the user of g. A removal of that user
+// from the key then waits until ctx ends. hold also brings the node's knowledge of bans and
+// removals up to date, in case the node was frozen during the request.
+func (h *HTTP) hold(ctx context.Context, g grant.Grant) error {
+	if err := h.Users.CatchUp(ctx); err != nil {
+		return err
+	}
+	// The identity may come from the connect hook, which package auth does not report as accepted.
+	identity := g.Pass().Bearer
+	if !h.Users.Accept(identity.User, identity.IssuedAt) {
+		return auth.ErrRevoked
+	}
+	context.AfterFunc(ctx, h.Receipts.Hold(g.Key(), identity.User))
+	return h.Receipts.CatchUp(ctx)
+}
+
+// History returns the grant of a client that may read the stored messages of key.
+//
+// The hooks get no cookies from such a request. Any web page can send it with a script element,
+// without an Origin header, and read the answer (JSONP).
+func (h *HTTP) History(r *http.Request, key, token string) (grant.Grant, error) {
+	return h.admitReader(r, grant.Claim{Key: key, Need: grant.History, Rules: grant.Legacy}, token)
+}
+
+// Presence is like History, for the members of key.
+func (h *HTTP) Presence(r *http.Request, key, token string) (grant.Grant, error) {
+	return h.admitReader(r, grant.Claim{Key: key, Need: grant.Presence}, token)
+}
+
+func (h *HTTP) admitReader(r *http.Request, c grant.Claim, token string) (g grant.Grant, err error) {
+	if err := h.CheckLease(); err != nil {
+		return g, err
+	}
+	c.Since = h.Guard.Stamp()
+	if c.Rules != grant.Legacy || !h.Guard.Access().HasOpenHistory(c.Key) {
+		c.Pass, err = h.Guard.Authorize(r.Context(), c.Key, token)
+	}
+	if err == nil {
+		g, err = h.Guard.Resolve(r.Context(), c, h.question(r, token))
+	}
+	if err != nil {
+		h.Guard.Log.Debug("token refused", "key", c.Key, "err", err)
+	}
+	return g, err
+}
+
+func (h *HTTP) question(r *http.Request, token string) authority.Question {
+	return authority.Question{From: hooks.Caller{Transport: "http", Address: fair.AddressOf(h.Gateway.ClientOf(r).Addr())}, Token: token}
+}
+
+// identifyClient checks the client's token, or asks the connect hook, and puts the result into c.
+func (g *Guard) identifyClient(ctx context.Context, c *grant.Claim, q authority.Question) (err error) {
+	use := func(connection *auth.Connection) {
+		c.Pass, c.IsListed = g.JWT.IdentityPass(connection), slices.Contains(connection.Channels, c.Key)
+	}
+	if q.Token == "" && g.connectHookDecides(c.Key, q.From) {
+		connection, err := g.askConnect(ctx, q.From, c.Key)
+		use(connection)
+		return err
+	}
+	if g.IsConnectionToken(q.Token) {
+		connection, err := g.JWT.Connection(ctx, q.Token)
+		if use(&connection); err == nil && g.Verdict(*c) == auth.Allowed {
+			return nil
+		}
+		// Tell the client to get a new token, unless the key is open. Authorize decides all other
+		// cases.
+		if errors.Is(err, auth.ErrExpired) && !g.Allows(c.Key, message.VerifiedToken{}) {
+			return err
+		}
+	}
+	c.IsListed = false
+	c.Pass, err = g.Authorize(ctx, c.Key, q.Token)
+	g.readOverride(c, q.Token)
+	return err
+}
+
+// connectHookDecides reports whether the connect hook must identify a client without a token.
+func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
+	if !g.Hooks.Has(hooks.Connect) || g.Access().IsSealed(key) {
+		return false
+	}
+	// If the request has headers for the hook, such as a cookie, the hook can identify the client and
+	// grant it any key.
+	return from.Headers != "" || !g.Allows(key, message.VerifiedToken{}) && g.userCouldSubscribe(key)
+}

@@ -1,0 +1,87 @@
+package grant
+
+import (
+	"cmp"
+	"errors"
+	"hash/maphash"
+	"sync/atomic"
+
+	"gopush/internal/message"
+)
+
+// ErrRemoved is the error for a request during which the backend has removed the client from the
+// key. The permission for the request may be older than the removal, so the client must ask again.
+var ErrRemoved = errors.New("the client was unsubscribed while its request was in progress")
+
+// Removals records when the backend has removed users or tokens from keys on this node. A node
+// finds and ends existing subscriptions by itself. Removals is for the permissions that it cannot
+// find: those of requests in progress, and those that a connection remembers for later requests.
+//
+// Its size is fixed, so it can report a removal that concerned another user or key. After such a
+// false positive, the client repeats its request, or the backend is asked again. The zero value is
+// ready to use, and a nil *Removals has no removals. It is safe for concurrent use.
+type Removals struct {
+	count atomic.Uint64
+	// latest has, for each hash of a Removal, the value of count after the latest such removal.
+	latest [1 << 14]atomic.Uint64
+}
+
+// Removal says who has been removed from which keys. It sets at most one field besides Key.
+type Removal struct {
+	Key       string // empty for all keys
+	User      string // empty for the anonymous clients, or if one of the following fields is set
+	Token     uint64 // the tag of a revoked token
+	AllUsers  bool
+	AllTokens bool
+}
+
+// A Stamp is a moment in the sequence of a node's removals. The zero value precedes all of them.
+type Stamp uint64
+
+var removalSeed = maphash.MakeSeed()
+
+func (r *Removals) slot(removal Removal) *atomic.Uint64 {
+	return &r.latest[maphash.Comparable(removalSeed, removal)%uint64(len(r.latest))]
+}
+
+// Add records a removal.
+func (r *Removals) Add(removal Removal) {
+	if r == nil {
+		return
+	}
+	slot, count := r.slot(removal), r.count.Add(1)
+	for old := slot.Load(); old < count && !slot.CompareAndSwap(old, count); {
+		old = slot.Load()
+	}
+}
+
+// Stamp implements Issuer.
+func (r *Removals) Stamp() Stamp {
+	if r == nil {
+		return 0
+	}
+	return Stamp(r.count.Load())
+}
+
+// Affect reports whether a removal after c.Since may concern the client of c.
+func (r *Removals) Affect(c *Claim) bool {
+	if r == nil || r.Stamp() == c.Since {
+		return false
+	}
+	has := func(removal Removal) bool { return Stamp(r.slot(removal).Load()) > c.Since }
+	key, user := c.Key, cmp.Or(c.Pass.User(), c.User)
+	if has(Removal{Key: key, User: user}) || has(Removal{User: user}) || has(Removal{Key: key, AllUsers: true}) {
+		return true
+	}
+	return c.Pass.Proof() == message.TokenProof &&
+		(has(Removal{Key: key, Token: c.Pass.Tag()}) || has(Removal{Key: key, AllTokens: true}) || has(Removal{AllTokens: true}))
+}
+
+// Grant implements an Issuer without access rules, which refuses only the clients that have been
+// removed.
+func (r *Removals) Grant(c Claim) (Grant, error) {
+	if r.Affect(&c) {
+		return Grant{}, ErrRemoved
+	}
+	return Grant{c, r}, nil
+}
