@@ -86,7 +86,7 @@ func (sv *Service) claim(s gateway.Session, key string, need grant.Rights) grant
 		c.Rules = grant.Signed
 	}
 	if s.Subscribes(key, gateway.Live) {
-		c.Pass, c.IsSubscribed, c.IsListed = s.Pass(key), true, originOf(s.Ref(key)) != byClient
+		c.Pass, c.IsSubscribed, c.IsListed = s.Subscription(key).Pass(), true, originOf(s.Subscription(key).Ref()) != byClient
 	}
 	return c
 }

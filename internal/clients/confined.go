@@ -56,7 +56,7 @@ func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
 	s.Prove()
 	for _, key := range s.Names(gateway.Live) {
 		if sv.guard.Access().Namespaces.For(key).WakeAfter > 0 {
-			s.UseDefaultDevice(key)
+			s.Subscription(key).UseDefaultDevice()
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user str
 // Leave is like Unsubscribe, but also forgets the position of a temporary device, so that a later
 // subscription starts at the present.
 func (sv *Service) Leave(s gateway.Session, key string, do *gateway.Step) {
-	holder, isTemporary := s.TemporaryHolder(key)
+	holder, isTemporary := s.Subscription(key).TemporaryHolder()
 	if !sv.Unsubscribe(s, key) || !isTemporary {
 		return
 	}

@@ -168,7 +168,7 @@ func (sv *Service) refreshSubscriptionByHook(s gateway.Session, c *Client, key s
 				sv.expireSubscription(s, key, do)
 			case err == nil:
 				if result.Info != nil {
-					s.SetKeyInfo(key, string(result.Info))
+					s.Subscription(key).SetInfo(string(result.Info))
 				}
 				c.setExpiry(key, result.Expires)
 				c.schedule(s)
@@ -192,7 +192,7 @@ func hasExpired(result *hooks.Refreshed, err error) bool {
 // client gets the subscriptions that the server starts only when it connects, so for these the
 // connection is closed.
 func (sv *Service) expireSubscription(s gateway.Session, key string, do *gateway.Step) {
-	if originOf(s.Ref(key)) == byClient {
+	if originOf(s.Subscription(key).Ref()) == byClient {
 		sv.endSubscription(s, key, ErrExpired, do)
 	} else {
 		clientOf(s).close(ErrSubscriptionExpired, gateway.TokenRefused, do)

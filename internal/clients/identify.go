@@ -214,7 +214,7 @@ func (sv *Service) Refresh(s gateway.Session, r *ConnectRequest, do *gateway.Ste
 	}
 	refreshAt = sv.useIdentity(s, id)
 	for _, key := range s.Names(gateway.Live) {
-		if _, isNamed := slices.BinarySearch(id.Channels, key); !isNamed && originOf(s.Ref(key)) == byToken {
+		if _, isNamed := slices.BinarySearch(id.Channels, key); !isNamed && originOf(s.Subscription(key).Ref()) == byToken {
 			sv.endSubscription(s, key, ErrDenied, do)
 		}
 	}

@@ -94,7 +94,7 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		return joinError(j)
 	case sub.isRefresh:
 		if sub.options.Info != nil {
-			s.SetKeyInfo(j.Key, string(sub.options.Info))
+			s.Subscription(j.Key).SetInfo(string(sub.options.Info))
 		}
 		if !sub.endsAt.IsZero() {
 			clientOf(s).setExpiry(j.Key, sub.endsAt)

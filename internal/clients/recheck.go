@@ -22,7 +22,7 @@ func (sv *Service) Recheck(ctx context.Context) (ended int) {
 		case c != nil:
 			s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
 				stays, getsNotices = sv.guard.rights(sv.claim(s, sub.Key, grant.Subscribe))
-				return stays, getsNotices || s.Ref(sub.Key)&forcedNotices != 0
+				return stays, getsNotices || s.Subscription(sub.Key).Ref()&forcedNotices != 0
 			})
 		case s.Kind() == gateway.Public:
 			ended += s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
@@ -41,7 +41,7 @@ func (g *Guard) rights(c grant.Claim) (stays, getsNotices bool) {
 
 // claimOfSubscriber describes a subscription of a client that sends a credential with each key.
 func claimOfSubscriber(s gateway.Session, sub gateway.Subscriber) grant.Claim {
-	c := grant.Claim{Key: sub.Key, Need: grant.Subscribe, Pass: s.Pass(sub.Key), IsSubscribed: true}
+	c := grant.Claim{Key: sub.Key, Need: grant.Subscribe, Pass: s.Subscription(sub.Key).Pass(), IsSubscribed: true}
 	if sub.Reads {
 		c.Need |= grant.History
 	}

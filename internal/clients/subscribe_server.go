@@ -50,12 +50,12 @@ func (sv *Service) addTokenSubscriptions(s gateway.Session, id *Identity, r *Con
 		switch {
 		case !s.Subscribes(key, gateway.Live):
 			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, c, do)
-		case originOf(s.Ref(key)) == byToken:
+		case originOf(s.Subscription(key).Ref()) == byToken:
 			// If there is no grant, the removal or reload that is the cause ends the subscription.
 			if g, err := sv.guard.Grant(c); err == nil {
 				s.Admit(g)
 			}
-			s.SetKeyInfo(key, string(id.Subs[key].Info))
+			s.Subscription(key).SetInfo(string(id.Subs[key].Info))
 		}
 	}
 }

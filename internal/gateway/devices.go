@@ -123,7 +123,7 @@ func (g *Gateway) NotifyRead(ctx context.Context, marker message.ReadMarker) {
 	_ = g.VisitUser(ctx, marker.User, func(s Session) { // Notices may be lost.
 		l, c := s.l, s.c
 		p, ok := l.protocolOf(c).(ReadNotifying)
-		if !ok || s.liveSubscription(marker.Key) == nil || s.ClientID() == marker.Client || c.out.memory() >= maxOutputBeforeNotices {
+		if !ok || s.Subscription(marker.Key).findLive() == nil || s.ClientID() == marker.Client || c.out.memory() >= maxOutputBeforeNotices {
 			return
 		}
 		if notice := p.AppendRead(s, nil, &marker); len(notice) > 0 {

@@ -20,7 +20,7 @@ func (g *Gateway) StopAcknowledging(ctx context.Context, key, user string) error
 			keys = s.Names(Live)
 		}
 		for _, key := range keys {
-			if sub := s.liveSubscription(key); sub != nil {
+			if sub := s.Subscription(key).findLive(); sub != nil {
 				s.l.devices.forgetHolder(s.c, sub)
 			}
 		}

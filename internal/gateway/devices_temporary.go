@@ -41,14 +41,14 @@ func (d *devices) joinTemporary(l *loop, c *conn, s *subscription, j *Join) {
 		d.setSent(l, sub, s.seen) // The next pong acknowledges the gap, so that it is reported once.
 	}
 	if j.DefaultDevice {
-		Session{l, c}.UseDefaultDevice(j.Key)
+		Session{l, c}.Subscription(j.Key).UseDefaultDevice()
 	}
 }
 
-// TemporaryHolder returns the temporary device whose position the client's subscription to key
-// uses, and reports whether there is one.
-func (s Session) TemporaryHolder(key string) (message.Holder, bool) {
-	if sub := s.liveSubscription(key); sub != nil {
+// TemporaryHolder returns the temporary device whose position the subscription uses, and reports
+// whether there is one.
+func (s Subscription) TemporaryHolder() (message.Holder, bool) {
+	if sub := s.findLive(); sub != nil {
 		if pinged := s.l.devices.subs[subscriptionID{s.c.index, sub.ref}]; pinged != nil && pinged.temporary != nil {
 			return *pinged.temporary, true
 		}
@@ -56,11 +56,11 @@ func (s Session) TemporaryHolder(key string) (message.Holder, bool) {
 	return message.Holder{}, false
 }
 
-// UseDefaultDevice gives an existing subscription to key the effect of Join.DefaultDevice and
-// Join.Pongs. It is for a client that gets its user after it has subscribed.
-func (s Session) UseDefaultDevice(key string) {
-	holder, err := s.l.g.HolderOf(s.User(), message.VerifiedToken{}, message.DefaultDevice)
-	sub := s.liveSubscription(key)
+// UseDefaultDevice gives the subscription the effect of Join.DefaultDevice and Join.Pongs. It is
+// for a client that gets its user after it has subscribed.
+func (s Subscription) UseDefaultDevice() {
+	holder, err := s.l.g.HolderOf(s.l.users.Of(s.c), message.VerifiedToken{}, message.DefaultDevice)
+	sub := s.findLive()
 	if err != nil || sub == nil {
 		return
 	}
@@ -69,7 +69,7 @@ func (s Session) UseDefaultDevice(key string) {
 	} else {
 		s.l.devices.track(s.l, s.c, sub, holder)
 	}
-	s.l.g.cfg.Positions.Confirm(key, holder, 0) // This registers the device, as in devices.Join.
+	s.l.g.cfg.Positions.Confirm(s.key, holder, 0) // This registers the device, as in devices.Join.
 }
 
 // RenewPositions keeps the positions of a temporary device from expiring while it is connected. The

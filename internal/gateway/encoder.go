@@ -166,10 +166,9 @@ func opOf(f flags) ws.Op {
 	return ws.Text
 }
 
-// EncodeKey is like Encode, but changes only the subscription to key. It does nothing if the client
-// has not subscribed to key.
-func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
-	sub := s.l.subs.ByName(s.c, subscriptionName{name: key})
+// Encode is like Session.Encode, but changes only this subscription.
+func (s Subscription) Encode(encoding func(ways Way) Encoding) {
+	sub := s.find()
 	if sub == nil {
 		return
 	}

@@ -85,7 +85,7 @@ func TestListenersGetSeveralNoticesInOneWrite(t *testing.T) {
 		f.want(eve, "+eve\n")
 
 		f.rooms.Notify("k", []Notice{{Member: message.Sender{User: "remote"}}})
-		Session{f.loop, ann}.StopNotices("k")
+		Session{f.loop, ann}.Subscription("k").StopNotices()
 		f.turn()
 		f.want(ann, "")
 		f.want(eve, "+remote\n")

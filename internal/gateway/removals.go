@@ -30,7 +30,7 @@ func (s Session) EndAll(key string, why Reason) {
 		keys = s.Names(Live | Shard | Way(follows))
 	}
 	for _, key := range keys {
-		s.End(key, why)
+		s.Subscription(key).End(why)
 	}
 }
 

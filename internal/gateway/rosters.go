@@ -187,10 +187,9 @@ func (rs *rosters) Leave(l *loop, c *conn, s *subscription) {
 	}
 }
 
-// MemberOf returns the Join.Member of the client's subscription to key, and reports whether there
-// is one.
-func (s Session) MemberOf(key string) (Member, bool) {
-	if sub := s.liveSubscription(key); sub != nil {
+// Member returns the Join.Member of the subscription, and reports whether there is one.
+func (s Subscription) Member() (Member, bool) {
+	if sub := s.findLive(); sub != nil {
 		if member := s.l.rosters.subs[subscriptionID{s.c.index, sub.ref}].member; member != nil {
 			return *member, true
 		}
@@ -198,14 +197,13 @@ func (s Session) MemberOf(key string) (Member, bool) {
 	return Member{}, false
 }
 
-// Members returns the present value of Join.Members for the client's subscription to key, or nil if
-// the client is no member. The client is then sent only the later changes, so it must get this
-// list.
-func (s Session) Members(key string) []Member {
-	if _, ok := s.MemberOf(key); !ok {
+// Members returns the present value of Join.Members, or nil if the client is no member. The client
+// is then sent only the later changes, so it must get this list.
+func (s Subscription) Members() []Member {
+	if _, ok := s.Member(); !ok {
 		return nil
 	}
-	return s.l.rosters.listMembers(s.l, s.c, key)
+	return s.l.rosters.listMembers(s.l, s.c, s.key)
 }
 
 // listMembers makes c a listener of the members of key, and returns them.

@@ -177,7 +177,7 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 // Admit replaces the credential of the client's subscription to the key of g, which determines when
 // the subscription expires. The grant must have been issued in this turn of the event loop.
 func (s Session) Admit(g grant.Grant) {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: g.Key()}); sub != nil {
+	if sub := s.Subscription(g.Key()).find(); sub != nil {
 		s.l.tokens.KeepPass(s.l, s.c, sub, g.Pass())
 	}
 }
@@ -236,22 +236,6 @@ func (s Session) Disconnect() { s.Close(Kicked) }
 // ends the client's access. It is for the callback of Gateway.Visit. The methods of a Protocol set
 // Step.Close instead.
 func (s Session) Close(why Reason) { s.l.disconnect(s.c, why, 0) }
-
-// End ends the subscription to key, and notifies the client through Protocol.Ended. It is for the
-// callback of Gateway.Visit.
-func (s Session) End(key string, why Reason) {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil && !s.c.isClosing() {
-		s.l.subs.End(s.l, s.c, sub, why)
-	}
-}
-
-// Ref returns the Join.Ref with which the client subscribed to key, or 0 if it has not subscribed.
-func (s Session) Ref(key string) uint16 {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		return sub.keyIndex
-	}
-	return 0
-}
 
 // Visit calls f for each connection that uses the protocol p, loop by loop, until f returns false.
 // If p is nil, it visits the connections of all protocols. f runs under the loop's lock and must

@@ -91,7 +91,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 	return map[string]func(f *observedClient, l *loop, c *conn){
 		"unsubscribe":      func(f *observedClient, _ *loop, _ *conn) { f.session.Unsubscribe("k", Live) },
 		"unsubscribe all":  func(f *observedClient, _ *loop, _ *conn) { f.session.UnsubscribeAll() },
-		"end by protocol":  func(f *observedClient, _ *loop, _ *conn) { f.session.End("k", Kicked) },
+		"end by protocol":  func(f *observedClient, _ *loop, _ *conn) { f.session.Subscription("k").End(Kicked) },
 		"close by request": func(f *observedClient, _ *loop, _ *conn) { f.session.Disconnect() },
 		"end of input":     func(_ *observedClient, l *loop, c *conn) { l.handleEOF(c) },
 		"write failure": func(f *observedClient, l *loop, c *conn) {

@@ -213,45 +213,30 @@ func (rs *loopRooms) setDetails(c *conn, s *subscription, d memberDetails) {
 	}
 }
 
-// KeyInfo returns the Join.Info of the client's subscription to key, or "" if there is none.
-func (s Session) KeyInfo(key string) string {
-	if sub := s.liveSubscription(key); sub != nil {
+// Info returns the Join.Info of the subscription.
+func (s Subscription) Info() string {
+	if sub := s.findLive(); sub != nil {
 		return s.l.subs.Rooms.detailsOf(s.c, sub).info
 	}
 	return ""
 }
 
-// SetKeyInfo replaces the Join.Info of the client's subscription to key, if there is one.
-func (s Session) SetKeyInfo(key, info string) {
-	if rs, sub := &s.l.subs.Rooms, s.liveSubscription(key); sub != nil {
+// SetInfo replaces the Join.Info of the subscription.
+func (s Subscription) SetInfo(info string) {
+	if rs, sub := &s.l.subs.Rooms, s.findLive(); sub != nil {
 		rs.setDetails(s.c, sub, memberDetails{info, rs.detailsOf(s.c, sub).untracked})
 	}
 }
 
-// HasNotices reports whether the client has subscribed to key with Join.Notices.
-func (s Session) HasNotices(key string) bool {
-	sub := s.liveSubscription(key)
-	return sub != nil && sub.kinds&listens != 0
-}
-
-// StopNotices ends the notices of the client's subscription to key. The subscription continues.
-func (s Session) StopNotices(key string) {
-	if !s.HasNotices(key) {
+// StopNotices ends the notices of joins and leaves. The subscription continues.
+func (s Subscription) StopNotices() {
+	rs, sub := &s.l.subs.Rooms, s.findLive()
+	if sub == nil || sub.kinds&listens == 0 {
 		return
 	}
-	rs, sub := &s.l.subs.Rooms, s.liveSubscription(key)
 	if sub.kinds &^= listens; sub.kinds&observed != 0 {
-		r := rs.byKey[key]
+		r := rs.byKey[s.key]
 		r.listeners--
 		rs.update(s.l.subs.NameOf(sub.ref).name, r)
 	}
-}
-
-// liveSubscription returns the subscription through which the client gets the pushed messages of
-// key, or nil.
-func (s Session) liveSubscription(key string) *subscription {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil && sub.kinds&liveKinds != 0 {
-		return sub
-	}
-	return nil
 }

@@ -1,16 +1,5 @@
 package gateway
 
-import "gopush/internal/message"
-
-// Pass returns what the client's subscription to key has kept of its credential, which does not
-// include the user. It returns the zero value if the client has not subscribed.
-func (s Session) Pass(key string) message.VerifiedToken {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		return s.l.tokens.PassOf(s.c, sub)
-	}
-	return message.VerifiedToken{}
-}
-
 // Subscriber describes a subscription to Session.EndForbidden.
 type Subscriber struct {
 	Key   string
@@ -29,11 +18,11 @@ func (s Session) EndForbidden(rights Rights) (ended int) {
 		if stays, getsNotices := rights(who); !stays {
 			forbidden = append(forbidden, who.Key)
 		} else if !getsNotices {
-			s.StopNotices(who.Key)
+			s.Subscription(who.Key).StopNotices()
 		}
 	}
 	for _, key := range forbidden {
-		s.End(key, TokenRefused)
+		s.Subscription(key).End(TokenRefused)
 	}
 	return len(forbidden)
 }

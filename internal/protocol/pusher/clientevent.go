@@ -37,7 +37,7 @@ func (p *Protocol) sendClientEvent(s gateway.Session, c *client, r *request, do 
 		return
 	}
 	meta := &message.Meta{Tags: map[string]string{eventTag: e.Event}, Except: c.socket.first}
-	member, isMember := s.MemberOf(key)
+	member, isMember := s.Subscription(key).Member()
 	if isMember {
 		e.UserID = idOfUser(member.User)
 		meta.Tags[userIDTag] = e.UserID

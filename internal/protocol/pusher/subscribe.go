@@ -91,7 +91,7 @@ func (p *Protocol) startSubscription(s gateway.Session, c *client, r *subscribeR
 		return refused
 	}
 	if s.Subscribes(key, gateway.Live) {
-		do.Reply = closeEvent(openConfirmation(do.Reply, r.Channel, s.Members(key)))
+		do.Reply = closeEvent(openConfirmation(do.Reply, r.Channel, s.Subscription(key).Members()))
 		return nil
 	}
 	isNewUser := member != nil && (c.member == nil || c.member.User != member.User)

@@ -208,7 +208,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	}
 	if c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0 {
 		for i := range joins {
-			s.EncodeKey(joins[i].Key, c.encoding)
+			s.Subscription(joins[i].Key).Encode(c.encoding)
 		}
 	}
 	return dst, true
@@ -250,7 +250,7 @@ func unsubscribe(s gateway.Session, c *client, step *command.Step, do *gateway.S
 		}
 		do.Reply = c.AppendSubscribed(do.Reply, step.SubscriptionKind, true, name)
 		if hasBothKinds {
-			s.EncodeKey(string(name), c.encoding)
+			s.Subscription(string(name)).Encode(c.encoding)
 		}
 	}
 }
