@@ -1,0 +1,133 @@
+package authority_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/access/authority"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+	"gopush/internal/namespace"
+	"gopush/internal/store/memory"
+)
+
+// node is an Authority, together with everything that can end a client's access.
+type node struct {
+	authority.Authority
+	now      time.Time
+	access   *auth.Access
+	tokens   *auth.Tokens
+	isBanned bool
+}
+
+func newNode(t *testing.T, class namespace.Class) *node {
+	t.Helper()
+	n := &node{now: time.Now()}
+	now := func() time.Time { return n.now }
+	verifier, err := auth.NewJWT(auth.JWTConfig{Now: now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Authority = authority.Authority{
+		Access: func() *auth.Access { return n.access }, JWT: verifier, Removals: new(grant.Removals),
+		IsBanned: func(string, int64) bool { return n.isBanned },
+	}
+	store := memory.New(memory.Config{})
+	t.Cleanup(func() { store.Close() })
+	n.tokens = auth.NewTokens(store, now)
+	n.tokens.Removals = n.Removals
+	n.reload(class)
+	return n
+}
+
+// reload gives the class all rights to read the key "room".
+func (n *node) reload(class namespace.Class) {
+	n.access = &auth.Access{Namespaces: namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room", Subscribe: class, History: class})}
+}
+
+// userPass returns a pass of the user "ann" that lasts for a minute.
+func (n *node) userPass() message.VerifiedToken {
+	return n.JWT.IdentityPass(&auth.Connection{User: "ann", Expires: n.now.Add(time.Minute)})
+}
+
+func (n *node) mustGrant(t *testing.T, pass message.VerifiedToken) grant.Grant {
+	t.Helper()
+	g, err := n.Grant(grant.Claim{Key: "room", Need: grant.History, Pass: pass, Since: n.Stamp()})
+	if err != nil {
+		t.Fatalf("Grant: %v", err)
+	}
+	return g
+}
+
+func TestReadReturnsNothingIfAccessEndsMeanwhile(t *testing.T) {
+	t.Parallel()
+	token := auth.AssumedPass(true, nil)
+	for _, tt := range []struct {
+		name  string
+		class namespace.Class
+		end   func(*node)
+		want  error
+	}{
+		{"nothing", namespace.Users, func(*node) {}, nil},
+		{"expiry", namespace.Users, func(n *node) { n.now = n.now.Add(time.Minute) }, auth.ErrExpired},
+		{"ban", namespace.Users, func(n *node) { n.isBanned = true }, auth.ErrRevoked},
+		{"removal", namespace.Users, func(n *node) { n.Removals.Add(grant.Removal{Key: "room", User: "ann"}) }, grant.ErrRemoved},
+		{"kick", namespace.Users, func(n *node) { n.Removals.Add(grant.Removal{Key: "room", AllUsers: true}) }, grant.ErrRemoved},
+		{"reload to nobody", namespace.Users, func(n *node) { n.reload(namespace.Nobody) }, auth.ErrNotAllowed},
+		{"reload to a hook", namespace.Users, func(n *node) { n.reload(namespace.Backend) }, message.ErrToken},
+		{"reload from a hook to tokens", namespace.Backend, func(n *node) { n.reload(namespace.Token) }, message.ErrToken},
+		{"reload from a hook to users", namespace.Backend, func(n *node) { n.reload(namespace.Users) }, nil},
+		{"expiry of the user of a hook", namespace.Backend, func(n *node) { n.now = n.now.Add(time.Minute) }, auth.ErrExpired},
+		{"revocation of the token", namespace.Token, func(n *node) { n.tokens.Forget("room", token.Tag()) }, grant.ErrRemoved},
+		{"revocation of all tokens", namespace.Token, func(n *node) { n.tokens.Forget("room") }, grant.ErrRemoved},
+		{"missed revocations", namespace.Token, func(n *node) { n.tokens.ForgetAll() }, grant.ErrRemoved},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := newNode(t, tt.class)
+			g := n.mustGrant(t, map[namespace.Class]message.VerifiedToken{
+				namespace.Users: n.userPass(), namespace.Backend: n.JWT.BackendPass(n.userPass(), time.Time{}), namespace.Token: token,
+			}[tt.class])
+			got, err := grant.Use(g, grant.History, func(key string) (string, error) {
+				tt.end(n)
+				return key, nil
+			})
+			if !errors.Is(err, tt.want) || (got == "room") != (tt.want == nil) {
+				t.Errorf("the read returns %q and %v, want the error %v", got, err, tt.want)
+			}
+		})
+	}
+}
+
+func TestGrantHasOnlyTheRightsThatWereClaimed(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, namespace.Everybody)
+	for name, g := range map[string]grant.Grant{"the zero value": {}, "a grant for the history": n.mustGrant(t, n.userPass())} {
+		_, err := grant.Use(g, grant.Subscribe, func(string) (int, error) {
+			t.Errorf("%s allows subscribing", name)
+			return 0, nil
+		})
+		if !errors.Is(err, message.ErrToken) {
+			t.Errorf("with %s, Use returns %v, want a refusal", name, err)
+		}
+	}
+}
+
+func TestWaitingDoesNotLengthenASubscription(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, namespace.Users)
+	pass := n.userPass()
+	n.now = n.now.Add(50 * time.Second)
+	if left := n.mustGrant(t, pass).Pass().RecheckIn; left <= 0 || left > 10*time.Second {
+		t.Errorf("the pass is checked again in %v, want within the 10s that it has left", left)
+	}
+}
+
+func TestCheckDoesNotAllocate(t *testing.T) {
+	n := newNode(t, namespace.Users)
+	g := n.mustGrant(t, n.userPass())
+	if got := testing.AllocsPerRun(100, func() { _ = g.Check(grant.History) }); got != 0 {
+		t.Errorf("Check makes %v allocations, want 0", got)
+	}
+}
