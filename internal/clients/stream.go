@@ -16,7 +16,7 @@ func (sv *Service) Stream(s gateway.Session, key string) (grant.Grant, error) {
 	switch g, err := sv.guard.Grant(claim); {
 	case !claim.IsSubscribed:
 		return grant.Grant{}, ErrDenied
-	case s.Ref(key)&deniedResume != 0, errors.Is(err, auth.ErrResume):
+	case s.Subscription(key).Ref()&deniedResume != 0, errors.Is(err, auth.ErrResume):
 		return grant.Grant{}, Explained{ErrDenied, auth.ErrResume}
 	case err != nil:
 		// The subscription is about to end, and the client then learns the cause.

@@ -36,4 +36,6 @@ func (s Session) EndAll(key string, why Reason) {
 
 // endsAccess reports whether a client that is disconnected for this reason may have lost the right
 // to read. Such a client must not stay connected until its requests in progress are answered.
-func (r Reason) endsAccess() bool { return r == Disconnected || r == Kicked || r == TokenRefused || r == UserLimit }
+func (r Reason) endsAccess() bool {
+	return r == Disconnected || r == Kicked || r == TokenRefused || r == UserLimit
+}

@@ -88,7 +88,7 @@ func device(user, name string) message.Holder { return message.Holder{User: user
 
 func (f *fixture) expectPosition(key string, h message.Holder, want int64) {
 	f.t.Helper()
-	if got, err := f.service.Position(f.t.Context(), key, h); got != want || err != nil {
+	if got, err := f.service.Position(f.t.Context(), grant.ForBackend(key), h); got != want || err != nil {
 		f.t.Fatalf("Position(%q, %+v) = %d, %v; want %d", key, h, got, err, want)
 	}
 }

@@ -176,7 +176,7 @@ func TestFailedRegistrationIsNotQueuedAfterARemoval(t *testing.T) {
 				f.t.Error(err)
 			}
 		}
-		_, err := f.frozen.Position(f.t.Context(), "k", device("removed", "tablet"))
+		_, err := f.frozen.Position(f.t.Context(), grant.OnBehalfOf("removed", "k", f.frozen.cfg.Removals), device("removed", "tablet"))
 		if queued := f.frozen.writer.unwritten(); !errors.Is(err, grant.ErrRemoved) || queued != 1 {
 			f.t.Errorf("Position returned %v and left %d positions queued; want ErrRemoved and 1", err, queued)
 		}
