@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -20,28 +19,35 @@ type Signer uint32
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
 func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
 
-// SigningKeyOf returns a short hash of the key that has signed the JWT of pass, or nil if pass has
-// no trusted signer. Unlike a Signer, it is the same on all nodes, and after a restart.
-func (j *JWT) SigningKeyOf(pass message.VerifiedToken) []byte {
+// A SigningKeyID is the beginning of a signing key's fingerprint. Unlike a Signer, it is the same
+// on all nodes, and after a restart.
+type SigningKeyID uint64
+
+func signingKeyID(fingerprint [sha256.Size]byte) SigningKeyID {
+	return SigningKeyID(message.TagOf(fingerprint))
+}
+
+// SigningKeyOf returns the key that has signed the JWT of pass, or 0 if pass has no trusted signer.
+func (j *JWT) SigningKeyOf(pass message.VerifiedToken) SigningKeyID {
 	signer := Signer(uint32(pass.Tag()))
 	s := j.signersOf(signer)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if o := s.origins[signer]; o != nil {
-		return slices.Clone(o.key[:8])
+		return signingKeyID(o.key)
 	}
-	return nil
+	return 0
 }
 
-// HasSigningKey reports whether the key for which SigningKeyOf has returned hash is accepted.
-func (j *JWT) HasSigningKey(hash []byte) bool {
-	return j.signers.accepts(hash) || j.separate.signers.accepts(hash)
+// HasSigningKey reports whether the given key is still accepted.
+func (j *JWT) HasSigningKey(id SigningKeyID) bool {
+	return j.signers.accepts(id) || j.separate.signers.accepts(id)
 }
 
-func (s *signers) accepts(hash []byte) bool {
+func (s *signers) accepts(id SigningKeyID) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.ContainsFunc(s.accepted, func(key jwtkey.Key) bool { return bytes.HasPrefix(key.Fingerprint[:], hash) })
+	return slices.ContainsFunc(s.accepted, func(key jwtkey.Key) bool { return signingKeyID(key.Fingerprint) == id })
 }
 
 // firstSeparateSigner is below the Signers of the tokens that JWTConfig.Subscriptions verifies, and

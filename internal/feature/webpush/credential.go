@@ -30,9 +30,8 @@ type credential struct {
 	IsKeyJWT bool      `json:"is_key_jwt,omitempty"`
 	Expires  time.Time `json:"expires,omitzero"`
 	IsListed bool      `json:"is_listed,omitempty"` // see grant.Claim
-	// SigningKey is the result of auth.JWT.SigningKeyOf if IsKeyJWT is set. Nodes before 0.5.0 do
-	// not store it.
-	SigningKey []byte `json:"signing_key,omitempty"`
+	// SigningKey is set together with IsKeyJWT, except by nodes before 0.5.0.
+	SigningKey auth.SigningKeyID `json:"signing_key,omitempty"`
 }
 
 var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
@@ -110,7 +109,7 @@ func (s *Service) renewGrant(ctx context.Context, key string, c *credential) (g 
 
 // hasLapsed reports whether c names the key, and has expired or lost its signing key.
 func (s *Service) hasLapsed(c *credential) bool {
-	return !c.Expires.IsZero() && !time.Now().Before(c.Expires) || c.SigningKey != nil && !s.cfg.Authority.JWT.HasSigningKey(c.SigningKey)
+	return !c.Expires.IsZero() && !time.Now().Before(c.Expires) || c.SigningKey != 0 && !s.cfg.Authority.JWT.HasSigningKey(c.SigningKey)
 }
 
 // checkCredential returns an error that wraps message.ErrToken if c is revoked.
