@@ -116,6 +116,90 @@ func TestImportsFollowTheRulesOfTheGroups(t *testing.T) {
 	}
 }
 
+// onlyNamedBy lists the names through which code could give a client access by itself, and the
+// files and folders that may use them. A name that begins with a dot is any field or method.
+var onlyNamedBy = map[string]string{
+	// One procedure decides.
+	"grant.New hooks.SubscribeRequest": "access/authority",
+	".Decide .DecideAnyProtocol":       "access/authority access/auth",
+	".Affect":                          "access/authority message/grant",
+	// These places hold credentials, so they describe clients.
+	"grant.Claim grant.Backend grant.Signed auth.AssumedPass gateway.JoinGrant .JoinGrant .Claim.IsListed": `access/authority
+		message/grant clients gateway feature/webpush/credential.go
+		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
+	// These places also serve admin listeners.
+	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
+		feature/receipts/routes.go feature/receipts/routes_counts.go
+		protocol/durablestreams/durablestreams.go protocol/redis/step.go protocol/sse/handler.go`,
+}
+
+func TestOnlyTheAuthorityGrantsAccess(t *testing.T) {
+	t.Parallel()
+	inspectProduct(t, func(file string, node ast.Node) bool {
+		if _, ok := node.(*ast.SelectorExpr); !ok {
+			return true
+		}
+		for names, places := range onlyNamedBy {
+			if isOneOf(node, names) && !isBelow(file, places) {
+				t.Errorf("%s uses %s; get a grant from package clients instead", file, types.ExprString(node.(ast.Expr)))
+			}
+		}
+		return true
+	})
+}
+
+const (
+	// keyOperations return or change the data of a key, and take no grant. Subscriptions and
+	// positions are not listed, because their functions require one.
+	keyOperations = `.Range .RangeBatch .Backlog .ReadGroup .ReadGroupBatch .ReadPending .AutoClaim .Infos .CountSubscribers
+		.Streams.Read .streams.Read .Streams.State .Streams.Stop .Presence.Members .Presence.Stats .Presence.Find`
+	// withoutClients is the code that uses keys only for backends, or for the node itself.
+	withoutClients = `feature/events feature/streams feature/wake feature/webhook web/messages.go
+		protocol/centrifuge/serverapi protocol/gopushcluster/legacyrpc protocol/pusher/api_channels.go
+		protocol/durablestreams/write.go`
+	// belowAGrant is the code whose callers use a grant. For Redis commands, the dispatcher does.
+	// A live reader of a stream has a subscription.
+	belowAGrant = `feature/receipts/unread.go feature/usergroups web/history.go protocol/centrifuge/history.go
+		protocol/redis/command protocol/durablestreams/reader.go`
+)
+
+func TestKeysAreUsedWithAGrant(t *testing.T) {
+	t.Parallel()
+	inspectProduct(t, func(file string, node ast.Node) bool {
+		if _, isFile := node.(*ast.File); isFile {
+			return isBelow(file, "clients feature protocol web") && !isBelow(file, withoutClients+" "+belowAGrant)
+		}
+		call, isCall := node.(*ast.CallExpr)
+		if isCall && isOneOf(call.Fun, keyOperations) {
+			t.Errorf("%s calls %s outside grant.Use", file, types.ExprString(call.Fun))
+		}
+		return !isCall || !isOneOf(call.Fun, "grant.Use")
+	})
+}
+
+// inspectProduct calls ast.Inspect for each file, and passes the file's short name to visit.
+func inspectProduct(t *testing.T, visit func(file string, node ast.Node) bool) {
+	t.Helper()
+	for _, p := range packages(t) {
+		for _, f := range p.files {
+			file := short(filepath.ToSlash(p.fileset.File(f.Pos()).Name()))
+			ast.Inspect(f, func(node ast.Node) bool { return visit(file, node) })
+		}
+	}
+}
+
+// isOneOf reports whether node is a selector with one of the names, which are separated by spaces.
+func isOneOf(node ast.Node, names string) bool {
+	selector, ok := node.(*ast.SelectorExpr)
+	if !ok || !strings.Contains(names, "."+selector.Sel.Name) {
+		return false
+	}
+	text := types.ExprString(selector)
+	return slices.ContainsFunc(strings.Fields(names), func(name string) bool {
+		return text == name || name[0] == '.' && strings.HasSuffix(text, name)
+	})
+}
+
 // A newcomer reads the listing of internal beside docs/design.md, so the listing must be short, and
 // the page must explain each folder.
 func TestDesignExplainsEveryFolder(t *testing.T) {
