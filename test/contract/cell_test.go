@@ -13,7 +13,7 @@ import (
 // A cell is one scenario on one path. It has keys and users of its own.
 //
 // A cell reports a broken promise through check. Anything else that goes wrong, such as a valid
-// client that is refused, fails the test in the usual way, so a known fault cannot hide it.
+// client that is refused, fails the test in the usual way, so an exception cannot hide it.
 type cell struct {
 	t    *testing.T
 	run  *run
@@ -25,8 +25,6 @@ type cell struct {
 	slot     chan struct{} // the channel in which the cell has its element; see run.slots
 	barriers []*barrier    // those of the events that are still to come
 	begun    func()        // is called when the cell first waits
-	// These fields say that the check in progress must fail, or may fail, because of a known fault.
-	isKnown, mayFail bool
 }
 
 func (c *cell) runIn(t *testing.T, s *scenario) {
@@ -92,17 +90,9 @@ func (c *cell) check(name string, findFault func() string) {
 	if slices.ContainsFunc(exceptions, func(e exception) bool { return matchesAny(e.checks, name) }) {
 		return
 	}
-	c.mayFail = slices.ContainsFunc(knownFaults, func(f knownFault) bool { return matchesAny(f.mayFail, name) })
-	c.isKnown = slices.ContainsFunc(knownFaults, func(f knownFault) bool { return matchesAny(f.fails, name) })
-	switch fault := findFault(); {
-	case fault == "" && c.isKnown:
-		c.t.Errorf("%s passes now; remove it from known_test.go", name)
-	case fault != "" && (c.isKnown || c.mayFail):
-		c.t.Logf("%s fails as known: %s", name, fault)
-	case fault != "":
+	if fault := findFault(); fault != "" {
 		c.t.Errorf("%s fails: %s", name, fault)
 	}
-	c.isKnown, c.mayFail = false, false
 }
 
 func matchesAny(patterns []*regexp.Regexp, name string) bool {
@@ -122,18 +112,8 @@ func checks(patterns ...string) (compiled []*regexp.Regexp) {
 // machine can make such a check miss a fault, but it cannot make the test fail.
 const shortWait = time.Second
 
-// happens waits for something that the promise requires, and reports whether it has happened.
-func (c *cell) happens(condition func() bool) bool {
-	return c.poll(!c.isKnown && !c.mayFail, condition)
-}
-
 // happensWrongly waits for something that the promise forbids, and reports whether it has happened.
-func (c *cell) happensWrongly(condition func() bool) bool { return c.poll(c.isKnown, condition) }
-
-func (c *cell) poll(isExpected bool, condition func() bool) bool {
-	if isExpected {
-		return testkit.Poll(condition)
-	}
+func (c *cell) happensWrongly(condition func() bool) bool {
 	for range 4 {
 		if condition() {
 			return true

@@ -137,7 +137,7 @@ func (r *run) startSharedSite(t *testing.T, s settings) *site {
 	return startSite(t, s)
 }
 
-// expectAllPatternsUsed finds the entries of the two lists that name no check.
+// expectAllPatternsUsed finds the exceptions that name no check.
 func (r *run) expectAllPatternsUsed(t *testing.T) {
 	for _, pattern := range allPatterns() {
 		if !slices.ContainsFunc(r.checks, pattern.MatchString) {

@@ -8,12 +8,8 @@
 //
 //	go test ./test/contract -run 'TestContract/ban/user-jwt/xrange$'
 //
-// Every check must pass, unless one of two lists names it:
-//
-//   - exceptions_test.go has the checks that are left out, each with the sentence of the manual
-//     that states the exception.
-//   - known_test.go has the checks that fail because of a fault in the product. Such a check must
-//     fail, so the list can only shrink.
+// Every check must pass. Only the checks in exceptions_test.go are left out, each with the sentence
+// of the manual that states the exception.
 //
 // What the test does not check yet is listed with each promise in promises_test.go, and in the
 // function EntriesWithoutPath of the paths. The flag -update writes the table of promises in

@@ -117,7 +117,7 @@ func (c *cell) awaitLoss(client *contract.Client) string {
 	if !c.path.IsLive() {
 		hasLost = func() bool { return !client.Ask() }
 	}
-	if !c.happens(hasLost) {
+	if !testkit.Poll(hasLost) {
 		return fmt.Sprintf("the client keeps its access, and has got %s", client)
 	}
 	return ""

@@ -75,12 +75,10 @@ func stallClients(c *cell) {
 // all requests yet, or need more memory while it does, so the function waits for the expected
 // result.
 func (c *cell) measureGrowth(before int) (growth int) {
-	if !c.isKnown {
-		c.awaitTime(time.Now().Add(shortWait))
-	}
+	c.awaitTime(time.Now().Add(shortWait))
 	testkit.Poll(func() bool {
 		growth = c.liveHeap() - before
-		return (growth > plannedBytes) == c.isKnown
+		return growth <= plannedBytes
 	})
 	return growth
 }

@@ -35,10 +35,7 @@ func failure(name, path string, kind contract.CredentialKind, word string, break
 // awaitProblem uses the path once a second, and returns a fault unless the status gets a problem
 // whose text contains word.
 func (c *cell) awaitProblem(word string) string {
-	deadline := time.Now().Add(reportTime)
-	if !c.isKnown {
-		deadline = deadline.Add(testkit.WaitTimeout)
-	}
+	deadline := time.Now().Add(reportTime + testkit.WaitTimeout)
 	for tick := time.Tick(time.Second); time.Now().Before(deadline); <-tick {
 		r := c.openRoom()
 		client := r.client(r.credential(c.kind, flaw{}))

@@ -53,13 +53,10 @@ func TestEveryPatternNamesItsPromise(t *testing.T) {
 	}
 }
 
-// allPatterns returns the patterns of the exceptions and of the known faults.
+// allPatterns returns the patterns of the exceptions.
 func allPatterns() (patterns []*regexp.Regexp) {
 	for _, e := range exceptions {
 		patterns = append(patterns, e.checks...)
-	}
-	for _, f := range knownFaults {
-		patterns = slices.Concat(patterns, f.fails, f.mayFail)
 	}
 	return patterns
 }
@@ -73,19 +70,11 @@ func tableOfPromises() string {
 	var table strings.Builder
 	table.WriteString("| Promise | Exceptions | Not tested |\n| --- | --- | --- |\n")
 	for _, p := range promises() {
-		var texts, faults []string
+		var texts []string
 		for _, e := range exceptions {
 			if slices.ContainsFunc(e.checks, p.isNamedBy) {
 				texts = append(texts, e.text)
 			}
-		}
-		for _, f := range knownFaults {
-			if slices.ContainsFunc(slices.Concat(f.fails, f.mayFail), p.isNamedBy) {
-				faults = append(faults, f.text)
-			}
-		}
-		if faults != nil {
-			texts = slices.Concat(texts, []string{"**Known faults:**"}, faults)
 		}
 		fmt.Fprintf(&table, "| [%s](%s). %s | %s | %s |\n", p.name, p.page, p.text, strings.Join(texts, " "), p.untested)
 	}
