@@ -28,13 +28,13 @@ func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
 			return
 		}
 	}
-	l.g.checker.BeginClaims(joins)
 	ss.CheckAndJoin(l, c, joins)
 }
 
 // CheckAndJoin starts any token checks and store reads that the requested subscriptions still need.
 // If none are needed, it subscribes c.
 func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
+	l.g.checker.BeginClaims(joins)
 	switch {
 	case !l.g.checker.AreChecked(joins):
 		ss.checkInPool(l, c, joins, l.g.checker.Check)
