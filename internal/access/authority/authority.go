@@ -1,7 +1,7 @@
 // Package authority has the one procedure that gives a client access to a key: Authority.Grant.
 // Protocols and features only collect credentials, and describe them in a grant.Claim.
 //
-//	Claim ─> banned? ─> removed? ─> expired or withdrawn? ─> the namespace's rules ─┬─> Grant
+//	Claim ─> removed? ─> banned? ─> expired or withdrawn? ─> the namespace's rules ─┬─> Grant
 //	  ^                                                                             ├─> refusal
 //	  └──────────────── the answer of the subscribe hook <─ Ask <─ ErrAsk <─────────┘
 //
@@ -40,10 +40,10 @@ func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
 	switch {
 	case c.Rules == grant.Backend:
 		return grant.ForBackend(c.Key), nil
-	case c.Pass.User() != "" && a.IsBanned(c.Pass.User(), c.Pass.Bearer.IssuedAt):
-		return grant.Grant{}, auth.ErrRevoked
 	case a.Removals.Affect(&c):
 		return grant.Grant{}, grant.ErrRemoved
+	case c.Pass.User() != "" && a.IsBanned(c.Pass.User(), c.Pass.Bearer.IssuedAt):
+		return grant.Grant{}, auth.ErrRevoked
 	}
 	if c.Pass, err = a.JWT.Confirm(c.Pass); err != nil {
 		return grant.Grant{}, err
