@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/testkit"
 	"gopush/internal/testkit/contract"
 )
 
