@@ -41,7 +41,7 @@ export class Account {
   openSession(): Session {
     if (this.#scope.error) throw this.#scope.error;
     if (!this.#session) {
-      this.#session = createSession(this.#options, (user) => !!user && user !== this.#user && this.#users.has(user));
+      const session: Session = (this.#session = createSession(this.#options, (user, key) => this.#checkToken(session, user, key)));
       this.#tabs.listen((user) => (!user || user === (this.#user ?? this.#tokenUser)) && this.restart(signedOutError()));
     }
     return this.#session;
@@ -118,6 +118,17 @@ export class Account {
     if (token && previous) void this.#endPush((owner) => owner === previous);
     this.restart();
     throw session.end;
+  }
+
+  /** Throws if a token for the given user must not be sent. A connection token has no key. */
+  async #checkToken(session: Session, user: string, key?: string): Promise<void> {
+    const isOtherUser = this.#tokenUser && user !== this.#tokenUser;
+    if (user !== this.#user && this.#users.has(user)) {
+      if (isOtherUser && !key) this.restart();
+      throw new GopushError("token_failed", "the token is that of a previous user");
+    }
+    // The login may have changed, although the connection token is not due yet.
+    if (isOtherUser && key) await this.#fetchToken(session);
   }
 
   #endPush(isSelected: (owner: string) => boolean): Promise<void> {

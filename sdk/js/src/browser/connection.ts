@@ -122,9 +122,11 @@ export class Connection {
     let wasConnected = false;
     // A token that has worked may have become invalid since, as after a change of the signing key.
     let mayReplaceToken = false;
+    let failures = 0;
     this.centrifuge
       .on("connected", () => {
         wasConnected = true;
+        failures = 0;
         mayReplaceToken = !!this.options.token;
         this.#setState({ status: "live" });
       })
@@ -140,16 +142,16 @@ export class Connection {
         const wasLive = this.state.status === "live";
         if (wasLive && end.code === codes.denied) return onOtherUser();
         // The SDK also gives up after failures that a new token or a new socket can repair.
-        const error = fromEnd(end, url);
-        const needsToken = error.temporary || (mayReplaceToken && end.code === codes.invalidToken);
-        const temporary = new GopushError(needsToken ? "token_failed" : "offline", error.message, error.cause);
+        const isTokenOutdated = mayReplaceToken && end.code === codes.invalidToken;
+        const error = isTokenOutdated ? new GopushError("token_failed", `${url}: ${end.reason}`) : fromEnd(end, url);
         const isCallTooLarge = wasLive && end.code === codes.tooLarge && this.#calls.size > 0;
-        this.#calls.forEach((reject) => reject(needsToken ? temporary : error));
-        if (!needsToken && !isCallTooLarge) return this.#setState({ status: "failed", error });
-        mayReplaceToken = false;
-        this.centrifuge.setToken("");
-        this.#timer = setTimeout(() => this.centrifuge.connect(), backoff(0));
-        this.#setState(interrupted(wasConnected, temporary));
+        this.#calls.forEach((reject) => reject(error));
+        if (error.temporary || isCallTooLarge) {
+          mayReplaceToken = false;
+          this.centrifuge.setToken("");
+          this.#timer = setTimeout(() => this.centrifuge.connect(), backoff(failures++));
+        }
+        this.#setState(interrupted(wasConnected, isCallTooLarge ? new GopushError("offline", error.message) : error));
       });
   }
 

@@ -53,6 +53,7 @@ const centrifugeCodes: Record<number, ErrorCode> = {
   2000: "unsubscribed",
   3500: "unauthorized",
   3503: "disconnected",
+  3504: "rate_limited",
   3507: "unauthorized",
 };
 

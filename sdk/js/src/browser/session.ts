@@ -11,18 +11,18 @@ export interface Session extends Options {
   end?: GopushError;
 }
 
-/** Creates a session that refuses the tokens of the users for which `hasLeft` returns true. */
-export function createSession(options: Options, hasLeft: (user: string) => boolean): Session {
+/** Creates a session that passes the user of each token to `check`, which may refuse it. */
+export function createSession(options: Options, check: (user: string, key?: string) => Promise<void>): Session {
   const session: Session = {
     ...options,
     token: options.token && (() => fetchToken(() => options.token!())),
-    keyToken: options.keyToken && ((key) => fetchToken(() => options.keyToken!(key))),
+    keyToken: options.keyToken && ((key) => fetchToken(() => options.keyToken!(key), key)),
   };
   // A request on a dead link may never end. The limit grows, so a slow backend succeeds at last.
   const firstLimit = 2 * (options.centrifuge?.timeout ?? 5000);
   let nextLimit = firstLimit;
 
-  async function fetchToken(request: NonNullable<Options["token"]>) {
+  async function fetchToken(request: NonNullable<Options["token"]>, key?: string) {
     if (session.end) throw session.end;
     const limit = nextLimit;
     let timer: ReturnType<typeof setTimeout>;
@@ -34,8 +34,9 @@ export function createSession(options: Options, hasLeft: (user: string) => boole
       // A closed client must not keep Node.js running.
       (timer as { unref?(): void }).unref?.();
     })]).finally(() => clearTimeout(timer));
+    const user = token && readUser(options, token);
+    if (user && !session.end) await check(user, key);
     if (session.end) throw session.end;
-    if (token && hasLeft(readUser(options, token))) throw new GopushError("token_failed", "the token is that of a previous user");
     return token;
   }
 
