@@ -2,15 +2,14 @@
 // a chat's questions. Pages read both directly from the node.
 
 import { fork } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { startGopush } from "../lib/gopush.js";
 import { HttpError, readJSON, serve } from "../lib/http.js";
-
-// A real application takes the user from the session, and checks that the chat belongs to the user.
-const user = "ada";
+import { findUser, loginRoutes, requireUser, user } from "../lib/login.js";
 
 /**
- * Returns the key for the ID of a chat or an answer.
+ * Returns the key for the ID of a chat or an answer. The "#" reserves the key for the user.
  * @param {"chat" | "answer"} kind
  * @param {unknown} id
  */
@@ -18,7 +17,7 @@ function keyOf(kind, id) {
   if (typeof id !== "string" || !/^[\w-]{1,64}$/.test(id)) {
     throw new HttpError(400, `The ID of the ${kind} is not valid.`);
   }
-  return `${kind}:${id}`;
+  return `${kind}:${id}#${requireUser()}`;
 }
 
 // The answers are written by a process of their own, so that you can kill it and see what happens.
@@ -31,18 +30,18 @@ let writer = startWriter();
 
 /** @type {Record<string, import("../lib/http.js").Route>} */
 const routes = {
+  ...loginRoutes,
+
   "POST /api/chat": async (request) => {
-    await gopush.createStream(keyOf("chat", (await readJSON(request)).chat));
-    return { url: publicUrl, model: process.env.MODEL_URL ? process.env.MODEL_NAME : null };
+    if (findUser()) await gopush.createStream(keyOf("chat", (await readJSON(request)).chat));
+    return { url: publicUrl, user: findUser(), model: process.env.MODEL_URL ? process.env.MODEL_NAME : null };
   },
 
-  "POST /api/token": async (request) => {
-    const [kind, id] = String((await readJSON(request)).key).split(":");
-    return { token: await gopush.signToken(user, { channel: keyOf(kind === "chat" ? "chat" : "answer", id) }) };
-  },
+  "GET /api/token": async () => ({ token: findUser() && (await gopush.signToken(user)) }),
 
   "POST /api/answer": async (request) => {
-    const { id, chat, question, messages } = await readJSON(request);
+    const id = randomUUID();
+    const { chat, question, messages } = await readJSON(request);
     if (typeof question !== "string" || question.trim() === "" || question.length > 2000) {
       throw new HttpError(400, "Write a question of 1 to 2,000 characters.");
     }
@@ -53,7 +52,7 @@ const routes = {
     await ready;
     await gopush.createStream(key);
     await gopush.appendToStream(chatKey, { id, question });
-    child.send({ writeUrl: `${adminUrl}/v1/stream/${key}`, apiKey, messages }, (error) => error && console.error(error));
+    child.send({ writeUrl: `${adminUrl}/v1/stream/${encodeURIComponent(key)}`, apiKey, messages }, (error) => error && console.error(error));
   },
 
   "POST /api/kill": async (request) => {

@@ -5,9 +5,8 @@ import { randomBytes } from "node:crypto";
 import { verifyWebhook } from "gopush/server";
 import { startGopush } from "../lib/gopush.js";
 import { HttpError, readJSON, serve } from "../lib/http.js";
+import { findUser, loginRoutes, user } from "../lib/login.js";
 
-// A real application takes the user from the session.
-const user = "ada";
 const key = `inbox:#${user}`;
 const webhookSecret = `whsec_${randomBytes(32).toString("base64")}`;
 
@@ -29,7 +28,9 @@ async function sendFallback(event) {
 
 /** @type {Record<string, import("../lib/http.js").Route>} */
 const routes = {
-  "GET /api/session": async () => ({ key, url: publicUrl, token: await gopush.signToken(user) }),
+  ...loginRoutes,
+
+  "GET /api/session": async () => ({ key, url: publicUrl, user: findUser(), token: findUser() && (await gopush.signToken(user)) }),
 
   "POST /api/notify": async (request) => {
     const { text } = await readJSON(request);

@@ -132,6 +132,12 @@ func TestAnswerExample(t *testing.T) {
 		second.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
 		second.awaitList(".note", "", stopped, died)
 		second.awaitList(answer, p.evaluate(`document.querySelector("`+answer+`").textContent`))
+
+		second.click("Sign out")
+		second.await(`!document.querySelector("#turns li")`)
+		second.await(`fetch("/api/token").then((response) => response.json()).then(({token}) => window.token = token) && window.token === null`)
+		second.click("Sign in")
+		second.awaitList(".note", "", stopped, died)
 	})
 }
 

@@ -81,6 +81,12 @@ func TestInboxExample(t *testing.T) {
 		p.awaitList("#receipts small", "has not read 2", "has everything", "has everything")
 		p.saveScreenshot("examples/inbox/screenshot.png")
 
+		p.evaluate(inboxFrame("laptop") + `.querySelector("#login").click()`)
+		p.await("!" + inboxFrame("phone") + `.querySelector("li")`)
+		p.await(`fetch("/api/session").then((response) => response.json()).then(({user}) => window.user = user) && window.user === null`)
+		p.evaluate(inboxFrame("phone") + `.querySelector("#login").click()`)
+		p.awaitInbox("laptop", "2", "Your parcel arrives today")
+
 		if b.name != "chromium" {
 			return // Firefox keeps running some scripts during a synchronous request.
 		}

@@ -1,6 +1,7 @@
 // The page follows the questions of one chat, and shows the answer to each of them.
 
 import { connect } from "gopush";
+import { manageLogin } from "../../lib/public/login.js";
 import { callBackend, showProblem } from "../../lib/public/page.js";
 import { Answer } from "./answer.js";
 import { element, Turn } from "./view.js";
@@ -10,54 +11,67 @@ const answers = new Map();
 const question = /** @type {HTMLInputElement} */ (element("#question"));
 
 // The address names the chat, so a reload and a second tab show the same chat.
-if (!location.hash) history.replaceState(null, "", `#${crypto.randomUUID()}`);
+if (!location.hash) history.replaceState(null, "", `#${crypto.getRandomValues(new Uint32Array(3)).join("-")}`);
 const chat = location.hash.slice(1);
 addEventListener("hashchange", () => location.reload());
 element("#second-tab").setAttribute("href", location.href);
 
-const { url, model } = await callBackend("/api/chat", { chat }).catch((error) => {
+const { url, user, model } = await callBackend("/api/chat", { chat }).catch((error) => {
   showProblem(error);
   throw error;
 });
-const gopush = connect({ url, keyToken: async (key) => (await callBackend("/api/token", { key })).token });
+const gopush = connect({ url, token: async () => (await callBackend("/api/token")).token });
+gopush.setUser(user);
+manageLogin(gopush);
 element("#model").textContent = model ? `Answers come from ${model}` : "No model is set, so every answer is a fixed text";
 
 const unfinished = () => [...answers.values()].filter((answer) => answer.state === "streaming");
 
 /**
- * Adds a question to the page, and returns its answer, which has no text yet.
+ * Adds a question to the page, and shows its answer.
  * @param {string} id
  * @param {string} text
  */
 function addAnswer(id, text) {
   const turn = new Turn(text);
-  const answer = new Answer(gopush, { id, question: text }, () => {
+  const answer = new Answer(text, gopush.stream(`answer:${id}#${user}`));
+  answers.set(id, answer);
+  answer.watch(() => {
     turn.show(answer);
     document.body.classList.toggle("streaming", unfinished().length > 0);
   });
-  answers.set(id, answer);
-  answer.onChange();
-  return answer;
 }
+
+function removeAnswers() {
+  answers.forEach((answer) => answer.unwatch?.());
+  answers.clear();
+  element("#turns").replaceChildren();
+  document.body.classList.remove("streaming");
+}
+
+/** @type {(role: "user" | "assistant", text: string) => object[]} returns a message of the AI SDK, if there is a text */
+const toMessages = (role, text) => (text ? [{ role, parts: [{ type: "text", text }] }] : []);
 
 element("#composer").addEventListener("submit", (event) => {
   event.preventDefault();
   if (question.value.trim() === "" || unfinished().length > 0) return;
-  const earlier = [...answers.values()];
-  addAnswer(crypto.randomUUID(), question.value).ask(chat, earlier);
+  const messages = [...answers.values(), { question: question.value, text: "" }]
+    .flatMap(({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)]);
+  callBackend("/api/answer", { chat, question: question.value, messages }).catch(showProblem);
   question.value = "";
   showProblem(null);
 });
-element("#stop").addEventListener("click", () => unfinished().forEach((answer) => answer.stop().catch(showProblem)));
+element("#stop").addEventListener("click", () => unfinished().forEach((answer) => answer.stream.stop().catch(showProblem)));
 element("#kill").addEventListener("click", async () => {
   await callBackend("/api/kill", {}).catch(showProblem);
   element("#killed").hidden = false;
 });
 
 /** @type {import("gopush").Stream<{id: string, question: string}>} */
-const questions = gopush.stream(`chat:${chat}`);
+const questions = gopush.stream(`chat:${chat}#${user}`);
 questions.watch(({ chunks, error }) => {
   showProblem(error);
   document.body.classList.toggle("ready", chunks !== undefined);
-  chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question).read());
+  if (!chunks) removeAnswers(); // After a sign-out, the client has no data.
+  chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question));
 });

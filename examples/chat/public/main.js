@@ -38,10 +38,11 @@ function manageConnection(gopush) {
     // The client reconnects by itself, unless gopush or the backend has refused the user for good.
     if (status === "failed" && !isClosed) showSignIn("You were signed out or removed from the chat.");
   });
-  byID("sign-out").onclick = () => {
-    gopush.close();
-    callBackend("/api/sign-out", {}).finally(() => location.reload());
-  };
+  // The client signs out all tabs at once, even if the backend cannot be reached.
+  byID("sign-out").onclick = () => Promise.all([gopush.signOut(), callBackend("/api/sign-out", {})]).then(
+    () => location.reload(),
+    (error) => showSignIn(`The backend has not ended your session: ${error.message}`),
+  );
 }
 
 /** @param {() => Room} currentRoom */
@@ -68,6 +69,7 @@ function manageComposer(currentRoom) {
 /** @param {{user: User, rooms: {name: string, topic: string}[], url: string}} session */
 function showChat({ user, rooms: descriptions, url }) {
   const gopush = connect({ url, token: async () => (await callBackend("/api/token")).token });
+  gopush.setUser(user.id);
   const rooms = descriptions.map((description) => new Room(gopush, description));
   const currentRoom = () => rooms.find((room) => `#${room.name}` === location.hash) ?? rooms[0];
 

@@ -48,7 +48,8 @@ export class Room {
    * @param {() => void} onChange
    */
   watch(user, onChange) {
-    this.inbox.watch(({ messages, hasMore }) => {
+    this.inbox.watch(({ messages, hasMore, error }) => {
+      if (error?.code === "unauthorized") this.messages = [];
       if (messages) {
         // The sender chooses the data, so it may be anything. A backend's message has no sender.
         this.messages = messages.toReversed().map(({ id, data, sender, time }) => ({ id, text: String(data?.text ?? ""), sender: sender && toPerson(sender), time }));
