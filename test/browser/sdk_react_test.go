@@ -124,7 +124,9 @@ func TestDocsReact(t *testing.T) {
 			t.Fatal("Vite does not listen")
 		}
 		p := b.browse(t, "http://"+site)
-		p.awaitText("#room", "Online: Ada")
+		p.awaitText("#root", "Sign in as ada")
+		p.click("Sign in as ada")
+		p.awaitText("#room", "Online: ADA")
 		testkit.RunToEnd(t, shell(testkit.DocsBlock(t, reactPage, "sh push")))
 		p.awaitText("#inbox mark", "1")
 		p.awaitText("#inbox b", "Your parcel is on its way.")
@@ -132,24 +134,40 @@ func TestDocsReact(t *testing.T) {
 		p.click("Mark all as read")
 		p.await(`!document.querySelector("#inbox mark")`)
 		p.click("Say hello")
-		p.awaitText("#room", "Ada: Hello!")
+		p.awaitText("#room", "ADA: Hello!")
 		p.click("Stop")
 		p.awaitText("#answer", "Answer: stopped")
+
+		p.click("Sign out")
+		p.awaitText("#root", "Sign in as ben")
+		p.click("Sign in as ben")
+		p.awaitText("#room", "ADA: Hello!")
+		p.awaitText("#answer", "not_found")
+		p.click("Say hello")
+		p.awaitText("#room", "BEN: Hello!")
 		p.expectNoErrors()
 	})
 }
 
-func TestSDKBrowserEntryIsSmall(t *testing.T) {
+// The size includes the dependencies, and the code that is loaded only on demand.
+func TestSDKBrowserEntryIsNoLargerThanReleased(t *testing.T) {
 	t.Parallel()
 	needSDKProject(t)
-	code := testkit.RunToEnd(t, exec.Command(sdkProject+"/node_modules/.bin/esbuild", "--bundle", "--minify", "--format=esm",
-		"--packages=external", sdkProject+"/node_modules/gopush/dist/browser/index.js"))
-	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
-	_, _ = w.Write([]byte(code))
-	w.Close()
-	t.Logf("the browser entry has %d bytes, minified and compressed", compressed.Len())
-	if compressed.Len() > 6000 || !strings.Contains(code, "gopush.ack") {
-		t.Errorf("the browser entry has %d bytes without its dependencies, want all of it in at most 6000", compressed.Len())
+	measure := func(project string) int {
+		code := testkit.RunToEnd(t, exec.Command(sdkProject+"/node_modules/.bin/esbuild", "--bundle", "--minify", "--format=esm",
+			project+"/node_modules/gopush/dist/browser/index.js"))
+		if !strings.Contains(code, "gopush.ack") {
+			t.Fatalf("the bundle of %s lacks the package's code", project)
+		}
+		var compressed bytes.Buffer
+		w := gzip.NewWriter(&compressed)
+		_, _ = w.Write([]byte(code))
+		w.Close()
+		return compressed.Len()
+	}
+	current, released := measure(sdkProject), measure(releasedSDKProject(t))
+	t.Logf("minified and compressed, the browser entry has %d bytes, and that of the release has %d", current, released)
+	if current > released {
+		t.Error("the browser entry has grown")
 	}
 }

@@ -56,6 +56,14 @@ func TestTutorial(t *testing.T) {
 		ada.navigate(s.url)
 		ada.awaitList("#personal li", personal[:20]...)
 		ada.awaitList("#news li", "missed", "Shipping is free today.")
+
+		other := ada.newSibling()
+		other.navigate(s.url)
+		other.awaitList("#personal li", personal[:20]...)
+		other.click("Sign out")
+		other.await(`location.pathname === "/login"`)
+		ada.await(`location.pathname === "/login"`)
+		ada.expectValue(`fetch("/token").then(({status}) => status)`, "401")
 	})
 }
 
