@@ -2,7 +2,8 @@
 # Prints what the tests need besides Go, and installs what is missing: with apt-get where there
 # is one, else it says what to install. "deps.sh peers" does so for the servers that a node is
 # measured beside, and "deps.sh sdk", "deps.sh examples", "deps.sh lint" and "deps.sh site" for the
-# JavaScript package, the examples, the linters and the website of the manual.
+# JavaScript package, the examples, the linters and the website of the manual. The test that needs
+# Metro calls "deps.sh metro" itself.
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
@@ -122,6 +123,21 @@ buildReleasedSDK() {
 	npmInstall "$root/$released/test/clients/sdk"
 }
 
+# unpackReactNative installs the JavaScript of React Native without its dependencies, of which the
+# test of its globals needs only a few. The version is that of the test with Metro.
+unpackReactNative() {
+	modules test/clients/native "the libraries of React Native's globals"
+	[ ! -d "$clients/node_modules/react-native" ] || return 0
+	version=$(awk -F '"' '$2 == "react-native" { print $4 }' "$clients/../metro/package.json")
+	(
+		cd "$clients/node_modules"
+		archive=$(npm pack --prefer-offline --silent "react-native@$version")
+		tar -xzf "$archive" package/index.js package/Libraries package/src
+		rm "$archive"
+		mv package react-native
+	)
+}
+
 # fromCondaForge WHY PACKAGE PROGRAM installs into bin a program that Debian lacks.
 fromCondaForge() {
 	bin=$(cd "$(dirname "$0")/.." && pwd)/bin
@@ -171,6 +187,7 @@ case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
 esac
 case ${1:-tests} in
+metro) modules test/clients/metro "React Native and Metro" ;;
 site) modules tools/site "VitePress" ;;
 lint) modules tools/js "ESLint, TypeScript and the checks of npm packages" ;;
 tests)
@@ -180,6 +197,8 @@ tests)
 	modules test/clients/pusher "pusher-js, laravel-echo and pusher"
 	modules test/clients/tutorial "the libraries of the tutorial and the recipes"
 	modules test/clients/sdk "React and Vite, for the tests of the JavaScript package"
+	modules test/clients/react18 "React 18"
+	unpackReactNative
 	modules test/clients/axe "axe-core, which checks the console"
 	modules test/clients/durablestreams "the conformance suite of Durable Streams"
 	buildReleasedSDK

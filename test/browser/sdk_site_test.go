@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -80,10 +79,7 @@ func startSDKSiteFrom(t *testing.T, project string, flags ...string) *sdkSite {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config, secret := filepath.Join(t.TempDir(), "gopush.toml"), filepath.Join(t.TempDir(), "secret")
-	testkit.WriteFile(t, secret, []byte(sdkSecret))
-	testkit.WriteFile(t, config, fmt.Appendf(nil, "jwt.hmac_secret_file = %q%s", secret, sdkConfig))
-	s := &sdkSite{t: t, project: project, flags: append(flags, "--config", config)}
+	s := &sdkSite{t: t, project: project, flags: append(flags, sdkFlags(t, sdkSecret)...)}
 	s.node = testkit.StartNode(t, s.flags...)
 	s.balancer = testkit.NewSwitchProxy(t, s.node.Public[0])
 	s.network = testkit.NewFaultProxy(t, s.balancer.Addr())

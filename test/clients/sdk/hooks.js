@@ -33,7 +33,7 @@ function App() {
   );
 }
 
-export const app = (client) => createElement(StrictMode, null, createElement(GopushProvider, { client }, createElement(App)));
+export const app = (client) => createElement(StrictMode, null, createElement(GopushProvider, { client, user: "ada" }, createElement(App)));
 
 export function hydrate(html) {
   document.body.innerHTML = `<div id="root">${html}</div>`;

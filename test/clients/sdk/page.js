@@ -2,6 +2,7 @@
 
 import { connect, GopushError } from "gopush";
 import { hydrate } from "./hooks.js";
+import { renderAs } from "./users.js";
 
 /** Maps the name of each live value to the descriptions of all its states. */
 const states = {};
@@ -33,6 +34,7 @@ Object.assign(window, {
   states,
   fetchToken,
   hydrate,
+  renderAs,
   /** Creates the client `gopush`. Its timeout suits a busy machine. */
   signIn(url, user, options) {
     const centrifuge = { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 300 };
