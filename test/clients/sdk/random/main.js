@@ -102,7 +102,7 @@ async function findTruth({ login, values }) {
     feed: ["live", room],
     rows: ["live", room],
     secret: ["live", await read("secret:1")],
-    presence: ["live", (await backend.presence("room:1")).members.map(({ client }) => client).sort()],
+    presence: ["live", (await backend.presence("room:1")).clients.map(({ client }) => client).sort()],
     text: ["live", text],
     json: ["live", text],
   };
