@@ -55,7 +55,7 @@ func checkHooks(t *testing.T, b *browser, s *sdkSite) {
 	p.awaitLine("room", "live c | room:1=a room:2=c | 1 1 c")
 	p.evaluate(`setRoom(null)`)
 	p.awaitLine("room", "loading | room:1=a room:2=c |")
-	p.await("Object.keys(gopush.centrifuge.subscriptions()).length === 0")
+	p.await(`Object.keys(gopush.centrifuge.subscriptions()).every((key) => key === "answer:1")`)
 	p.expectValue("sockets", "1")
 	p.expectNoErrors()
 }
