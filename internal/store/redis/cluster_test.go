@@ -172,7 +172,8 @@ func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 	})
 }
 
-// keysInSlot returns n keys that hash to the given Redis Cluster slot.
+// keysInSlot returns n keys that hash to the given Redis Cluster slot. It knows only keys of slot
+// 5000, because a search takes seconds with the race detector.
 func keysInSlot(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs, DisableCache: true})
@@ -180,11 +181,13 @@ func keysInSlot(t *testing.T, addrs []string, slot uint16, n int) (keys []string
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for i := 0; len(keys) < n; i++ {
-		key := fmt.Sprint("key ", i)
-		if command := c.B().Get().Key(key).Build(); command.Slot() == slot {
-			keys = append(keys, key)
+	numbers := []int{13858, 69221, 78260, 216488, 220339, 231378, 244096, 263766, 266014, 269983, 272727, 277055, 306098, 321768, 330729}
+	for _, number := range numbers[:n] {
+		key := fmt.Sprint("key ", number)
+		if command := c.B().Get().Key(key).Build(); command.Slot() != slot {
+			t.Fatalf("%q is in slot %d, want %d", key, command.Slot(), slot)
 		}
+		keys = append(keys, key)
 	}
 	return keys
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // directCommands are the commands that gopush sends outside of scripts. packaging/redis-user.conf
@@ -16,7 +17,8 @@ var directCommands = []string{
 
 // scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO
 // and COPY, which are optional: a script calls them only if the Redis user may run them.
-func scriptCommands() (commands []string) {
+// The caller must not change the result.
+var scriptCommands = sync.OnceValue(func() (commands []string) {
 	files, _ := luaFiles.ReadDir("lua")
 	for _, file := range files {
 		text, _ := luaFiles.ReadFile("lua/" + file.Name())
@@ -26,7 +28,7 @@ func scriptCommands() (commands []string) {
 	}
 	slices.Sort(commands)
 	return slices.DeleteFunc(slices.Compact(commands), func(c string) bool { return c == "INFO" || c == "COPY" })
-}
+})
 
 var calledCommand = regexp.MustCompile(`call\('([A-Z]+)'(?:, '([A-Z]+)')?`)
 
@@ -43,7 +45,7 @@ var commandArity = map[string]int{
 // cannot tell.
 func (m *monitor) missingRights(ctx context.Context) []string {
 	var commands []string
-	for _, c := range append(scriptCommands(), directCommands...) {
+	for _, c := range slices.Concat(scriptCommands(), directCommands) {
 		// commands that are missing from commandArity are not checked
 		if arity, known := commandArity[c]; known {
 			commands = append(commands, fmt.Sprint(c, " ", arity))
