@@ -202,10 +202,12 @@ func (b *browser) openSession(capabilities jsonObject) error {
 }
 
 // pollBrowser is like testkit.Poll, but waits for up to browserTimeout instead of WaitTimeout,
-// because the shared browser can be slow. It reports whether ok returned true in time.
+// because the shared browser can be slow. It reports whether ok returned true in time. Its pauses
+// are longer too, because a command passes through four processes.
 func pollBrowser(ok func() bool) bool {
-	for deadline := time.Now().Add(browserTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	const shortest, longest = 50 * time.Millisecond, 200 * time.Millisecond
+	for began := time.Now(); !ok(); time.Sleep(min(shortest+time.Since(began)/8, longest)) {
+		if time.Since(began) > browserTimeout {
 			return false
 		}
 	}
