@@ -204,7 +204,7 @@ lint-staticcheck:
 lint-deps:
 	@sh tools/deps.sh lint
 
-lint-site: lint-deps docs
+lint-site: docs
 	tools/js/node_modules/.bin/tsc --project tools/site
 
 # The pattern matches a temporary file of the website's build.
