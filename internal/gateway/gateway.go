@@ -48,6 +48,7 @@ type sharedParts struct {
 	pool      *pool
 	askers    askers
 	users     userIndex
+	members   userIndex // see rosters_users.go
 	rosters   Rosters
 	inspector scans
 }

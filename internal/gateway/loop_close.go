@@ -79,7 +79,7 @@ func (l *loop) closeGracefully(c *conn, why Reason) {
 	c.why = why
 	l.logClose(c, why) // Log before unsubscribing, while the key is still known.
 	l.subs.UnsubscribeAll(l, c)
-	l.rosters.StopWatching(l, c)
+	l.rosters.Forget(l, c)
 	l.users.Leave(l, c)
 	if c.out == nil {
 		l.linger(c)
@@ -225,7 +225,7 @@ func (l *loop) remove(c *conn) {
 		l.g.connsByProtocol[c.protocol].Add(-1)
 	}
 	l.subs.UnsubscribeAll(l, c)
-	l.rosters.StopWatching(l, c)
+	l.rosters.Forget(l, c)
 	c.tokenCheckAt = 0
 	l.wheel.remove(&l.conns, c)
 	l.memory.Remove(c)

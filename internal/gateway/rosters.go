@@ -67,10 +67,11 @@ var ErrTooManyMembers = errors.New("the key has too many members")
 // rosters is the part of a loop that enters connections into rosters, and sends them the changes.
 // Connections that use no roster use none of its memory.
 type rosters struct {
-	subs       map[subscriptionID]rosterSubscription
-	watchlists map[uint32]*watchlist // by connection index
-	feeds      map[RosterName]*rosterFeed
-	isSynced   bool // the request that the loop is handling has just waited for the other nodes
+	subs        map[subscriptionID]rosterSubscription
+	watchlists  map[uint32]*watchlist        // by connection index
+	memberUsers map[uint32][]*identifiedConn // by connection index; the entries in Gateway.members
+	feeds       map[RosterName]*rosterFeed
+	isSynced    bool // the request that the loop is handling has just waited for the other nodes
 }
 
 // rosterSubscription holds the fields of a Join that are needed when the subscription ends.
@@ -149,6 +150,7 @@ func (rs *rosters) Join(l *loop, c *conn, s *subscription, j *Join) {
 	}
 	if sub.member != nil {
 		table.add(RosterName{MemberRoster, key}, *sub.member, 1)
+		rs.indexMember(l, c, sub.member.User)
 		j.Members = rs.listMembers(l, c, key)
 	}
 	if sub.isCounted {
@@ -211,42 +213,4 @@ func (rs *rosters) listMembers(l *loop, c *conn, key string) []Member {
 	members := rs.listen(l, c, RosterName{MemberRoster, key}).members
 	l.requests.AddEffort(len(members) / membersPerStep)
 	return members
-}
-
-// VisitUserOrMember is like VisitUser, but also visits the connections that have a Join.Member with
-// the given user. It searches all members of the node, so use it only to end a user's access.
-func (g *Gateway) VisitUserOrMember(ctx context.Context, user string, f func(Session)) error {
-	isMember := map[uint64]bool{}
-	for _, number := range g.users.Numbers(user) {
-		isMember[number] = false
-	}
-	for _, l := range g.loops {
-		numbers, ok := askLoop(ctx, l, func(l *loop, found chan<- []uint64) { found <- l.rosters.findMember(l, user) })
-		if !ok {
-			return ctx.Err()
-		}
-		for _, number := range numbers {
-			isMember[number] = true
-		}
-	}
-	byLoop := map[*loop][]id{}
-	for number := range isMember {
-		loopIndex, id := parseNumber(number)
-		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
-	}
-	return visitSessions(ctx, byLoop, func(s Session) {
-		if isMember[s.Number()] || s.User() == user {
-			f(s)
-		}
-	})
-}
-
-// findMember returns the Session.Number for each subscription that is a member with the given user.
-func (rs *rosters) findMember(l *loop, user string) (numbers []uint64) {
-	for at, sub := range rs.subs {
-		if sub.member != nil && sub.member.User == user {
-			numbers = append(numbers, Session{l, l.conns.At(at.conn)}.Number())
-		}
-	}
-	return numbers
 }

@@ -97,12 +97,7 @@ func (s Session) CloseCode() CloseCode { return s.l.users.closeCodes[s.c.index] 
 // none after VisitUser has returned. If ctx ends, some connections are left out, and VisitUser
 // returns the error of ctx. Anonymous connections are never visited.
 func (g *Gateway) VisitUser(ctx context.Context, user string, f func(Session)) error {
-	byLoop := map[*loop][]id{}
-	for _, number := range g.users.Numbers(user) {
-		loopIndex, id := parseNumber(number)
-		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
-	}
-	return visitSessions(ctx, byLoop, func(s Session) {
+	return g.visitSessions(ctx, g.users.Numbers(user), func(s Session) {
 		if s.User() == user {
 			f(s)
 		}
@@ -110,7 +105,12 @@ func (g *Gateway) VisitUser(ctx context.Context, user string, f func(Session)) e
 }
 
 // visitSessions calls f for those of the given connections that are still open, as VisitUser does.
-func visitSessions(ctx context.Context, byLoop map[*loop][]id, f func(Session)) error {
+func (g *Gateway) visitSessions(ctx context.Context, numbers []uint64, f func(Session)) error {
+	byLoop := map[*loop][]id{}
+	for _, number := range numbers {
+		loopIndex, id := parseNumber(number)
+		byLoop[g.loops[loopIndex]] = append(byLoop[g.loops[loopIndex]], id)
+	}
 	var calling sync.Mutex
 	defer calling.Lock() // Wait for a call of f in progress, and prevent later calls.
 	for l, ids := range byLoop {
@@ -156,7 +156,7 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 		u.identified = with(u.identified, c.index, entry)
 	}
 	if entry.identity.User == identity.User {
-		// Keep the copy of the string that userIndex.add has made.
+		// Keep the copy of the string that userIndex.Add has made.
 		identity.User = entry.identity.User
 	} else if u.Leave(l, c); identity.User != "" && !c.isClosing() {
 		identity.User = u.enter(l, c, identity.User)
@@ -181,7 +181,7 @@ func (u *users) closeIfRevoked(l *loop, c *conn, identity message.Identity) {
 // Leave removes c from the userIndex, if it is still there. The connection keeps its identity.
 func (u *users) Leave(l *loop, c *conn) {
 	if entry := u.identified[c.index]; entry != nil && entry.identity.User != "" {
-		l.g.users.remove(entry.identity.User, entry)
+		l.g.users.Remove(entry.identity.User, entry)
 	}
 }
 

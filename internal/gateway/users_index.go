@@ -45,10 +45,10 @@ func (x *userIndex) shard(user string) *userShard {
 	return &x.shards[maphash.String(userSeed, user)%uint64(len(x.shards))]
 }
 
-// add adds a connection of user. It returns a copy of the user's ID for the connection to keep,
+// Add adds a connection of user. It returns a copy of the user's ID for the connection to keep,
 // because the argument may be part of a larger string, such as a token. It reports false and adds
 // nothing if the user already has "limit" connections; 0 means no limit.
-func (x *userIndex) add(user string, entry *identifiedConn, limit int) (string, bool) {
+func (x *userIndex) Add(user string, entry *identifiedConn, limit int) (string, bool) {
 	s := x.shard(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,8 +68,8 @@ func (x *userIndex) add(user string, entry *identifiedConn, limit int) (string, 
 	return user, true
 }
 
-// remove removes a connection of user, if the index has it.
-func (x *userIndex) remove(user string, entry *identifiedConn) {
+// Remove removes a connection of user, if the index has it.
+func (x *userIndex) Remove(user string, entry *identifiedConn) {
 	s := x.shard(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()

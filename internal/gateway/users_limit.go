@@ -14,7 +14,7 @@ func (u *users) enter(l *loop, c *conn, user string) string {
 	if c.kind() == Public {
 		limit = l.g.limits.Load().MaxPerUser
 	}
-	kept, ok := l.g.users.add(user, u.identified[c.index], limit)
+	kept, ok := l.g.users.Add(user, u.identified[c.index], limit)
 	if !ok {
 		l.g.refusals.Log(UserLimit, l.peers.AddrText(l, c), "user", user)
 		// The protocol is in the middle of a request, so the connection is closed afterwards.

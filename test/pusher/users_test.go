@@ -109,6 +109,17 @@ func TestRemovalFindsAMemberAndEndsItsSignatures(t *testing.T) {
 	connect(t, n, "").join("presence-a", seven) // The backend has signed for a new socket.
 }
 
+func TestBanFindsAClientThatHasLeftItsPresenceChannel(t *testing.T) {
+	t.Parallel()
+	n := startApp(t)
+	c := connect(t, n, "")
+	c.join("presence-a", `{"user_id":7}`)
+	c.send("pusher:unsubscribe", map[string]string{"channel": "presence-a"})
+	c.subscribe("private-a")
+	callUserRoute(n, "DELETE", "7", "/tokens")
+	c.expectClose(4009)
+}
+
 func TestDisconnectFindsAMember(t *testing.T) {
 	t.Parallel()
 	n := startApp(t)
