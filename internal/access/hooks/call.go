@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// maxRequests is the number of concurrent requests to one hook. Further calls wait.
+	// maxRequests is the number of concurrent requests to one URL of a hook. Further calls wait.
 	maxRequests = 256
-	// maxPending limits the calls of one hook that are in progress or waiting. Further calls fail
+	// maxPending limits the calls to one URL that are in progress or waiting. Further calls fail
 	// at once. One client address may use three quarters of the limit.
 	maxPending = 4096
 	// answerOverhead is the number of bytes that an answer may have besides its data.
@@ -35,38 +35,55 @@ func newHTTPClient() *http.Client {
 	return outbound.NewClient(outbound.Config{MaxIdleConns: maxRequests, IdleTimeout: idleTimeout})
 }
 
-// hook limits the calls of one hook.
+// hook has the state of one kind of hook. It is kept by URL, so that a backend that hangs does not
+// delay another one, and a backend that works does not hide one that fails.
 type hook struct {
-	slots      *fair.Budget // one slot for each request in progress
 	failureLog pace.Throttle
 
-	mu        sync.Mutex
-	pending   int // number of calls in progress or waiting; mu guards it and the maps
+	mu      sync.Mutex // guards the maps
+	queues  map[string]*queue
+	streaks map[string]streak
+}
+
+func (h *hook) queueOf(url string) *queue {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.queues[url] == nil {
+		h.queues[url] = &queue{slots: fair.NewBudget(maxRequests)}
+	}
+	return h.queues[url]
+}
+
+// queue limits the calls to one URL of a hook.
+type queue struct {
+	slots *fair.Budget // one slot for each request in progress
+
+	mu        sync.Mutex // guards the following fields
+	pending   int        // number of calls in progress or waiting
 	byAddress map[fair.Address]int
-	streaks   map[string]streak // by URL, so that a backend that works does not hide one that fails
 }
 
 // enter counts a call from an address, and reports whether the limits allow it.
-func (h *hook) enter(from fair.Address) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.pending >= maxPending || h.byAddress[from] >= maxPending*3/4 {
+func (q *queue) enter(from fair.Address) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pending >= maxPending || q.byAddress[from] >= maxPending*3/4 {
 		return false
 	}
-	if h.byAddress == nil {
-		h.byAddress = map[fair.Address]int{}
+	if q.byAddress == nil {
+		q.byAddress = map[fair.Address]int{}
 	}
-	h.pending++
-	h.byAddress[from]++
+	q.pending++
+	q.byAddress[from]++
 	return true
 }
 
-func (h *hook) leave(from fair.Address) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.pending--
-	if h.byAddress[from]--; h.byAddress[from] == 0 {
-		delete(h.byAddress, from)
+func (q *queue) leave(from fair.Address) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pending--
+	if q.byAddress[from]--; q.byAddress[from] == 0 {
+		delete(q.byAddress, from)
 	}
 }
 
@@ -96,7 +113,7 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	f, _ := errors.AsType[*failure](err)
 	// A call that its client has cancelled says nothing about the backend.
 	if url := c.settings.Load().urlFor(kind, &r); url != "" && !errors.Is(ctx.Err(), context.Canceled) {
-		c.hooks[kind].note(url, f)
+		c.hooks[kind].note(url, cmp.Or(f, reportedFailure(kind, err)))
 	}
 	outcome := resultOK
 	if f != nil {
@@ -120,21 +137,23 @@ func (c *Client) logFailure(f *failure) {
 // exchange waits until the hook has fewer than maxRequests requests in progress. It then sends the
 // request, and returns the body of the answer.
 func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *request) ([]byte, error) {
-	s, h := c.settings.Load(), &c.hooks[kind]
-	if s.urlFor(kind, r) == "" {
+	s := c.settings.Load()
+	url := s.urlFor(kind, r)
+	if url == "" {
 		return nil, &failure{kind, resultUnreachable, "is not set", nil}
 	}
 	overloaded := &failure{kind, resultOverloaded, "has too many requests waiting", nil}
-	if !h.enter(from.Address) {
+	q := c.hooks[kind].queueOf(url)
+	if !q.enter(from.Address) {
 		return nil, overloaded
 	}
-	defer h.leave(from.Address)
+	defer q.leave(from.Address)
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	if h.slots.Acquire(ctx, from.Address, 1) != nil {
+	if q.slots.Acquire(ctx, from.Address, 1) != nil {
 		return nil, overloaded
 	}
-	defer h.slots.Release(from.Address, 1)
+	defer q.slots.Release(from.Address, 1)
 	r.complete(kind, from, s)
 	body, err := c.post(ctx, kind, s, from.Headers, r)
 	switch {

@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +20,15 @@ type streak struct {
 	count int
 	last  *failure
 	at    time.Time
+}
+
+// reportedFailure returns a failure if err is the answer with which a backend reports an internal
+// error of its own, and otherwise nil.
+func reportedFailure(kind Kind, err error) *failure {
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Temporary && (r.Code == 100 || r.Code/100 == 5) {
+		return &failure{kind, resultRefused, fmt.Sprintf("answers with the temporary error %d", r.Code), nil}
+	}
+	return nil
 }
 
 // note records the outcome of a call. The failure is nil if the backend gave a valid answer.

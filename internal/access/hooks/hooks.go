@@ -126,7 +126,7 @@ func New(s Settings, log *slog.Logger) *Client {
 	}
 	c := &Client{http: newHTTPClient(), log: log, metrics: newMetrics()}
 	for i := range c.hooks {
-		c.hooks[i].slots = fair.NewBudget(maxRequests)
+		c.hooks[i].queues = map[string]*queue{}
 	}
 	c.Use(s)
 	return c

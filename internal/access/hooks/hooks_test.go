@@ -94,13 +94,15 @@ func TestAnswersOfCommonLibrariesAreAccepted(t *testing.T) {
 func TestHangingHookDelaysNoOtherHook(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{}, maxRequests)
-	c, _ := newClient(t, func(w http.ResponseWriter, r *http.Request) {
+	c, s := newClient(t, func(w http.ResponseWriter, r *http.Request) {
 		if io.Copy(io.Discard, r.Body); r.URL.Path == "/rpc" {
 			arrived <- struct{}{}
 			<-r.Context().Done()
 		}
 		io.WriteString(w, `{"result":{}}`)
 	})
+	s.RPCURLs = map[string]string{"other:": s.URLs[RPC] + "-other"}
+	c.Use(s)
 	ctx, cancel := context.WithCancel(t.Context())
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -111,6 +113,22 @@ func TestHangingHookDelaysNoOtherHook(t *testing.T) {
 	}
 	if _, err := c.Subscribe(t.Context(), Caller{}, SubscribeRequest{Key: "k"}); err != nil {
 		t.Errorf("Subscribe while all slots of rpc are taken: %v", err)
+	}
+	if _, err := c.RPC(t.Context(), Caller{}, "other:m", nil); err != nil {
+		t.Errorf("RPC to another URL while all slots of the first are taken: %v", err)
+	}
+}
+
+func TestOnlyInternalErrorsOfTheBackendCountAsFailures(t *testing.T) {
+	t.Parallel()
+	for answer, want := range map[string]bool{`100,"temporary":true`: true, `503,"temporary":true`: true, `429,"temporary":true`: false, `403`: false} {
+		c, _ := newClient(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"error":{"code":`+answer+`}}`) })
+		for range minFailures {
+			c.Connect(t.Context(), Caller{}, ConnectRequest{})
+		}
+		if err := c.Err(); (err != nil) != want {
+			t.Errorf("after answers with the code %s, Err returns %v, want an error: %v", answer, err, want)
+		}
 	}
 }
 
