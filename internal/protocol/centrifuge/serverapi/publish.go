@@ -3,6 +3,7 @@ package serverapi
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"gopush/internal/message"
@@ -31,6 +32,10 @@ type tags map[string]string
 func (t *tags) UnmarshalJSON(text []byte) error {
 	if hasNoMembers(text) {
 		return nil
+	}
+	// Refuse a huge object before it becomes a map. An escaped byte takes up to six bytes of JSON.
+	if len(text) > 8*message.MaxMetaBytes {
+		return fmt.Errorf("the tags have more than %d bytes", message.MaxMetaBytes)
 	}
 	return json.Unmarshal(text, (*map[string]string)(t))
 }
