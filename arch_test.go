@@ -159,7 +159,7 @@ const (
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, the dispatcher does.
 	// A live reader of a stream has a subscription.
-	belowAGrant = `feature/receipts/unread.go feature/usergroups web/history.go protocol/centrifuge/history.go
+	belowAGrant = `feature/receipts/unread.go feature/usergroups protocol/centrifuge/history.go
 		protocol/redis/command protocol/durablestreams/reader.go`
 )
 

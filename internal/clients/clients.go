@@ -81,7 +81,10 @@ func New(cfg Config) *Service {
 // is that of its subscription, if it has one.
 func (sv *Service) claim(s gateway.Session, key string, need grant.Rights) grant.Claim {
 	client := clientOf(s)
-	c := grant.Claim{Key: key, Need: need, Rules: grant.Connected, User: s.User(), HasKeyUser: client.hasKeyUser, Since: sv.guard.Stamp()}
+	c := grant.Claim{
+		Key: key, Need: need, Rules: grant.Connected, Since: sv.guard.Stamp(),
+		User: s.User(), HasKeyUser: client.hasKeyUser, Signer: uint32(client.signer),
+	}
 	if client.isConfined {
 		c.Rules = grant.Signed
 	}

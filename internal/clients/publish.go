@@ -126,6 +126,11 @@ func (sv *Service) queuePublish(s gateway.Session, held heldPublish) {
 
 func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 	held := extra.publishes[0]
+	// The client may have replaced its tokens while the publish was waiting.
+	current := sv.claim(s, held.push.Key, grant.Publish)
+	if held.claim.Signer = current.Signer; current.IsSubscribed {
+		held.claim.Pass = current.Pass
+	}
 	from, owner := sv.caller(s, held.push.Key), quota.Owner{User: s.User(), Address: s.Address()}
 	thenNext := func(answer step) step {
 		return func(s gateway.Session, do *gateway.Step) {
@@ -139,12 +144,7 @@ func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 		}
 	}
 	callHook(s, held.request, func(ctx context.Context) step {
-		result, err := sv.guard.Hooks.Publish(ctx, from, held.push.Key, held.push.Payload)
-		if err == nil {
-			claim := held.claim
-			claim.IsApproved = true
-			_, err = sv.guard.Grant(claim)
-		}
+		result, err := sv.guard.Approve(ctx, held.claim, from, held.push.Payload)
 		if err != nil {
 			return thenNext(held.answer.refuse(err))
 		}

@@ -137,7 +137,7 @@ func (ck *checker) authorize(j *Join) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), ck.cfg.StoreTimeout)
 	defer cancel()
-	j.Claim.Since, j.revocations = ck.cfg.Issuer.Stamp(), 1+ck.revocations()
+	j.revocations = 1 + ck.revocations()
 	j.Claim.Pass, err = check(ctx, j.Key, j.Token)
 	return err
 }

@@ -78,9 +78,9 @@ type JoinRequest struct {
 // JoinGrant says how a subscription gets its grant. With the zero value, the gateway checks
 // JoinRequest.Token, and lets Config.Guard complete the claim.
 type JoinGrant struct {
-	// Claim describes the client. The gateway adds the key, the rights that the request needs, and
-	// the result of the token check. It passes the claim to Config.Issuer before each read of the
-	// store, and in the turn in which it subscribes.
+	// Claim describes the client. If it has no key, the gateway replaces it by the claim of an
+	// anonymous client. The gateway adds the result of the token check, and passes the claim to
+	// Config.Issuer before each read of the store and in the turn in which it subscribes.
 	Claim grant.Claim
 	// Secret means that the token is required even if subscribers normally need none. Without it,
 	// the gateway checks only the tokens of claims with the rules grant.PerKey.

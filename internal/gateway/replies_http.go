@@ -23,7 +23,7 @@ func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, maxBytes i
 	for {
 		reserved := make(chan struct{})
 		g.replies.Reserve(from, size, func() { close(reserved) })
-		// The queue cannot be left, but all reads before this one have a timeout.
+		// A reservation cannot be cancelled. The wait is limited, because earlier reads time out.
 		if <-reserved; ctx.Err() == nil && g.hasRoomForResponse(from, deadline) {
 			ctx, cancel := context.WithTimeout(ctx, 2*g.cfg.StoreTimeout)
 			return ctx, sync.OnceFunc(func() { cancel(); g.replies.Finish(size) }), nil

@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // history holds the stored messages of a key after a given ID, as the data of a
@@ -28,7 +29,7 @@ type history struct {
 	// messages read from gopush-cluster's storage servers (see LegacyMessages), sorted by ID
 	legacyMessages []message.Message
 	callerAddress  fair.Address // the address for which memory is reserved
-	key            string
+	grant          grant.Grant
 	// use the format of /msg/get: each message is a JSON string, and an empty list "pmsgs" is added
 	oldFormat bool
 
@@ -47,12 +48,13 @@ const (
 	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
 
-// readHistory returns the history of key after the given ID, or nil if there are no such messages.
-func readHistory(ctx context.Context, l *listener, from fair.Address, key string, id int64, old bool) (*history, error) {
+// readHistory returns the history of the key of g after the given ID, or nil if it is empty.
+func readHistory(ctx context.Context, l *listener, from fair.Address, g grant.Grant, id int64, old bool) (*history, error) {
+	key := g.Key()
 	if id == math.MaxInt64 {
 		return nil, nil
 	}
-	h := &history{cfg: &l.cfg, callerAddress: from, key: key, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
+	h := &history{cfg: &l.cfg, callerAddress: from, grant: g, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
 	if l.cfg.LegacyMessages != nil {
 		var err error
 		if h.legacyMessages, err = l.cfg.LegacyMessages.ReadFromMessageProcesses(ctx, key, id); err != nil {
@@ -114,7 +116,9 @@ func (h *history) readPage(ctx context.Context, from int64) (page []byte, last i
 		return nil, 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
 	}
 	defer release()
-	found, err := h.cfg.Keys.Range(ctx, h.key, from, h.lastID, false, 0, maxPageBytes)
+	found, err := grant.Use(h.grant, grant.History, func(key string) ([]message.Message, error) {
+		return h.cfg.Keys.Range(ctx, key, from, h.lastID, false, 0, maxPageBytes)
+	})
 	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); err != nil || len(found) == 0 {
 		return nil, 0, err
 	}

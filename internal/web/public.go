@@ -117,8 +117,8 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	if l.cfg.LegacyMessages != nil {
 		id = l.cfg.LegacyMessages.StoredID(id)
 	}
-	h, err := grant.Use(g, grant.History, func(key string) (*history, error) {
-		return readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), key, id, l.oldFormat)
+	h, err := grant.Use(g, grant.History, func(string) (*history, error) {
+		return readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), g, id, l.oldFormat)
 	})
 	if h == nil || err != nil {
 		return nil, err // Without messages, the response has no data field.

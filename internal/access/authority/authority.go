@@ -22,7 +22,7 @@ import (
 var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
 
 // Authority implements grant.Issuer. All fields are required, and must not change once it is in
-// use. It is safe for concurrent use, and only Ask and Resolve block.
+// use. It is safe for concurrent use, and only the methods with a context block.
 type Authority struct {
 	Access   func() *auth.Access // returns the current access rules
 	JWT      *auth.JWT
@@ -44,6 +44,8 @@ func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
 		return grant.Grant{}, grant.ErrRemoved
 	case c.Pass.User() != "" && a.IsBanned(c.Pass.User(), c.Pass.Bearer.IssuedAt):
 		return grant.Grant{}, auth.ErrRevoked
+	case c.Signer != 0 && !a.JWT.Trusts(auth.Signer(c.Signer)):
+		return grant.Grant{}, auth.ErrWithdrawn
 	}
 	if c.Pass, err = a.JWT.Confirm(c.Pass); err != nil {
 		return grant.Grant{}, err
@@ -88,4 +90,15 @@ func (a *Authority) Ask(ctx context.Context, c grant.Claim, q Question) (grant.G
 	c.Pass, c.ForceRecovery = a.JWT.BackendPass(c.Pass, answer.Expires), answer.Override.ForceRecovery
 	g, err := a.Grant(c)
 	return g, answer, err
+}
+
+// Approve asks the publish hook about a message of the client of c. It returns an error unless the
+// hook accepts the message, and the client may publish both before and after the call.
+func (a *Authority) Approve(ctx context.Context, c grant.Claim, from hooks.Caller, data []byte) (hooks.Published, error) {
+	c.IsApproved = true
+	g, err := a.Grant(c)
+	if err != nil {
+		return hooks.Published{}, err
+	}
+	return grant.Use(g, grant.Publish, func(key string) (hooks.Published, error) { return a.Hooks.Publish(ctx, from, key, data) })
 }

@@ -44,7 +44,8 @@ func (a *Authority) MayResume(c grant.Claim) bool {
 	if c.ForceRecovery != nil && *c.ForceRecovery {
 		c.ForceRecovery = nil // For the other clients, an override can only take the right away.
 	}
-	// A key that the client could not subscribe to by itself counts as the server's subscription.
+	// If only a backend's list admits the client, it cannot ask to resume, as in Centrifuge's
+	// server-side subscriptions.
 	return access.MayResume(r, !c.IsListed || access.Decide(r) == auth.Allowed, c.ForceRecovery)
 }
 

@@ -2,6 +2,8 @@ package webpush
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -29,6 +31,10 @@ func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*noti
 	found, err := grant.Use(g, grant.Subscribe, func(key string) ([]message.Message, error) {
 		return s.cfg.Store.Range(readCtx, key, from, j.Last, false, 1, 0)
 	})
+	if errors.Is(err, message.ErrToken) {
+		// This must not remove the subscription, because the next attempt may get a new grant.
+		return nil, fmt.Errorf("the grant has ended during the attempt: %v", err)
+	}
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

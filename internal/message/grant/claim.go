@@ -44,13 +44,14 @@ type Claim struct {
 	// ForceRecovery is the override of that name from the token or the subscribe hook, or nil.
 	ForceRecovery *bool
 
-	Need  Rights
-	Rules Rules
+	Signer uint32 // the auth.Signer of a Connected client's connection token, or 0
+	Need   Rights
+	Rules  Rules
 	// IsListed means that a backend has subscribed the client to Key, for example in the claim
 	// "channels" of its connection token.
 	IsListed     bool
 	IsSubscribed bool // the client subscribes to Key, or is about to
-	IsApproved   bool // the publish hook has accepted the client's message
+	IsApproved   bool // the message is pushed only if the publish hook accepts it
 	// HasKeyUser means that only a token for one key has named User. Such a user has no rights in
 	// the keys for which the client has no token.
 	HasKeyUser bool

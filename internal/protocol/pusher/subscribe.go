@@ -151,7 +151,7 @@ func (p *Protocol) unsubscribe(s gateway.Session, c *client, data text, do *gate
 // Joined answers pusher:subscribe.
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	c := clientOf(s)
-	// While a subscription waits, the gateway watches the removals of only one of the client's users.
+	// The grant covers either the member or the user who has signed in, so check both here.
 	if j := &joins[0]; j.Why == 0 && p.isStale(s, c, j.Key) {
 		s.Unsubscribe(j.Key, gateway.Live)
 		c.closeCode, j.Why = codeReconnect, gateway.TokenRefused
