@@ -14,8 +14,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Access configures the part of a run that ends the access of users. The nodes must be able to
-// reach the loopback interface of the test.
+// Access configures the part of a run that ends the access of users.
 //
 // Each node owns one room, which gets messages with wake_after throughout the run. The run consists
 // of rounds. In each round, new members join the rooms and wait until they get messages, wake-ups
@@ -25,6 +24,8 @@ import (
 type Access struct {
 	PushService *testkit.PushService // receives the Web Push notifications; required
 	Endings     []Ending             // the ways to end access; nil means all
+	// AllRooms adds three rooms that need version 0.4.0: two Pusher channels and a stream.
+	AllRooms bool
 }
 
 // lingerTime is how long a member keeps trying after the access has ended. It is longer than every
@@ -36,7 +37,8 @@ type accessLoad struct {
 	Access
 	r       *run
 	backend *backend
-	rooms   []*room
+	rooms   []*room        // one ordinary key for each node
+	others  []*room        // those of AllRooms
 	actors  atomic.Int64   // the number of the latest client or browser
 	running sync.WaitGroup // counts the goroutines of the pushers and the members
 	served  chan struct{}  // a round sends to it when its members are served, and a fault receives
@@ -54,9 +56,14 @@ func newAccessLoad(r *run) *accessLoad {
 		a.Endings = []Ending{Ban, Removal, Erasure}
 	}
 	for _, n := range r.cfg.Topology.Nodes {
-		a.rooms = append(a.rooms, r.addRoom(n))
+		a.rooms = append(a.rooms, r.addRoom(n, keyRoom))
 		n.addFlags(a.PushService.Flags()...)
 		n.addFlags("--events", "--hooks.subscribe", a.backend.server.URL, "--hooks.timeout", "5s", "--namespace", roomNamespace)
+	}
+	if nodes := r.cfg.Topology.Nodes; a.AllRooms {
+		for i, kind := range []roomKind{presenceRoom, privateRoom, streamRoom} {
+			a.others = append(a.others, r.addRoom(nodes[(r.cfg.Seed+uint64(i))%uint64(len(nodes))], kind))
+		}
 	}
 	return a
 }
@@ -67,7 +74,7 @@ func (a *accessLoad) runDuring(ctx context.Context, load func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.running.Wait()
 	defer cancel()
-	for _, room := range a.rooms {
+	for _, room := range slices.Concat(a.rooms, a.others) {
 		a.startPushers(ctx, room)
 		a.residents = append(a.residents, a.join(ctx, "resident of "+room.name, room, "")...)
 	}
@@ -103,11 +110,14 @@ func (a *accessLoad) playRounds(ctx, loading context.Context, members []*member)
 	}
 }
 
-// joinRound adds the members of a round: an online and an offline member for each ending.
+// joinRound adds the members of a round, for each ending and each kind of room.
 func (a *accessLoad) joinRound(ctx context.Context, round int) (members []*member) {
 	for i, ending := range a.Endings {
 		room := a.rooms[(round+i)%len(a.rooms)]
 		members = append(members, a.join(ctx, fmt.Sprintf("%s %d", ending, round), room, ending)...)
+		for _, room := range a.others {
+			members = append(members, a.join(ctx, fmt.Sprintf("%s %d in %s", ending, round, room.name), room, ending)...)
+		}
 	}
 	return members
 }

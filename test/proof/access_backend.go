@@ -33,7 +33,7 @@ const (
 // maxHookDelay is the longest time between a decision of the subscribe hook and its answer.
 const maxHookDelay = 100 * time.Millisecond
 
-// backend serves the subscribe hook.
+// backend serves the subscribe hook, and decides which Pusher users get signatures.
 type backend struct {
 	server   *httptest.Server
 	admitted sync.Map // from the ID of a user to a bool
@@ -47,13 +47,18 @@ func startBackend() *backend {
 
 func (b *backend) setAdmitted(user string, isAdmitted bool) { b.admitted.Store(user, isAdmitted) }
 
+func (b *backend) isAdmitted(user string) bool {
+	isAdmitted, _ := b.admitted.Load(user)
+	return isAdmitted == true
+}
+
 func (b *backend) serveSubscribe(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ User string }
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	if isAdmitted, _ := b.admitted.Load(asked.User); isAdmitted != true {
+	if !b.isAdmitted(asked.User) {
 		io.WriteString(w, `{"error":{"code":403,"message":"not a member"}}`)
 		return
 	}
@@ -81,7 +86,8 @@ func (a *accessLoad) endAccess(ctx context.Context, m *member, n *Node, rng *ran
 	}
 	m.faults = a.r.ledger.activeFaults()
 	for i, q := range m.endingRequests() {
-		if m.ending == Removal {
+		// A new signature would lift the ban of a Pusher user.
+		if m.ending == Removal || m.room.channel != "" {
 			a.backend.setAdmitted(m.user, false)
 		}
 		if n, err = a.sendUntilApplied(ctx, q, n, rng); err != nil {

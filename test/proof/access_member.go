@@ -19,7 +19,8 @@ import (
 
 // A member is a user of a room, with a position and a Web Push subscription in it. An online member
 // also has a client of each protocol at each node. An offline member never acknowledges a message,
-// and is therefore woken again and again.
+// and is therefore woken again and again. Pusher channels and streams have only online members,
+// without positions and Web Push.
 type member struct {
 	user     string
 	room     *room
@@ -47,6 +48,12 @@ func (a *accessLoad) join(ctx context.Context, name string, room *room, ending E
 		{user: name + " online", room: room, ending: ending, isOnline: true},
 		{user: name + " offline", room: room, ending: ending},
 	}
+	if room.kind != keyRoom {
+		members = members[:1]
+	}
+	if room.channel != "" {
+		members[0].user = appPrefix + name
+	}
 	for _, m := range members {
 		a.startMember(ctx, m)
 	}
@@ -62,8 +69,9 @@ func (a *accessLoad) startMember(ctx context.Context, m *member) {
 	m.calm, m.endCalm = context.WithCancel(ctx)
 	a.backend.setAdmitted(m.user, true)
 	for _, n := range a.r.cfg.Topology.Nodes {
-		rng := a.newRNG()
-		a.running.Go(func() { a.keepRegistering(ctx, m, n, rng) })
+		if rng := a.newRNG(); m.room.kind == keyRoom {
+			a.running.Go(func() { a.keepRegistering(ctx, m, n, rng) })
+		}
 		for _, protocol := range m.protocols() {
 			sub := a.r.newSubscriber(1_000_000+int(a.actors.Add(1)), protocol, m.room.keyLog)
 			sub.member, sub.home, sub.startID, sub.lastID = m, n, m.after, m.after
@@ -75,8 +83,15 @@ func (a *accessLoad) startMember(ctx context.Context, m *member) {
 
 // protocols returns the protocols of the member's clients.
 func (m *member) protocols() []*subscriberProtocol {
-	if !m.isOnline {
+	switch {
+	case !m.isOnline:
 		return nil
+	case m.room.kind == presenceRoom:
+		return []*subscriberProtocol{memberChannelProtocol("Pusher member")}
+	case m.room.kind == privateRoom:
+		return []*subscriberProtocol{memberChannelProtocol("Pusher user")}
+	case m.room.kind == streamRoom:
+		return memberStreamProtocols()
 	}
 	// The Go package chooses its node by itself, and uses the subscriber protocol as others do.
 	all := slices.DeleteFunc(subscriberProtocols(), func(p *subscriberProtocol) bool { return p.name == sdkName })

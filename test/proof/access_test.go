@@ -32,7 +32,7 @@ func endAccess(start startFunc, endings ...proof.Ending) startFunc {
 			return cfg, err
 		}
 		cfg.Topology.Name += ", end of access"
-		cfg.Access = &proof.Access{PushService: testkit.StartPushService(t, nil), Endings: endings}
+		cfg.Access = &proof.Access{PushService: testkit.StartPushService(t, nil), Endings: endings, AllRooms: isAtLeast(t, cfg.Topology, 4)}
 		cfg.Load = proof.Load{Keys: 4, Subscribers: 2, Pushers: 1, MaxPushInterval: 200 * time.Millisecond}
 		cfg.WakeUps = false
 		return cfg, nil
@@ -85,7 +85,7 @@ func TestAccessEndsWhileNodeIsAway(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	redis := startRedisWithProxies("store")
-	for _, test := range []struct {
+	for i, test := range []struct {
 		name   string
 		start  startFunc
 		fault  proof.FaultKind
@@ -98,6 +98,7 @@ func TestAccessEndsWhileNodeIsAway(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cfg := mustStart(t, endAccess(test.start), binaryUnderTest(t, false))
+			cfg.Access.AllRooms = cfg.Access.AllRooms && (i == 0 || !isLight())
 			setSingleFault(&cfg, test.fault, test.node, test.length)
 			report := run(t, cfg)
 			if t.Log(report); report.HasViolations() {
@@ -110,7 +111,14 @@ func TestAccessEndsWhileNodeIsAway(t *testing.T) {
 func TestBuildWithBrokenBansIsCaught(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	want := []proof.Finding{{Violation: proof.LateDelivery}, {Violation: proof.LateWakeUp}, {Violation: proof.LateWebPush}}
+	want := []proof.Finding{
+		{Violation: proof.LateDelivery, Text: `of "club:\d`},
+		{Violation: proof.LateDelivery, Text: `\(stream of`},
+		{Violation: proof.LateDelivery, Text: `\(stream long-poll of`},
+		{Violation: proof.LateDelivery, Text: `\(stream sse of`},
+		{Violation: proof.LateWakeUp},
+		{Violation: proof.LateWebPush},
+	}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, endAccess(startSingleNode, proof.Ban, proof.Erasure), binaryUnderTest(t, true))
 		cfg.Topology.BreakGuarantee("ban")
@@ -164,6 +172,20 @@ func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
 	}
 }
 
+// In version 0.4.0, a removal misses the members of a presence channel, and a user who has signed
+// in returns with the old signature.
+func TestCheckerFindsKnownBugsOfPusherRemovals(t *testing.T) {
+	testenv.Repetition(t)
+	t.Parallel()
+	binary := server.Released(t)
+	want := []proof.Finding{{Violation: proof.LateDelivery, Text: `Pusher member`}, {Violation: proof.LateDelivery, Text: `Pusher user`}}
+	expectFindings(t, want, func(try time.Duration) proof.Config {
+		cfg := mustStart(t, endAccess(startSingleNode, proof.Removal), binary)
+		cfg.Faults, cfg.Duration = nil, try*4*time.Second
+		return cfg
+	})
+}
+
 // expectFindings makes runs until the checker has found everything in want. Some bugs show only if
 // events coincide, so setup must make a run longer by the factor try.
 func expectFindings(t *testing.T, want []proof.Finding, setup func(try time.Duration) proof.Config) {
@@ -182,7 +204,7 @@ func expectFindings(t *testing.T, want []proof.Finding, setup func(try time.Dura
 
 // hasFinding reports whether a finding of the report has the violation and the text of want.
 func hasFinding(report *proof.Report, want proof.Finding) bool {
-	return slices.ContainsFunc(report.Findings, func(f proof.Finding) bool {
+	return slices.ContainsFunc(report.AllFindings, func(f proof.Finding) bool {
 		return f.Violation == want.Violation && regexp.MustCompile(want.Text).MatchString(f.Text)
 	})
 }

@@ -61,7 +61,7 @@ func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, 
 		// Later runs are longer, because on a busy machine a single restart can fill a short run.
 		cfg.Duration += cfg.Duration * time.Duration(i) / 2
 		cfg.Seed, cfg.SettleTimeout, cfg.FaultInterval = *seed+uint64(i), 5*time.Second, 500*time.Millisecond
-		cfg.Load = proof.Load{Keys: 4, Subscribers: 16, MaxPushInterval: 15 * time.Millisecond, ConnectionTime: 400 * time.Millisecond}
+		cfg.Load = proof.Load{Keys: 4, Subscribers: 8, MaxPushInterval: 15 * time.Millisecond, ConnectionTime: 400 * time.Millisecond}
 		if report := run(t, cfg); hasAnyViolation(report, violations) {
 			t.Logf("caught by run %d: %v", i+1, report.Violations)
 			return

@@ -13,8 +13,52 @@
 // The same Config and seed produce the same keys, subscribers, pushers and fault schedule. The
 // actual order of events still depends on the machine.
 //
-// The page docs/internals/reliability.md has the results, and says what the runs check, which
-// faults they inject and how to start them.
+// The page docs/internals/reliability.md has the results, and says how to start the runs.
+//
+// # Checks
+//
+//   - Every acknowledged message is in the store, and every client that resumes receives all stored
+//     messages.
+//   - No client receives a message ID twice. A push with an idempotency key is stored once, however
+//     often it is sent.
+//   - Each client receives increasing IDs. A push that starts after another push was acknowledged
+//     gets a higher ID.
+//   - A client gets a gap notice for every message that it missed, and no gap notice without a
+//     cause.
+//   - After the last fault, each client receives new messages over its existing connection.
+//   - No client gets a reply that would make it stop reconnecting.
+//   - Every acknowledged push with wake_after is covered by an event that names the user who did
+//     not acknowledge it. No such event has two IDs, and none names a user who acknowledged in
+//     time. The runs with many keys, with lost data and for the end of access leave this check out.
+//   - A Pusher client with wsPath gets each event at least once and in order, or a gap event. Only
+//     a new connection may repeat events. A client with the snippet gets no event twice.
+//   - Each acknowledged append to a stream is stored once, in one piece, and after the appends that
+//     were acknowledged before it began. A refused append is not stored. Each reader gets exactly
+//     the stored content, and then the end.
+//
+// The checker itself is tested, too. The tests whose names end with "Caught" run builds that
+// violate a guarantee on purpose. Those that begin with "TestCheckerFindsKnown" run released
+// versions, and expect the checker to find their bugs.
+//
+// A report counts a push as refused if a node answered an attempt with an error that guarantees
+// that nothing was stored. It counts the push as unknown if an attempt ended without that
+// guarantee, as nearly all errors of the gopush-cluster-compatible API do. An attempt that could
+// not connect counts as neither.
+//
+// # Faults
+//
+//   - Nodes, Redis and the registry are killed, frozen or restarted.
+//   - The primary and the standby of PostgreSQL are killed or frozen, the primary is shut down, and
+//     the standby is promoted.
+//   - A proxy closes the connections between one node and the store, or holds back the store's
+//     replies, for up to 20 seconds.
+//   - The links between nodes, clients, pushers, the store and the registry are cut in one or both
+//     directions, lose packets, are reset, or are delayed. A firewall cuts a node off by dropping
+//     its packets, or by rejecting them with resets or ICMP errors. See package lab.
+//   - Inside a node, the disk returns errors, fills up, slows down or hangs, the power fails, the
+//     clock changes, and the file descriptors run out. These runs and those with many keys need a
+//     special build, so -proof.binary skips them.
+//   - The store loses data, as described below.
 //
 // # Clients
 //
@@ -47,8 +91,8 @@
 // epochs, after which a request of its former epoch must be refused. Each stream is then closed,
 // and a further append must be refused.
 //
-// Pusher and streams are left out in the runs with a node older than 0.4.0, in those that lose
-// stored data, and in those for the end of access.
+// Pusher and streams are left out in the runs with a node older than 0.4.0, and in those with
+// failovers of Redis that do not wait for replicas.
 //
 // # Gap notices
 //
@@ -114,9 +158,22 @@
 // checker expects each committed message once, after the messages that were committed earlier for
 // its key. It expects no message of a transaction that was rolled back.
 //
-// The run "lagging standby" has an asynchronous standby, which is stopped for up to four seconds
-// before each failover. The run fails unless the checker finds lost messages. It also fails if a
-// client misses one of them without a gap notice.
+// # Runs that lose data
+//
+// In "restores from backups", the embedded store is replaced by an earlier backup. In the runs
+// named "lost data", three nodes keep running during one of these faults. Such a run fails unless
+// the checker finds lost messages.
+//
+//   - PostgreSQL fails over to an asynchronous standby that was stopped for up to four seconds.
+//   - Redis restarts without its data.
+//   - Redis restarts with an earlier copy of its files. Redis does not report that, so the run only
+//     counts the losses, duplicates and gaps of ordinary keys and Pusher channels. It checks the
+//     streams, all of which have a producer.
+//
+// No client may miss a message without a gap notice. Each stream has one writer, which is either a
+// producer that sends lost appends again, or a writer without producer headers. Every reader must
+// get the stream without a hole. If it lacks the end, it must get the reason "abandoned", or the
+// status 404 or 410.
 //
 // # Runs with takeovers
 //
@@ -159,6 +216,12 @@
 //   - Removal: The backend sends POST /api/unsubscribe, and then DELETE
 //     /v1/keys/KEY/receipts?user=USER. The hook refuses the user.
 //   - Erasure: The backend sends DELETE /v1/users/USER. The hook still admits the user.
+//
+// Each ending also applies to an online user of three further rooms: a Pusher presence channel
+// whose clients do not sign in, a private channel whose clients do, and a stream that is read in
+// all three ways. These users have clients at every node. The backend stops signing for a Pusher
+// user before each ending, and the clients try their old signatures again. In the runs named
+// "firewalls", the faults cut a node off from the other nodes and the store.
 //
 // A round has these steps:
 //

@@ -2,7 +2,7 @@ package proof
 
 import "time"
 
-// Load configures the pushers and subscribers of a run. The zero value is the load used in CI.
+// Load configures the pushers and subscribers of a run. The zero value is the full load.
 type Load struct {
 	Keys        int // number of keys; the default is 12
 	Subscribers int // number of subscribers per protocol; the default is 20

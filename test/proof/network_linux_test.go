@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 	"gopush/test/proof"
 	"gopush/test/proof/lab"
 	"gopush/test/proof/network"
@@ -35,7 +36,51 @@ func networkCases() (all []testCase) {
 			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster), WakeUps: true}, nil
 		}})
 	}
-	return slices.Concat(all, manyKeysCases(), takeoverCases())
+	return slices.Concat(all, manyKeysCases(), takeoverCases(), firewallCases())
+}
+
+// firewallCases returns the runs that end the access of users while a node is cut off.
+func firewallCases() (all []testCase) {
+	for _, store := range []string{"Redis", "postgres"} {
+		all = append(all, testCase{
+			name: "end of access, " + store + ", firewalls", long: true, unavailable: lab.CheckPrerequisites(), start: endAccess(startWithFirewalls(store)),
+		})
+	}
+	return all
+}
+
+func startWithFirewalls(store string) startFunc {
+	return func(t *testing.T, binary, dir string) (proof.Config, error) {
+		if store == "postgres" {
+			server.NeedPostgres(t)
+		} else {
+			testenv.Program(t, "redis-server")
+		}
+		cluster, err := network.New(network.Setup{Binary: binary, Dir: dir, Registry: network.Store, Postgres: store == "postgres"})
+		if err != nil {
+			return proof.Config{}, err
+		}
+		faults := cluster.Isolations()
+		for i := range faults {
+			// A node is reported as missing until its lease must have ended.
+			faults[i].MinDuration, faults[i].MaxDuration = time.Second, 18*time.Second
+		}
+		return proof.Config{Topology: cluster.Topology, Faults: faults}, nil
+	}
+}
+
+// In version 0.4.0, a node whose connections are all rejected stays ready and keeps its clients.
+func TestCheckerFindsKnownBugOfRejectedNode(t *testing.T) {
+	testenv.Repetition(t)
+	testenv.Need(t, "root and network namespaces", lab.CheckPrerequisites)
+	t.Parallel()
+	binary := server.Released(t)
+	want := []proof.Finding{{Violation: proof.Withheld, Text: `at n3.*/readyz answers 200`}}
+	expectFindings(t, want, func(try time.Duration) proof.Config {
+		cfg := mustStart(t, endAccess(startWithFirewalls("Redis"), proof.Removal), binary)
+		setSingleFault(&cfg, cfg.Faults[1], 2, try*20*time.Second)
+		return cfg
+	})
 }
 
 // takeoverCases returns the runs in which nodes crash, flap or are half connected, while the store

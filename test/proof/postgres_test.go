@@ -12,7 +12,7 @@ import (
 func postgresCases() []testCase {
 	return []testCase{
 		{name: "postgres with failovers", start: startSynchronousPostgres},
-		{name: "lagging standby", long: true, losesMessages: true, start: startAsynchronousPostgres},
+		{name: "lost data, postgres with a lagging standby", long: true, losesMessages: true, scenarioInterval: 15 * time.Second, start: startAsynchronousPostgres},
 	}
 }
 

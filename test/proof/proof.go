@@ -27,6 +27,8 @@ type Config struct {
 	Pusher bool
 	// Streams adds writers and readers of Durable Streams.
 	Streams bool
+	// LosesData must be set with Pusher or Streams if the faults lose stored data.
+	LosesData bool
 	// Access makes the run end the access of users, and look for nodes that withhold messages. It may
 	// be nil.
 	Access *Access

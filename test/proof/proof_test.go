@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,10 +19,10 @@ import (
 
 var (
 	seed         = flag.Uint64("proof.seed", 1, "seed of the first run; each later run adds 1")
-	loadDuration = flag.Duration("proof.run", 8*time.Second, "duration of the load of each run")
+	loadDuration = flag.Duration("proof.run", 0, "duration of the load of each run; 0 means 12 s, and 8 s in make check")
 	hours        = flag.Float64("proof.hours", 0, "hours for which TestProof repeats its runs; 0 means one run of each kind")
-	only         = flag.String("proof.only", "", "make only the runs of TestProof whose names contain this text")
-	resultsFile  = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON")
+	only         = flag.String("proof.only", "", "make only the runs of TestProof whose names match this regular expression")
+	resultsFile  = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON lines")
 	otherBinary  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
 )
 
@@ -62,13 +63,7 @@ func startRedisAsRegistry(_ *testing.T, binary, dir string) (proof.Config, error
 func testCases() []testCase {
 	return slices.Concat([]testCase{
 		{name: "one node", start: startSingleNode},
-		{name: "restores from backups", restores: true, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
-			topology, err := proof.NewSingleNode(binary, dir)
-			if err == nil {
-				topology.Name = "one node, embedded store, restored from backups"
-			}
-			return proof.Config{Topology: topology, Faults: []proof.FaultKind{proof.RestoreBackup()}}, err
-		}},
+		{name: "restores from backups", restores: true, start: startWithRestores},
 		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewCluster(binary, dir, "etcd")
 			return proof.Config{Topology: topology, WakeUps: true, Faults: []proof.FaultKind{
@@ -95,25 +90,26 @@ func testCases() []testCase {
 				powerLoss, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
 			}}, err
 		}},
-	}, networkCases(), postgresCases(), accessCases(), twoVersionCases())
+	}, networkCases(), postgresCases(), redisLossCases(), accessCases(), twoVersionCases())
 }
 
 // TestProof checks that the guarantees in docs/reference/guarantees.md hold while faults are
 // injected. To repeat a failed run, use -proof.seed and -proof.only.
 func TestProof(t *testing.T) {
 	t.Parallel()
+	pattern, err := regexp.Compile(*only)
+	if err != nil {
+		t.Fatal(err)
+	}
 	chosen := slices.DeleteFunc(testCases(), func(tc testCase) bool {
-		return !strings.Contains(tc.name, *only) || tc.long && *only == "" && *hours == 0
+		return !pattern.MatchString(tc.name) || tc.long && *only == "" && *hours == 0
 	})
 	if len(chosen) == 0 {
 		t.Fatalf("no run is called %q", *only)
 	}
-	start, next := time.Now(), *seed
-	for first := true; first || time.Since(start).Hours() < *hours; first = false {
-		for _, tc := range chosen {
-			t.Run(tc.name, func(t *testing.T) { tc.run(t, next) })
-			next++
-		}
+	for i, start := 0, time.Now(); i < len(chosen) || time.Since(start).Hours() < *hours; i++ {
+		tc := chosen[i%len(chosen)]
+		t.Run(tc.name, func(t *testing.T) { tc.run(t, *seed+uint64(i)) })
 	}
 }
 
@@ -129,14 +125,16 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Seed, cfg.Duration, cfg.Log = seed, *loadDuration, t.Output()
-	if *only == "" && *hours == 0 { // This is a run of CI, which shares the machine with other tests.
-		cfg.Load.Subscribers = cmp.Or(cfg.Load.Subscribers, 8)
+	cfg.Seed, cfg.Duration, cfg.Log = seed, cmp.Or(*loadDuration, 12*time.Second), t.Output()
+	if isLight() {
+		cfg.Duration, cfg.Load.Subscribers = cmp.Or(*loadDuration, 8*time.Second), cmp.Or(cfg.Load.Subscribers, 8)
+		tc.scenarioInterval = max(tc.scenarioInterval, 8*time.Second)
 	}
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
-	// Older nodes know neither Pusher nor streams, and neither survives a loss of stored data.
-	losesData := tc.losesMessages || tc.restores || cfg.Topology.LossReason != ""
-	if cfg.Access == nil && !losesData && isAtLeast(t, cfg.Topology, 4) {
+	// Older nodes know neither Pusher nor streams. The checker cannot tell when a failover of Redis
+	// has lost data.
+	cfg.LosesData = tc.losesMessages || tc.restores
+	if cfg.Access == nil && (cfg.LosesData || cfg.Topology.LossReason == "") && isAtLeast(t, cfg.Topology, 4) {
 		cfg.Pusher, cfg.Streams = true, true
 	}
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
@@ -153,6 +151,9 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	}
 	recordReport(t, report)
 }
+
+// isLight reports whether this is "make check", whose runs have a lighter load.
+func isLight() bool { return *only == "" && *hours == 0 && os.Getenv(testenv.Variable) == testenv.All }
 
 // isAtLeast reports whether all nodes have at least the version 0.minor.
 func isAtLeast(t *testing.T, topology *proof.Topology, minor int) bool {
@@ -182,12 +183,7 @@ func recordReport(t *testing.T, report *proof.Report) {
 	if *resultsFile == "" {
 		return
 	}
-	s, err := proof.ReadSummary(*resultsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Add(report)
-	if err := s.WriteFile(*resultsFile); err != nil {
+	if err := proof.AppendReport(*resultsFile, report); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -226,10 +222,10 @@ func binaryUnderTest(t *testing.T, withFaults bool) string {
 	return server.Binary(t)
 }
 
-// The tables in docs/internals/reliability.md must match testdata/results.json.
+// The tables in docs/internals/reliability.md must match testdata/results.jsonl.
 func TestTablesMatchResults(t *testing.T) {
 	t.Parallel()
-	s, err := proof.ReadSummary(filepath.Join("testdata", "results.json"))
+	s, err := proof.ReadSummary(filepath.Join("testdata", "results.jsonl"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +246,7 @@ func TestTablesMatchResults(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if want != string(text) {
-		t.Errorf("%s has tables that do not match test/proof/testdata/results.json: run go test ./test/proof -run Tables -update", page)
+		t.Errorf("%s has tables that do not match test/proof/testdata/results.jsonl: run go test ./test/proof -run Tables -update", page)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 // "pusher" is a backend that pushes with any protocol.
 const (
 	appID     = "1"
+	appPrefix = "pusher:" + appID + ":" // of keys and users
 	appKey    = "proof"
 	appSecret = "the secret of the Pusher app of a proof"
 
@@ -32,7 +33,7 @@ const triggerName = "Pusher trigger"
 // addChannels adds the keys of the Pusher app and their subscribers.
 func (r *run) addChannels() {
 	for i, channel := range []string{"news", "private-orders", "private-trimmed"} {
-		key := &keyLog{index: len(r.ledger.keys), name: "pusher:" + appID + ":" + channel, channel: channel, removesMessages: i == 2}
+		key := &keyLog{index: len(r.ledger.keys), name: appPrefix + channel, channel: channel, removesMessages: i == 2}
 		r.ledger.keys, r.channels = append(r.ledger.keys, key), append(r.channels, key)
 		for _, protocol := range channelProtocols() {
 			for j := range (r.cfg.Load.Subscribers + 5) / 6 {
@@ -50,7 +51,8 @@ func (r *run) newChannelPushers(firstNumber int) (all []*pusher) {
 	}
 	for i, protocol := range []*pushProtocol{
 		{name: triggerName, storedOnly: true, hasFixedLifetime: true, sendsOnce: true, push: pushTrigger},
-		{name: "HTTP v1", storedOnly: true, idempotent: true, push: pushV1},
+		// A payload must identify one message, and a loss of data also loses idempotency keys.
+		{name: "HTTP v1", storedOnly: true, idempotent: !r.cfg.LosesData, sendsOnce: r.cfg.LosesData, push: pushV1},
 	} {
 		p := r.newPusher(firstNumber+i, protocol)
 		p.nextKey = func() *keyLog { return randomKey(r.channels, p.rng) }

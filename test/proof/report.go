@@ -67,7 +67,7 @@ type Report struct {
 	Attempts     map[string]int `json:"attempts"`     // attempts including retries, by push protocol
 	Acknowledged map[string]int `json:"acknowledged"` // acknowledged pushes, by push protocol
 	// Refused counts the pushes that a node refused at least once, by push protocol. A push that
-	// could not reach a node does not count. Refused is nil if the run did not count refusals.
+	// could not reach a node does not count.
 	Refused map[string]int `json:"refused,omitempty"`
 	// the same pushes, by the kinds of faults that were active during the refused attempt
 	RefusedDuring map[string]int `json:"refused_during,omitempty"`
@@ -88,9 +88,10 @@ type Report struct {
 	// those of the users for whom the backend began during a fault, by kind of fault
 	EndedDuring map[string]int `json:"ended_during,omitempty"`
 
-	Violations map[Violation]int `json:"breaches"` // all violations, by kind
-	Allowed    map[Violation]int `json:"excused"`  // violations that the topology allows, by kind
-	Findings   []Finding         `json:"findings"` // details of the first violations of each kind
+	Violations  map[Violation]int `json:"breaches"` // all violations, by kind
+	Allowed     map[Violation]int `json:"excused"`  // violations that the topology allows, by kind
+	Findings    []Finding         `json:"findings"` // details of the first violations of each kind
+	AllFindings []Finding         `json:"-"`        // also those that Findings leaves out
 }
 
 // maxFindings is the number of violations of each kind that are reported in detail.
@@ -98,6 +99,7 @@ const maxFindings = 20
 
 // addFinding adds a finding.
 func (r *Report) addFinding(f Finding) {
+	r.AllFindings = append(r.AllFindings, f)
 	if r.Violations[f.Violation]++; r.Violations[f.Violation] <= maxFindings {
 		r.Findings = append(r.Findings, f)
 	}

@@ -57,6 +57,9 @@ func (r restoreFault) runCommand(ctx context.Context, args ...string) error {
 // faults are healed.
 func (l *Ledger) restoredBetween(from, to time.Duration) bool {
 	return slices.ContainsFunc(l.faults, func(f faultRecord) bool {
+		if f.kind == emptyName {
+			return from <= f.to
+		}
 		return (f.kind == restoreName || f.kind == lossyFailoverName) && f.from <= to && from <= f.to
 	})
 }

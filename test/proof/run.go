@@ -62,7 +62,7 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 		if r.cfg.WakeUps {
 			n.setenv("GOPUSH_EVENTS=true")
 		}
-		if r.cfg.Pusher {
+		if r.cfg.Pusher || r.cfg.Access != nil && r.cfg.Access.AllRooms {
 			n.setenv("GOPUSH_PUSHER=" + appSetting)
 		}
 	}
@@ -70,6 +70,11 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	if r.cfg.Access != nil {
 		r.access = newAccessLoad(r)
 		defer r.access.backend.server.Close()
+		if expose := r.cfg.Topology.Expose; expose != nil {
+			if err := errors.Join(expose(r.access.backend.server.Listener.Addr().String()), expose(r.access.PushService.Host)); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if err := r.cfg.Topology.start(ctx); err != nil {
 		return nil, err

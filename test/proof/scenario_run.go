@@ -104,7 +104,7 @@ func (s *scenarioRun) startSubscribers() {
 	var connected sync.WaitGroup
 	for _, sub := range s.subscribers {
 		connected.Go(func() {
-			for ; ctx.Err() == nil; sleep.For(ctx, 20*time.Millisecond) {
+			for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
 				sub.listen(ctx)
 			}
 		})

@@ -40,6 +40,11 @@ type streamLog struct {
 	closed  bool // a node has acknowledged the close
 	readers []*streamReader
 	final   *streamReader // has read the stream after the load
+
+	// The following fields are set only with Config.LosesData.
+	startedAt  time.Duration
+	repairedAt []time.Duration // when a node has asked the producer for earlier appends
+	refusal    *streamRefusal  // nil unless the writer has given up
 }
 
 // The content types of the streams. Each has its own encoding in reads.
@@ -51,17 +56,35 @@ const (
 
 // startStreams starts the load. It begins new streams until the run's load has ended.
 func (r *run) startStreams(ctx context.Context) *streamLoad {
-	l := &streamLoad{r: r, client: r.newClient()}
-	l.client.Timeout = 0
+	l := r.newStreamLoad()
+	write := l.write
+	if r.cfg.LosesData {
+		write = l.writeAlone
+	}
 	ctx, l.stop = context.WithCancel(ctx)
 	for range parallelStreams {
 		l.running.Go(func() {
 			for ctx.Err() == nil && !r.isSettling() {
-				l.write(ctx, l.addStream())
+				write(ctx, l.addStream())
 			}
 		})
 	}
 	return l
+}
+
+func (r *run) newStreamLoad() *streamLoad {
+	l := &streamLoad{r: r, client: r.newClient()}
+	l.client.Timeout = 0
+	return l
+}
+
+// streamHeader adds the headers that every write needs to header, and returns it.
+func (r *run) streamHeader(header http.Header, contentType string) http.Header {
+	header.Set("Content-Type", contentType)
+	if key := r.cfg.Topology.APIKey; key != "" {
+		header.Set("Authorization", "Bearer "+key)
+	}
+	return header
 }
 
 func (l *streamLoad) addStream() *streamLog {

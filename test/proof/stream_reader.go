@@ -24,6 +24,11 @@ const (
 	liveEvents readMode = "sse"
 )
 
+func readModes() []readMode { return []readMode{catchUp, longPoll, liveEvents} }
+
+// protocol returns the name of the mode in reports.
+func (mode readMode) protocol() string { return strings.TrimSpace("stream " + string(mode)) }
+
 // A streamReader reads a stream from its start until it is closed. Each request goes to a random
 // node, and is sometimes abandoned.
 type streamReader struct {
@@ -32,11 +37,18 @@ type streamReader struct {
 	mode   readMode
 	rng    *rand.Rand
 
+	token     string // of a member, or ""
+	onAdvance func() // is called when the reader has a new offset; may be nil
+
 	offset   string
 	chunks   []string
 	requests int   // requests that a node has accepted
 	ended    bool  // a node has said that the stream is closed and completely read
 	lastErr  error // why the last request failed
+
+	status       int    // of the last response
+	closedReason string // "" unless the node has closed the stream by itself
+	stoppedAt    time.Duration
 }
 
 func (l *streamLoad) newReader(s *streamLog, mode readMode) *streamReader {
@@ -44,13 +56,21 @@ func (l *streamLoad) newReader(s *streamLog, mode readMode) *streamReader {
 }
 
 // protocol returns the name of the reader's protocol in reports.
-func (r *streamReader) protocol() string { return strings.TrimSpace("stream " + string(r.mode)) }
+func (r *streamReader) protocol() string { return r.mode.protocol() }
+
+// knowsOfLoss reports whether a node has told the reader that the stream is not whole.
+func (r *streamReader) knowsOfLoss() bool {
+	return r.status == http.StatusNotFound || r.status == http.StatusGone || r.ended && r.closedReason == "abandoned"
+}
 
 // run reads until the stream or ctx ends, or until a node gives an answer that clients do not
 // retry.
 func (r *streamReader) run(ctx context.Context) {
 	for !r.ended && ctx.Err() == nil {
 		r.lastErr = r.read(ctx)
+		if r.stoppedAt = r.r.ledger.now(); r.r.cfg.LosesData && r.knowsOfLoss() {
+			return
+		}
 		if errors.As(r.lastErr, new(unexpectedError)) {
 			r.r.ledger.addFinding(WrongAnswer, "%s of %q at offset %s, at %.3f s: %v", r.protocol(), r.stream.name, r.offset, r.r.ledger.now().Seconds(), r.lastErr)
 			return
@@ -69,11 +89,18 @@ func (r *streamReader) read(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	return r.readFrom(ctx, r.randomNode(r.rng))
+}
+
+// readFrom makes one request to n.
+func (r *streamReader) readFrom(ctx context.Context, n *Node) error {
 	query := url.Values{"offset": {r.offset}}
+	if r.token != "" {
+		query.Set("token", r.token)
+	}
 	if r.mode != catchUp {
 		query.Set("live", string(r.mode))
 	}
-	n := r.randomNode(r.rng)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Public+"/v1/stream/"+r.stream.name+"?"+query.Encode(), nil)
 	if err != nil {
 		return err
@@ -83,6 +110,7 @@ func (r *streamReader) read(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
+	r.status, r.closedReason = resp.StatusCode, resp.Header.Get("Stream-Closed-Reason")
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNoContent {
 		body, _ := io.ReadAll(resp.Body) // The body only adds to the description.
 		if isTemporary(resp.StatusCode) {
@@ -120,10 +148,12 @@ func (r *streamReader) readEvents(resp *http.Response) error {
 			pending = append(pending, data)
 		case "control":
 			var control struct {
-				StreamNextOffset string
-				StreamClosed     bool
+				StreamNextOffset   string
+				StreamClosed       bool
+				StreamClosedReason string
 			}
 			if err = json.Unmarshal([]byte(data), &control); err == nil {
+				r.closedReason = control.StreamClosedReason
 				pending, err = nil, r.advance(pending, control.StreamNextOffset, control.StreamClosed)
 			}
 		}
@@ -151,5 +181,8 @@ func (r *streamReader) advance(pieces []string, offset string, closed bool) erro
 		r.chunks = append(r.chunks, chunks...)
 	}
 	r.offset, r.ended = offset, closed
+	if r.onAdvance != nil {
+		r.onAdvance()
+	}
 	return nil
 }

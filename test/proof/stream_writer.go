@@ -55,7 +55,7 @@ func (l *streamLoad) write(ctx context.Context, s *streamLog) {
 		l.pause(ctx, first.rng, time.Second)
 		return
 	}
-	for _, mode := range []readMode{catchUp, longPoll, liveEvents} {
+	for _, mode := range readModes() {
 		reader := l.newReader(s, mode)
 		s.readers = append(s.readers, reader)
 		l.running.Go(func() { reader.run(ctx) })
@@ -145,6 +145,10 @@ func (p *producer) closeStream(ctx context.Context) (closed bool) {
 
 // post is like request for an append.
 func (p *producer) post(ctx context.Context, a *streamAppend, want ...int) bool {
+	return p.request(ctx, http.MethodPost, a.producerHeader(), a.body(p.stream.contentType), a, want...)
+}
+
+func (a *streamAppend) producerHeader() http.Header {
 	header := http.Header{
 		"Producer-Id":    {fmt.Sprintf("producer-%d", a.producer)},
 		"Producer-Epoch": {strconv.Itoa(a.epoch)},
@@ -153,37 +157,44 @@ func (p *producer) post(ctx context.Context, a *streamAppend, want ...int) bool 
 	if a.closes {
 		header.Set("Stream-Closed", "true")
 	}
-	return p.request(ctx, http.MethodPost, header, a.body(p.stream.contentType), a, want...)
+	return header
 }
 
 // request sends a request to random nodes until one gives a final answer, and counts the attempts
 // in a. It reports whether the answer has one of the wanted statuses. Any other answer is a
 // finding.
 func (p *producer) request(ctx context.Context, method string, header http.Header, body string, a *streamAppend, want ...int) bool {
-	header.Set("Content-Type", p.stream.contentType)
-	if key := p.r.cfg.Topology.APIKey; key != "" {
-		header.Set("Authorization", "Bearer "+key)
-	}
 	for ; ctx.Err() == nil; p.pause(ctx, p.rng, 300*time.Millisecond) {
-		n, began := p.randomNode(p.rng), p.r.ledger.now()
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		resp, answer, err := exchange(attempt, p.client, method, "http://"+n.Admin+"/v1/stream/"+p.stream.name, header, body)
-		cancel()
-		a.attempts++
-		switch {
-		case err != nil:
+		switch resp, answer := p.attempt(ctx, method, header, body, a); {
+		case resp == nil:
 		case slices.Contains(want, resp.StatusCode):
 			return true
-		case isTemporary(resp.StatusCode):
-			err = classifyHTTPError(resp.StatusCode, answer)
 		default:
-			p.r.ledger.addFinding(WrongAnswer, "stream %q: %s of %v at %s got %s %.200s, want the status %d; faults: %q",
-				p.stream.name, method, a, n.Name, resp.Status, answer, want, faultNames(p.r.ledger.activeFaults()))
+			p.r.ledger.addFinding(WrongAnswer, "stream %q: %s of %v: %s, want the status %d; faults: %q",
+				p.stream.name, method, a, answer, want, faultNames(p.r.ledger.activeFaults()))
 			return false
 		}
-		p.countFailure(a, began, err)
 	}
 	return false
+}
+
+// attempt sends a request to a random node, and counts it in a. It returns a final answer and its
+// description, or nil after a temporary failure.
+func (p *producer) attempt(ctx context.Context, method string, header http.Header, body string, a *streamAppend) (*http.Response, string) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	n, began := p.randomNode(p.rng), p.r.ledger.now()
+	header = p.r.streamHeader(header, p.stream.contentType)
+	resp, answer, err := exchange(ctx, p.client, method, "http://"+n.Admin+"/v1/stream/"+p.stream.name, header, body)
+	a.attempts++
+	if err == nil && isTemporary(resp.StatusCode) {
+		err = classifyHTTPError(resp.StatusCode, answer)
+	}
+	if err != nil {
+		p.countFailure(a, began, err)
+		return nil, ""
+	}
+	return resp, fmt.Sprintf("%s answered %s %.200s", n.Name, resp.Status, answer)
 }
 
 // countFailure counts an attempt that began at the given time and has failed.

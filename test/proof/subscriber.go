@@ -33,7 +33,8 @@ type subscriber struct {
 	rate        int                       // connection speed in bytes per second; 0 means no limit
 	stall       *stall                    // lets a scenario pause the subscriber; may be nil
 	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
-	lastEventID string                    // position of an EventSource or of a Pusher client
+	lastEventID string                    // position of an EventSource, a Pusher client or a reader
+	wsPath      string                    // names the page of a Pusher client
 
 	mu          sync.Mutex
 	events      []event
@@ -77,6 +78,7 @@ const (
 	eventClosed  = 'c' // the connection ended
 	// a Centrifuge app loaded its state, which includes all messages up to the event's ID
 	eventStateLoaded = 's'
+	eventNewPage     = 'p' // a new page, which starts with new messages, replaced a Pusher client
 )
 
 type event struct {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -31,6 +32,8 @@ type channelClient struct {
 	node       *Node
 	hasSnippet bool // The page runs the manual's snippet, which resumes from the last ID.
 	conn       *websocket.Conn
+
+	signedRequest map[string]any // the data of a member's pusher:subscribe
 }
 
 // A channelFrame is a frame from the server.
@@ -47,11 +50,10 @@ func (c *channelClient) run(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	wsPath := ""
-	if !c.hasSnippet {
-		wsPath = fmt.Sprintf("/s/00000000-0000-4000-8000-%012d", c.sub.number)
+	if !c.hasSnippet && c.sub.wsPath == "" {
+		c.sub.loadPage()
 	}
-	target := "ws://" + c.node.Public + wsPath + "/app/" + appKey + "?protocol=7&client=js&version=8.6.0"
+	target := "ws://" + c.node.Public + c.sub.wsPath + "/app/" + appKey + "?protocol=7&client=js&version=8.6.0"
 	if c.conn, _, err = websocket.Dial(ctx, target, &websocket.DialOptions{HTTPClient: conn.httpClient()}); err != nil {
 		return err
 	}
@@ -60,10 +62,26 @@ func (c *channelClient) run(ctx context.Context) error {
 	for err == nil {
 		err = c.readFrame(ctx)
 	}
+	// A loss of data removes the positions of new pages, so some users reload when they return.
+	if c.sub.r.cfg.LosesData && ctx.Err() != nil && c.sub.rng.IntN(3) > 0 {
+		c.sub.wsPath = ""
+	}
 	if code := websocket.CloseStatus(err); 4000 <= code && code < 4100 || code >= 4300 {
 		return c.sub.reportFatal("the connection was closed with code %d", code)
 	}
 	return err
+}
+
+// loadPage gives a Pusher client a new wsPath.
+func (sub *subscriber) loadPage() {
+	loadedAt := ""
+	if sub.r.cfg.LosesData { // Only a page with a time can learn that its position is gone.
+		loadedAt = fmt.Sprint(time.Now().UnixMilli(), "-")
+	}
+	sub.wsPath = fmt.Sprintf("/s/%s00000000-0000-4000-8000-%012d", loadedAt, sub.number)
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	sub.record(event{kind: eventNewPage})
 }
 
 func (c *channelClient) send(ctx context.Context, event string, data map[string]any) error {
@@ -95,7 +113,11 @@ func (c *channelClient) readFrame(ctx context.Context) error {
 	case "pusher:ping":
 		return c.send(ctx, "pusher:pong", map[string]any{})
 	case "pusher:error": // If the error ends the connection, its close code follows.
+	case "pusher:signin_success", "pusher_internal:member_added", "pusher_internal:member_removed":
 	case "pusher:subscription_error": // pusher-js does not subscribe again.
+		if c.sub.member.isLosingAccess() {
+			return c.reuseSignature(ctx)
+		}
 		return c.sub.reportFatal("the subscription was refused: %.200s", f.Data)
 	case "pusher_internal:subscription_succeeded":
 		c.sub.recordSubscribedOnce(c.node)
@@ -128,6 +150,9 @@ func (c *channelClient) subscribe(ctx context.Context, f channelFrame) error {
 		if err := c.send(ctx, "gopush:resume", map[string]any{"ids": ids, "sockets": []string{}}); err != nil {
 			return err
 		}
+	}
+	if c.sub.member != nil {
+		return c.subscribeAsMember(ctx, data.SocketID)
 	}
 	if strings.HasPrefix(channel, "private-") {
 		auth = appKey + ":" + signForApp(data.SocketID+":"+channel)

@@ -1,8 +1,10 @@
 package proof
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -10,36 +12,33 @@ import (
 	"strings"
 )
 
-// Summary holds the reports of several runs. It is written as JSON, and its tables appear in
-// docs/internals/reliability.md.
-type Summary struct {
-	Reports []*Report `json:"reports"`
-}
+// Summary holds the reports of several runs. Its table appears in docs/internals/reliability.md.
+type Summary struct{ Reports []*Report }
 
-// ReadSummary reads a file written by WriteFile. If the file does not exist, it returns an empty
-// summary.
+// ReadSummary reads the reports that AppendReport has written to a file.
 func ReadSummary(file string) (*Summary, error) {
-	s := &Summary{}
 	text, err := os.ReadFile(file)
-	if os.IsNotExist(err) {
-		return s, nil
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = json.Unmarshal(text, s)
+	s := &Summary{}
+	for line := range bytes.Lines(text) {
+		r := &Report{}
+		if err := json.Unmarshal(line, r); err != nil {
+			return nil, fmt.Errorf("report %d of %s: %w", len(s.Reports)+1, file, err)
+		}
+		s.Reports = append(s.Reports, r)
 	}
-	return s, err
+	return s, nil
 }
 
-// Add adds the report of a run.
-func (s *Summary) Add(r *Report) { s.Reports = append(s.Reports, r) }
-
-// WriteFile writes the summary as JSON.
-func (s *Summary) WriteFile(file string) error {
-	text, err := json.MarshalIndent(s, "", " ")
+// AppendReport adds a report to a file as one line of JSON. Several processes may do so at once.
+func AppendReport(file string, r *Report) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, append(text, '\n'), 0o644)
+	return errors.Join(json.NewEncoder(f).Encode(r), f.Close())
 }
 
 // totals holds the totals of several runs.
@@ -48,9 +47,8 @@ type totals struct {
 	seconds                                float64
 	violations, allowedLosses              int
 	endings, endingsInFaults               int
-	// The pushes in the runs that counted refusals: all of them, those that were refused, and those
-	// with an unknown outcome.
-	counted, refused, unknown int
+	otherEndings                           int
+	refused, unknown                       int // pushes
 }
 
 func (w *totals) add(r *Report) {
@@ -62,77 +60,48 @@ func (w *totals) add(r *Report) {
 	w.gaps += total(r.GapNotices)
 	w.endings += total(r.Endings)
 	w.endingsInFaults += total(r.EndedDuring)
-	if r.Refused != nil {
-		w.refused += total(r.Refused)
-		w.unknown += total(r.Unknown)
-		w.counted += total(r.Pushes)
-	}
+	w.otherEndings += r.Checks[otherEndings]
+	w.refused += total(r.Refused)
+	w.unknown += total(r.Unknown)
 	w.allowedLosses += r.Allowed[Lost]
 	for _, n := range r.Violations {
 		w.violations += n
 	}
 }
 
-// formatRefused returns the cell of the column "Refused pushes".
-func (w *totals) formatRefused() string {
-	if w.counted == 0 {
-		return "not counted"
-	}
-	return fmt.Sprintf("%d refused and %d unknown of %d", w.refused, w.unknown, w.counted)
-}
-
 // Tables returns the results for docs/internals/reliability.md. Every statement is computed from
 // the reports, so that the page is true for any selection of runs.
 func (s *Summary) Tables() string {
+	if len(s.Reports) == 0 {
+		return "No runs of this version have been recorded.\n"
+	}
 	var all totals
-	rows, faults, withCentrifuge := map[string]*totals{}, map[string]bool{}, 0
-	withPusher, withStreams := &totals{}, &totals{}
+	rows, faults := map[string]*totals{}, map[string]bool{}
 	for _, r := range s.Reports {
 		all.add(r)
-		if r.Pushes[triggerName] > 0 {
-			withPusher.add(r)
-		}
-		if r.Pushes[appendName] > 0 {
-			withStreams.add(r)
-		}
 		rows[r.Topology] = cmp.Or(rows[r.Topology], &totals{})
 		rows[r.Topology].add(r)
 		for kind := range r.Faults {
 			faults[kind] = true
 		}
-		if r.hasCentrifugeClients() {
-			withCentrifuge++
-		}
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "The table covers %d runs with %.0f minutes of load and %d faults of %d kinds. **Violations of the guarantees: %d.**\n",
 		all.runs, all.seconds/60, all.faults, len(faults), all.violations)
-	if withCentrifuge < all.runs {
-		fmt.Fprintf(&b, "%d of these runs had no Centrifuge clients, EventSource clients or scenarios.\n",
-			all.runs-withCentrifuge)
-	}
-	fmt.Fprintf(&b, "Pusher clients took part in %d runs (%.0f minutes), and writers and readers of streams in %d runs (%.0f minutes).\n",
-		withPusher.runs, withPusher.seconds/60, withStreams.runs, withStreams.seconds/60)
 	if all.endings > 0 {
 		fmt.Fprintf(&b, "The runs named \"end of access\" banned, removed or erased %d users, %d of them during a fault.\n", all.endings, all.endingsInFaults)
+		fmt.Fprintf(&b, "Of these users, %d were Pusher users or readers of streams.\n", all.otherEndings)
 	}
-	b.WriteString("\n| Setup | Runs | Minutes | Faults | Acknowledged pushes | Refused pushes | Deliveries | Gap notices | Violations |\n" +
+	b.WriteString("\n| Setup | Runs | Minutes | Faults | Acknowledged pushes | Refused / unknown | Deliveries | Gap notices | Violations |\n" +
 		"| --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		w := rows[name]
-		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %s | %d | %d | %d",
-			name, w.runs, w.seconds/60, w.faults, w.pushes, w.formatRefused(), w.deliveries, w.gaps, w.violations)
+		fmt.Fprintf(&b, "| %s | %d | %.0f | %d | %d | %d / %d | %d | %d | %d",
+			name, w.runs, w.seconds/60, w.faults, w.pushes, w.refused, w.unknown, w.deliveries, w.gaps, w.violations)
 		if w.allowedLosses > 0 {
 			fmt.Fprintf(&b, ", not counting %d losses that this setup [allows](#limits)", w.allowedLosses)
 		}
 		b.WriteString(" |\n")
 	}
 	return b.String()
-}
-
-// hasCentrifugeClients reports whether a client of the run used the Centrifuge protocol.
-func (r *Report) hasCentrifugeClients() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(r.Connections)), func(client string) bool {
-		return strings.HasPrefix(client, "Centrifuge")
-	})
 }

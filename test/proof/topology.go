@@ -24,6 +24,8 @@ type Topology struct {
 
 	// Dial connects subscribers and pushers to a node. If it is nil, net.Dialer is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Expose lets the nodes reach a loopback address of the test. It is nil if they can anyway.
+	Expose func(addr string) error
 	// APIKey is the API key that pushers send, with "Authorization: Bearer" or AUTH. Admin
 	// listeners require one unless they are on loopback. It may be empty.
 	APIKey string

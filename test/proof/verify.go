@@ -24,7 +24,11 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 	}
 	if r.streams != nil {
 		for _, s := range r.streams.streams {
-			checkStream(s, r.cfg.Topology, report)
+			if r.cfg.LosesData {
+				checkStreamWithLosses(s, r.ledger, report)
+			} else {
+				checkStream(s, r.cfg.Topology, report)
+			}
 		}
 	}
 	report.Checks["keys against the store"] = len(r.pushedKeys())

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// otherEndings is the entry of Report.Checks that counts the endings in Access.AllRooms.
+const otherEndings = "endings in channels and streams"
+
 // checkAccess checks that no member has got a message, a wake-up or a notification for a push that
 // began after the member's access had ended. The stored messages are indexed like the ledger's keys.
 func (a *accessLoad) checkAccess(report *Report, histories [][]storedMessage) {
@@ -14,9 +17,14 @@ func (a *accessLoad) checkAccess(report *Report, histories [][]storedMessage) {
 		if len(m.faults) > 0 {
 			report.EndedDuring[m.faults[0].kind]++
 		}
-		c := &memberChecker{m, report, histories[m.room.index]}
+		c := &memberChecker{member: m, report: report}
 		report.Checks["messages after an ending"] += c.countLaterPushes()
 		c.checkClients()
+		if m.room.kind != keyRoom {
+			report.Checks[otherEndings]++
+			continue
+		}
+		c.history = histories[m.room.index]
 		c.checkIDs(LateWakeUp, "is woken for", m.wokenIDs(a.events[m.room.name]))
 		c.checkIDs(LateWebPush, "gets a Web Push notification for", m.notifiedIDs())
 	}

@@ -29,6 +29,8 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 		switch e.kind {
 		case eventOpened:
 			subscribed = cmp.Or(subscribed, e.at)
+		case eventNewPage:
+			hasPosition, subscribed = false, 0
 		case eventStateLoaded:
 			position, hasPosition = e.id, true
 		case eventGap:

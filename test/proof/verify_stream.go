@@ -19,22 +19,27 @@ type streamChecker struct {
 // checkStream checks that a stream is closed, that it holds every acknowledged append once, whole
 // and in order, and that every reader has received exactly its content and its end.
 func checkStream(s *streamLog, t *Topology, report *Report) {
+	c := newStreamChecker(s, t, report)
+	if !s.final.ended {
+		c.addFinding(NotClosed, "it has not ended; the close was acknowledged: %t; the last read failed with %v", s.closed, s.final.lastErr)
+		return
+	}
+	c.checkContent(slices.Concat(s.appends[:]...))
+	for _, r := range s.readers {
+		c.checkReader(r)
+	}
+}
+
+// newStreamChecker returns a checker for s, and counts the appends of s in the report.
+func newStreamChecker(s *streamLog, t *Topology, report *Report) *streamChecker {
 	c := &streamChecker{s, t, report, map[string]*streamAppend{}}
-	appends := slices.Concat(s.appends[:]...)
-	for _, a := range appends {
+	for _, a := range slices.Concat(s.appends[:]...) {
 		c.count(a)
 		for _, chunk := range a.chunks {
 			c.appendOf[chunk] = a
 		}
 	}
-	if !s.final.ended {
-		c.addFinding(NotClosed, "it has not ended; the close was acknowledged: %t; the last read failed with %v", s.closed, s.final.lastErr)
-		return
-	}
-	c.checkContent(appends)
-	for _, r := range s.readers {
-		c.checkReader(r)
-	}
+	return c
 }
 
 func (c *streamChecker) addFinding(v Violation, format string, args ...any) {
@@ -49,6 +54,12 @@ func (c *streamChecker) count(a *streamAppend) {
 	if a.acked {
 		c.report.Acknowledged[appendName]++
 	}
+}
+
+func (c *streamChecker) countReader(r *streamReader) {
+	c.report.Connections[r.protocol()] += r.requests
+	c.report.Deliveries[r.protocol()] += len(r.chunks)
+	c.report.Checks["readers against streams"]++
 }
 
 // checkContent compares the final content of the stream with the appends.
@@ -83,9 +94,7 @@ func (c *streamChecker) checkContent(appends []*streamAppend) {
 
 // checkReader compares what a reader has received with the final content of the stream.
 func (c *streamChecker) checkReader(r *streamReader) {
-	c.report.Connections[r.protocol()] += r.requests
-	c.report.Deliveries[r.protocol()] += len(r.chunks)
-	c.report.Checks["readers against streams"]++
+	c.countReader(r)
 	want := c.final.chunks
 	for i, chunk := range r.chunks {
 		switch a := c.appendOf[chunk]; {

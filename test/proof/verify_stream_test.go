@@ -47,3 +47,46 @@ func TestStreamMustBeWholeInTheStoreAndAtItsReaders(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderMustLearnThatAStreamHasLostData(t *testing.T) {
+	t.Parallel()
+	// The appends are "a", "b", "u" and "c", of which "u" has an unknown outcome. A period is the
+	// normal end, and an exclamation mark the reason "abandoned".
+	for _, test := range []struct {
+		received   string
+		isRestored bool
+		want       Violation
+	}{
+		{"abc.", false, ""},
+		{"abuc.", true, ""},
+		{"a!", true, ""},
+		{"a!", false, FalseGap},
+		{"ac.", true, UnreportedGap},
+		{"ac!", true, UnreportedGap},
+		{"ab.", true, UnreportedGap},
+		{"abbc.", true, Duplicated},
+		{"abcx.", true, Corrupted},
+		{"ab", true, NotReceiving},
+	} {
+		chunks := strings.TrimRight(test.received, ".!")
+		r := &streamReader{chunks: strings.Split(chunks, ""), ended: chunks != test.received, stoppedAt: 3}
+		if strings.HasSuffix(test.received, "!") {
+			r.closedReason = "abandoned"
+		}
+		s, ledger, report := &streamLog{readers: []*streamReader{r}}, &Ledger{}, newReport()
+		for _, chunk := range []string{"a", "b", "u", "c"} {
+			s.appends[0] = append(s.appends[0], &streamAppend{chunks: []string{chunk}, acked: chunk != "u"})
+		}
+		if test.isRestored {
+			ledger.faults = []faultRecord{{kind: restoreName, from: 1, to: 2}}
+		}
+		checkStreamWithLosses(s, ledger, report)
+		var got Violation
+		for _, f := range report.Findings {
+			got += f.Violation
+		}
+		if got != test.want {
+			t.Errorf("for %+v, the checker found %q", test, got)
+		}
+	}
+}

@@ -6,7 +6,7 @@
 //	host n2 10.77.0.2 ──┼── switch (a namespace) ┼── host registry 10.77.0.5
 //	host n3 10.77.0.3 ──┘                        └── host clients 10.77.0.6 ── test's sockets
 //
-// Packets between any two hosts can be blocked, dropped at random, or delayed. This works for each
+// Packets between any two hosts can be rejected, dropped or delayed. This works for each
 // direction separately and also affects open connections. The namespaces have no names, so the
 // kernel removes them with all their contents when their last process exits or is killed. The
 // machine's own network is not changed.

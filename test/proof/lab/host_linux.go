@@ -14,8 +14,9 @@ type Host struct {
 	Name string
 	IP   string
 
-	lab *Lab
-	ns  *namespace
+	lab       *Lab
+	ns        *namespace
+	forwarded []net.Listener // see Forward; guarded by lab.mu
 }
 
 // attach creates the namespace of the nth host and connects it to the switch.
@@ -36,6 +37,9 @@ func (h *Host) attach(n int) (err error) {
 }
 
 func (h *Host) close() {
+	for _, listener := range h.forwarded {
+		listener.Close()
+	}
 	if h.ns != nil {
 		h.ns.close()
 	}
@@ -81,12 +85,12 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--net=" + h.ns.path(), name}, args...)...)
 }
 
-// applyRules configures the host to drop, reset and delay packets according to rules.
+// applyRules configures the host to drop, reject and delay packets according to rules.
 func (h *Host) applyRules(rules []*Rule) error {
 	var drop, route strings.Builder
 	for _, r := range rules {
 		if r.To == h {
-			drop.WriteString(r.dropRule() + r.resetRule())
+			drop.WriteString(r.dropRule() + r.resetRule() + r.rejectRule())
 		}
 	}
 	for _, to := range h.lab.hosts {

@@ -335,3 +335,21 @@ func TestResetPortRefusesConnectionsUntilHealed(t *testing.T) {
 		t.Errorf("dialling the port after the fault returned %v", err)
 	}
 }
+
+func TestRejectionRefusesConnectionsUntilHealed(t *testing.T) {
+	t.Parallel()
+	l, hosts := newLab(t, "n1", "n2")
+	listener, err := hosts[1].Listen(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	for _, answer := range []lab.Rejection{lab.WithReset, lab.WithICMP} {
+		heal := inject(t, l.Fault("rejection", lab.BothWays(hosts[:1], hosts[1:], lab.Rule{Reject: answer})...))
+		if _, err := hosts[0].DialContext(t.Context(), "tcp", listener.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("dialling with %q returned %v, want %v", answer, err, syscall.ECONNREFUSED)
+		}
+		heal()
+		connect(t, hosts[0], hosts[1])
+	}
+}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Rule describes what happens to the packets from one host to another. If Drop, Delay and
-// ResetPort are zero, the rule has no effect.
+// Rule describes what happens to the packets from one host to another. If only From and To
+// are set, the rule has no effect.
 type Rule struct {
 	From, To *Host
 	Drop     float64       // fraction of packets dropped at random; 1 drops all
@@ -18,7 +18,18 @@ type Rule struct {
 	// ResetPort is a TCP port of the host To. Packets to that port are answered with a reset, as if
 	// the process that listens there had ended.
 	ResetPort int
+	// Reject answers the TCP packets to all ports with an error, as some firewalls do.
+	Reject Rejection
 }
+
+// A Rejection is the answer to a rejected packet, in the syntax of nftables.
+type Rejection string
+
+// With both answers, new connections are refused. Only a reset also ends open connections.
+const (
+	WithReset Rejection = "tcp reset"
+	WithICMP  Rejection = "icmp type port-unreachable"
+)
 
 func (r *Rule) String() string {
 	var effects []string
@@ -30,6 +41,9 @@ func (r *Rule) String() string {
 	}
 	if r.ResetPort > 0 {
 		effects = append(effects, fmt.Sprintf("reset at port %d", r.ResetPort))
+	}
+	if r.Reject != "" {
+		effects = append(effects, "rejected with "+string(r.Reject))
 	}
 	if r.Delay > 0 {
 		effects = append(effects, fmt.Sprintf("delayed by %v", r.Delay))
@@ -55,6 +69,15 @@ func (r *Rule) resetRule() string {
 		return ""
 	}
 	return fmt.Sprintf("ip saddr %s tcp dport %d reject with tcp reset\n", r.From.IP, r.ResetPort)
+}
+
+// rejectRule returns the nftables rule for r.Reject, or "". Resets pass, because they may be the
+// answers of a rule for the other direction.
+func (r *Rule) rejectRule() string {
+	if r.Reject == "" {
+		return ""
+	}
+	return fmt.Sprintf("ip saddr %s tcp flags & rst == 0 reject with %s\n", r.From.IP, r.Reject)
 }
 
 // totalDelay returns the total delay that rules impose on packets from one host to another.

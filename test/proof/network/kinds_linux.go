@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"gopush/test/proof"
@@ -22,7 +23,7 @@ func (n *Network) Kinds() (kinds []proof.FaultKind) {
 	for _, between := range n.boundaries() {
 		kinds = append(kinds, n.kindsOf(between)...)
 	}
-	return append(kinds, n.isolateNode())
+	return append(kinds, n.Isolations()...)
 }
 
 // boundary is a place where the network can break. Its function choose selects the hosts on both
@@ -88,16 +89,24 @@ func (n *Network) kindsOf(b boundary) []proof.FaultKind {
 	}
 }
 
-// isolateNode returns a kind of fault that cuts a node off from the other nodes, the registry and
-// the store. Subscribers and pushers can still reach the node.
-func (n *Network) isolateNode() proof.FaultKind {
-	const name = "node alone with its subscribers"
+// Isolations returns the faults that cut a node off from the other nodes, the registry and the
+// store. Subscribers and pushers can still reach the node. The first fault drops packets, the
+// second rejects them with resets, and the third with ICMP errors.
+func (n *Network) Isolations() []proof.FaultKind {
+	return []proof.FaultKind{
+		n.isolateNode("node alone with its subscribers", lab.Rule{Drop: 1}),
+		n.isolateNode("node behind a firewall that resets", lab.Rule{Reject: lab.WithReset}),
+		n.isolateNode("node behind a firewall that rejects", lab.Rule{Reject: lab.WithICMP}),
+	}
+}
+
+func (n *Network) isolateNode(name string, template lab.Rule) proof.FaultKind {
 	return proof.FaultKind{
 		Name: name, MinDuration: minDuration, MaxDuration: maxDuration,
-		New: func(_ *proof.Topology, rng *rand.Rand) proof.Fault {
-			i := rng.IntN(len(n.nodes))
+		New: func(t *proof.Topology, rng *rand.Rand) proof.Fault {
+			i := slices.Index(n.Nodes, t.Nodes[rng.IntN(len(t.Nodes))])
 			rest := append(append(without(n.nodes, i), n.registry...), n.store...)
-			return n.newFault(name, lab.BothWays(n.nodes[i:i+1], rest, lab.Rule{Drop: 1}))
+			return n.newFault(name, lab.BothWays(n.nodes[i:i+1], rest, template))
 		},
 	}
 }

@@ -97,8 +97,8 @@ func (n *Network) build() error {
 	}
 	n.Topology = &proof.Topology{
 		Name: n.name(), Dial: n.dial, APIKey: apiKey, LossReason: n.lossReason(),
-		VanishReason: n.vanishReason(),
-		Close:        func() error { n.lab.Close(); return nil },
+		VanishReason: n.vanishReason(), Expose: n.expose,
+		Close: func() error { n.lab.Close(); return nil },
 	}
 	newNode, store := proof.NewClusterNode, n.redisAddress()
 	if n.setup.Postgres {
@@ -210,6 +210,14 @@ func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, err
 		return n.subscribers.DialContext(ctx, network, addr)
 	}
 	return n.pushers.DialContext(ctx, network, addr)
+}
+
+// expose implements Topology.Expose.
+func (n *Network) expose(addr string) (err error) {
+	for _, h := range n.nodes {
+		err = errors.Join(err, h.Forward(addr))
+	}
+	return err
 }
 
 func (n *Network) addrs(hosts []*lab.Host, port int) (addrs []string) {

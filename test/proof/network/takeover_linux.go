@@ -26,10 +26,10 @@ func (n *Network) Takeovers() []proof.FaultKind {
 		})
 	)
 	resetAll.MaxRingChanges = proof.GuessOnce
-	return []proof.FaultKind{
-		kill, proof.PauseNode(), proof.RestartNode(), n.isolateNode(), cutLinks, resetLinks, resetAll, cutStore,
+	return append(n.Isolations(),
+		kill, proof.PauseNode(), proof.RestartNode(), cutLinks, resetLinks, resetAll, cutStore,
 		proof.CrashLoop(), proof.Flapping(cutLinks), proof.Flapping(resetLinks), proof.Flapping(resetAll),
-	}
+	)
 }
 
 // halfConnect returns a kind of fault that lasts for several session timeouts, and during which
