@@ -76,10 +76,22 @@ func (j *JWT) BackendPass(identity message.VerifiedToken, expires time.Time) mes
 	}
 	var hash [sha256.Size]byte
 	copy(hash[:passExpiresOffset], identity.Hash[:])
+	if identity.Tag() == 0 {
+		binary.BigEndian.PutUint32(hash[passSignerOffset:], noCredential)
+	}
 	message.BackendProof.Mark(&hash)
 	pass := jwtPass(hash, expires, j.now())
 	pass.Bearer = identity.Bearer
 	return pass
+}
+
+// noCredential takes the place of the signer if the subscribe hook has admitted a client that has
+// no other pass.
+const noCredential = 0xffffffff
+
+// IsOnlyAnAnswer reports whether pass is a result of BackendPass for a client without an identity.
+func IsOnlyAnAnswer(pass message.VerifiedToken) bool {
+	return pass.Proof() == message.BackendProof && uint32(pass.Tag()) == noCredential
 }
 
 // IsWithdrawn reports whether tag identifies a JWT that Admit accepted and whose signer is no

@@ -100,6 +100,20 @@ func TestReadReturnsNothingIfAccessEndsMeanwhile(t *testing.T) {
 	}
 }
 
+func TestRequiringTokensEndsTheAnswersForClientsWithoutOne(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, namespace.Backend)
+	known := n.mustGrant(t, n.JWT.BackendPass(n.userPass(), time.Time{}))
+	unknown := n.mustGrant(t, n.JWT.BackendPass(message.VerifiedToken{}, time.Time{}))
+	n.access.RequiresTokens = true
+	if err := known.Check(grant.History); err != nil {
+		t.Errorf("a client with a credential is refused: %v", err)
+	}
+	if err := unknown.Check(grant.History); !errors.Is(err, message.ErrToken) {
+		t.Errorf("for a client without a credential, Check returns %v, want a refusal", err)
+	}
+}
+
 func TestGrantHasOnlyTheRightsThatWereClaimed(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, namespace.Everybody)

@@ -66,6 +66,9 @@ func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdic
 		return auth.Allowed
 	case c.Rules == grant.Legacy && action == auth.History && access.HasOpenHistory(c.Key):
 		return auth.Allowed
+	// A reload has begun to require a credential, so the hook would no longer be asked.
+	case access.RequiresTokens && !r.IsConnected && auth.IsOnlyAnAnswer(c.Pass):
+		return auth.NeedsToken
 	case c.Rules == grant.AnyProtocol && action == auth.Subscribe:
 		return access.DecideAnyProtocol(r)
 	case isAnswerOutdated(access, r):
