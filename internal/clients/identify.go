@@ -176,6 +176,12 @@ func (sv *Service) Identify(s gateway.Session, id *Identity, r *ConnectRequest, 
 		s.Prove()
 	}
 	refreshAt = sv.useIdentity(s, id)
+	// A ban may have overtaken the hook or the check of the token. The gateway would close the
+	// connection only in its next turn, after the commands that the client has already sent.
+	if id.User != "" && sv.guard.IsBanned(id.User, id.IssuedAt) {
+		do.Close = gateway.Disconnected
+		return time.Time{}, ErrDenied
+	}
 	sv.addTokenSubscriptions(s, id, r, do)
 	sv.addPersonalSubscription(s, r, do)
 	return refreshAt, nil
