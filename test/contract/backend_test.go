@@ -22,12 +22,16 @@ type room struct {
 	c        *cell
 	key      string
 	isStream bool
-	latest   contract.Message
+	latest   contract.Message // the newest message or marker
+	users    []string         // the users who have got a credential, and have not been erased
 }
 
 // newRoom returns an empty key in the given namespace, which is a stream if the path needs one.
-func (c *cell) newRoom(namespace string) *room {
-	r := c.newPlainRoom(namespace)
+func (c *cell) newRoom(namespace string) *room { return c.newRoomAt(c.newPlainRoom(namespace).key) }
+
+// newRoomAt is like newRoom for a given key.
+func (c *cell) newRoomAt(key string) *room {
+	r := &room{c: c, key: key}
 	if c.path.UsesStreams {
 		r.createStream()
 	}
@@ -39,7 +43,7 @@ func (c *cell) newPlainRoom(namespace string) *room {
 	if c.path.Protocol == contract.Pusher {
 		namespace = contract.PusherPrefix + c.path.Channel
 	}
-	return &room{c: c, key: namespace + rand.Text()}
+	return &room{c: c, key: c.site.newKey(namespace)}
 }
 
 // openRoom returns a key with one message, which a credential of the cell's kind opens.
@@ -71,7 +75,7 @@ func (r *room) prepare() {
 	}
 }
 
-func (r *room) streamPath() string { return "/v1/stream/" + r.key }
+func (r *room) streamPath() string { return "/v1/stream/" + url.PathEscape(r.key) }
 
 func (r *room) createStream(headers ...string) {
 	r.c.t.Helper()
@@ -91,31 +95,44 @@ func (r *room) pushWith(expire string, padding int) contract.Message {
 	r.c.t.Helper()
 	m := contract.Message{Text: rand.Text()}
 	payload := strconv.Quote(m.Text + strings.Repeat("x", padding))
+	if r.c.path.UsesDeltas { // The second random text keeps the first one whole in a patch.
+		payload = strconv.Quote(m.Text + rand.Text() + strings.Repeat("x", max(padding, 200)))
+	}
 	var err error
 	if r.isStream {
 		m.Offset = r.c.callAdmin("POST", r.streamPath(), payload, "Content-Type", "application/json").Header.Get("Stream-Next-Offset")
-	} else if m.ID, err = r.c.node().TryPushID(r.key, payload, cmp.Or(expire, "3600")); err != nil {
+	} else if m.ID, err = r.c.node().TryPushID(url.PathEscape(r.key), payload, cmp.Or(expire, "3600")); err != nil {
 		r.c.t.Fatal(err)
 	}
 	r.latest = m
 	return m
 }
 
-// pushMarker stores a message that every live client of the key gets.
+// pushMarker causes a message or a notice that every live client of the key gets.
 func (r *room) pushMarker() contract.Message {
 	r.c.t.Helper()
-	if r.c.path.Kind == contract.Notification {
+	switch p := r.c.path; p.Kind {
+	case contract.Notification:
 		return r.pushWith("3600&wake_after=1", 0)
+	case contract.Notice:
+		text := p.Cause(contract.Scene{Node: r.c.node(), Key: r.key, Users: r.users, Push: r.push, NewUser: r.newUser})
+		r.latest = contract.Message{Text: text}
+		return r.latest
 	}
 	return r.push()
 }
 
 func (c *cell) node() *testkit.Node { return c.site.node.WithT(c.t) }
 
-// callAdmin sends a request to the admin listener, and fails the test unless it succeeds.
+// callAdmin sends a request to an admin listener, and fails the test unless it succeeds.
 func (c *cell) callAdmin(method, path, body string, headers ...string) testkit.Response {
 	c.t.Helper()
-	a := testkit.DoHTTP(c.t, method, c.node().AdminURL(path), body, headers...)
+	var a testkit.Response
+	// As the manual says, a backend repeats a request that a node has not confirmed within a second.
+	testkit.Poll(func() bool {
+		a = testkit.DoHTTP(c.t, method, cmp.Or(c.site.peer, c.site.node).AdminURL(path), body, headers...)
+		return c.site.peer == nil || !strings.Contains(a.Body, `"missing"`)
+	})
 	if a.Status/100 != 2 || strings.HasPrefix(a.Body, `{"error"`) || strings.Contains(a.Body, `"missing"`) {
 		c.t.Fatalf("%s %s answers %d %s", method, path, a.Status, a.Body)
 	}
@@ -128,7 +145,9 @@ type flaw struct {
 	userExpires time.Time // when the connection JWT expires, although a hook also decides
 	secret      string    // signs the token that decides, or the signatures of the Pusher app
 	appKey      string
-	otherKey    bool // the credential is for another key
+	lifetime    time.Duration // for how long a registered token may be unused
+	user        string        // the default is a new user
+	otherKey    bool          // the credential is for another key
 }
 
 // credential returns a credential of the given kind for a new user.
@@ -137,7 +156,8 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 	if f.otherKey {
 		key += "-other"
 	}
-	cred := contract.Credential{Kind: kind, User: rand.Text()}
+	cred := contract.Credential{Kind: kind, User: cmp.Or(f.user, rand.Text())}
+	r.users = append(r.users, cred.User)
 	secret := cmp.Or(f.secret, testkit.JWTSecret)
 	user, answer := jwt.MapClaims{"sub": cred.User}, hookAnswer{}
 	if c.path.IsServerSide {
@@ -153,7 +173,7 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 	case contract.UserJWT:
 		cred.UserToken = c.sign(user, secret, f.expires)
 	case contract.RegisteredToken:
-		cred.KeyToken = c.node().RegisterToken(key, fmt.Sprintf(`{"user":%q}`, cred.User))
+		cred.KeyToken = c.node().RegisterToken(key, fmt.Sprintf(`{"user":%q,"lifetime":%d}`, cred.User, cmp.Or(f.lifetime, time.Hour)/time.Second))
 	case contract.ConnectHook:
 		cred.Cookie = "user=" + cred.User
 		c.site.hooks.set(hookOf(cred), answer)
@@ -226,7 +246,7 @@ func (r *room) admit(client *contract.Client) *contract.Client {
 	}
 	if p.IsPoll { // The node does not confirm a poll, but lists its connection.
 		testkit.Eventually(t, "the poll waits for a message", func() bool {
-			return len(r.c.node().Connections("?key="+r.key+"&user="+client.User, "").Connections) > 0
+			return len(r.c.node().Connections("?key="+url.QueryEscape(r.key)+"&user="+client.User, "").Connections) > 0
 		})
 	}
 	if beginsWithStoredMessages(p) && client.After != r.latest {

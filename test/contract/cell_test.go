@@ -22,6 +22,7 @@ type cell struct {
 	site *site
 
 	slot     chan struct{} // the channel in which the cell has its element; see run.slots
+	isUrgent bool          // after a pause, the cell continues without waiting for a slot
 	barriers []*barrier    // those of the events that are still to come
 	begun    func()        // is called when the cell first waits
 }
@@ -60,7 +61,9 @@ func (c *cell) leave() {
 func (c *cell) pause(wait func()) {
 	c.begun()
 	<-c.slot
-	c.slot = c.run.laterSlots
+	if c.slot = c.run.laterSlots; c.isUrgent {
+		c.slot = make(chan struct{}, 1)
+	}
 	defer func() { c.slot <- struct{}{} }()
 	wait()
 }

@@ -27,8 +27,11 @@ type scenario struct {
 	isAlone bool
 	// events affect the whole node. Each happens once, when all cells have called cell.awaitEvent.
 	events []func(*site)
-	// isLong means that the cells wait for many seconds, so they should begin before all others.
+	// isLong means that the cells wait for many seconds, so they should begin early.
 	isLong bool
+	// needsQuiet means that the node has timeouts that the load of other scenarios could exceed. Such
+	// scenarios end before the others begin.
+	needsQuiet bool
 }
 
 // maxActiveCells limits the cells that work at the same time, so that no request waits for
@@ -42,6 +45,8 @@ type run struct {
 	slots, laterSlots chan struct{}
 	// early waits until the cells of the long scenarios have begun to wait.
 	early sync.WaitGroup
+	// quiet waits until the scenarios with needsQuiet have ended.
+	quiet sync.WaitGroup
 
 	mu     sync.Mutex
 	checks []string // the names of all checks so far
@@ -53,6 +58,7 @@ func TestContract(t *testing.T) {
 	testenv.Slow(t)
 	r := &run{slots: make(chan struct{}, maxActiveCells), laterSlots: make(chan struct{}, maxActiveCells)}
 	var all sync.WaitGroup
+	r.quiet.Add(1)
 	r.early.Add(1)
 	var listed sync.WaitGroup
 	for _, p := range promises() {
@@ -60,6 +66,7 @@ func TestContract(t *testing.T) {
 		all.Go(func() { r.runPromise(t, p, sync.OnceFunc(listed.Done)) })
 	}
 	listed.Wait()
+	r.quiet.Done()
 	r.early.Done()
 	all.Wait()
 
@@ -70,7 +77,7 @@ func TestContract(t *testing.T) {
 	t.Logf("%d checks were made or left out", len(r.checks))
 }
 
-// runPromise runs the scenarios of p. It calls listed when it has added the long ones to r.early.
+// runPromise runs the scenarios of p. It calls listed when it has added them to r.quiet and r.early.
 func (r *run) runPromise(t *testing.T, p promise, listed func()) {
 	defer listed()
 	t.Run(p.id(), func(t *testing.T) {
@@ -81,8 +88,16 @@ func (r *run) runPromise(t *testing.T, p promise, listed func()) {
 				r.early.Add(1)
 				begun = sync.OnceFunc(r.early.Done)
 			}
+			if s.needsQuiet {
+				r.quiet.Add(1)
+			}
 			all.Go(func() {
 				defer begun()
+				if s.needsQuiet {
+					defer r.quiet.Done()
+				} else {
+					r.quiet.Wait()
+				}
 				t.Run(s.name, func(t *testing.T) { r.runScenario(t, p.id()+"/"+s.name, &s, begun) })
 			})
 		}
@@ -99,7 +114,7 @@ func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) 
 	if len(paths) == 0 {
 		t.Fatal("the scenario applies to no path")
 	}
-	if !s.isLong {
+	if !s.isLong && !s.needsQuiet {
 		r.early.Wait()
 	}
 	var shared *site

@@ -11,7 +11,6 @@
 // Every check must pass. Only the checks in exceptions_test.go are left out, each with the sentence
 // of the manual that states the exception.
 //
-// What the test does not check yet is listed with each promise in promises_test.go, and in the
-// function EntriesWithoutPath of the paths. The flag -update writes the table of promises in
-// docs/reference/guarantees.md.
+// What the test does not check is listed with each promise in promises_test.go. The flag -update
+// writes the table of promises in docs/reference/guarantees.md.
 package contract

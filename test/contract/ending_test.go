@@ -1,8 +1,11 @@
 package contract
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,6 +31,7 @@ type ending struct {
 //
 //   - new: The client has its credential, and makes its request after the end.
 //   - waiting: The client's request waits for a hook, which has decided to allow it.
+//   - sent: Neither the key nor the rpc hook gets the data of the waiting client.
 //   - idle: The client's request has been accepted.
 //   - busy: Like idle, but another request on the same connection waits for a hook.
 //   - again: The idle client repeats its request, on the same connection if it still has one.
@@ -62,11 +66,14 @@ func (e ending) run(c *cell) {
 	if witness := r.admit(r.newUser()); c.path.IsLive() {
 		r.expectDelivery(witness, r.pushMarker())
 	}
-	if c.path.IsLive() && !settles {
+	if c.path.IsLive() && (!settles || c.path.Kind == contract.Notice) {
 		c.check("idle", func() string { return c.findDelivery(idle, r.latest) })
 	}
 	if releaseWaiting(); waiting != nil {
 		c.check("waiting", func() string { return r.findAccess(waiting, waiting.Answer()) })
+		if c.path.Right == "publish" {
+			c.check("sent", func() string { return r.findPayload(waiting) })
+		}
 	}
 	if busy != nil && !settles {
 		c.check("busy", func() string { return r.findBusyAccess(busy, releaseBusy) })
@@ -99,6 +106,7 @@ func (r *room) startWaitingClient(cred contract.Credential) (client *contract.Cl
 	}
 	hold := r.c.site.hooks.hold(r.c.t, hookOf(cred))
 	client = r.client(cred)
+	client.Payload = rand.Text()
 	client.Send()
 	r.c.awaitHook(hold, client)
 	return client, hold.release
@@ -127,8 +135,21 @@ func (c *cell) awaitLoss(client *contract.Client) string {
 func (c *cell) findDelivery(client *contract.Client, marker contract.Message) string {
 	c.t.Helper()
 	hasMarker := func() bool { return client.Has(marker.Text) }
-	if c.path.Kind == contract.Notification && c.happensWrongly(hasMarker) || c.path.Kind != contract.Notification && c.gets(client, marker) {
+	// Notices have their own lists of recipients, so they could continue after a subscription's end.
+	if c.path.Kind != contract.Notification && c.gets(client, marker) || c.path.Kind != contract.Subscription && c.happensWrongly(hasMarker) {
 		return fmt.Sprintf("the client gets the later message %s: %s", marker.Text, client)
+	}
+	return ""
+}
+
+// findPayload returns a fault if the node has passed on a client's data. A closed connection does
+// not rule that out.
+func (r *room) findPayload(client *contract.Client) string {
+	if r.c.happensWrongly(func() bool {
+		_, isCalled := r.c.site.hooks.calls.Load(strconv.Quote(client.Payload))
+		return isCalled || strings.Contains(r.c.callAdmin("GET", "/v1/keys/"+r.key+"/messages", "").Body, client.Payload)
+	}) {
+		return fmt.Sprintf("the node passes on the data of the client, which has got %s", client)
 	}
 	return ""
 }
@@ -188,6 +209,26 @@ func expiry(ofUserToken bool) ending {
 	}
 }
 
+// disuse lets a registered token expire, which happens when its clients send nothing.
+func disuse() ending {
+	return ending{
+		flaw: func(*cell) flaw { return flaw{lifetime: tokenLifetime} },
+		end: func(r *room, _ contract.Credential, f flaw) {
+			r.c.awaitTime(time.Now().Add(f.lifetime + 2*time.Second))
+		},
+		settle: func(*cell, flaw) {},
+	}
+}
+
+// sendExpiredToken sends a registered token that has expired before its first use.
+func sendExpiredToken(c *cell) {
+	r := c.openRoom()
+	r.admit(r.client(r.credential(c.kind, flaw{})))
+	client := r.client(r.credential(c.kind, flaw{lifetime: time.Second}))
+	c.awaitTime(time.Now().Add(2 * time.Second))
+	c.check("new", func() string { return r.findAccess(client, client.Ask()) })
+}
+
 // byReload is an ending by the scenario's event, which is a reload.
 func byReload(of func(*cell) flaw) ending {
 	return ending{
@@ -222,15 +263,15 @@ func ban(r *room, cred contract.Credential, _ flaw) {
 	if cred.Kind == contract.ConnectHook { // A ban does not overrule this hook.
 		r.c.refuseInHook(cred)
 	}
-	r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred)+"/tokens", "")
+	r.c.pause(func() { r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred)+"/tokens", "") }) // It takes a second.
 }
 
-func remove(r *room, cred contract.Credential, _ flaw) {
-	r.unsubscribe(cred)
+func remove(r *room, cred contract.Credential, f flaw) {
+	unsubscribe(r, cred, f)
 	r.c.callAdmin("DELETE", "/v1/keys/"+r.key+"/receipts?user="+userOf(cred), "")
 }
 
-func (r *room) unsubscribe(cred contract.Credential) {
+func unsubscribe(r *room, cred contract.Credential, _ flaw) {
 	r.c.refuseInHook(cred)
 	r.c.callAdmin("POST", "/api/unsubscribe", fmt.Sprintf(`{"user":%q,"channel":%q}`, userOf(cred), r.key))
 }
@@ -239,6 +280,7 @@ func erase(r *room, cred contract.Credential, _ flaw) {
 	if r.c.path.IsCharged && r.findTraces(cred, "messages", "receipts", "groups", "webpush") == "" {
 		r.c.t.Fatal("no list of the key names the user, so the test could not see what remains")
 	}
+	r.users = slices.DeleteFunc(r.users, func(user string) bool { return user == cred.User })
 	r.c.node().Push(personalKey(cred), `"personal"`, "?expire=3600")
 	r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred), "")
 }
@@ -256,32 +298,16 @@ func personalKey(cred contract.Credential) string {
 // checkRemains checks that the store has forgotten an erased user.
 func checkRemains(r *room, cred contract.Credential) {
 	r.c.check("remains", func() string { return r.findTraces(cred, "receipts", "groups", "webpush") })
+	r.c.check("last-seen", func() string {
+		if a := r.c.callAdmin("GET", "/v1/users/"+userOf(cred), ""); !strings.Contains(a.Body, `"last_seen":null`) {
+			return "the node still knows when it has seen the user: " + a.Body
+		}
+		return ""
+	})
 	r.c.check("personal-key", func() string {
 		if a := r.c.callAdmin("GET", "/v1/keys/"+personalKey(cred)+"/messages", ""); strings.Contains(a.Body, `"personal"`) {
 			return "the user's own key still has " + a.Body
 		}
 		return ""
-	})
-}
-
-// removeWhileTheStoreIsSlow removes a user whose request has been allowed, and waits for the store.
-// The scenario's two events hold the store's answers back, and release them.
-func removeWhileTheStoreIsSlow(c *cell) {
-	r := c.openRoom()
-	cred := r.credential(c.kind, flaw{})
-	r.admit(r.newUser())
-	client := r.client(cred)
-	c.awaitEvent()
-	client.Send()
-	// Nothing shows that the request has reached the store. If it has not, it is refused anyway.
-	c.awaitTime(time.Now().Add(shortWait))
-	r.unsubscribe(cred)
-	c.awaitEvent()
-	c.check("waiting", func() string {
-		isAccepted := client.Answer()
-		if c.path.IsLive() && isAccepted {
-			return c.findDelivery(client, r.push())
-		}
-		return r.findAccess(client, isAccepted)
 	})
 }

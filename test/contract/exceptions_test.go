@@ -14,7 +14,7 @@ var exceptions = []exception{
 	{
 		text: "A server-side subscription ignores the namespace.",
 		page: "reference/centrifuge.md", quote: "The node subscribes a client to these channels when the client connects, whatever their namespace allows",
-		checks: checks(`rights/stranger/centrifuge-(connect|refresh)/other-rights-only`, `reload/.*/centrifuge-(connect|refresh)/.*`),
+		checks: checks(`rights/stranger/centrifuge-(connect|refresh)/other-rights-only`, `rights/markers/centrifuge-(connect|refresh)/.*`, `reload/.*/centrifuge-(connect|refresh)/.*`),
 	},
 	{
 		text: "Web Push outlasts a credential that only names the user.",

@@ -14,6 +14,7 @@ import (
 type hooks struct {
 	url        string
 	brokenPath atomic.Value // the URL path whose requests get the status 500
+	calls      sync.Map     // its keys are the data of all requests to the rpc hook, as JSON
 
 	mu      sync.Mutex
 	answers map[subject]hookAnswer
@@ -66,7 +67,10 @@ func (h *hooks) hold(t *testing.T, s subject) *hold {
 }
 
 func (h *hooks) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var request struct{ User, Channel string }
+	var request struct {
+		User, Channel string
+		Data          json.RawMessage
+	}
 	if r.URL.Path == h.brokenPath.Load() || json.NewDecoder(r.Body).Decode(&request) != nil {
 		w.WriteHeader(http.StatusInternalServerError)
 		return
@@ -74,6 +78,9 @@ func (h *hooks) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	hook, result := r.URL.Path[1:], map[string]any{}
 	if cookie, err := r.Cookie("user"); err == nil && hook == "connect" {
 		request.User, result["user"] = cookie.Value, cookie.Value
+	}
+	if hook == "rpc" {
+		h.calls.Store(string(request.Data), true)
 	}
 	answer, d := h.decide(subject{hook, request.User}, subject{hook, request.Channel})
 	if d != nil {

@@ -15,11 +15,13 @@ const largeMessageBytes = 800 << 10
 func sendOversizedInput(c *cell) {
 	r := c.openRoom()
 	r.admit(r.newUser())
-	c.check("key", func() string {
-		long := &room{c: c, key: r.key + strings.Repeat("x", 256), latest: r.latest}
-		client := long.newUser()
-		return r.findAccess(client, client.Ask())
-	})
+	if !c.path.IgnoresKey {
+		c.check("key", func() string {
+			long := &room{c: c, key: r.key + strings.Repeat("x", 256), latest: r.latest}
+			client := long.newUser()
+			return r.findAccess(client, client.Ask())
+		})
+	}
 	if c.path.Right == "publish" {
 		c.check("message", func() string {
 			client := r.newUser()

@@ -12,7 +12,21 @@ import (
 
 // resumes reports whether p continues at a position.
 func resumes(p *contract.Path) bool {
-	return p.Start == contract.AfterPosition || p.Start == contract.AfterLastVisit
+	return p.Start == contract.AfterPosition || p.Start == contract.AfterLastVisit || p.IsDevice
+}
+
+// leave returns n clients that will resume after r.latest, which may be a new message.
+func (r *room) leave(n int) (clients []*contract.Client) {
+	for range n {
+		clients = append(clients, r.absentUser())
+	}
+	if r.c.path.IsDevice {
+		r.visit(clients...)
+	}
+	for _, client := range clients {
+		client.After = r.latest
+	}
+	return clients
 }
 
 // findSilentGap makes the client's request, and returns a fault if the client gets the message
@@ -43,11 +57,12 @@ func (r *room) expectNoGap(client *contract.Client, m contract.Message) {
 // one, and then all messages.
 func resumeAcrossTrimmedMessages(c *cell) {
 	r := c.openRoom()
-	first, early, late, last := r.latest, r.absentUser(), r.absentUser(), r.absentUser()
-	early.After, late.After, last.After = first, first, first
+	oldest := r.latest
+	clients := r.leave(3)
+	first, early, late, last := r.latest, clients[0], clients[1], clients[2]
 	missed, next := r.push(), r.push()
 	r.expectNoGap(early, missed)
-	c.node().DeleteMessages(r.key, first.ID, missed.ID)
+	c.node().DeleteMessages(r.key, oldest.ID, first.ID, missed.ID)
 	c.check("resume", func() string { return r.findSilentGap(late, missed, next) })
 	c.node().DeleteMessages(r.key)
 	c.check("nothing-left", func() string {
@@ -62,19 +77,23 @@ func resumeAcrossTrimmedMessages(c *cell) {
 // backup and the restore.
 func resumeAcrossRestore(c *cell) {
 	r := c.openRoom()
-	first := r.latest
+	saved := r.leave(1)[0] // If the node keeps the position of this client, it is in the backup.
 	c.awaitEvent()
 	// A page says when it was loaded, and the node may allow for a clock that is a little off.
 	c.awaitTime(time.Now().Add(2 * time.Second))
-	early, late := r.absentUser(), r.absentUser()
-	early.After, late.After = first, first
+	clients := r.leave(2)
+	early, late := clients[0], clients[1]
 	missed := r.push()
 	r.expectNoGap(early, missed)
 	early.Disconnect()
 	late.Disconnect()
+	saved.Disconnect()
 	c.awaitEvent()
 
-	late.Addr = c.node().Public[0]
+	late.Addr, saved.Addr = c.node().Public[0], c.node().Public[0]
+	if c.path.IsDevice || c.path.Start == contract.AfterLastVisit {
+		c.check("saved-position", func() string { return r.findSilentGap(saved, missed, r.push()) })
+	}
 	c.check("resume", func() string {
 		if !r.isStream {
 			return r.findSilentGap(late, missed, r.push())

@@ -12,8 +12,10 @@ type promise struct {
 	name string
 	page string // the section of the manual that makes the promise, relative to docs/reference
 	text string
-	// untested lists what belongs to the promise, but has no scenario yet.
-	untested  string
+	// untested lists what belongs to the promise, but has no test yet.
+	untested string
+	// elsewhere lists what has no scenario, but other tests on some paths. A comment names them.
+	elsewhere string
 	scenarios []scenario
 }
 
@@ -22,20 +24,31 @@ func (p promise) id() string { return strings.ToLower(p.name) }
 func promises() []promise {
 	banned, removed := ending{end: ban}, ending{end: remove}
 	erased := ending{end: erase, after: checkRemains}
+	removeOldKey := reload(func(s *settings) { s.lacksOldKey = true })
+	closeKeys := reload(func(s *settings) { s.isClosed = true })
 	return []promise{
 		{
 			name: "Rights", page: "../features/namespaces.md#access",
 			text:      "A client without the right gets nothing and stores nothing.",
-			untested:  "Markers, rules, and the rights of `subscribers`",
-			scenarios: []scenario{{name: "stranger", run: tryWithoutRights}},
+			elsewhere: "`rules`, and the end of the rights of `subscribers` <!-- `TestRulesOfKeys` `TestRightsOfSubscribersEndWithTheSubscription` -->",
+			scenarios: []scenario{
+				{name: "stranger", run: tryWithoutRights},
+				{name: "markers", kinds: contract.UserJWT, applies: usesKey, run: tryReservedKeys},
+			},
 		},
 		{
 			name: "Expiry", page: "../features/jwt.md",
-			text:     "An expired token or answer of a hook grants nothing, and its subscriptions end. A Centrifuge connection first gets 25 seconds to replace its connection token.",
-			untested: "Registered tokens, and the refresh hooks",
+			text:      "An expired token or answer of a hook grants nothing, and its subscriptions end. A Centrifuge connection first gets 25 seconds to replace its connection token.",
+			untested:  "A registered token that expires during a Centrifuge subscription",
+			elsewhere: "The refresh hooks <!-- `TestServerCallsRefreshHooks` `TestHookRefreshesSubscriptionTokens` -->",
 			scenarios: append(
 				forEachKind(contract.KeyJWT|contract.UserJWT|contract.ConnectHook|contract.SubscribeHook, scenario{run: expiry(false).run, isLong: true}),
 				scenario{name: "user-jwt-with-hook", kinds: contract.SubscribeHook, run: expiry(true).run, isLong: true},
+				scenario{name: "unused-token", kinds: contract.RegisteredToken, run: sendExpiredToken},
+				scenario{
+					name: "registered-token", kinds: contract.RegisteredToken, run: disuse().run, isLong: true,
+					applies: func(p *contract.Path) bool { return p.Protocol != contract.Centrifuge }, // Pongs renew the token.
+				},
 			),
 		},
 		{
@@ -43,56 +56,62 @@ func promises() []promise {
 			text: "Access ends when its token is revoked or its signing key is removed.",
 			scenarios: append(
 				forEachKind(contract.KeyJWT|contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
-					run: byReload(signedWithOldSecret).run, events: []func(*site){reload(func(s *settings) { s.lacksOldKey = true })},
+					run: byReload(signedWithOldSecret).run, events: []func(*site){removeOldKey},
 				}),
-				forEachKind(contract.RegisteredToken, scenario{run: ending{end: revokeToken}.run})...,
+				scenario{name: "registered-token", kinds: contract.RegisteredToken, run: ending{end: revokeToken}.run},
+				throughPeer(slowStore("slow-store", contract.RegisteredToken, ending{end: revokeToken})),
+				slowStore("slow-store-jwt", contract.KeyJWT, byReload(signedWithOldSecret), removeOldKey),
 			),
 		},
 		{
 			name: "Reload", page: "../features/namespaces.md#change-namespaces",
-			text:     "Access ends when a reload forbids it.",
-			untested: "The warning about a reload that opens keys",
-			scenarios: forEachKind(contract.UserJWT|contract.ConnectHook|contract.SubscribeHook|contract.PublishHook|contract.Signature, scenario{
-				run: byReload(withOldAppKey).run, events: []func(*site){reload(func(s *settings) { s.isClosed = true })},
-			}),
+			text:      "Access ends when a reload forbids it.",
+			elsewhere: "The warning about a reload that opens keys <!-- `TestReloadThatOpensKeysSaysSo` `TestPusherAppThatOpensKeysSaysSo` -->",
+			scenarios: append(
+				forEachKind(contract.UserJWT|contract.ConnectHook|contract.SubscribeHook|contract.PublishHook|contract.Signature, scenario{
+					run: byReload(withOldAppKey).run, events: []func(*site){closeKeys},
+					applies: func(p *contract.Path) bool { return usesKey(p) || p.Protocol == contract.Pusher },
+				}),
+				slowStore("slow-store", contract.UserJWT|contract.Signature, byReload(withOldAppKey), closeKeys),
+			),
 		},
 		{
 			name: "Ban", page: "#removed-users-stay-out",
-			text:     "A banned user gets no later message or notification.",
-			untested: "Wake-ups for the backend",
+			text: "A banned user gets no later message, notification or wake-up.",
 			scenarios: append(
 				forEachKind(allKinds, scenario{run: banned.run}),
 				scenario{name: "full-socket", applies: keepsItsConnection, run: banned.runStalled},
+				throughPeer(slowStore("slow-store", contract.UserJWT|contract.Signature, banned)),
+				wakeUps(banned),
 			),
 		},
 		{
 			name: "Removal", page: "../features/users.md#remove-a-user-from-a-room",
-			text:     "A user who is removed from a key gets no later message of that key.",
-			untested: "Wake-ups for the backend",
+			text: "A user who is removed from a key gets no later message or wake-up of that key.",
 			scenarios: append(
-				forEachKind(contract.SubscribeHook|contract.Signature, scenario{run: removed.run}),
+				forEachKind(contract.SubscribeHook|contract.Signature, scenario{applies: usesKey, run: removed.run}),
 				scenario{name: "key-jwt", kinds: contract.KeyJWT, applies: (*contract.Path).IsLive, run: removed.run},
 				scenario{name: "full-socket", applies: keepsItsConnection, run: removed.runStalled},
-				scenario{
-					name: "slow-store", kinds: contract.SubscribeHook | contract.Signature, run: removeWhileTheStoreIsSlow,
-					applies:  beginsWithStoredMessages,
-					settings: settings{store: inRedis, lacksWebPush: true},
-					events:   []func(*site){(*site).holdStore, (*site).releaseStore},
-				},
+				slowStore("slow-store", contract.SubscribeHook|contract.Signature, ending{end: unsubscribe}),
+				wakeUps(removed),
 			),
 		},
 		{
 			name: "Erasure", page: "../features/users.md#delete-an-account",
-			text:     "An erased user is banned, and only the listed data remains.",
-			untested: "Events, waiting webhooks and `last_seen`",
-			scenarios: forEachKind(contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
-				run: erased.run, settings: settings{lines: fmt.Sprintf("personal_key_prefix = %q", personalPrefix)},
-			}),
+			text:      "An erased user is banned, and only the listed data remains.",
+			elsewhere: "Waiting Pusher webhooks <!-- `TestErasureDeletesWaitingClientEvents` -->",
+			scenarios: append(
+				forEachKind(contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
+					run: erased.run, settings: settings{lines: fmt.Sprintf("personal_key_prefix = %q", personalPrefix)},
+				}),
+				wakeUps(ending{end: erase, after: checkEvents}),
+			),
 		},
 		{
 			name: "Deletion", page: "#how-long-messages-are-kept",
-			text:     "No later read returns or counts a deleted or expired message.",
-			untested: "Notifications that wait to be sent",
+			text:      "No later read returns or counts a deleted or expired message.",
+			untested:  "Web Push notifications that wait to be sent",
+			elsewhere: "Wake-ups <!-- `TestDeletedMessageWakesNobody` `TestDeletedTextsAndErasedUsersLeaveTheEvents` -->",
 			scenarios: []scenario{
 				{name: "one-message", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(false)},
 				{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)},
@@ -105,8 +124,8 @@ func promises() []promise {
 		},
 		{
 			name: "Loss", page: "#resume-without-silent-gaps",
-			text:     "A client that resumes across missing messages gets a gap notice.",
-			untested: "The saved positions of devices, and losses in Redis or PostgreSQL",
+			text:      "A client that resumes across missing messages gets a gap notice.",
+			elsewhere: "Losses in Redis and PostgreSQL <!-- `TestCentrifugeResumesAfterRedisWasEmptied` `TestAsynchronousFailoverCausesGapNotices` -->",
 			scenarios: []scenario{
 				{name: "trimmed", applies: onOrdinaryKeys(resumes), run: resumeAcrossTrimmedMessages},
 				{name: "restored", applies: resumes, run: resumeAcrossRestore, settings: settings{store: onDisk}, events: []func(*site){(*site).backUp, (*site).restore}},
@@ -116,7 +135,7 @@ func promises() []promise {
 		{
 			name: "Limits", page: "../operate/run.md#plan-memory-and-disk",
 			text:     "Oversized input is refused, and stalled clients stay within the planned memory.",
-			untested: "Other input than keys and messages, and long lists of members",
+			untested: "Other input than keys and messages, long lists of members, and notices for stalled clients",
 			scenarios: []scenario{
 				{name: "oversized", run: sendOversizedInput, settings: settings{lines: "max_message_bytes = 4096"}},
 				{
@@ -127,8 +146,8 @@ func promises() []promise {
 		},
 		{
 			name: "Share", page: "#one-user-cannot-fill-the-store",
-			text:     "Whatever a client stores is charged to its share.",
-			untested: "Data that a subscription stores by itself, such as events",
+			text:      "Whatever a client stores is charged to its share.",
+			elsewhere: "Data that a client stores indirectly, such as events <!-- `TestOneUserCannotFillTheStore` -->",
 			scenarios: []scenario{{
 				name: "greedy-user", run: useUpShare, isAlone: true, settings: settings{lines: `client_store_bytes = "64KiB"`},
 				applies: func(p *contract.Path) bool { return p.IsCharged },
@@ -142,6 +161,7 @@ func promises() []promise {
 				failure("connect-hook", "centrifuge-subscribe", contract.ConnectHook, "hook", breakHook("/connect")),
 				failure("subscribe-hook", "json-lines", contract.SubscribeHook, "hook", breakHook("/subscribe")),
 				failure("publish-hook", "centrifuge-publish", contract.PublishHook, "hook", breakHook("/publish")),
+				failure("rpc-hook", "centrifuge-rpc", contract.UserJWT, "hook", breakHook("/rpc")),
 				failure("webhook", "pusher-private", contract.Signature, "webhook", breakHook("/webhook")),
 				failure("push-service", "webpush", contract.UserJWT, "push service", breakPushService),
 			},
@@ -167,6 +187,8 @@ func forEachKind(kinds contract.CredentialKind, s scenario) (all []scenario) {
 	}
 	return all
 }
+
+func usesKey(p *contract.Path) bool { return !p.IgnoresKey }
 
 func keepsItsConnection(p *contract.Path) bool { return p.Kind == contract.Subscription && !p.IsPoll }
 

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 
 	"gopush/internal/testkit"
@@ -40,9 +41,6 @@ func tryWithoutRights(c *cell) {
 	try("anonymous", contract.UserJWT, c.namespaceFor(contract.UserJWT), func(*room) contract.Credential {
 		return contract.Credential{User: "nobody in particular"}
 	})
-	try("user-without-token", contract.UserJWT, "token:", func(r *room) contract.Credential {
-		return r.credential(contract.UserJWT, flaw{otherKey: true})
-	})
 	flawed("jwt-for-other-key", contract.KeyJWT, flaw{otherKey: true})
 	flawed("token-for-other-key", contract.RegisteredToken, flaw{otherKey: true})
 	flawed("forged-key-jwt", contract.KeyJWT, flaw{secret: testkit.OtherSecret})
@@ -51,14 +49,47 @@ func tryWithoutRights(c *cell) {
 	refused("connect-hook-refuses", contract.ConnectHook)
 	refused("subscribe-hook-refuses", contract.SubscribeHook)
 	refused("publish-hook-refuses", contract.PublishHook)
+	if c.path.IgnoresKey {
+		return
+	}
+	try("user-without-token", contract.UserJWT, "token:", func(r *room) contract.Credential {
+		return r.credential(contract.UserJWT, flaw{otherKey: true})
+	})
+	if c.path.Right != "" && !c.path.IsLive() {
+		try("not-subscribed", contract.UserJWT, "subscribers:", func(r *room) contract.Credential {
+			return r.credential(contract.UserJWT, flaw{})
+		})
+	}
 	try("other-rights-only", contract.UserJWT, "no-"+cmp.Or(c.path.Right, "subscribe")+":", func(r *room) contract.Credential {
 		return r.credential(contract.UserJWT, flaw{})
 	})
 }
 
+// tryReservedKeys makes the path's request for keys whose namespace admits all users, but whose
+// markers reserve them for others.
+func tryReservedKeys(c *cell) {
+	owner := rand.Text()
+	shared := c.newRoomAt("users:room#somebody," + owner).fill()
+	shared.admit(shared.client(shared.credential(c.kind, flaw{user: owner})))
+	for name, r := range map[string]*room{"other-users": shared, "private": c.newRoom("$users:").fill()} {
+		c.check(name, func() string {
+			client := r.client(r.credential(c.kind, flaw{user: owner[1:]}))
+			return r.findAccess(client, client.Ask())
+		})
+	}
+}
+
 // findAccess returns a fault if the node has accepted the request of a client without access.
 func (r *room) findAccess(client *contract.Client, isAccepted bool) string {
-	if isAccepted && (!r.c.path.ConfirmsRefusals || r.c.gets(client, r.latest)) {
+	switch p := r.c.path; {
+	case !isAccepted || !p.ConfirmsRefusals:
+	case p.Kind == contract.Notice:
+		marker := r.pushMarker()
+		isAccepted = r.c.happensWrongly(func() bool { return client.Has(marker.Text) })
+	default:
+		isAccepted = r.c.gets(client, r.latest)
+	}
+	if isAccepted {
 		return fmt.Sprintf("the node serves the client, which has got %s", client)
 	}
 	return ""

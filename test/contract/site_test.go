@@ -1,12 +1,15 @@
 package contract
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/contract"
 	"gopush/internal/testkit/server"
 )
 
@@ -24,6 +27,8 @@ type settings struct {
 	lines      string // further lines of the configuration file
 	store      storeKind
 	hasWebhook bool // the Pusher app has a webhook
+	hasEvents  bool // the backend gets events, and the pongs of Pusher users acknowledge
+	hasPeer    bool // see site.peer
 	// lacksWebPush turns Web Push off, so that the server API's unsubscribe does not need the
 	// store.
 	lacksWebPush bool
@@ -41,10 +46,12 @@ const (
 
 // A site is a node with the services that it calls.
 type site struct {
-	node       *testkit.Node
-	hooks      *hooks
-	push       *testkit.PushService
-	storeProxy *testkit.FaultProxy
+	node        *testkit.Node
+	peer        *testkit.Node // if not nil, a second node, which bypasses storeProxy and gets cell.callAdmin
+	isKeyOfPeer func(key string) bool
+	hooks       *hooks
+	push        *testkit.PushService
+	storeProxy  *testkit.FaultProxy
 
 	settings settings
 	file     string // the configuration
@@ -54,12 +61,33 @@ type site struct {
 func startSite(t *testing.T, s settings) *site {
 	t.Helper()
 	w := &site{hooks: startHooks(t), push: testkit.StartPushService(t, nil), settings: s, file: filepath.Join(t.TempDir(), "gopush.toml")}
+	if s.hasPeer {
+		w.startCluster(t)
+		return w
+	}
 	if s.store == inRedis {
 		w.storeProxy = testkit.NewFaultProxy(t, server.StartRedis(t).Addr)
 	}
 	testkit.WriteFile(t, w.file, w.configuration())
 	w.startNode(t, t.TempDir())
 	return w
+}
+
+func (w *site) startCluster(t *testing.T) {
+	t.Helper()
+	flags := []string{"--config", w.file, "--cluster.session-timeout", "1m"}
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: flags, Idle: true})
+	w.storeProxy = testkit.NewFaultProxy(t, c.Store.Addr)
+	testkit.WriteFile(t, w.file, w.configuration())
+	peerReady := c.Members[1].Launch()
+	c.Store = &server.Server{Addr: w.storeProxy.Addr()} // A member takes only the address from it.
+	if err := errors.Join(c.Members[0].Launch()(), peerReady()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitRing(c.Members...)
+	w.node, w.peer = c.Members[0].Node, c.Members[1].Node
+	ring := testkit.RingOf(c.Members)
+	w.isKeyOfPeer = func(key string) bool { return ring.Owner(key) == c.Members[1].Name }
 }
 
 func (w *site) startNode(t *testing.T, dir string) {
@@ -86,8 +114,10 @@ hooks.timeout = "1m"
 hooks.connect = "%[2]s/connect"
 hooks.subscribe = "%[2]s/subscribe"
 hooks.publish = "%[2]s/publish"
+hooks.rpc = "%[2]s/rpc"
+events = %[3]t
 %s
-`, testkit.JWTSecret, w.hooks.url, s.lines)
+`, testkit.JWTSecret, w.hooks.url, s.hasEvents, s.lines)
 	switch s.store {
 	case inMemory:
 		b.WriteString("store = \"memory\"\n")
@@ -98,7 +128,7 @@ hooks.publish = "%[2]s/publish"
 		fmt.Fprintf(&b, "jwt.old_hmac_secret = %q\n", oldJWTSecret)
 	}
 
-	fmt.Fprintf(&b, "[[pusher]]\nid = \"1\"\nkey = %q\nsecret = %q\nclient_events = true\nresume = \"1h\"\nresume_from_id = true\n", appKey, appSecret)
+	fmt.Fprintf(&b, "[[pusher]]\nid = \"1\"\nkey = %q\nsecret = %q\nclient_events = true\nsubscription_count = true\nresume = \"1h\"\nresume_from_id = true\n", appKey, appSecret)
 	if !s.lacksOldKey {
 		fmt.Fprintf(&b, "old_secret = %q\n", oldAppSecret)
 	}
@@ -109,11 +139,16 @@ hooks.publish = "%[2]s/publish"
 		fmt.Fprintf(&b, "webhook_url = \"%s/webhook\"\n", w.hooks.url)
 	}
 
+	if s.hasEvents {
+		fmt.Fprintf(&b, "[[namespace]]\nprefix = %q\nwake_after = \"30m\"\n", contract.PusherPrefix)
+	}
+
 	// Each line has a prefix, and who has the rights subscribe, history, presence and publish.
 	for line := range strings.Lines(`token: token token token token
 		users: users users users users
 		hook: backend backend backend token
 		publish-hook: users users users backend
+		subscribers: users subscribers subscribers subscribers
 		no-subscribe: nobody users users users
 		no-history: users nobody users users
 		no-presence: users users nobody users
@@ -123,7 +158,7 @@ hooks.publish = "%[2]s/publish"
 			f = []string{f[0], "token", "token", "token", "token"}
 		}
 		fmt.Fprintf(&b, "[[namespace]]\nprefix = %q\nsubscribe = %q\nhistory = %q\npresence = %q\npublish = %q\n", f[0], f[1], f[2], f[3], f[4])
-		b.WriteString("stream_stop = true\nstream_poll_timeout = \"10m\"\n")
+		b.WriteString("deltas = true\nstream_stop = true\nstream_poll_timeout = \"10m\"\n")
 	}
 	return []byte(b.String())
 }
@@ -137,11 +172,20 @@ func reload(change func(*settings)) func(*site) {
 	}
 }
 
+// newKey returns an unused key with the given prefix. The key's owner is w.node.
+func (w *site) newKey(prefix string) string {
+	for {
+		if key := prefix + rand.Text(); w.peer == nil || !w.isKeyOfPeer(key) {
+			return key
+		}
+	}
+}
+
 func (w *site) holdStore() { w.storeProxy.Hold() }
 
 func (w *site) releaseStore() {
 	w.storeProxy.Release()
-	testkit.Eventually(w.node.T, "the store accepts pushes", func() bool { return w.node.TryPush("probe", "1", "") == nil })
+	testkit.Eventually(w.node.T, "the store accepts pushes", func() bool { return w.node.TryPush(w.newKey("probe"), "1", "") == nil })
 }
 
 func (w *site) backUp() {

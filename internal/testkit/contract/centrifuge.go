@@ -24,7 +24,7 @@ func centrifugePaths() []*Path {
 			Covers: []string{"GET /connection/sse"}, occupy: overSSE.occupy,
 		},
 		{
-			Name: "centrifuge-device", Start: Stored,
+			Name: "centrifuge-device", Start: Stored, IsDevice: true, EnablesWakeUps: true,
 			ask: overWebSocket.asks(func(c *Client) string {
 				return fmt.Sprintf(`"subscribe":{"channel":%q,"token":%q,"data":{"device":"phone"},"tf":{"key":"absent","cmp":"nex"}}`, c.Key, c.KeyToken)
 			}),
@@ -72,7 +72,7 @@ func centrifugePaths() []*Path {
 			ask: asksAbout(func(c *Client) string { return fmt.Sprintf(`"presence_stats":{"channel":%q}`, c.Key) }),
 		},
 		{
-			Name: "centrifuge-ack", Kind: Write, IsCharged: true, Covers: []string{"Centrifuge gopush.ack"},
+			Name: "centrifuge-ack", Kind: Write, EnablesWakeUps: true, IsCharged: true, Covers: []string{"Centrifuge gopush.ack"},
 			ask: asksAbout(func(c *Client) string {
 				return fmt.Sprintf(`"rpc":{"method":"gopush.ack","data":{"key":%q,"id":%d}}`, c.Key, c.Latest.ID)
 			}),
@@ -82,6 +82,34 @@ func centrifugePaths() []*Path {
 			ask: asksAbout(func(c *Client) string {
 				return fmt.Sprintf(`"rpc":{"method":"gopush.unread","data":{"keys":[%q]}}`, c.Key)
 			}),
+		},
+		{
+			Name: "centrifuge-deltas", Start: AfterPosition, UsesDeltas: true,
+			ask: func(c *Client) bool {
+				return overWebSocket.call(c, strings.TrimSuffix(subscribeCommand(c), "}")+`,"delta":"fossil"}`) && c.Has(`"delta":true`)
+			},
+		},
+		{
+			Name: "centrifuge-joins", Kind: Notice, Right: "presence", ConfirmsRefusals: true, Cause: Scene.joinAndLeave,
+			ask: overWebSocket.asks(func(c *Client) string {
+				return fmt.Sprintf(`"subscribe":{"channel":%q,"token":%q,"join_leave":true}`, c.Key, c.KeyToken)
+			}),
+		},
+		{
+			Name: "centrifuge-deletions", Kind: Notice, Cause: Scene.deleteMessage, Covers: []string{"package feature/deletions"},
+			ask: func(c *Client) bool {
+				if c.current() != nil {
+					return overWebSocket.call(c, subscribeToNew(c))
+				}
+				c.openWebSocket("/connection/websocket", overWebSocket.handle)
+				return overWebSocket.call(c, fmt.Sprintf(`"connect":{"token":%q,"data":{"deletions":true}}`, c.UserToken), subscribeToNew(c))
+			},
+		},
+		{Name: "centrifuge-reads", Kind: Notice, Cause: Scene.markAsRead, ask: overWebSocket.asks(subscribeToNew)},
+		{
+			// The hook must refuse anonymous clients.
+			Name: "centrifuge-rpc", Kind: Write, Right: "publish", IgnoresKey: true, Accepts: UserJWT | ConnectHook, Covers: []string{"Centrifuge rpc"},
+			ask: overWebSocket.asks(func(c *Client) string { return fmt.Sprintf(`"rpc":{"method":"test","data":%q}`, c.Payload) }),
 		},
 	}
 	end := regexp.MustCompile(`"unsubscribe":|"disconnect":`)

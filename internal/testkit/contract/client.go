@@ -103,6 +103,13 @@ func (c *Client) Answer() bool {
 // answer. See Path.CanBeBusy.
 func (c *Client) Occupy(key string) { c.path.occupy(c, key) }
 
+// Acknowledge acknowledges a message that a subscriber has got, unless its next pong does that.
+func (c *Client) Acknowledge(m Message) {
+	if c.path.acknowledge != nil {
+		c.path.acknowledge(c, m)
+	}
+}
+
 // Stall makes the client stop reading after a few more kilobytes, which are enough to connect. It
 // must be called before the client connects, because it also shrinks the buffer of the socket.
 func (c *Client) Stall() { c.update(func() { c.unread = 8 << 10 }) }

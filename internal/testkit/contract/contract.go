@@ -35,16 +35,26 @@ type Path struct {
 	// IsPoll means that the subscription is a request that ends with its first message.
 	IsPoll bool
 	// ConfirmsRefusals means that the node may confirm a subscription in order to end it at once,
-	// so only a message shows that the client has access.
+	// or withhold its notices, so only a delivery shows that the client has access.
 	ConfirmsRefusals bool
 	// IsCharged means that a request for a new key stores data that counts towards a share.
 	IsCharged bool
 	// UsesWebPush means that the path's clients need a Browser.
 	UsesWebPush bool
+	// UsesDeltas means that the client gets patches if the messages of its key are similar.
+	UsesDeltas bool
+	// IgnoresKey means that the request concerns the connection, so the rights in a key do not apply.
+	IgnoresKey bool
+	// EnablesWakeUps means that the node may wake the user for the later messages of the key.
+	EnablesWakeUps bool
+	// IsDevice means that a returning client continues after the message that it has acknowledged.
+	IsDevice bool
 
 	// Prepare, if not nil, does what a backend must do before clients use the key. The key already
 	// has its first messages.
 	Prepare func(n *testkit.Node, key string)
+	// Cause causes a notice on a path of the kind Notice, and returns a text that identifies it.
+	Cause func(Scene) string
 
 	// open, if not nil, does what the client must do to get its credential.
 	open func(*Client)
@@ -52,6 +62,8 @@ type Path struct {
 	ask func(*Client) bool
 	// occupy, if not nil, sends a request for another key on the open connection, without waiting.
 	occupy func(c *Client, key string)
+	// acknowledge is not nil if the path's subscribers do not acknowledge with their pongs.
+	acknowledge func(*Client, Message)
 	// end matches the frame that ends a subscription although its connection stays open.
 	end *regexp.Regexp
 	// gap matches the frame that reports missing messages, unless a frame matches noGap.
@@ -80,6 +92,7 @@ type Kind int
 const (
 	Subscription Kind = iota // new messages, until the node reports the end of the subscription
 	Notification             // new messages, through a third party and without a notice of the end
+	Notice                   // news other than messages, until the node reports the end of the subscription
 	Read                     // stored messages, in one answer
 	Count                    // the number of stored messages
 	Query                    // other facts about a key
@@ -128,11 +141,13 @@ const PusherPrefix = "pusher:1:"
 
 // Paths returns all paths.
 func Paths() []*Path {
-	return slices.Concat(subscriberPaths(), httpPaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
+	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
 }
 
-// IsLive reports whether the path delivers new messages after its request has been answered.
-func (p *Path) IsLive() bool { return p.Kind == Subscription || p.Kind == Notification }
+// IsLive reports whether the path delivers messages or notices after its request has been answered.
+func (p *Path) IsLive() bool {
+	return p.Kind == Subscription || p.Kind == Notification || p.Kind == Notice
+}
 
 // CanBeBusy reports whether a connection of the path can have another request in progress.
 func (p *Path) CanBeBusy() bool { return p.occupy != nil }

@@ -23,22 +23,15 @@ func EntriesWithoutPath() map[string][]string {
 			entries("POST /apps/{app}/", "events batch_events users/{user}/terminate_connections"),
 			entries("POST ", "/users/{user}/terminate_connections"),
 			entries("service ", "*httppush.Protocol"),
-			entries("package ", "protocol/httppush feature/outbox feature/simulation"),
+			entries("package ", "protocol/httppush feature/outbox feature/simulation feature/webhook"),
 		),
 		"only the node sends it, as a part of the answers on a path": slices.Concat(
 			entries("Pusher pusher:", "cache_miss connection_established error gap signin_success subscription_error"),
 			entries("Pusher pusher_internal:", "subscription_succeeded"),
 		),
-		// These entries need a path. Do not add to them.
-		"its path has not been written yet, so the contract test does not check it": slices.Concat(
-			entries("HEAD ", "/1/msg/get /msg/get"),
-			entries("Centrifuge ", "rpc"),     // the calls that go to the hook
-			entries("Pusher pusher:", "pong"), // saves positions
-			entries("Pusher pusher_internal:", "member_added member_removed subscription_count watchlist_events"),
-			entries("Pusher pusher:", "webhooks"), // the webhooks that wait in the store
-			entries("package feature/", "deletions events occupancy users wake webhook"),
-			entries("stored ", "claims deadlines events last_seen"),
-		),
+		"it has the handler of a GET request that has a path":                              entries("HEAD ", "/1/msg/get /msg/get"),
+		"no client reads it, and TestOneUserCannotFillTheStore checks its share":           entries("stored ", "claims deadlines events last_seen"),
+		"no client reads it, and TestErasureDeletesWaitingClientEvents checks its erasure": entries("Pusher pusher:", "webhooks"),
 	}
 }
 

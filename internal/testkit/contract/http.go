@@ -21,7 +21,11 @@ func httpPaths() []*Path {
 			},
 		},
 		{
-			Name: "json-lines-device", Start: Stored, Accepts: tokensAndCookies,
+			Name: "json-lines-device", Start: Stored, Accepts: tokensAndCookies, gap: gap, IsDevice: true, EnablesWakeUps: true,
+			Covers: []string{"package feature/wake", "package feature/events", "package feature/occupancy", "package feature/users"},
+			acknowledge: func(c *Client, m Message) {
+				c.request("POST", fmt.Sprintf("/v1/ack/%s?device=phone&id=%d", c.escapedKey(), m.ID), "")
+			},
 			ask: func(c *Client) bool {
 				return c.request("GET", "/v1/sub/"+c.escapedKey()+"?device=phone", "").isSuccess()
 			},
@@ -42,7 +46,7 @@ func httpPaths() []*Path {
 			ask:    func(c *Client) bool { return c.request("GET", "/v1/presence/"+c.escapedKey(), "").finish() },
 		},
 		{
-			Name: "http-ack", Kind: Write, Accepts: tokensAndCookies, IsCharged: true,
+			Name: "http-ack", Kind: Write, EnablesWakeUps: true, Accepts: tokensAndCookies, IsCharged: true,
 			Covers: []string{"POST /v1/ack/{key}", "package feature/receipts", "stored positions"},
 			ask: func(c *Client) bool {
 				return c.request("POST", fmt.Sprintf("/v1/ack/%s?id=%d", c.escapedKey(), c.Latest.ID), "").finish()
@@ -61,7 +65,7 @@ func httpPaths() []*Path {
 			},
 		},
 		{
-			Name: "webpush", Kind: Notification, Accepts: tokensAndCookies, UsesWebPush: true, IsCharged: true,
+			Name: "webpush", Kind: Notification, EnablesWakeUps: true, Accepts: tokensAndCookies, UsesWebPush: true, IsCharged: true,
 			Covers: []string{"POST /v1/webpush/{key}", "package feature/webpush", "stored webpush"},
 			ask: func(c *Client) bool {
 				return c.request("POST", "/v1/webpush/"+c.escapedKey(), c.Browser.JSON()).finish()

@@ -12,13 +12,13 @@ import (
 )
 
 // pusherPaths returns the paths of Pusher's protocol. The app must have the settings client_events,
-// resume and resume_from_id.
+// subscription_count, resume and resume_from_id.
 func pusherPaths() []*Path {
 	signInAndSubscribe := func(c *Client) bool { return c.signIn() && c.subscribeToChannel() }
 	paths := []*Path{
 		{
-			Name: "pusher-private", Channel: "private-", ask: signInAndSubscribe,
-			Covers: []string{"Pusher pusher:subscribe", "Pusher pusher:signin", "WebSocket *pusher.Protocol", "package protocol/pusher"},
+			Name: "pusher-private", Channel: "private-", EnablesWakeUps: true, ask: signInAndSubscribe,
+			Covers: []string{"Pusher pusher:subscribe", "Pusher pusher:signin", "Pusher pusher:pong", "WebSocket *pusher.Protocol", "package protocol/pusher"},
 		},
 		// The clients of the next two paths do not sign in, as is usual with Laravel Echo.
 		{Name: "pusher-anonymous", Channel: "private-", ask: (*Client).subscribeToChannel},
@@ -35,6 +35,21 @@ func pusherPaths() []*Path {
 			},
 		},
 		{Name: "pusher-client-event", Channel: "presence-", Kind: Write, Right: "publish", ask: (*Client).sendClientEvent, Covers: []string{"Pusher client-"}},
+		{
+			Name: "pusher-members", Channel: "presence-", Kind: Notice, Cause: Scene.joinAndLeave, ask: (*Client).subscribeToChannel,
+			Covers: []string{"Pusher pusher_internal:member_added", "Pusher pusher_internal:member_removed"},
+		},
+		{
+			Name: "pusher-count", Channel: "private-", Kind: Notice, Cause: Scene.raiseCount, ask: signInAndSubscribe,
+			Covers: []string{"Pusher pusher_internal:subscription_count"},
+		},
+		{
+			Name: "pusher-watchlist", Kind: Notice, IgnoresKey: true, Cause: Scene.signInWatchedUser,
+			Covers: []string{"Pusher pusher_internal:watchlist_events"},
+			ask: func(c *Client) bool {
+				return c.signInAs(fmt.Sprintf(`{"id":%q,"watchlist":[%q]}`, c.User, c.watchedUser()))
+			},
+		},
 	}
 	end, gap := regexp.MustCompile(`"pusher:subscription_error"`), regexp.MustCompile(`"pusher:gap"`)
 	for _, p := range paths {
@@ -64,6 +79,9 @@ func (c *Client) pusherLink() *link {
 
 func (c *Client) channel() string { return strings.TrimPrefix(c.Key, PusherPrefix) }
 
+// watchedUser returns the user on the client's watchlist, which all clients of a key share.
+func (c *Client) watchedUser() string { return "watched-" + c.channel() }
+
 var socketID = regexp.MustCompile(`socket_id\\":\\"([\d.]+)`)
 
 // sign returns the signature that the backend has given to the client's current connection.
@@ -80,14 +98,14 @@ func (c *Client) sign(subject string) string {
 
 // signIn signs in unless the connection has already done so, and reports whether it is signed in.
 func (c *Client) signIn() bool {
-	const success = "pusher:signin_success"
+	return c.Has("pusher:signin_success") || c.signInAs(fmt.Sprintf(`{"id":%q}`, c.User))
+}
+
+// signInAs signs in with the given user_data, and reports whether that has succeeded.
+func (c *Client) signInAs(user string) bool {
 	l := c.pusherLink()
-	if c.Has(success) {
-		return true
-	}
-	user := fmt.Sprintf(`{"id":%q}`, c.User)
 	from := l.sendEvent("pusher:signin", fmt.Sprintf(`{"auth":%q,"user_data":%q}`, c.sign(":user::"+user), user))
-	return l.awaitEvent(from, success, "pusher:error")
+	return l.awaitEvent(from, "pusher:signin_success", "pusher:error")
 }
 
 func (c *Client) subscribeToChannel() bool {

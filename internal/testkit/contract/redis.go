@@ -34,7 +34,7 @@ func redisPaths() []*Path {
 		redisPath("xgroup-createconsumer", "XGROUP CREATECONSUMER KEY group UNIQUE", Path{Kind: Write, IsCharged: true, Prepare: createGroup}),
 		redisPath("xreadgroup", "XGROUP CREATE KEY UNIQUE 0; XREADGROUP GROUP UNIQUE reader STREAMS KEY >", Path{Kind: Read, Start: Stored, IsCharged: true}),
 		redisPath("xreadgroup-block", "XGROUP CREATE KEY UNIQUE $; XREADGROUP GROUP UNIQUE reader BLOCK 0 STREAMS KEY >", Path{IsPoll: true}),
-		redisPath("xack", "XACK KEY group LATEST", Path{Kind: Write, Prepare: leavePending}),
+		redisPath("xack", "XACK KEY group LATEST", Path{Kind: Write, EnablesWakeUps: true, Prepare: leavePending}),
 		redisPath("xpending", "XPENDING KEY group", Path{Kind: Query, Right: "history", Prepare: leavePending}),
 		redisPath("xclaim", "XCLAIM KEY group reader 0 LATEST", Path{Kind: Write, IsCharged: true, Prepare: leavePending}),
 		redisPath("xautoclaim", "XAUTOCLAIM KEY group reader 0 0", Path{Kind: Read, Start: Stored, IsCharged: true, Prepare: leavePending}),
