@@ -39,7 +39,7 @@ func promises() []promise {
 		{
 			name: "Expiry", page: "../features/jwt.md",
 			text:      "An expired token or answer of a hook grants nothing, and its subscriptions end. A Centrifuge connection first gets 25 seconds to replace its connection token.",
-			untested:  "A registered token that expires during a Centrifuge subscription",
+			untested:  "An expiry during a read of the store, and a registered token that expires during a Centrifuge subscription",
 			elsewhere: "The refresh hooks <!-- `TestServerCallsRefreshHooks` `TestHookRefreshesSubscriptionTokens` -->",
 			scenarios: append(
 				forEachKind(contract.KeyJWT|contract.UserJWT|contract.ConnectHook|contract.SubscribeHook, scenario{run: expiry(false).run, isLong: true}),
@@ -92,7 +92,7 @@ func promises() []promise {
 				forEachKind(contract.SubscribeHook|contract.Signature, scenario{applies: usesKey, run: removed.run}),
 				scenario{name: "key-jwt", kinds: contract.KeyJWT, applies: (*contract.Path).IsLive, run: removed.run},
 				scenario{name: "full-socket", applies: keepsItsConnection, run: removed.runStalled},
-				slowStore("slow-store", contract.SubscribeHook|contract.Signature, ending{end: unsubscribe}),
+				throughPeer(slowStore("slow-store", contract.SubscribeHook|contract.Signature, ending{end: unsubscribe})),
 				wakeUps(removed),
 			),
 		},

@@ -8,7 +8,7 @@ import (
 )
 
 // slowStore returns the scenario in which e ends the access of a user whose request waits for the
-// store. The node gets no answers from the store meanwhile, so an ending that must be stored needs
+// store. The node gets no answers from the store meanwhile, so an ending that uses the store needs
 // throughPeer. The events are those that e waits for.
 func slowStore(name string, kinds contract.CredentialKind, e ending, events ...func(*site)) scenario {
 	return scenario{
