@@ -123,9 +123,11 @@ export class Account {
   /** Throws if a token for the given user must not be sent. A connection token has no key. */
   async #checkToken(session: Session, user: string, key?: string): Promise<void> {
     const isOtherUser = this.#tokenUser && user !== this.#tokenUser;
-    if (user !== this.#user && this.#users.has(user)) {
+    // The node may read the user of a key's token from another claim, so such a token is refused
+    // only if it names a previous user.
+    if (this.#user !== undefined && user !== this.#user && (!key || this.#users.has(user))) {
       if (isOtherUser && !key) this.restart();
-      throw new GopushError("token_failed", "the token is that of a previous user");
+      throw new GopushError("token_failed", `the token names the user "${user}" instead of "${this.#user}"`);
     }
     // The login may have changed, although the connection token is not due yet.
     if (isOtherUser && key) await this.#fetchToken(session);

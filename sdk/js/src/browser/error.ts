@@ -48,8 +48,6 @@ const centrifugeCodes: Record<number, ErrorCode> = {
   108: "not_enabled",
   109: "token_failed",
   111: "rate_limited",
-  404: "not_found",
-  410: "data_lost",
   2000: "unsubscribed",
   3500: "unauthorized",
   3503: "disconnected",
@@ -61,7 +59,9 @@ const centrifugeCodes: Record<number, ErrorCode> = {
 export function fromCentrifuge(cause: unknown, subject: string): GopushError {
   const { code, message, temporary } = cause as { code: number; message: string; temporary?: boolean };
   const fallback = code < 100 ? "offline" : temporary ? "unavailable" : "refused";
-  return new GopushError(centrifugeCodes[code] ?? fallback, `${subject}: ${message}`, cause);
+  // The calls for streams fail with HTTP statuses. In other calls, such a code is a hook's own.
+  const streamCode = /^gopush\.\w+_stream$/.test(subject) ? statusCodes[code] : undefined;
+  return new GopushError(streamCode ?? centrifugeCodes[code] ?? fallback, `${subject}: ${message}`, cause);
 }
 
 /** Converts the reason why a connection or a subscription has ended permanently. */

@@ -48,7 +48,10 @@ export function readUser({ userClaim = "sub" }: Options, token: string): string 
   try {
     const bytes = atob(token.split(".")[1]!.replace(/-/g, "+").replace(/_/g, "/"));
     // React Native has no TextDecoder.
-    return String(JSON.parse(decodeURIComponent(escape(bytes)))[userClaim] ?? "");
+    const json = decodeURIComponent(escape(bytes));
+    // Integers are put in quotes, because JSON.parse would round an ID of 64 bits.
+    const quoted = json.replace(/"(?:\\.|[^"\\])*"|-?\d[\d.e+-]*/gi, (text) => (/^-?\d+$/.test(text) ? `"${text}"` : text));
+    return String(JSON.parse(quoted)[userClaim] ?? "");
   } catch {
     return "";
   }

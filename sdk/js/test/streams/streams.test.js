@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { describe, test } from "node:test";
 import { connect } from "../../dist/browser/index.js";
 import { connect as connectBackend, node, range, setup, uniqueKey, until } from "../server/support.js";
+import "./account.js";
 
 const backend = connectBackend();
 const onlyOnSocket = { skip: setup.isReleased };
