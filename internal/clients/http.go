@@ -138,7 +138,7 @@ func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
 	if !g.Hooks.Has(hooks.Connect) || g.Access().IsSealed(key) {
 		return false
 	}
-	// If the request has headers for the hook, such as a cookie, the hook can identify the client and
-	// grant it any key.
+	// If the request has headers for the hook, such as a cookie, the hook can identify the client
+	// and grant it any key.
 	return from.Headers != "" || !g.Allows(key, message.VerifiedToken{}) && g.userCouldSubscribe(key)
 }

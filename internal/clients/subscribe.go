@@ -28,8 +28,8 @@ type Subscription struct {
 	Device       Device
 	Recovery     Recovery
 	Roster       Roster
-	// IsForStream means that the client subscribes only to use a stream. As over HTTP, a JWT for the
-	// key may then name the user of a client that has connected without one.
+	// IsForStream means that the client subscribes only to use a stream. As over HTTP, a JWT for
+	// the key may then name the user of a client that has connected without one.
 	IsForStream bool
 
 	isRefresh  bool         // the request only replaces the token of an existing subscription
@@ -205,7 +205,8 @@ func (sv *Service) askSubscribeHook(s gateway.Session, j *gateway.Join, sub *Sub
 			return err
 		}
 		j.Admit(g)
-		j.Claim.Pass.RecheckIn = 0 // The Service ends the subscription, or asks the sub_refresh hook.
+		// The Service ends the subscription, or asks the sub_refresh hook.
+		j.Claim.Pass.RecheckIn = 0
 		// The event loop does not use sub until the gateway calls Joined.
 		sub.options, sub.endsAt = answer.Options, answer.Expires
 		sv.applyOptions(j, sub, j.Claim)

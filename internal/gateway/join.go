@@ -22,7 +22,7 @@ type Join struct {
 type JoinRequest struct {
 	Key   string // a key, or a pattern if Way is Pattern
 	Token string // "" if the client sent none
-	// Request is the HTTP request that asks for the subscription, or nil. Only Config.Guard uses it.
+	// Request is the HTTP request for the subscription, or nil. Only Config.Guard uses it.
 	Request *http.Request
 
 	Way      Way // 0 means Live
@@ -69,8 +69,8 @@ type JoinRequest struct {
 	// set without Resume. An anonymous client is refused with an error that wraps
 	// message.ErrAnonymous.
 	Device string
-	// DefaultDevice means that a client without Device acknowledges as message.DefaultDevice, unless
-	// it is anonymous. The subscription does not start from that position.
+	// DefaultDevice means that a client without Device acknowledges as message.DefaultDevice,
+	// unless it is anonymous. The subscription does not start from that position.
 	DefaultDevice bool
 	Pongs         bool // the client's pongs move the position of its device; see Pinging
 }

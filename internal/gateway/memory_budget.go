@@ -17,7 +17,7 @@ type memoryBudget struct {
 
 	LargeHeaders     evictionSet                // connections of net/http whose request has large headers
 	LargeHeaderBytes atomic.Int64               // bytes of memory that these headers use
-	Unsent           evictionSet                // connections of net/http that are writing a long response
+	Unsent           evictionSet                // net/http connections writing a long response
 	UnsentBytes      atomic.Int64               // bytes of these writes
 	TopAddress       atomic.Pointer[topAddress] // the result of the last search; see FindTopAddress
 	CatchUpProgress  atomic.Pointer[time.Time]  // when a waiting catch-up of any loop last got memory

@@ -41,8 +41,8 @@ func (n *Node) awaitStore(ctx context.Context, o *stores.Opener) error {
 		return o.Run(ctx)
 	}
 	opened := make(chan error, 1)
-	// If ctx ends, awaitStore does not wait for this goroutine, so a hanging server cannot delay the
-	// exit.
+	// If ctx ends, awaitStore does not wait for this goroutine, so a hanging server cannot delay
+	// the exit.
 	go func() { opened <- o.Run(ctx) }()
 	grace := time.NewTimer(startupGracePeriod)
 	defer grace.Stop()

@@ -109,8 +109,8 @@ func (r *run) runPromise(t *testing.T, p promise, listed func()) {
 // runScenario runs the cells of s and its events. It calls begun when all cells wait or have ended.
 func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) {
 	paths := slices.DeleteFunc(contract.Paths(), func(p *contract.Path) bool {
-		// Notices and deltas are options of subscriptions that have their own paths. To save time, they
-		// use only the two kinds of credential to which every ending applies.
+		// Notices and deltas are options of subscriptions that have their own paths. To save time,
+		// they use only the two kinds of credential to which every ending applies.
 		if (p.Kind == contract.Notice || p.UsesDeltas) && s.kinds != 0 && s.kinds&(contract.SubscribeHook|contract.Signature) == 0 {
 			return true
 		}

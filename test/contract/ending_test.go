@@ -263,7 +263,8 @@ func ban(r *room, cred contract.Credential, _ flaw) {
 	if cred.Kind == contract.ConnectHook { // A ban does not overrule this hook.
 		r.c.refuseInHook(cred)
 	}
-	r.c.pause(func() { r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred)+"/tokens", "") }) // It takes a second.
+	// This call takes a second.
+	r.c.pause(func() { r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred)+"/tokens", "") })
 }
 
 func remove(r *room, cred contract.Credential, f flaw) {

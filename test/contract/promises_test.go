@@ -47,7 +47,8 @@ func promises() []promise {
 				scenario{name: "unused-token", kinds: contract.RegisteredToken, run: sendExpiredToken},
 				scenario{
 					name: "registered-token", kinds: contract.RegisteredToken, run: disuse().run, isLong: true,
-					applies: func(p *contract.Path) bool { return p.Protocol != contract.Centrifuge }, // Pongs renew the token.
+					// In the Centrifuge protocol, pongs renew the token.
+					applies: func(p *contract.Path) bool { return p.Protocol != contract.Centrifuge },
 				},
 			),
 		},

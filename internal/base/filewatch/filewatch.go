@@ -13,7 +13,8 @@ const Interval = 2 * time.Second
 // A Watch follows a list of files. It is not safe for concurrent use.
 type Watch struct {
 	paths []string
-	// The metadata at the last check, and at the last reported change. It is nil for a missing file.
+	// seen and reported hold the metadata at the last check and at the last reported change. The
+	// entry of a missing file is nil.
 	seen, reported []os.FileInfo
 }
 

@@ -72,7 +72,8 @@ func (o *Opener) tryOpen(ctx context.Context) error {
 		}
 		o.Store = s
 	}
-	if s, isShared := o.Store.(store.Server); isShared { // a node that cannot write to the store cannot own keys
+	// A node that cannot write to the store cannot own keys.
+	if s, isShared := o.Store.(store.Server); isShared {
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}

@@ -207,8 +207,8 @@ func (s *Service) Confirm(key string, h message.Holder, id int64) {
 	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()})
 }
 
-// loadGranted is like load, but fails if g has ended when the store has answered. It first reads the
-// removals that the node has missed, in case it was frozen during the call.
+// loadGranted is like load, but fails if g has ended by the time the store responds. Before it
+// checks g, it reads any removals that the node has missed, in case the node was frozen.
 func (s *Service) loadGranted(ctx context.Context, g grant.Grant, h message.Holder) (current position, owned map[message.Holder]record, err error) {
 	if current, owned, err = s.load(ctx, slot{g.Key(), h}); err == nil {
 		err = s.CatchUp(ctx)

@@ -146,7 +146,8 @@ func joinPrefix(chunk []byte, n int64, rest []byte, isJSON bool) ([]byte, error)
 }
 
 // appendValues appends at most "limit" values of a payload of a JSON stream, each unchanged and
-// followed by a comma. It decodes them one by one, because a list could be far larger than the text.
+// followed by a comma. It decodes them one by one, because a list could be far larger than the
+// text.
 func appendValues(dst, payload []byte, limit int64) (_ []byte, count int64) {
 	d := json.NewDecoder(bytes.NewReader(payload))
 	if bytes.HasPrefix(bytes.TrimSpace(payload), []byte("[")) {

@@ -36,7 +36,8 @@ type credential struct {
 
 var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
 
-// maxMetaBytes limits credential.Meta, to keep stored subscriptions small. A larger value is left out.
+// maxMetaBytes limits credential.Meta, to keep stored subscriptions small. A larger value is left
+// out.
 const maxMetaBytes = 4 << 10
 
 // newCredential returns the facts about the credential of an admitted client.

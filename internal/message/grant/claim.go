@@ -27,7 +27,7 @@ const (
 	// AnyProtocol is for a request that accompanies a subscription, such as an acknowledgement. The
 	// client must be allowed to subscribe with at least one protocol.
 	AnyProtocol
-	// Signed is for a client whose protocol has keys of its own, and has verified its own signature.
+	// Signed is for a client whose signature the protocol has verified with its own signing keys.
 	Signed
 	// Backend is for a caller with an API key, to which no rule applies.
 	Backend

@@ -17,7 +17,8 @@ func (p *Protocol) isStale(s gateway.Session, c *client, key string) bool {
 }
 
 // hasMissedRemoval reports whether user may have been removed from one of the client's channels.
-// Call it when the client first names that user, because earlier removals could not find the client.
+// Call it when the client first names that user, because earlier removals could not find the
+// client.
 func (p *Protocol) hasMissedRemoval(s gateway.Session, c *client, user string) bool {
 	return slices.ContainsFunc(s.Names(gateway.Live), func(key string) bool { return p.isRemoved(c, user, key) })
 }

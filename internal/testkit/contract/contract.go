@@ -43,7 +43,8 @@ type Path struct {
 	UsesWebPush bool
 	// UsesDeltas means that the client gets patches if the messages of its key are similar.
 	UsesDeltas bool
-	// IgnoresKey means that the request concerns the connection, so the rights in a key do not apply.
+	// IgnoresKey means that the request concerns the connection, so the rights in a key do not
+	// apply.
 	IgnoresKey bool
 	// EnablesWakeUps means that the node may wake the user for the later messages of the key.
 	EnablesWakeUps bool
@@ -92,7 +93,7 @@ type Kind int
 const (
 	Subscription Kind = iota // new messages, until the node reports the end of the subscription
 	Notification             // new messages, through a third party and without a notice of the end
-	Notice                   // news other than messages, until the node reports the end of the subscription
+	Notice                   // events other than messages, until the subscription's end notice
 	Read                     // stored messages, in one answer
 	Count                    // the number of stored messages
 	Query                    // other facts about a key

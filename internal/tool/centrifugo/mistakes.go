@@ -18,7 +18,8 @@ var (
 	placeholder   = regexp.MustCompile(`\$\{[^}]+}|\$\([A-Z_]+\)|\{\{.+}}|^\$[A-Z][A-Z0-9_]+$`)
 )
 
-// describeMistypedName returns the failure for a name that only looks like that of an option, or "".
+// describeMistypedName returns the error text for a name that only looks like an option's name. For
+// other names, it returns "".
 func describeMistypedName(name string) string {
 	switch mistyped := charset.DescribeMistyped(name); {
 	case mistyped != "":
