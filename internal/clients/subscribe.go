@@ -185,9 +185,9 @@ func (sv *Service) isForOtherClient(s gateway.Session, claims *auth.Subscription
 	return sv.guard.Access().ChecksTokens && claims.Client != "" && claims.Client != s.ClientID()
 }
 
-// noteKeyUser takes the user that a token for a key names, or "". It reports whether there is such
-// a user, and the client has connected without one. The gateway then gives the connection that user
-// once it has checked the token.
+// noteKeyUser sets Client.hasKeyUser, and reports true, if a token for a key names a user and the
+// client has connected without one. The gateway gives the connection that user once it has checked
+// the token.
 func noteKeyUser(s gateway.Session, user string) bool {
 	if user == "" || s.User() != "" && !clientOf(s).hasKeyUser {
 		return false

@@ -143,8 +143,9 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ 
 	return j.Confirm(message.VerifiedToken{Hash: pass.Hash, RecheckIn: MaxLifetime})
 }
 
-// AssumedPass returns a pass that stands for a token for the key, or for a credential that names
-// the user. The caller is responsible for verifying that credential, and for its expiry.
+// AssumedPass returns a pass without verifying anything. It counts as a token for the key if
+// isForKey is true, and otherwise as a connection token. It is for a caller that has verified the
+// real credential earlier, or wants to know what a valid one would allow.
 func AssumedPass(isForKey bool, bearer *message.Bearer) message.VerifiedToken {
 	pass := message.VerifiedToken{Hash: [sha256.Size]byte{1}, Bearer: bearer}
 	if !isForKey {

@@ -81,9 +81,9 @@ func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdic
 	return verdict
 }
 
-// isAnswerOutdated reports whether r relies on an answer of the subscribe hook, although that hook
-// decides neither about the action nor about subscribing. That happens after a reload, and the
-// answer must then not count as a token.
+// isAnswerOutdated reports whether the credential of r is an answer of the subscribe hook, and a
+// reload has since replaced that hook by another rule. Such an answer must not open a key that now
+// needs a token.
 func isAnswerOutdated(access *auth.Access, r auth.Request) bool {
 	if r.Proof != message.BackendProof || r.IsSubscribed {
 		return false
