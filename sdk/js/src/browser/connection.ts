@@ -29,6 +29,8 @@ export class Connection {
   readonly #watchers = new Set<(state: State) => void>();
   /** The functions that reject the commands in progress. */
   readonly #calls = new Set<(error: GopushError) => void>();
+  /** How many of those commands come from `load`. */
+  #loads = 0;
   readonly #network: NetworkEvents;
   readonly #unwatchForeground: () => void;
   #timer?: ReturnType<typeof setTimeout>;
@@ -89,8 +91,16 @@ export class Connection {
     });
   }
 
-  async rpc<T>(method: string, data: unknown): Promise<T> {
-    return (await this.call(method, (centrifuge) => centrifuge.rpc(method, data))).data;
+  /** Is like `call`, for a read that its live value repeats after a reconnect. */
+  load<T>(subject: string, command: (centrifuge: Centrifuge) => Promise<T>): Promise<T> {
+    return this.call(subject, (centrifuge) => {
+      this.#loads++;
+      return command(centrifuge).finally(() => this.#loads--);
+    });
+  }
+
+  async rpc<T>(method: string, data: unknown, kind: "call" | "load" = "call"): Promise<T> {
+    return (await this[kind](method, (centrifuge) => centrifuge.rpc(method, data))).data;
   }
 
   /** Disconnects. The commands in progress fail with the error. */
@@ -106,8 +116,8 @@ export class Connection {
   #wake(wasSuspended: boolean): void {
     const isLive = this.state.status === "live";
     const replaceSocket = () => this.#network.emit("offline", "online");
-    // Commands in progress would fail with their socket, so that socket is tested first.
-    if (wasSuspended && !(isLive && this.#calls.size > 0)) replaceSocket();
+    // The app's own commands would fail with their socket, so that socket is tested first.
+    if (wasSuspended && !(isLive && this.#calls.size > this.#loads)) replaceSocket();
     else if (!isLive) this.#network.emit("online");
     else this.centrifuge.rpc("gopush.unread", { keys: [] }).catch(({ code }) => code === codes.timeout && replaceSocket());
   }

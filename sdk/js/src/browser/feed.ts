@@ -41,7 +41,7 @@ export function followList(connection: Connection, config: ListConfig, signal: A
   async function addPage({ messages }: List): Promise<List> {
     const oldest = messages.at(-1);
     const since = oldest && { offset: toOffset(oldest.id), epoch: "" };
-    const { publications } = await connection.call(`history of ${key}`, (centrifuge) =>
+    const { publications } = await connection.load(`history of ${key}`, (centrifuge) =>
       centrifuge.history(key, { since, limit: pageSize + 1, reverse: true }),
     );
     const page = publications.slice(0, pageSize).map(toMessage);
@@ -60,7 +60,7 @@ export function followList(connection: Connection, config: ListConfig, signal: A
     }
     if (list.hasMore && (wantsMore || list.messages.length < pageSize)) list = await addPage(list);
     wantsMore = false;
-    return hasMarker ? { ...list, marker: await connection.rpc<ReadMarker>("gopush.ack", { key }) } : list;
+    return hasMarker ? { ...list, marker: await connection.rpc<ReadMarker>("gopush.ack", { key }, "load") } : list;
   }
 
   const replica = new Replica(load, (state, list) => config.report(state, list, hasGap), signal);

@@ -16,7 +16,7 @@ export interface PresenceData<Info = unknown> {
 /** Keeps the members of a key up to date until the signal aborts. */
 export function followPresence(connection: Connection, key: string, set: (state: State) => void, signal: AbortSignal): void {
   async function load() {
-    const { clients } = await connection.call(`presence of ${key}`, (centrifuge) => centrifuge.presence(key));
+    const { clients } = await connection.load(`presence of ${key}`, (centrifuge) => centrifuge.presence(key));
     return withUsers(Object.values(clients ?? {}).map(toMember));
   }
   const replica = new Replica(load, (state, data) => set({ ...state, ...data }), signal);

@@ -16,7 +16,10 @@ function streamURL(options: Options, key: string): string {
 
 export async function stopOverHTTP(options: Options, key: string): Promise<void> {
   const request = await authorize(options, key);
-  await request(streamURL(options, key), { method: "POST", headers: { "Stream-Stop": "true" } });
+  const attempt = new AbortController();
+  const timer = setTimeout(() => attempt.abort(), requestMilliseconds);
+  const init = { method: "POST", headers: { "Stream-Stop": "true" }, signal: attempt.signal };
+  await request(streamURL(options, key), init).finally(() => clearTimeout(timer));
 }
 
 /** Reads a stream until the signal aborts. */

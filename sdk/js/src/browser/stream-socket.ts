@@ -38,7 +38,7 @@ export function readOverSocket(connection: Connection, key: string, content: Con
     if (signal.aborted) return;
     cancel();
     early = [];
-    const own = (request = connection.rpc<{ recheck_ms: number }>("gopush.read_stream", { key, offset: content.offset }));
+    const own = (request = connection.rpc<{ recheck_ms: number }>("gopush.read_stream", { key, offset: content.offset }, "load"));
     try {
       recheckDelay = (await own).recheck_ms; // The part has arrived before this answer.
       if (own === request) proceed();
