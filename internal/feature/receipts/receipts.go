@@ -110,6 +110,9 @@ type Service struct {
 	holds      holds
 	removalLog *removalLog
 
+	started     time.Time
+	lossAtStart int64 // the result of lastLoss at that time
+
 	removalCommand peers.Command[removal, struct{}]
 	highWater      peers.Question[string, int64]
 }
@@ -123,6 +126,7 @@ func New(cfg Config) *Service {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Service{cfg: cfg, counter: newCounter(cmp.Or[Messages](cfg.Messages, cfg.Store))}
+	s.started, s.lossAtStart = cfg.Now(), s.lastLoss()
 	s.registry = newRegistry(&s.cfg, &s.stats)
 	s.holds.byUser = map[string][]*hold{}
 	s.removalLog = newRemovalLog(&s.cfg, s.applyMissed)

@@ -98,11 +98,22 @@ func (s *Service) mayHaveLostPosition(ctx context.Context, at slot) (bool, error
 		return true, nil
 	}
 	info, err := s.cfg.Store.Info(ctx, at.key)
-	if dated, ok := s.cfg.Store.(store.Dated); ok {
-		// The key's record may come from a backup, or from before any node had noticed the loss.
-		info.Since = max(info.Since, dated.Created())
+	// The key's record may come from a backup, or from before any node had noticed the loss.
+	loss := max(info.Since, s.lastLoss())
+	// A restore dates its loss some seconds ahead, but cannot affect a device that is younger than
+	// the node that has started from it.
+	if loss <= s.lossAtStart && created.After(s.started) {
+		return false, err
 	}
-	return message.IDAt(created) < info.Since, err
+	return message.IDAt(created) < loss, err
+}
+
+// lastLoss returns the message ID at which the store was created or has last lost data, or 0.
+func (s *Service) lastLoss() int64 {
+	if dated, ok := s.cfg.Store.(store.Dated); ok {
+		return dated.Created()
+	}
+	return 0
 }
 
 // ForgetTemporary deletes the position of a temporary device that has unsubscribed from key.
