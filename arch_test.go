@@ -157,7 +157,7 @@ const (
 	withoutClients = `feature/events feature/streams feature/wake feature/webhook web/messages.go
 		protocol/centrifuge/serverapi protocol/gopushcluster/legacyrpc protocol/pusher/api_channels.go
 		protocol/durablestreams/write.go`
-	// belowAGrant is the code whose callers use a grant. For Redis commands, the dispatcher does.
+	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.
 	// A live reader of a stream has a subscription.
 	belowAGrant = `feature/receipts/unread.go feature/usergroups protocol/centrifuge/history.go
 		protocol/redis/command protocol/durablestreams/reader.go`

@@ -32,4 +32,5 @@ func (p *Protocol) runPipeline(c *client, pipeline *command.Pipeline, do *gatewa
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		return pipeline.Run(ctx, dst), func(gateway.Session) { c.SetPipeline(pipeline) }
 	}
+	p.requireGrants(pipeline.Grants, false, do)
 }

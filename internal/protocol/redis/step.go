@@ -76,6 +76,9 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 			}
 		}
 	}
+	if !isCheck {
+		p.requireGrants(step.Grants, !mute, do)
+	}
 }
 
 // scheduleAsk tells the gateway to ask the backend about the keys of a command.
@@ -199,6 +202,8 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 				*c.subscriptionCounter(toCommandKind(j.Way))++
 			}
 			dst = c.AppendSubscribed(dst, toCommandKind(j.Way), false, []byte(j.Key))
+		case errors.Is(j.Err, grant.ErrRemoved): // This has the effect of Ended.
+			return dst, false
 		case c.mute:
 		case j.Retry > 0:
 			return appendTryAgain(dst, j.Retry, j.Why), true

@@ -87,12 +87,11 @@ func (c *call) schedule(f func(ctx context.Context, r *reply)) {
 
 // scheduleThen is like schedule, but f may return a function that updates the session afterwards.
 func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)) {
-	isRESP3, stats, grants := c.resp3, &c.server.Stats, c.step.Grants
+	isRESP3, stats := c.resp3, &c.server.Stats
 	c.step.Kind = Work
 	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
 		r := reply{dst: dst, resp3: isRESP3}
-		var then func(*Session)
-		r.useGrants(grants, func() { then = f(ctx, &r) })
+		then := f(ctx, &r)
 		stats.countReply(r.dst[len(dst):])
 		return r.dst, then
 	}

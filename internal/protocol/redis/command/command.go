@@ -149,7 +149,8 @@ type Step struct {
 	// Work appends the reply to dst, and may block. If Work returns a function, the code that
 	// serves the connection must call that function afterwards to update the session.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
-	// Grants has a grant for each key of the command, in order. It is nil for a backend.
+	// Grants has a grant for each key of the command, in order. It is nil for a backend. The
+	// caller must check the grants before and after Work.
 	Grants []grant.Grant
 
 	// Ask replaces Work in a step of the kind Check that waits for the application's backend. Like

@@ -86,7 +86,7 @@ func (c *call) namesGuardedKeys() bool {
 }
 
 // grantKeys puts a grant for each key of the command into Step.Grants, and reports whether it has
-// got all. If not, it has either written an error reply or scheduled a question to the backend.
+// got all. If not, it has written an error reply or set another step.
 func (c *call) grantKeys(since grant.Stamp) bool {
 	if extra := c.session.extra; extra != nil && extra.askErr != nil {
 		c.refuse(extra.askErr)
@@ -103,6 +103,9 @@ func (c *call) grantKeys(since grant.Stamp) bool {
 			c.step.Grants = append(c.step.Grants, g)
 		case err == authority.ErrAsk:
 			questions = append(questions, claim)
+		case err == grant.ErrRemoved: // A moment later, the removal would close the connection too.
+			c.step.Kind = Close
+			return false
 		default:
 			if claim.Need&grant.Subscribe != 0 && c.session.is(guarded) && !c.server.cfg.Guard.IsDefault(claim.Key) {
 				c.server.reportRefusal(claim.Key, claim.User, auth.ErrNotAllowed)
@@ -134,28 +137,6 @@ func (c *call) refuse(err error) {
 	} else {
 		c.errorf("TRYAGAIN %v", err)
 	}
-}
-
-// useGrants calls f, which writes the reply to a command, if the grants are valid. If one of them
-// has ended when f returns, it replaces that reply by an error. It reports whether the reply is the
-// one that f has written.
-func (r *reply) useGrants(grants []grant.Grant, f func()) bool {
-	from := len(r.dst)
-	areValid := func() bool {
-		for _, g := range grants {
-			if err := g.Check(0); err != nil {
-				r.dst = r.dst[:from]
-				r.errorReply(err)
-				return false
-			}
-		}
-		return true
-	}
-	if !areValid() {
-		return false
-	}
-	f()
-	return areValid()
 }
 
 // scheduleAsk schedules a step that asks the subscribe hook about the given claims. The command is

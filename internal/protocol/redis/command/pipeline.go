@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"gopush/internal/base/parallel"
+	"gopush/internal/message/grant"
 )
 
 // With a store that is reached over a network, consecutive commands of a connection run at the same
@@ -43,6 +44,8 @@ const pipelinedCommands = "del exists memory|usage pttl ttl type unlink xack xau
 
 // Pipeline is a sequence of independent commands of one connection.
 type Pipeline struct {
+	Grants []grant.Grant // the Step.Grants of all commands
+
 	server  *Server
 	session *Session
 	peer    Peer // used only by Add
@@ -186,7 +189,7 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 		reply, _ := work(ctx, nil)
 		return reply, true
 	}
-	p.bytes += budget
+	p.bytes, p.Grants = p.bytes+budget, append(p.Grants, step.Grants...)
 	p.steps = append(p.steps, pipelineStep{size: size, budget: budget, run: run, smallRead: try != nil})
 	return true
 }
@@ -277,13 +280,12 @@ func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxB
 	if c.server.cfg.Batches == nil {
 		return
 	}
-	isRESP3, stats, grants := c.resp3, &c.server.Stats, c.step.Grants
+	isRESP3, stats := c.resp3, &c.server.Stats
 	c.step.smallReadKeys = keys
 	c.step.smallRead = func(ctx context.Context, maxBytes int) ([]byte, bool) {
 		r := reply{resp3: isRESP3}
-		var finished bool
-		isRefused := !r.useGrants(grants, func() { finished = f(ctx, &r, maxBytes) })
+		finished := f(ctx, &r, maxBytes)
 		stats.countReply(r.dst)
-		return r.dst, finished || isRefused
+		return r.dst, finished
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/message"
-	"gopush/internal/message/grant"
 	"gopush/internal/wire/resp"
 )
 
@@ -116,8 +115,6 @@ func errorText(err error) string {
 		return "ERR The ID specified in XADD is equal or smaller than the target stream top item"
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):
 		return "NOPERM this user has no permissions to access one of the keys used as arguments"
-	case errors.Is(err, grant.ErrRemoved):
-		return "TRYAGAIN " + err.Error()
 	case errors.Is(err, message.ErrStream):
 		return "WRONGTYPE " + message.ErrStream.Error()
 	// A full Redis uses the same code.
