@@ -95,9 +95,6 @@ deps: bin/nats-server bin/centrifuge $(RELEASES:%=bin/gopush-%) ## List and inst
 STAGE  := bin/runner -times bin/times.json
 GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 
-# The race detector also checks each use of an unsafe pointer. Pebble's code is full of those.
-RACE := -race -gcflags=github.com/cockroachdb/...=-d=checkptr=0
-
 stages: | bin
 	@$(GO) build -o bin/runner ./test/runner
 	@rm -f bin/times.json
@@ -147,11 +144,11 @@ test-all: test others ## Run "make test", then install the dependencies of the o
 	$(STAGE) dependencies $(MAKE) --no-print-directory deps
 	@$(REST) 'tests with servers' $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(filter-out $(ALONE),$(SERVERS)) $(FULL) $(SEQUENTIAL)
 	@$(REST) 'conformance of streams' $(GOTEST) -parallel $(ATONCE) $(ALONE)
-	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) $(RACE) -p $$(($(PACKAGES) + 1)) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
+	@RAPID_CHECKS=$(CHECKS) $(STAGE) 'race detector' $(GOTEST) -race -p $$(($(PACKAGES) + 1)) -parallel $(ATONCE) $(LONGEST) $(filter-out $(shell $(GO) list $(SERVERS) $(SEQUENTIAL)),$(shell $(GO) list ./...))
 	@$(STAGE)
 
 others: stages
-	$(STAGE) 'fault injection' $(GOTEST) $(RACE) -tags proof ./internal/testkit/fault
+	$(STAGE) 'fault injection' $(GOTEST) -race -tags proof ./internal/testkit/fault
 	$(STAGE) 'tools module' $(GO) -C tools test -race ./...
 
 check: BESIDE_LINT := stage-deps
