@@ -244,6 +244,19 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	return isRelayWithGap
 }
 
+// precedesLoss reports whether a client resumes from before the key's record began, and from before
+// the store lost its data. The store's own answer does not show that if the key was read or written
+// before this node had noticed the loss. The arguments are those of findGap.
+func (r *reader) precedesLoss(ctx context.Context, id, last int64, found []message.Message) bool {
+	s, ok := r.store.(store.LossChecker)
+	precedesRecord := last == 0 || len(found) > 0 && found[0].Prev == 0 && id < found[0].ID-message.IDStep
+	if !ok || id <= 0 || !precedesRecord {
+		return false
+	}
+	_ = s.CheckForLoss(ctx) // In a Redis Cluster, the failure of one shard must not affect the others.
+	return id < r.store.(store.Dated).Created()
+}
+
 // findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
 // longer exist. p is the first page that the client gets. findGap checks only the oldest and the
 // newest missed messages. Clients detect gaps in the middle themselves, because each message
@@ -254,7 +267,7 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 	switch {
 	case id > 0 && id < since && id != last:
 		p.Gap = true
-	case len(p.Messages) > 0 && p.Messages[0].Prev > id:
+	case len(p.Messages) > 0 && p.Messages[0].Prev > id, r.precedesLoss(ctx, id, last, p.Messages):
 		p.Gap = true
 	case !p.Last:
 		newest, err := r.store.Range(ctx, key, id+1, p.UpTo, true, 1, 0)
