@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// newPagePrecaution is the time after a loss of data in which a new Pusher page may get a gap
+// notice; see docs/reference/pusher.md.
+const newPagePrecaution = 10 * time.Second
+
 // checkNoticeCoverage checks a client that can learn of a gap only from a gap notice. The client
 // must receive each stored message, or a notice that covers the message. An app reacts to a notice
 // by loading its whole state again. A notice therefore covers a missed message only if both of
@@ -22,6 +26,7 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 	var (
 		position    int64         // The client has dealt with all messages up to this ID.
 		hasPosition bool          // The client has received a message or loaded a state.
+		isNewPage   bool          // The client is a page that has not received a message yet.
 		subscribed  time.Duration // The time of the first subscription.
 		notified    time.Duration // The time of the last notice.
 	)
@@ -30,11 +35,13 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 		case eventOpened:
 			subscribed = cmp.Or(subscribed, e.at)
 		case eventNewPage:
-			hasPosition, subscribed = false, 0
+			hasPosition, subscribed, isNewPage = false, 0, true
 		case eventStateLoaded:
 			position, hasPosition = e.id, true
 		case eventGap:
-			c.checkNoticeJustified(sub, e, position)
+			if !isNewPage || !c.r.ledger.restoredBetween(e.at-newPagePrecaution, e.at) {
+				c.checkNoticeJustified(sub, e, position)
+			}
 			notified = e.at
 		case eventMessage:
 			c.report.Checks["deliveries against gap notices"]++
@@ -46,7 +53,7 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 				c.addFinding(UnreportedGap, "%v: got ID %d after %d; no notice covers %d stored messages between them, of which the first is %s; %s",
 					sub, e.id, position, len(missed), c.describePush(c.observed[missed[0]].number), c.describeContext(sub, e))
 			}
-			position, hasPosition = max(position, e.id), true
+			position, hasPosition, isNewPage = max(position, e.id), true, false
 		}
 	}
 }
