@@ -59,3 +59,23 @@ func TestCentrifugeResumesAfterRedisWasEmptied(t *testing.T) {
 		return false
 	})
 }
+
+// The node notices a loss within half a second. Both keys are normally used sooner than that.
+func TestGapIsReportedBeforeTheNodeHasNoticedTheLoss(t *testing.T) {
+	t.Parallel()
+	store := testkit.StartStore(t)
+	n := testkit.StartNode(t, testkit.PatientFlags("--store", "redis", "--redis.address", store.Addr)...)
+	ids := map[string][]int64{"written": n.PushLabeled("written", 2, "x"), "empty": n.PushLabeled("empty", 2, "x")}
+	testkit.Eventually(t, "the clock has passed the IDs", func() bool { return message.IDAt(time.Now()) > max(ids["written"][1], ids["empty"][1]) })
+	wire, admin := testkit.ConnectWire(t, n, "{}"), redis.NewClient(&redis.Options{Addr: store.Addr})
+	defer admin.Close()
+	if err := admin.FlushAll(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	n.PushLabeled("written", 1, "y")
+	for _, key := range []string{"empty", "written"} {
+		if r := wire.Ask("subscribe", `{"channel":%q,"recover":true,"offset":%d,"flag":2}`, key, ids[key][0]); r.Error.Code != 112 {
+			t.Errorf("resuming in the key %q from before the loss: %+v, want the error 112", key, r)
+		}
+	}
+}
