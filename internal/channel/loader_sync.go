@@ -57,12 +57,15 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 	}
 	at.bucket.mu.Lock()
 	c.setStream(info.IsStream)
-	from := c.readPosition()
+	from, hadMessages := c.readPosition(), c.state&loaded != 0 && c.lastStored > 0
 	at.bucket.mu.Unlock()
 	for first := true; ; first = false {
 		found, err := h.reader.readPage(ctx, c.key, from)
 		if err != nil {
 			return false, err
+		}
+		if first && hadMessages && (info.Last == 0 || len(found) > 0 && found[0].Prev == 0) {
+			info.Since = max(info.Since, h.reader.lastLoss(ctx))
 		}
 		isIncomplete := at.missesMessages(found, from, first) || first && l.resetIfRecordLost(h, at, info, found)
 		if len(found) == 0 {
@@ -130,6 +133,9 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 		info, err := h.reader.info(ctx, c.key)
 		if err != nil {
 			return err
+		}
+		if info.Last == 0 && from > 0 {
+			info.Since = max(info.Since, h.reader.lastLoss(ctx))
 		}
 		if info.Last <= max(last, from) {
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))

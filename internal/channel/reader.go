@@ -245,16 +245,22 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 }
 
 // precedesLoss reports whether a client resumes from before the key's record began, and from before
-// the store lost its data. The store's own answer does not show that if the key was read or written
-// before this node had noticed the loss. The arguments are those of findGap.
+// the store lost its data. The arguments are those of findGap.
 func (r *reader) precedesLoss(ctx context.Context, id, last int64, found []message.Message) bool {
-	s, ok := r.store.(store.LossChecker)
 	precedesRecord := last == 0 || len(found) > 0 && found[0].Prev == 0 && id < found[0].ID-message.IDStep
-	if !ok || id <= 0 || !precedesRecord {
-		return false
+	return id > 0 && precedesRecord && id < r.lastLoss(ctx)
+}
+
+// lastLoss asks a store.LossChecker for the ID at which it has last lost its data, and returns 0 for
+// other stores. store.Info.Since can be lower, if the key was read or written before this node had
+// noticed the loss.
+func (r *reader) lastLoss(ctx context.Context) int64 {
+	s, ok := r.store.(store.LossChecker)
+	if !ok {
+		return 0
 	}
-	_ = s.CheckForLoss(ctx) // In a Redis Cluster, the failure of one shard must not affect the others.
-	return id < r.store.(store.Dated).Created()
+	_ = s.CheckForLoss(ctx) // In a Redis Cluster, one failed shard must not affect the others.
+	return r.store.(store.Dated).Created()
 }
 
 // findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
