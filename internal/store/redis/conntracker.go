@@ -51,6 +51,7 @@ func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer,
 	if err != nil {
 		return nil, err
 	}
+	discardOnClose(c)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open == nil {
@@ -62,6 +63,18 @@ func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer,
 	tracked := &trackedConn{c, d}
 	d.open[tracked] = struct{}{}
 	return tracked, nil
+}
+
+// discardOnClose makes Close drop the data that the server has not received. Otherwise the system
+// keeps sending the commands that the node has given up, and they can arrive long after a network
+// fault has ended, for example after a removal that they would undo.
+func discardOnClose(c net.Conn) {
+	if encrypted, ok := c.(*tls.Conn); ok {
+		c = encrypted.NetConn()
+	}
+	if tcp, ok := c.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // The connection works without this option, too.
+	}
 }
 
 // reset closes all connections, so that the next calls reconnect. It does nothing if the last reset
