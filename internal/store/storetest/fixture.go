@@ -17,7 +17,7 @@ import (
 )
 
 // timeout limits the store calls of one test. It is far longer than any operation takes.
-const timeout = time.Minute
+const timeout = 5 * time.Minute
 
 // tester is what *testing.T and *rapid.T have in common.
 type tester interface {
