@@ -33,6 +33,7 @@ func (c Config) Validate() Mistakes {
 	c.checkPlaces(add)
 	c.checkListeners(add)
 	c.checkExposure(add)
+	c.checkPublicAPI(add)
 	c.checkNames(add)
 	c.checkMemory(add)
 	c.checkProxies(add)
@@ -210,6 +211,22 @@ func (c *Config) checkExposure(add func(name, text string)) {
 			case !c.HasAPIKeys():
 				add("api_keys", "missing: "+kind.name+" = "+a.HostPort+" is beyond loopback; set api_keys or api_keys_file to NAME:SECRET, or listen on 127.0.0.1")
 			}
+		}
+	}
+}
+
+// checkPublicAPI reports a public API that nobody could use, or that would get API keys over an
+// unencrypted connection.
+func (c *Config) checkPublicAPI(add func(name, text string)) {
+	if !c.PublicAPI {
+		return
+	}
+	if !c.HasAPIKeys() {
+		add("public_api", "public_api needs api_keys or api_keys_file")
+	}
+	for _, a := range c.Public {
+		if !a.TLS() && !a.Loopback() && len(c.TrustedProxies) == 0 {
+			add("public_api", "public_api needs TLS or trusted_proxies, because "+a.HostPort+" is beyond loopback")
 		}
 	}
 }

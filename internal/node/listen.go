@@ -67,9 +67,14 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	public := web.Public(cfg)
 	handler := n.noteProxies(n.storage.withLease(ln.WithWebSockets(public)))
 	if n.servesOnlyCentrifuge() {
-		return onlyCentrifuge(handler)
+		handler = onlyCentrifuge(handler)
+	} else {
+		n.servePusherTriggers(ln, public)
 	}
-	n.servePusherTriggers(ln, public)
+	if n.settings.config().PublicAPI {
+		cfg.Routes = n.adminRoutes(ln)
+		return web.WithPublicAPI(cfg, handler)
+	}
 	return handler
 }
 

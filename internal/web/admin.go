@@ -13,26 +13,33 @@ func Admin(cfg Config) *AdminHandler {
 	l := newListener(cfg, adminHint)
 	h := &AdminHandler{listener: l}
 	h.handleLegacy()
+	h.handleV1()
+	if cfg.Backup != nil {
+		l.handle("/v1/backup", apiKeyAccess, methodHandlers{http.MethodGet: cfg.Backup})
+	}
+	return h
+}
+
+// handleV1 adds the routes of the v1 API, including those of Config.Routes. The routes that it adds
+// without addRoute are always part of the public API too.
+func (h *AdminHandler) handleV1() {
+	l := h.listener
 	batch := &pushRoute{pattern: "/v1/push", access: apiKeyAccess, read: l.readBatch, parseInLoop: l.parseBatchInLoop, appendResponse: l.appendBatchResponse, appendError: l.appendError}
 	h.handlePush(batch, l.pushHandler(batch))
 	one := &pushRoute{pattern: "/v1/push/{key}", access: apiKeyAccess, read: l.readPush, parseInLoop: l.parsePushInLoop, appendResponse: l.appendPushResponse, appendError: l.appendError}
 	h.handlePush(one, l.pushHandler(one))
-	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Right: auth.Read, JSON: l.serveKeyInfo})
-	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", JSON: l.serveMessages})
-	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Audit: "delete messages", JSON: l.serveDeleteMessages})
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Backend: true, Right: auth.Read, JSON: l.serveKeyInfo})
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", Backend: true, JSON: l.serveMessages})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Backend: true, Audit: "delete messages", JSON: l.serveDeleteMessages})
 	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Audit: "disconnect clients", JSON: l.serveDisconnect})
 	l.handle("/v1/keys/{key}/tokens", apiKeyAccess, methodHandlers{
 		http.MethodPost:   l.jsonHandler(l.serveRegisterToken),
 		http.MethodDelete: l.jsonHandler(l.withAudit("revoke tokens", l.serveRevokeTokens)),
 	})
 	l.handle("/v1/me", apiKeyAccess, methodHandlers{http.MethodGet: l.jsonHandler(l.serveMe)}).rights[allMethods] = AnyRight
-	if cfg.Backup != nil {
-		l.handle("/v1/backup", apiKeyAccess, methodHandlers{http.MethodGet: cfg.Backup})
-	}
-	for _, rt := range cfg.Routes {
+	for _, rt := range l.cfg.Routes {
 		l.addRoute(rt)
 	}
-	return h
 }
 
 // jsonHandler returns a handler that calls the function "handle" and sends its result or error as

@@ -51,10 +51,13 @@ func (c *Caller) ReadBody(w http.ResponseWriter) ([]byte, error) {
 }
 
 // centrifugoAPIKey returns the API key that r carries in one of the two ways that only Centrifugo's
-// backend libraries use, or "".
-func centrifugoAPIKey(r *http.Request) string {
+// backend libraries use, or "". It looks at the query only if allowsQuery is true.
+func centrifugoAPIKey(r *http.Request, allowsQuery bool) string {
 	if scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "apikey") {
 		return strings.TrimSpace(secret)
+	}
+	if !allowsQuery {
+		return ""
 	}
 	return r.URL.Query().Get("api_key")
 }

@@ -24,6 +24,8 @@ type listener struct {
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
 
+	isPublicAPI bool // this handler serves backends on a public listener; see WithPublicAPI
+
 	signedRoutes []*signedRoute
 	dates        dateCache // for the responses that event loops send
 }
@@ -33,7 +35,7 @@ type listener struct {
 type listenerHint func(cfg *Config) string
 
 func publicHint(*Config) string {
-	return "this is a public listener, for clients, which subscribe at /sub. Backends push at an admin listener (by default 127.0.0.1:6970)"
+	return "this is a public listener, for clients, which subscribe at /sub. Backends push at an admin listener (by default 127.0.0.1:6970), or below /backend with the setting public_api"
 }
 
 func adminHint(cfg *Config) string {
@@ -128,6 +130,9 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 	}
 	segments := splitPath(r.URL.EscapedPath())
+	if l.isPublicAPI && len(segments) > 0 {
+		segments = segments[1:] // The first segment is BackendPrefix.
+	}
 	rt := l.findPath(segments)
 	if rt == nil {
 		serveAndDiscardBody(l.notFound, w, r)
@@ -229,7 +234,7 @@ func isDotOrEmpty(segment string) bool { return segment == "" || segment == "." 
 
 // serve checks the caller's access and passes r to the handler for its method.
 func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) {
-	if l.handleCORS(rt, w, r) {
+	if !l.isPublicAPI && l.handleCORS(rt, w, r) {
 		return
 	}
 	c := l.identifyCaller(r)

@@ -18,6 +18,10 @@ type Route struct {
 	// route is restricted unless it says otherwise.
 	Right string
 
+	// Backend means that the route is meant for an app's backend, and not only for operators. With
+	// the setting public_api, public listeners serve such routes below BackendPrefix.
+	Backend bool
+
 	// CentrifugoKeys means that the API key may also be sent as "Authorization: apikey SECRET", or in
 	// the query parameter "api_key".
 	CentrifugoKeys bool
@@ -44,6 +48,9 @@ type Route struct {
 
 // addRoute adds a route that needs an API key or a signature.
 func (l *listener) addRoute(rt Route) {
+	if l.isPublicAPI && !rt.Backend {
+		return
+	}
 	method, path, _ := strings.Cut(rt.Pattern, " ")
 	if rt.Signed != nil {
 		l.addSignedRoute(method, path, rt.Signed)

@@ -20,7 +20,7 @@ const (
 
 // Routes returns the routes of the admin listeners.
 func (p *Presence) Routes() []web.Route {
-	return []web.Route{{Pattern: "GET /v1/keys/{key}/presence", Right: auth.Read, JSON: func(r *http.Request) (any, error) {
+	return []web.Route{{Pattern: "GET /v1/keys/{key}/presence", Backend: true, Right: auth.Read, JSON: func(r *http.Request) (any, error) {
 		params, err := web.ParseQuery(r, "limit", "after")
 		if err != nil {
 			return nil, err

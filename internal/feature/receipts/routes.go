@@ -35,10 +35,10 @@ func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
 // Routes returns the routes of the admin listeners.
 func (s *Service) Routes() []web.Route {
 	return []web.Route{
-		{Pattern: "GET /v1/keys/{key}/receipts", Right: auth.Read, JSON: s.serveList},
-		{Pattern: "POST /v1/keys/{key}/receipts", JSON: s.serveMarkRead},
-		{Pattern: "DELETE /v1/keys/{key}/receipts", Audit: "forget receipts", JSON: s.serveForget},
-		{Pattern: "POST /v1/users/{user}/unread", Right: auth.Read, JSON: s.serveUserCounts},
+		{Pattern: "GET /v1/keys/{key}/receipts", Backend: true, Right: auth.Read, JSON: s.serveList},
+		{Pattern: "POST /v1/keys/{key}/receipts", Backend: true, JSON: s.serveMarkRead},
+		{Pattern: "DELETE /v1/keys/{key}/receipts", Backend: true, Audit: "forget receipts", JSON: s.serveForget},
+		{Pattern: "POST /v1/users/{user}/unread", Backend: true, Right: auth.Read, JSON: s.serveUserCounts},
 	}
 }
 

@@ -26,15 +26,15 @@ type Describer func(context.Context, Status, Gaps) (any, error)
 func (s *Service) Routes(describe Describer) []web.Route {
 	h := handlers{s, describe}
 	return []web.Route{
-		{Pattern: "POST /v1/users/online", Right: auth.Read, Serve: h.serveOnline},
+		{Pattern: "POST /v1/users/online", Backend: true, Right: auth.Read, Serve: h.serveOnline},
 		// The path above takes precedence over /v1/users/{user}. The next two routes keep GET and
 		// DELETE working for a user whose ID is "online".
-		{Pattern: "GET /v1/users/online", Right: auth.Read, JSON: forUserOnline(h.serveDetails)},
-		{Pattern: "DELETE /v1/users/online", Audit: "erase a user", JSON: forUserOnline(h.serveErase)},
-		{Pattern: "GET /v1/users/{user}", Right: auth.Read, JSON: forUser(h.serveDetails)},
-		{Pattern: "DELETE /v1/users/{user}/connections", Audit: "disconnect a user", JSON: forUser(h.serveDisconnect)},
-		{Pattern: "DELETE /v1/users/{user}/tokens", Audit: "revoke a user's tokens", JSON: forUser(h.serveRevoke)},
-		{Pattern: "DELETE /v1/users/{user}", Audit: "erase a user", JSON: forUser(h.serveErase)},
+		{Pattern: "GET /v1/users/online", Backend: true, Right: auth.Read, JSON: forUserOnline(h.serveDetails)},
+		{Pattern: "DELETE /v1/users/online", Backend: true, Audit: "erase a user", JSON: forUserOnline(h.serveErase)},
+		{Pattern: "GET /v1/users/{user}", Backend: true, Right: auth.Read, JSON: forUser(h.serveDetails)},
+		{Pattern: "DELETE /v1/users/{user}/connections", Backend: true, Audit: "disconnect a user", JSON: forUser(h.serveDisconnect)},
+		{Pattern: "DELETE /v1/users/{user}/tokens", Backend: true, Audit: "revoke a user's tokens", JSON: forUser(h.serveRevoke)},
+		{Pattern: "DELETE /v1/users/{user}", Backend: true, Audit: "erase a user", JSON: forUser(h.serveErase)},
 	}
 }
 

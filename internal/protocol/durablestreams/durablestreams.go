@@ -77,14 +77,15 @@ type request struct {
 }
 
 // AdminRoutes returns the routes of the admin listener ln. Reading reveals payloads, so it needs
-// the admin right, as deleting does.
+// the admin right, as deleting does. The public API cannot read, because the gateway subscribes only
+// clients on a public listener.
 func (s *Server) AdminRoutes(ln *gateway.Listener) []web.Route {
 	return []web.Route{
-		{Pattern: "PUT " + path, Right: auth.Push, Serve: s.handler(ln, s.create)},
-		{Pattern: "POST " + path, Right: auth.Push, Serve: s.handler(ln, forBackends(s.append))},
-		{Pattern: "DELETE " + path, Serve: s.handler(ln, s.delete)},
+		{Pattern: "PUT " + path, Backend: true, Right: auth.Push, Serve: s.handler(ln, s.create)},
+		{Pattern: "POST " + path, Backend: true, Right: auth.Push, Serve: s.handler(ln, forBackends(s.append))},
+		{Pattern: "DELETE " + path, Backend: true, Serve: s.handler(ln, s.delete)},
 		{Pattern: "GET " + path, Serve: s.handler(ln, forBackends(s.read))},
-		{Pattern: "HEAD " + path, Serve: s.handler(ln, forBackends(s.describe))},
+		{Pattern: "HEAD " + path, Backend: true, Serve: s.handler(ln, forBackends(s.describe))},
 	}
 }
 

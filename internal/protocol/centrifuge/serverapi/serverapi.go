@@ -72,7 +72,7 @@ func New(cfg Config) *API {
 // then checks its own right.
 func (a *API) Routes() []web.Route {
 	return []web.Route{
-		{Pattern: "POST /api", Right: web.AnyRight, CentrifugoKeys: true, Serve: a.serveLines},
-		{Pattern: "POST /api/{method}", Right: web.AnyRight, CentrifugoKeys: true, Serve: a.serveMethod},
+		{Pattern: "POST /api", Backend: true, Right: web.AnyRight, CentrifugoKeys: true, Serve: a.serveLines},
+		{Pattern: "POST /api/{method}", Backend: true, Right: web.AnyRight, CentrifugoKeys: true, Serve: a.serveMethod},
 	}
 }
