@@ -405,6 +405,97 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/users/{user}/phones:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    get:
+      operationId: listPhones
+      tags: [users]
+      summary: List the phones of a user, and the browsers that are registered without a key
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PhoneList"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: addPhone
+      tags: [users]
+      summary: Register or renew a phone for a user
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PhoneAddress"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RegisteredPhone"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: removePhones
+      tags: [users]
+      summary: Remove the user's phone with an ID, the one in the body, or all
+      parameters:
+        - name: id
+          in: query
+          description: The ID of a phone
+          schema: {type: string}
+        - $ref: "#/components/parameters/reason"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PhoneAddress"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Removed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}/phones/test:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    post:
+      operationId: testPhones
+      tags: [users]
+      summary: Send a test notification to each phone of a user, and wait for the answers
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PhoneTest"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/phones/import:
+    post:
+      operationId: importPhones
+      tags: [users]
+      summary: Register up to 1,000 phones, except those that are registered already
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PhoneImport"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ImportedPhones"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/users/{user}/connections:
     parameters:
       - $ref: "#/components/parameters/user"
@@ -1123,6 +1214,49 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/phones:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    post:
+      operationId: registerPhone
+      tags: [clients]
+      summary: Register or renew a phone or a browser for all keys of the client's user
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PhoneAddress"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RegisteredPhone"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: unregisterPhone
+      tags: [clients]
+      summary: Remove a phone or a browser
+      security: [{clientToken: []}, {}]
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PhoneRemoval"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Removed"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/webpush:
     servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
     get:
@@ -1608,6 +1742,120 @@ components:
           type: string
         renewed: {type: string, format: date-time}
         expires: {type: string, format: date-time}
+    PhoneAddress:
+      description: It has app and token, or is the JSON of a browser's PushSubscription.
+      type: object
+      properties:
+        app:
+          description: The name of a phone_app
+          type: string
+        token:
+          description: The token that APNs, FCM or Expo has given to the app
+          type: string
+        endpoint: {type: string}
+        expirationTime: {type: number, format: double, nullable: true}
+        keys: {$ref: "#/components/schemas/PushSubscriptionKeys"}
+    PhoneRemoval:
+      description: It has a secret, or app and token, or an endpoint. A secret needs no credential.
+      type: object
+      properties:
+        secret: {type: string}
+        app: {type: string}
+        token: {type: string}
+        endpoint: {type: string}
+    RegisteredPhone:
+      type: object
+      required: [id, secret, expires]
+      properties:
+        id: {type: string}
+        secret:
+          description: Removes this registration. A renewal keeps it.
+          type: string
+        expires: {type: string, format: date-time}
+    PhoneList:
+      type: object
+      required: [phones]
+      properties:
+        phones: {type: array, items: {$ref: "#/components/schemas/Phone"}}
+    Phone:
+      type: object
+      required: [id, service, token, renewed, expires]
+      properties:
+        id:
+          description: The SHA-256 hash of the token or endpoint, in hexadecimal
+          type: string
+        app:
+          description: It is absent for a browser.
+          type: string
+        service:
+          description: It is apns, fcm, expo or webpush, or empty if the app is no longer configured.
+          type: string
+        token:
+          description: A short part of the token, or the host of a browser's push service
+          type: string
+        renewed: {type: string, format: date-time}
+        expires: {type: string, format: date-time}
+    PhoneImport:
+      type: object
+      required: [phones]
+      properties:
+        phones: {type: array, items: {$ref: "#/components/schemas/PhoneOfUser"}}
+    PhoneOfUser:
+      type: object
+      required: [user, app, token]
+      properties:
+        user: {type: string}
+        app: {type: string}
+        token: {type: string}
+    ImportedPhones:
+      type: object
+      required: [imported, skipped, refused]
+      properties:
+        imported: {type: integer}
+        skipped:
+          description: The number of tokens that were registered already
+          type: integer
+        refused: {type: array, items: {$ref: "#/components/schemas/RefusedPhone"}}
+    RefusedPhone:
+      type: object
+      required: [index, message]
+      properties:
+        index:
+          description: The place of the phone in the request, counted from 0
+          type: integer
+        message: {type: string}
+    PhoneTest:
+      type: object
+      required: [results]
+      properties:
+        results: {type: array, items: {$ref: "#/components/schemas/PhoneTestResult"}}
+    PhoneTestResult:
+      type: object
+      required: [id, service, token, outcome]
+      properties:
+        id:
+          description: The SHA-256 hash of the token or endpoint, in hexadecimal
+          type: string
+        app:
+          description: It is absent for a browser.
+          type: string
+        service:
+          description: It is apns, fcm, expo or webpush, or empty if the app is no longer configured.
+          type: string
+        token:
+          description: A short part of the token, or the host of a browser's push service
+          type: string
+        outcome:
+          description: It is accepted, gone (the token is dead), refused or failed.
+          type: string
+        status:
+          description: The HTTP status of the service, if it has answered
+          type: integer
+        reason:
+          description: The service's own word for the failure, such as BadDeviceToken
+          type: string
+        error: {type: string}
+        remedy: {type: string}
     WebPushKey:
       type: object
       required: [public_key]
