@@ -44,6 +44,30 @@ paths:
           in: query
           description: Labels that subscribers see, each as NAME:VALUE
           schema: {type: array, items: {type: string}}
+        - name: replace
+          in: query
+          description: A name. The message replaces the key's earlier messages of that name.
+          schema: {$ref: "#/components/schemas/Name"}
+        - name: edit
+          in: query
+          description: The ID of a message that this push corrects. It needs the right admin.
+          schema: {type: string}
+        - name: at
+          in: query
+          description: Schedules the push for this time, which needs an offset such as Z
+          schema: {type: string, format: date-time}
+        - name: delay
+          in: query
+          description: Schedules the push for so many seconds from now
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: schedule
+          in: query
+          description: Names a scheduled push, which replaces the key's scheduled push of that name
+          schema: {$ref: "#/components/schemas/Name"}
+        - name: phone
+          in: query
+          description: PhoneOptions as JSON
+          schema: {type: string}
         - $ref: "#/components/parameters/idempotencyKey"
       requestBody:
         required: true
@@ -130,6 +154,43 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Deleted"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/keys/{key}/scheduled:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: listScheduled
+      tags: [messages]
+      summary: List the scheduled pushes of a key, in the order of their names
+      parameters:
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ScheduledPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    delete:
+      operationId: cancelScheduled
+      tags: [messages]
+      summary: Cancel one scheduled push, or all scheduled pushes of the key
+      parameters:
+        - name: name
+          in: query
+          description: Without it, all scheduled pushes are cancelled, which needs the right admin.
+          schema: {$ref: "#/components/schemas/Name"}
+        - $ref: "#/components/parameters/reason"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Cancelled"}
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
@@ -1447,10 +1508,55 @@ components:
         message:
           description: Says what is wrong and what to do
           type: string
-    Pushed:
+    Name:
+      description: A name that the backend chooses, of up to 255 bytes
+      type: string
+      minLength: 1
+      maxLength: 255
+    PhoneOptions:
+      description: Each service's own options for the notification, of up to 2 KiB in total
       type: object
-      required: [id, stored, subscribers]
       properties:
+        apns: {type: object, additionalProperties: true}
+        fcm: {type: object, additionalProperties: true}
+        expo: {type: object, additionalProperties: true}
+    ScheduledPage:
+      type: object
+      required: [scheduled]
+      properties:
+        scheduled: {type: array, items: {$ref: "#/components/schemas/ScheduledPush"}}
+        next: {$ref: "#/components/schemas/Next"}
+    ScheduledPush:
+      type: object
+      required: [schedule, at, type, expire]
+      properties:
+        schedule: {$ref: "#/components/schemas/Name"}
+        at: {type: string, format: date-time}
+        type:
+          description: Says whether the data is in payload, text or base64
+          type: string
+          enum: [json, text, bytes]
+        payload: {nullable: true}
+        text: {type: string}
+        base64: {type: string, format: byte}
+        expire: {type: integer, format: int64}
+        wake_after: {type: integer, format: int64}
+        tags: {$ref: "#/components/schemas/Tags"}
+        replace: {$ref: "#/components/schemas/Name"}
+        phone: {$ref: "#/components/schemas/PhoneOptions"}
+    Cancelled:
+      type: object
+      required: [cancelled]
+      properties:
+        cancelled:
+          description: The number of pushes that will not be stored. It is 0 if it is too late.
+          type: integer
+    Pushed:
+      description: A scheduled push has schedule and at. Any other has id, stored and subscribers.
+      type: object
+      properties:
+        schedule: {$ref: "#/components/schemas/Name"}
+        at: {type: string, format: date-time}
         id: {$ref: "#/components/schemas/MessageID"}
         stored:
           description: The message is stored durably.
@@ -1495,6 +1601,19 @@ components:
           minimum: 0
         idempotency_key: {type: string}
         tags: {$ref: "#/components/schemas/Tags"}
+        replace: {$ref: "#/components/schemas/Name"}
+        edit: {$ref: "#/components/schemas/MessageID"}
+        at:
+          description: Schedules the push for this time, which needs an offset such as Z
+          type: string
+          format: date-time
+        delay:
+          description: Schedules the push for so many seconds from now
+          type: integer
+          format: int64
+          minimum: 0
+        schedule: {$ref: "#/components/schemas/Name"}
+        phone: {$ref: "#/components/schemas/PhoneOptions"}
     BatchResults:
       type: object
       required: [results]
@@ -1504,11 +1623,13 @@ components:
           type: array
           items: {$ref: "#/components/schemas/BatchResult"}
     BatchResult:
-      description: It has either error, or id, stored and subscribers.
+      description: It has either error, or id, stored and subscribers, or schedule and at.
       type: object
       required: [key]
       properties:
         key: {type: string}
+        schedule: {$ref: "#/components/schemas/Name"}
+        at: {type: string, format: date-time}
         id: {$ref: "#/components/schemas/MessageID"}
         stored: {type: boolean}
         subscribers: {type: integer}
@@ -2257,6 +2378,8 @@ components:
         unused: {type: boolean}
         stream: {type: string}
         refusals: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        scheduled: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        more_scheduled: {type: boolean}
         missing: {$ref: "#/components/schemas/Missing"}
     Outcome:
       type: object
