@@ -45,7 +45,25 @@ func (l *limits) checkPush(p *message.Push) error {
 	if limit := int(l.maxMessageBytes.Load()); len(p.Payload) > limit && !isStreamBatch(p, limit) {
 		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
 	}
+	if p.Meta.IsVersion() {
+		if err := checkVersion(p); err != nil {
+			return err
+		}
+	}
 	return p.Meta.Check()
+}
+
+// checkVersion checks a push that replaces or edits a message.
+func checkVersion(p *message.Push) error {
+	switch {
+	case p.Expire == 0:
+		return fmt.Errorf("%w: the message must be stored (expire above 0)", message.ErrVersion)
+	case !p.Meta.IsEdit():
+		return message.CheckName(p.Meta.Name)
+	case p.Meta.Name != "" || p.WakeAfter > 0:
+		return fmt.Errorf("%w: an edit keeps the message's name, and wakes nobody", message.ErrVersion)
+	}
+	return nil
 }
 
 // isStreamBatch reports whether p is for a stream, and no larger than a producer's batch may be.

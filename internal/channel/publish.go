@@ -121,6 +121,10 @@ func (h *Hub) startPushes(c *call, pushes []message.Push) (posted SinkSet) {
 // startPush emits p if that is possible at once, and otherwise queues it.
 func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	err := h.limits.checkPush(p.push)
+	needsInbox := p.push.Meta.NeedsInbox()
+	if err == nil && needsInbox && h.cfg.RequireInbox != nil {
+		err = h.cfg.RequireInbox()
+	}
 	if err == nil {
 		err = h.appender.setDelay(p)
 	}
@@ -128,7 +132,7 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 		p.fail(err)
 		return 0
 	}
-	p.dropsMeta = p.push.Meta != nil && !p.isOfStream() && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
+	p.dropsMeta = p.push.Meta != nil && !needsInbox && !p.isOfStream() && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
 	hash := h.table.hash(p.push.Key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()

@@ -44,7 +44,8 @@ func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
 //
 //	,"sender":{"user":"42","client":"…","info":JSON,"key_info":JSON},"tags":{"NAME":"VALUE"}
 //
-// It leaves out the sender, info, key_info and tags if they are empty. m may be nil.
+// It leaves out the sender, info, key_info and tags if they are empty. The members of
+// AppendVersion follow. m may be nil.
 func (m *Meta) AppendMembers(dst []byte) []byte {
 	if m == nil {
 		return dst
@@ -52,7 +53,7 @@ func (m *Meta) AppendMembers(dst []byte) []byte {
 	if m.Sender != nil {
 		dst = m.Sender.AppendJSON(append(dst, `,"sender":`...))
 	}
-	return appendTags(dst, m.Tags)
+	return m.AppendVersion(appendTags(dst, m.Tags))
 }
 
 func appendTags(dst []byte, tags map[string]string) []byte {

@@ -17,6 +17,14 @@ type Meta struct {
 	// has given it. It is 0 if all subscribers get the message. Nodes before 0.4.0 ignore it.
 	Except uint64
 	Stream StreamMark // zero unless the key is a stream
+
+	// Only the options of a backend's push set the following fields. Nodes before 0.5.0 ignore them.
+
+	Name string // the message replaces the key's earlier messages of this name
+	// First is not 0 if the message is an edit, and is then the ID of the message before its first
+	// edit. In a Push, it may be the ID of any version.
+	First int64
+	Phone string // options for the services that notify phones, as JSON; clients never get them
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -44,6 +52,9 @@ const (
 	// encoding.
 	metaStream      = 8
 	metaStreamState = 9
+	metaName        = 10
+	metaFirst       = 11 // 8 bytes, big-endian
+	metaPhone       = 12
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -71,6 +82,15 @@ func (m *Meta) Encode(dst []byte) []byte {
 	if m.Except != 0 {
 		dst = binary.BigEndian.AppendUint64(append(dst, metaExcept, 8), m.Except)
 	}
+	if m.Name != "" {
+		dst = appendMetaField(dst, metaName, m.Name)
+	}
+	if m.First != 0 {
+		dst = binary.BigEndian.AppendUint64(append(dst, metaFirst, 8), uint64(m.First))
+	}
+	if m.Phone != "" {
+		dst = appendMetaField(dst, metaPhone, m.Phone)
+	}
 	if len(m.Tags) == 0 {
 		return dst
 	}
@@ -91,7 +111,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 	if len(encoded) == 0 {
 		return nil, nil
 	}
-	var values [metaStreamState + 1]string // the latest value of each kind
+	var values [metaPhone + 1]string // the latest value of each kind
 	m, text := new(Meta), string(encoded)
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
@@ -122,8 +142,14 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				return nil, ErrMeta
 			}
 			m.Except = binary.BigEndian.Uint64(encoded[at-8:])
+		case metaFirst:
+			if size != 8 {
+				return nil, ErrMeta
+			}
+			m.First = int64(binary.BigEndian.Uint64(encoded[at-8:]))
 		}
 	}
+	m.Name, m.Phone = values[metaName], values[metaPhone]
 	if m.Stream.Kind != NoStream {
 		m.Stream.State = values[metaStreamState]
 	}
@@ -163,7 +189,7 @@ func (m *Meta) size() (n int) {
 	for name, value := range m.Tags {
 		n += len(name) + len(value) + metaTagOverhead
 	}
-	return n + len(m.Stream.State)
+	return n + len(m.Stream.State) + len(m.Name) + len(m.Phone)
 }
 
 // Size returns the number of bytes with which m counts towards limits: its payload and its Meta.

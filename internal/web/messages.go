@@ -29,6 +29,8 @@ type listedMessage struct {
 	Expires *time.Time        `json:"expires,omitempty"` // absent if the message never expires
 	Sender  *listedSender     `json:"sender,omitempty"`  // absent if a backend pushed the message
 	Tags    map[string]string `json:"tags,omitempty"`
+	Name    string            `json:"name,omitempty"`
+	FirstID string            `json:"first_id,omitempty"` // absent unless the message is an edit
 }
 
 // listedSender is the client that published a listedMessage.
@@ -62,8 +64,11 @@ func newListedMessage(m *message.Message) listedMessage {
 		expires := m.Expires.UTC()
 		v.Expires = &expires
 	}
+	if m.Meta.IsEdit() {
+		v.FirstID = message.FormatID(m.Meta.First)
+	}
 	if m.Meta != nil {
-		v.Tags = m.Meta.Tags
+		v.Tags, v.Name = m.Meta.Tags, m.Meta.Name
 		if s := m.Meta.Sender; s != nil {
 			v.Sender = &listedSender{s.User, s.Client, json.RawMessage(s.Info), json.RawMessage(s.KeyInfo)}
 		}

@@ -154,7 +154,7 @@ func (d *dialledConn) publish(pushes []message.Push, done func([]message.Receipt
 		if p := &pushes[i]; len(p.Payload) > limit || len(p.Key)+len(p.IdemKey) > frameSlackBytes/2 {
 			return wrapError(message.ErrTooLarge, "%v: %d bytes, node %s takes %d", message.ErrTooLarge, len(p.Payload), d.link.name, limit)
 		}
-		if err := cmp.Or(pushes[i].Meta.Check(), d.checkWakeAfter(&pushes[i]), d.checkStream(&pushes[i])); err != nil {
+		if err := cmp.Or(pushes[i].Meta.Check(), d.checkWakeAfter(&pushes[i]), d.checkStream(&pushes[i]), d.checkInbox(&pushes[i])); err != nil {
 			return err
 		}
 	}

@@ -26,10 +26,12 @@ const (
 	featureLease = "lease"
 	// featureStreams means that the node answers requests for streams, and keeps streams whole.
 	featureStreams = "streams"
+	// featureInbox means that the node knows marks, replacements, edits, schedules and phones.
+	featureInbox = "inbox"
 )
 
 func features() []string {
-	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease, featureStreams}
+	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease, featureStreams, featureInbox}
 }
 
 // HoldsLease reports whether the node disconnects its clients when it has been frozen or cut off.

@@ -31,7 +31,7 @@ type errorCode struct {
 }
 
 // errorCodes returns all error codes of the protocol.
-func errorCodes() [15]errorCode {
+func errorCodes() [17]errorCode {
 	return [...]errorCode{
 		{"UNAVAILABLE", message.ErrUnavailable},
 		{"UNKNOWN", message.ErrUnknown},
@@ -47,6 +47,8 @@ func errorCodes() [15]errorCode {
 		{"PATTERNS", channel.ErrTooManyPatterns},
 		{"STREAM", message.ErrStream},
 		{"OLDNODES", message.ErrOldNodes},
+		{"VERSION", message.ErrVersion},
+		{"NOMESSAGE", message.ErrNoMessage},
 		{"ERR", nil},
 	}
 }

@@ -35,16 +35,18 @@ func (d *dialledConn) checkStream(p *message.Push) error {
 
 // PeersWithoutStreams returns the sorted names of the nodes whose version does not know streams. It
 // includes nodes that own no keys but are still linked to this one, such as a draining node.
-func (ls *Links) PeersWithoutStreams() (names []string) {
+func (ls *Links) PeersWithoutStreams() []string { return ls.peersWithout(featureStreams) }
+
+func (ls *Links) peersWithout(feature string) (names []string) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for a := range ls.accepted {
-		if !a.peer.supports(featureStreams) {
+		if !a.peer.supports(feature) {
 			names = append(names, a.peer.Name)
 		}
 	}
 	for name, l := range ls.peers {
-		if h, isKnown := l.Hello(); isKnown && !h.supports(featureStreams) {
+		if h, isKnown := l.Hello(); isKnown && !h.supports(feature) {
 			names = append(names, name)
 		}
 	}

@@ -15,6 +15,10 @@ type Publication struct {
 	Info   *ClientInfo       `json:"info,omitempty"` // nil if a backend pushed the message
 	Tags   map[string]string `json:"tags,omitempty"`
 	Delta  bool              `json:"delta,omitempty"` // Data is a patch against the previous message
+
+	// These members are additions to the protocol, which only JSON has. See message.Meta.
+	Name    string `json:"name,omitempty"`
+	FirstID string `json:"first_id,omitempty"`
 }
 
 // ClientInfo describes the sender of a message, or a member of a key.
@@ -57,7 +61,10 @@ func (f format) publication(m *message.Message) Publication {
 
 // publicationWith is like publication, but replaces the payload of m by the given data.
 func (f format) publicationWith(data []byte, m *message.Message) Publication {
-	p := Publication{Data: data, Offset: m.ID}
+	p := Publication{Data: data, Offset: m.ID, Name: m.Name()}
+	if m.Meta.IsEdit() {
+		p.FirstID = message.FormatID(m.Meta.First)
+	}
 	if m.Meta != nil {
 		if p.Tags = m.Meta.Tags; m.Meta.Sender != nil {
 			p.Info = f.clientInfo(m.Meta.Sender)
@@ -83,11 +90,12 @@ func metaSize(meta *message.Meta) int {
 	return len(appendMeta(nil, meta)) // Protobuf needs fewer bytes than JSON.
 }
 
-// appendMeta appends the JSON members "info" and "tags" of a publication, each after a comma.
+// appendMeta appends the JSON members of a publication that come from meta, each after a comma.
 func appendMeta(dst []byte, meta *message.Meta) []byte {
 	if meta.Sender != nil {
 		dst = appendClientInfo(append(dst, `,"info":`...), meta.Sender)
 	}
+	dst = meta.AppendVersion(dst)
 	if len(meta.Tags) == 0 {
 		return dst
 	}

@@ -1,0 +1,85 @@
+package message
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// The messages of a key that have the same name, or the same first ID, are versions of one item.
+// Only the current version is kept; see package feature/versions.
+
+// MaxNameBytes is the maximum length of Meta.Name.
+const MaxNameBytes = 255
+
+var (
+	// ErrVersion means that a push cannot replace or edit a message in the way that it asks for.
+	ErrVersion = errors.New("cannot replace or edit")
+	// ErrNoMessage means that the message that a push edits has expired, was deleted or never existed.
+	ErrNoMessage = errors.New("the message to edit is not stored")
+)
+
+// CheckName returns an error that wraps ErrVersion unless name is a valid Meta.Name.
+func CheckName(name string) error {
+	if name == "" || len(name) > MaxNameBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%w: a name has 1 to %d bytes of UTF-8, and no control characters", ErrVersion, MaxNameBytes)
+	}
+	return nil
+}
+
+// IsVersion reports whether the message replaces or edits other messages. m may be nil.
+func (m *Meta) IsVersion() bool { return m != nil && (m.Name != "" || m.First != 0) }
+
+// IsEdit reports whether the message corrects an earlier one. m may be nil.
+func (m *Meta) IsEdit() bool { return m != nil && m.First != 0 }
+
+// NeedsInbox reports whether m has a field that nodes before 0.5.0 would ignore. m may be nil.
+func (m *Meta) NeedsInbox() bool { return m.IsVersion() || m != nil && m.Phone != "" }
+
+// Name returns the name under which m replaces other messages, or "".
+func (m *Message) Name() string {
+	if m.Meta == nil {
+		return ""
+	}
+	return m.Meta.Name
+}
+
+// FirstID returns the ID that m had before it was edited, or m.ID if m is not an edit. It gives the
+// message its place in a list, and marks and read markers refer to it.
+func (m *Message) FirstID() int64 {
+	if m.Meta.IsEdit() {
+		return m.Meta.First
+	}
+	return m.ID
+}
+
+// CompareVersions orders the versions of an item, of which the greatest is the current one. An edit
+// of a message that has been replaced meanwhile does not displace the replacement.
+func CompareVersions(a, b *Message) int {
+	return cmp.Or(cmp.Compare(a.FirstID(), b.FirstID()), cmp.Compare(a.ID, b.ID))
+}
+
+// AppendVersion appends the JSON members "name" and "first_id", each after a comma, unless they are
+// empty. m must not be nil.
+func (m *Meta) AppendVersion(dst []byte) []byte {
+	if m.Name != "" {
+		dst = appendString(append(dst, `,"name":`...), []byte(m.Name), false)
+	}
+	if m.First != 0 {
+		dst = append(AppendID(append(dst, `,"first_id":"`...), m.First), '"')
+	}
+	return dst
+}
+
+// UpgradeError is an ErrOldNodes for the features of version 0.5.0.
+type UpgradeError struct{ Nodes []string }
+
+func (e *UpgradeError) Error() string {
+	return "this feature needs gopush 0.5.0 or later on all nodes; upgrade " + strings.Join(e.Nodes, ", ")
+}
+
+// Unwrap returns ErrOldNodes.
+func (e *UpgradeError) Unwrap() error { return ErrOldNodes }
