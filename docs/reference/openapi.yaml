@@ -300,6 +300,47 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/keys/{key}/inbox:
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: getInbox
+      tags: [keys]
+      summary: List messages with the marks and counts of a user, newest first
+      parameters:
+        - {name: user, in: query, required: true, schema: {type: string}}
+        - $ref: "#/components/parameters/inboxView"
+        - $ref: "#/components/parameters/inboxBefore"
+        - $ref: "#/components/parameters/inboxLimit"
+        - $ref: "#/components/parameters/inboxID"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/InboxPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: changeInbox
+      tags: [keys]
+      summary: Mark messages, or mute the key, for a user
+      parameters:
+        - {name: user, in: query, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/InboxChange"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/InboxState"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/keys/{key}/receipts:
     parameters:
       - $ref: "#/components/parameters/key"
@@ -1230,6 +1271,50 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/inbox/{key}:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    parameters:
+      - $ref: "#/components/parameters/key"
+    get:
+      operationId: getOwnInbox
+      tags: [clients]
+      security: [{clientToken: []}, {}]
+      summary: List messages with the marks and counts of the client, newest first
+      parameters:
+        - $ref: "#/components/parameters/token"
+        - $ref: "#/components/parameters/inboxView"
+        - $ref: "#/components/parameters/inboxBefore"
+        - $ref: "#/components/parameters/inboxLimit"
+        - $ref: "#/components/parameters/inboxID"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/InboxPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+    post:
+      operationId: changeOwnInbox
+      tags: [clients]
+      security: [{clientToken: []}, {}]
+      summary: Mark messages, or mute the key, for the client
+      parameters:
+        - $ref: "#/components/parameters/token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/InboxChange"}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/InboxState"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/unread:
     servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
     post:
@@ -1438,6 +1523,26 @@ components:
       in: query
       description: The client's token, if it is not in the header Authorization
       schema: {type: string}
+    inboxView:
+      name: view
+      in: query
+      description: The default is inbox, which leaves out archived messages. With id, it is all.
+      schema: {type: string, enum: [inbox, unread, archived, all]}
+    inboxBefore:
+      name: before
+      in: query
+      description: The value of next in the previous page
+      schema: {type: string}
+    inboxLimit:
+      name: limit
+      in: query
+      description: The size of a page. The default is 100, and 0 returns only the counts.
+      schema: {type: integer, minimum: 0, maximum: 100}
+    inboxID:
+      name: id
+      in: query
+      description: Only the messages with these IDs
+      schema: {type: array, maxItems: 100, items: {type: string}}
     idempotencyKey:
       name: Idempotency-Key
       in: header
@@ -1764,6 +1869,80 @@ components:
         more_unread:
           description: The node has stopped counting, so there are more unread messages.
           type: boolean
+    InboxChange:
+      type: object
+      properties:
+        mark: {type: string, enum: [read, unread, archived, unarchived]}
+        ids:
+          description: The messages that get the mark. Messages that are not stored are ignored.
+          type: array
+          maxItems: 100
+          items: {type: string}
+        seen:
+          description: Marks all messages up to this ID as seen
+          type: string
+        mute:
+          description: The time at which the mute ends, true for ever, or false to unmute
+          oneOf: [{type: boolean}, {type: string, format: date-time}]
+    InboxState:
+      type: object
+      required: [acknowledged, seen, unread, unseen]
+      properties:
+        acknowledged:
+          description: The read marker, or 0-0 if there is none
+          type: string
+        seen:
+          description: The ID of the last message that was seen, or 0-0 if there is none
+          type: string
+        unread: {type: integer}
+        unseen: {type: integer}
+        more_unread:
+          description: The node has stopped counting, so there may be more unread messages.
+          type: boolean
+        muted_until:
+          description: It is absent unless the key is muted. The year 9999 means for ever.
+          type: string
+          format: date-time
+    InboxPage:
+      type: object
+      required: [messages, acknowledged, seen, unread, unseen]
+      properties:
+        messages: {type: array, items: {$ref: "#/components/schemas/InboxMessage"}}
+        next:
+          description: The parameter before for the next page. Even an empty page may have it.
+          type: string
+        acknowledged:
+          description: The read marker, or 0-0 if there is none
+          type: string
+        seen:
+          description: The ID of the last message that was seen, or 0-0 if there is none
+          type: string
+        unread: {type: integer}
+        unseen: {type: integer}
+        more_unread:
+          description: The node has stopped counting, so there may be more unread messages.
+          type: boolean
+        muted_until:
+          description: It is absent unless the key is muted. The year 9999 means for ever.
+          type: string
+          format: date-time
+    InboxMessage:
+      description: A Message with the marks of one user
+      type: object
+      required: [id, type, read, archived]
+      properties:
+        id: {$ref: "#/components/schemas/MessageID"}
+        type: {type: string, enum: [json, text, bytes]}
+        payload: {nullable: true}
+        text: {type: string}
+        base64: {type: string, format: byte}
+        expires: {type: string, format: date-time}
+        sender: {$ref: "#/components/schemas/ClientInfo"}
+        tags: {$ref: "#/components/schemas/Tags"}
+        name: {type: string}
+        first_id: {$ref: "#/components/schemas/MessageID"}
+        read: {type: boolean}
+        archived: {type: boolean}
     KeyList:
       type: object
       required: [keys]
