@@ -68,6 +68,8 @@ type Push struct {
 	// After, if it is not 0, is the ID that the key's last stored message must have. Otherwise the
 	// push fails with ErrStreamChanged. The links between nodes do not carry this field.
 	After int64
+	// Schedule is nil unless the push is to be applied later.
+	Schedule *Schedule
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -36,6 +37,7 @@ type batchItem struct {
 	IdemKey *string `json:"idempotency_key"`
 	// Tags are labels that subscribers see.
 	Tags map[string]string `json:"tags"`
+	pushOptions
 
 	err error // the error from parsing this item
 }
@@ -68,8 +70,8 @@ func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
 		return nil
 	}
 	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().Namespaces, idempotencyKey)
-	if err != nil || len(bad) > 0 {
-		return nil // readBatch parses the request again and reports the error.
+	if err != nil || len(bad) > 0 || slices.ContainsFunc(pushes, needsHandler) {
+		return nil // readBatch parses the request again, and reports any error.
 	}
 	return pushes
 }
@@ -116,17 +118,17 @@ func (l *listener) appendBatchResponse(dst []byte, route string, pushes []messag
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = l.appendResult(dst, route, pushes[i].Key, &receipts[i])
+		dst = l.appendResult(dst, route, &pushes[i], &receipts[i])
 	}
 	return append(dst, "]}"...), responseHeader{status: http.StatusOK, contentType: v1ContentType}
 }
 
 // appendResult appends the result or the error of one push.
-func (l *listener) appendResult(dst []byte, route, key string, r *message.Receipt) []byte {
+func (l *listener) appendResult(dst []byte, route string, p *message.Push, r *message.Receipt) []byte {
 	dst = append(dst, `{"key":`...)
-	dst = append(appendJSONString(dst, key), ',')
+	dst = append(appendJSONString(dst, p.Key), ',')
 	if r.Err == nil {
-		dst = appendReceipt(dst, r)
+		dst = appendReceipt(dst, p, r)
 	} else {
 		dst = append(dst, `"error":`...)
 		dst = append(dst, EncodeJSON(l.reportError(route, r.Err))...)
@@ -156,6 +158,9 @@ func (b *batch) toPushes(namespaces *namespace.Table, idempotencyKey []byte) (pu
 		}
 		for _, key := range keys {
 			p.Key = key
+			if p.Schedule != nil {
+				p.Schedule = new(*p.Schedule)
+			}
 			if keyErr := cmp.Or(itemErr, checkBatchKey(key)); keyErr != nil {
 				if bad == nil {
 					bad = itemErrors{}
@@ -203,7 +208,8 @@ func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys [
 	if len(m.Tags) > 0 {
 		p.Meta = &message.Meta{Tags: m.Tags}
 	}
-	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr, p.Meta.Check())
+	optionsErr := m.apply(&p, BadBody)
+	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr, optionsErr)
 }
 
 var errEmptyKey = fmt.Errorf("%w: it is empty", message.ErrKey)

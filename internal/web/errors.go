@@ -82,6 +82,8 @@ func toError(err error) *Error {
 		p.Status, p.Code = http.StatusBadRequest, "bad_idempotency_key"
 	case errors.Is(err, message.ErrWakeAfter):
 		p.Status, p.Code = http.StatusBadRequest, "bad_wake_after"
+	case errors.Is(err, message.ErrSchedule):
+		p.Status, p.Code = http.StatusBadRequest, "bad_schedule"
 	case errors.Is(err, auth.ErrRegister):
 		p.Status, p.Code = http.StatusBadRequest, "bad_token"
 	case errors.Is(err, message.ErrToken):

@@ -28,7 +28,8 @@ func parseJSON(body []byte, v any) error {
 		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
 			hint = "; write a whole number of seconds from 0 to 4294967295, without quotation marks"
 		}
-		return BadBody("%s cannot be %s%s", cmp.Or(typeErr.Field, "the body"), typeErr.Value, hint)
+		field := strings.TrimPrefix(typeErr.Field, "pushOptions.") // The path includes embedded structs.
+		return BadBody("%s cannot be %s%s", cmp.Or(field, "the body"), typeErr.Value, hint)
 	}
 	if err == io.EOF {
 		return errNoText

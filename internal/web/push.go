@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -15,16 +16,21 @@ import (
 // appendReceipt appends the response to an acknowledged push, without the braces:
 //
 //	"id":"MS-SEQ","stored":true,"subscribers":N[,"duplicate":true]
+//	"schedule":NAME,"at":TIME[,"duplicate":true]
 //
 // subscribers is the number of connections that the message was sent to. For a duplicate, the
 // response describes the first message with the same idempotency key.
-func appendReceipt(dst []byte, r *message.Receipt) []byte {
-	dst = append(dst, `"id":"`...)
-	dst = message.AppendID(dst, r.ID)
-	dst = append(dst, `","stored":`...)
-	dst = strconv.AppendBool(dst, r.Stored)
-	dst = append(dst, `,"subscribers":`...)
-	dst = strconv.AppendInt(dst, int64(r.Subscribers), 10)
+func appendReceipt(dst []byte, p *message.Push, r *message.Receipt) []byte {
+	if p.Schedule != nil {
+		dst = appendSchedule(dst, p.Schedule)
+	} else {
+		dst = append(dst, `"id":"`...)
+		dst = message.AppendID(dst, r.ID)
+		dst = append(dst, `","stored":`...)
+		dst = strconv.AppendBool(dst, r.Stored)
+		dst = append(dst, `,"subscribers":`...)
+		dst = strconv.AppendInt(dst, int64(r.Subscribers), 10)
+	}
 	if r.Duplicate {
 		dst = append(dst, `,"duplicate":true`...)
 	}
@@ -41,7 +47,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err != nil {
 		return nil, nil, err
 	}
-	q, err := ParseQuery(r, "expire", "wake_after", "tag*")
+	q, err := ParseQuery(r, "expire", "wake_after", "tag*", "replace", "edit", "at", "delay", "schedule", "phone")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,6 +69,9 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		}
 	}
 	if push.Meta, err = parseTags(q["tag"]); err != nil {
+		return nil, nil, err
+	}
+	if err := applyQueryOptions(q, &push); err != nil {
 		return nil, nil, err
 	}
 	if err := checkNoEncoding(r); err != nil {
@@ -123,8 +132,8 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	return []message.Push{push}
 }
 
-// parseOptionsInLoop sets the fields of push that the parameters "expire" and "wake_after" give. ok
-// is false if the query has anything else.
+// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and
+// "replace" give. ok is false if the query has anything else.
 func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	for len(query) > 0 {
 		var pair []byte
@@ -135,6 +144,11 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 			push.Expire, err = parseExpire(string(value))
 		case string(name) == "wake_after" && push.WakeAfter == 0:
 			push.WakeAfter, err = parseWakeAfter(string(value))
+		case string(name) == "replace" && push.Meta == nil && bytes.IndexByte(value, ';') < 0:
+			push.Meta = new(message.Meta)
+			if push.Meta.Name, err = url.QueryUnescape(string(value)); err == nil {
+				err = message.CheckName(push.Meta.Name)
+			}
 		default:
 			return false
 		}
@@ -145,11 +159,11 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	return true
 }
 
-func (l *listener) appendPushResponse(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
+func (l *listener) appendPushResponse(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
 	if err := receipts[0].Err; err != nil {
 		return l.appendError(dst, route, err)
 	}
-	dst = appendReceipt(append(dst, '{'), &receipts[0])
+	dst = appendReceipt(append(dst, '{'), &pushes[0], &receipts[0])
 	head := responseHeader{status: http.StatusOK, contentType: v1ContentType}
 	head.markIfDuplicate(&receipts[0])
 	return append(dst, '}'), head

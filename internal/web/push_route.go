@@ -49,12 +49,17 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 		r, cancel := withWorkTimeout(r)
 		defer cancel()
 		pushes, bad, err := p.read(w, r)
+		if refusal := l.checkEditRight(r, pushes); refusal != nil {
+			pushes, err = nil, refusal
+		}
 		if len(pushes) == 0 {
 			body, head := p.appendError(nil, p.pattern, err)
 			head.send(w, body)
 			return
 		}
-		body, head := p.appendResponse(nil, p.pattern, pushes, l.publish(r.Context(), pushes, bad))
+		receipts := l.publish(r.Context(), pushes, bad)
+		l.auditEdits(r, pushes, receipts)
+		body, head := p.appendResponse(nil, p.pattern, pushes, receipts)
 		if err != nil && head.status == http.StatusOK {
 			body = appendWarning(body, err)
 		}

@@ -1,0 +1,136 @@
+package web
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/message"
+)
+
+// pushOptions holds the options that a query and a message of a batch give in the same way. An
+// absent option is nil.
+type pushOptions struct {
+	Replace  *string         `json:"replace"`
+	Edit     *string         `json:"edit"`
+	Phone    json.RawMessage `json:"phone"`
+	At       *string         `json:"at"`
+	Delay    *uint32         `json:"delay"` // in seconds
+	Schedule *string         `json:"schedule"`
+}
+
+// applyQueryOptions sets the fields of p that the pushOptions in q give.
+func applyQueryOptions(q url.Values, p *message.Push) error {
+	get := func(name string) *string {
+		if !q.Has(name) {
+			return nil
+		}
+		return &q[name][0]
+	}
+	o := pushOptions{Replace: get("replace"), Edit: get("edit"), At: get("at"), Schedule: get("schedule")}
+	if q.Has("phone") {
+		o.Phone = []byte(q.Get("phone"))
+	}
+	if q.Has("delay") {
+		seconds, err := strconv.ParseUint(q.Get("delay"), 10, 32)
+		if err != nil {
+			return BadParameter("delay is a whole number of seconds, such as 3600")
+		}
+		o.Delay = new(uint32(seconds))
+	}
+	return o.apply(p, BadParameter)
+}
+
+// apply sets the fields of p that the options give. The function "refuse" makes the error.
+func (o *pushOptions) apply(p *message.Push, refuse func(string, ...any) *Error) (err error) {
+	if p.Schedule, err = o.toSchedule(); err == nil && (o.Replace != nil || o.Edit != nil || o.Phone != nil) {
+		if p.Meta == nil {
+			p.Meta = new(message.Meta)
+		}
+		err = o.setMeta(p.Meta)
+	}
+	if err != nil {
+		return refuse("%v", err)
+	}
+	return p.Meta.Check()
+}
+
+func (o *pushOptions) setMeta(m *message.Meta) (err error) {
+	switch {
+	case o.Replace != nil && o.Edit != nil:
+		return errors.New("give only one of replace and edit")
+	case o.Replace != nil:
+		m.Name, err = *o.Replace, CheckName("replace", *o.Replace)
+	case o.Edit != nil:
+		if m.First, err = parseID("edit", *o.Edit); err == nil && m.First <= 0 {
+			err = errors.New("edit is the ID of a message, and no message has the ID 0")
+		}
+	}
+	if err == nil && o.Phone != nil {
+		m.Phone, err = message.ParsePhone(o.Phone)
+	}
+	return err
+}
+
+// toSchedule returns nil if the push is to be applied now.
+func (o *pushOptions) toSchedule() (s *message.Schedule, err error) {
+	switch {
+	case o.At == nil && o.Delay == nil && o.Schedule == nil:
+		return nil, nil
+	case (o.At == nil) == (o.Delay == nil):
+		return nil, errors.New("a scheduled push needs exactly one of at and delay")
+	case o.Edit != nil:
+		return nil, errors.New("an edit cannot be scheduled")
+	}
+	s = new(message.Schedule)
+	if o.Delay != nil {
+		s.Delay = time.Duration(*o.Delay) * time.Second
+	} else if s.At, err = message.ParseTime(*o.At); err != nil {
+		return nil, fmt.Errorf("at: %w", err)
+	}
+	if o.Schedule != nil {
+		s.Name, err = *o.Schedule, CheckName("schedule", *o.Schedule)
+	}
+	return s, err
+}
+
+// CheckName returns an *Error unless the value of a parameter can name a message or a schedule.
+func CheckName(parameter, value string) error {
+	if message.CheckName(value) != nil {
+		return BadParameter("%s must have 1 to %d bytes of UTF-8, without control characters", parameter, message.MaxNameBytes)
+	}
+	return nil
+}
+
+// needsHandler reports whether an event loop must leave p to net/http. Scheduling blocks, and an
+// edit needs another right and an entry in the audit log.
+func needsHandler(p message.Push) bool { return p.Schedule != nil || p.Meta.IsEdit() }
+
+// checkEditRight returns an error if one of the pushes is an edit, and the sender of r lacks the
+// right admin.
+func (l *listener) checkEditRight(r *http.Request, pushes []message.Push) error {
+	if !slices.ContainsFunc(pushes, func(p message.Push) bool { return p.Meta.IsEdit() }) {
+		return nil
+	}
+	c := l.identifyCaller(r)
+	c.right = auth.Admin
+	return l.checkAccess(c, apiKeyAccess)
+}
+
+// auditEdits writes the edits among the pushes of r to the audit log.
+func (l *listener) auditEdits(r *http.Request, pushes []message.Push, receipts []message.Receipt) {
+	for i := range pushes {
+		if p := &pushes[i]; p.Meta.IsEdit() && !receipts[i].Duplicate {
+			// writeAudit takes the affected messages from the query.
+			edit := r.WithContext(r.Context())
+			edit.URL = &url.URL{RawQuery: "id=" + message.FormatID(p.Meta.First)}
+			l.writeAudit(edit, "edit message", []string{p.Key}, map[string]string{"id": message.FormatID(receipts[i].ID)}, receipts[i].Err)
+		}
+	}
+}
