@@ -116,8 +116,6 @@ func TestDocsReact(t *testing.T) {
 			return cmd
 		}
 		build.Do(func() { runBuildTool(t, shell("tsc && vite build")) })
-		// Otherwise Vite bundles the dependencies during the first load, and may then reload the page.
-		runBuildTool(t, shell("vite optimize"))
 
 		testkit.StartProcess(t, shell(`exec "$BINARY" serve --config gopush.toml --public `+public+` --admin `+admin+
 			` --ops 127.0.0.1:0 --min-free-bytes 0 --store-timeout 1m --first-packet-timeout 1m`)).Await("Try in another terminal:")
