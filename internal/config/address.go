@@ -14,6 +14,7 @@ import (
 
 // Address is a listen address. Its text form is HOST:PORT, or HOST:PORT?tls_cert=FILE&tls_key=FILE
 // for TLS. Appending &tls_client_ca=FILE requires peers to send a certificate. All files are PEM.
+// With HOST:PORT?acme=DOMAIN, the node obtains the certificate itself.
 // An empty host means every address of the machine, and port 0 means any free port.
 type Address struct {
 	HostPort string // in the form that net.Listen accepts
@@ -21,12 +22,13 @@ type Address struct {
 	TLSKey   string // private key file; empty without TLS
 	// file with the CAs that verify client certificates; if empty, clients need no certificate
 	ClientCA string
+	ACME     string // domain for which the node obtains a certificate, in lower case; or empty
 }
 
 var errAddress = errors.New("an address is HOST:PORT, as 127.0.0.1:6969, [::1]:6969 or :6969, with ?tls_cert=FILE&tls_key=FILE behind it for TLS, and &tls_client_ca=FILE where peers must show a certificate")
 
 // TLS reports whether the address uses TLS.
-func (a Address) TLS() bool { return a.TLSCert != "" || a.TLSKey != "" }
+func (a Address) TLS() bool { return a.TLSCert != "" || a.TLSKey != "" || a.ACME != "" }
 
 // Loopback reports whether only this machine can reach the address. A host name other than
 // localhost counts as reachable from outside, whatever it resolves to.
@@ -61,6 +63,9 @@ func (a Address) overlaps(b Address) bool {
 func (a Address) String() string {
 	if !a.TLS() {
 		return a.HostPort
+	}
+	if a.ACME != "" {
+		return a.HostPort + "?acme=" + a.ACME
 	}
 	text := a.HostPort + "?tls_cert=" + escapeFileName(a.TLSCert) + "&tls_key=" + escapeFileName(a.TLSKey)
 	if a.ClientCA != "" {
@@ -130,8 +135,15 @@ func (a *Address) setTLS(query string) error {
 			a.TLSKey = resolveFileName(values.Get(name))
 		case "tls_client_ca":
 			a.ClientCA = resolveFileName(values.Get(name))
+		case "acme":
+			if len(values) > 1 {
+				return errACMEAddress
+			}
+			if a.ACME, err = ParseDomain(strings.Join(values[name], ",")); err != nil {
+				return err
+			}
 		default:
-			return fmt.Errorf("%q is not known behind an address; tls_cert, tls_key and tls_client_ca are", name)
+			return fmt.Errorf("%q is not known behind an address; acme, tls_cert, tls_key and tls_client_ca are", name)
 		}
 	}
 	if (a.TLSCert == "") != (a.TLSKey == "") {

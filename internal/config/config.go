@@ -28,10 +28,12 @@ import (
 //	reload    "yes": SIGHUP applies it to a running node; "tls": only certificates may change
 type Config struct {
 	// Listeners. Each kind trusts its clients differently; see package web for the rules.
-	Public        []Address `group:"listen" default:"127.0.0.1:6969" reload:"tls" help:"Addresses (HOST:PORT) on which the node listens for clients and browsers. Append ?tls_cert=FILE&tls_key=FILE for TLS, and &tls_client_ca=FILE to require client certificates."`
+	Public        []Address `group:"listen" default:"127.0.0.1:6969" reload:"tls" help:"Addresses (HOST:PORT) on which the node listens for clients and browsers. For TLS, append ?acme=DOMAIN, with which the node obtains a certificate, or ?tls_cert=FILE&tls_key=FILE. After the files, &tls_client_ca=FILE requires client certificates."`
 	Admin         []Address `group:"listen" default:"127.0.0.1:6970" reload:"tls" help:"Addresses on which the node listens for backends, which push messages and manage keys. An address other than loopback requires api_keys."`
 	Ops           []Address `group:"listen" default:"127.0.0.1:6971" reload:"tls" help:"Addresses on which the node serves /readyz, /metrics, /stat and /debug/pprof for operators. An address other than loopback requires api_keys."`
 	TLSMinVersion string    `group:"listen" name:"tls-min-version" default:"1.2" oneof:"1.2,1.3" help:"Oldest TLS version that listeners accept."`
+	ACMEDirectory string    `group:"listen" name:"acme-directory" placeholder:"URL" help:"Directory of the CA from which public addresses with ?acme=DOMAIN obtain certificates. Setting it accepts the CA's terms. Let's Encrypt has https://acme-v02.api.letsencrypt.org/directory."`
+	HTTP2         bool      `group:"listen" name:"http2" help:"Offer HTTP/2 on public addresses with TLS, so that a browser can have more than six EventSources. Such subscribers need more memory. WebSockets keep using HTTP/1.1."`
 	Engine        string    `group:"listen" default:"auto" oneof:"auto,io_uring,epoll,net" help:"How the node serves connections: with event loops that use io_uring or epoll (both only on Linux), or with one goroutine per connection (net). auto selects the best available engine."`
 	Loops         int       `group:"listen" default:"0" min:"0" max:"64" help:"Number of event loops. 0 means half the number of processor cores, but at least one loop."`
 	Node          string    `group:"listen" placeholder:"NAME" help:"Name of this node, which must be unique in its cluster. If empty, the host name is used."`

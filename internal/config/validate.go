@@ -32,6 +32,7 @@ func (c Config) Validate() Mistakes {
 	}
 	c.checkPlaces(add)
 	c.checkListeners(add)
+	c.checkACME(add)
 	c.checkExposure(add)
 	c.checkPublicAPI(add)
 	c.checkNames(add)
@@ -140,7 +141,7 @@ func (c *Config) checkListeners(add func(name, text string)) {
 				}
 			}
 			seen = append(seen, listenerKind{kind.name, []Address{a}})
-			if !a.TLS() {
+			if !a.TLS() || a.ACME != "" {
 				continue
 			}
 			if _, err := LoadPair(a.TLSCert, a.TLSKey); err != nil {
