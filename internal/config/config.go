@@ -240,6 +240,9 @@ type Config struct {
 
 	// The lists of tables come last, because in a file they must follow all other settings.
 
+	// Phone apps: docs/features/phones.md.
+	PhoneApps PhoneApps `group:"phones" name:"phone-app" reload:"yes" placeholder:"JSON" help:"Apps whose phones get notifications through APNs, FCM or Expo. In the file, each app is a [[phone_app]] table. The flag and the variable take a JSON list, such as [{\"name\":\"expo\",\"service\":\"expo\"}]."`
+
 	// Pusher apps: docs/reference/pusher.md.
 	Pusher PusherApps `group:"pusher" reload:"yes" placeholder:"JSON" help:"Apps for Pusher's libraries and Laravel Echo. In the file, each app is a [[pusher]] table. The flag and the variable take a JSON list, such as [{\"id\":\"1\",\"key\":\"app-key\",\"secret\":\"a long secret\"}]."`
 

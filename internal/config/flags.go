@@ -43,6 +43,7 @@ func groups() []kong.Group {
 		{Key: "cluster", Title: "Cluster:"},
 		{Key: "limits", Title: "Limits:"},
 		{Key: "process", Title: "Process:"},
+		{Key: "phones", Title: "Phones:"},
 		{Key: "pusher", Title: "Pusher:"},
 		{Key: "namespaces", Title: "Namespaces:"},
 	}

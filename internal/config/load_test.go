@@ -248,4 +248,4 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 }
 
 // sections lists the sections of the file, as mistakes name them.
-const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [subscription_jwt], [webhook], [webpush], [[pusher]] and [[namespace]]"
+const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [subscription_jwt], [webhook], [webpush], [[phone_app]], [[pusher]] and [[namespace]]"

@@ -83,7 +83,7 @@ func sectionsHint() string {
 		}
 	}
 	slices.Sort(sections)
-	return "; the only sections are " + strings.Join(slices.Compact(sections), ", ") + ", [[pusher]] and [[namespace]]"
+	return "; the only sections are " + strings.Join(slices.Compact(sections), ", ") + ", [[phone_app]], [[pusher]] and [[namespace]]"
 }
 
 // unknownInFile returns the mistake for an unknown setting or section in the file. In TOML, every

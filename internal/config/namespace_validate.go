@@ -61,7 +61,7 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		if valueOrZero(n.KeyEvents) && !c.HasEvents() {
 			add("key_events has no effect while events are off; set events = true or webhook.url")
 		}
-		if valueOrZero(n.WakeAfter) > 0 && !c.HasEvents() && c.WebPushContact == "" {
+		if valueOrZero(n.WakeAfter) > 0 && !c.HasEvents() && c.WebPushContact == "" && len(c.PhoneApps) == 0 {
 			add("wake_after has nothing to notify; set webhook.url or events = true, or webpush.contact")
 		}
 		if p.WakeAfter > 0 && p.WakeAfter >= p.Expire && (n.WakeAfter != nil || valueOrZero(n.Expire) > 0) {

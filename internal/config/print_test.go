@@ -54,7 +54,7 @@ func TestExampleShowsTheDefaults(t *testing.T) {
 			lines = append(lines, strings.TrimPrefix(line, "# "))
 		}
 	}
-	if len(lines) != len(defaults)-2 { // The default of namespace and pusher is to have no table.
+	if len(lines) != len(defaults)-3 { // The default of namespace, phone_app and pusher is to have no table.
 		t.Fatalf("the example shows %d settings, there are %d", len(lines), len(defaults))
 	}
 	c, err := config.Load([]string{"--config", writeFile(t, "gopush.toml", strings.Join(lines, ""))}, nil)

@@ -50,6 +50,7 @@ func (f *Flags) readSecrets(l *loader) {
 	c.readWebhookSecrets(l)
 	c.readWebPushKey(l)
 	c.readPusherSecrets(l)
+	c.readPhoneKeys(l)
 }
 
 // readClusterSecrets reads and normalizes the cluster secret, so that all nodes get the same bytes.

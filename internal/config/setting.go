@@ -102,7 +102,7 @@ func tomlValue(v reflect.Value) any {
 			return int64(value)
 		}
 		return value.String()
-	case Namespace, PusherApp:
+	case Namespace, PusherApp, PhoneApp:
 		return maps.Collect(tableValues(v))
 	case encoding.TextMarshaler:
 		return fmt.Sprint(value)

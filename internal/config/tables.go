@@ -40,6 +40,8 @@ func tableKindOf(name string) *tableKind {
 		return namespaceKind()
 	case pusherSetting:
 		return pusherKind()
+	case phoneAppSetting:
+		return phoneAppKind()
 	}
 	return nil
 }

@@ -42,6 +42,7 @@ func (c Config) Validate() Mistakes {
 	c.checkRules(add)
 	c.checkNamespaces(add)
 	c.checkPusher(add)
+	c.checkPhoneApps(add)
 	c.checkJWT(add)
 	c.checkHooks(add)
 	c.checkEvents(add)

@@ -1,5 +1,5 @@
 // Package outbound has the HTTP client for all requests that a node sends to other services: the
-// webhook, the hooks, the JWK Set and Web Push.
+// webhook, the hooks, the JWK Set and push services.
 //
 // A connection can die without a sign, for example when a firewall forgets it. The client of
 // net/http would keep sending requests on such an HTTP/2 connection until TCP gives up, which takes
@@ -47,6 +47,9 @@ type Config struct {
 	MaxIdleConns int
 	// IdleTimeout is how long an unused connection stays open. The default is one minute.
 	IdleTimeout time.Duration
+	// SingleConn makes all requests share one HTTP/2 connection, and wait while the server allows no
+	// further streams. The requests must be safe to repeat.
+	SingleConn bool
 }
 
 // NewClient returns a client that follows no redirects. Give each request a context with a
@@ -57,8 +60,12 @@ func NewClient(cfg Config) *http.Client {
 	}
 	t := &transport{cfg: cfg}
 	t.pool.Store(t.newPool())
+	var sender http.RoundTripper = t
+	if cfg.SingleConn {
+		sender = singleConn{t, make(chan struct{}, 1)}
+	}
 	return &http.Client{
-		Transport: t,
+		Transport: sender,
 		// Following a redirect would send the request's secrets elsewhere.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -75,7 +82,7 @@ func (t *transport) newPool() *http.Transport {
 		DialContext: t.dial, TLSClientConfig: &tls.Config{RootCAs: t.cfg.Roots}, TLSHandshakeTimeout: connectTimeout,
 		MaxConnsPerHost: t.cfg.MaxConns, MaxIdleConns: t.cfg.MaxConns, MaxIdleConnsPerHost: t.cfg.MaxIdleConns,
 		IdleConnTimeout: cmp.Or(t.cfg.IdleTimeout, time.Minute), MaxResponseHeaderBytes: maxHeaderBytes, DisableCompression: !t.cfg.AcceptGzip,
-		ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{SendPingTimeout: pingTimeout, PingTimeout: pingTimeout},
+		ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{SendPingTimeout: pingTimeout, PingTimeout: pingTimeout, StrictMaxConcurrentRequests: t.cfg.SingleConn},
 	}
 	if t.cfg.UseProxy {
 		pool.Proxy = http.ProxyFromEnvironment
@@ -98,6 +105,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil && errors.Is(r.Context().Err(), context.DeadlineExceeded) && t.pool.CompareAndSwap(pool, t.newPool()) {
 		// Closing a dead TLS connection can block for seconds, and the caller's time is up.
 		go pool.CloseIdleConnections()
+		// A connection that is still in use would otherwise stay for a long IdleTimeout.
+		time.AfterFunc(2*time.Minute, pool.CloseIdleConnections)
 	}
 	return response, err
 }

@@ -1,0 +1,73 @@
+package provider
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// issueRetryWait is how long a failure to get a token is remembered.
+const issueRetryWait = 5 * time.Second
+
+// A bearer keeps the token that all requests of an app share, and renews it.
+type bearer struct {
+	// issue returns a new token, and how long it may be used.
+	issue func(context.Context) (string, time.Duration, error)
+	// minInterval is the shortest time between two renewals that are caused by rejections.
+	minInterval time.Duration
+	rejected    atomic.Value // the token that the service has rejected last
+
+	turn       chan struct{} // capacity 1; its holder may use the following fields
+	token      string
+	err        error
+	renewAt    time.Time
+	lastForced time.Time
+}
+
+func newBearer(minInterval time.Duration, issue func(context.Context) (string, time.Duration, error)) *bearer {
+	return &bearer{issue: issue, minInterval: minInterval, turn: make(chan struct{}, 1)}
+}
+
+// get returns a current token. Only one caller renews it, while the others wait.
+func (b *bearer) get(ctx context.Context) (string, error) {
+	select {
+	case b.turn <- struct{}{}:
+		defer func() { <-b.turn }()
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+	now := time.Now().Round(0) // The monotonic clock stops while the machine is suspended.
+	if b.rejected.Load() == b.token && now.Sub(b.lastForced) >= b.minInterval {
+		b.lastForced, b.renewAt = now, now
+	}
+	if now.Before(b.renewAt) {
+		return b.token, b.err
+	}
+	token, lifetime, err := b.issue(ctx)
+	if err != nil {
+		lifetime = time.Since(now) + issueRetryWait
+	}
+	if ctx.Err() == nil { // One caller's cancellation must not fail the others.
+		b.token, b.err, b.renewAt = token, err, now.Add(lifetime)
+	}
+	return token, err
+}
+
+// reject records that the service no longer accepts the token of r.
+func (b *bearer) reject(r *http.Request) { b.rejected.Store(bearerOf(r)) }
+
+func bearerOf(r *http.Request) string {
+	return strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+}
+
+// sign returns a JWT with the given claims, the issuer and the current time.
+func (c *Config) sign(method jwt.SigningMethod, claims jwt.MapClaims) (string, error) {
+	claims["iss"], claims["iat"] = c.Issuer, time.Now().Unix()
+	token := jwt.NewWithClaims(method, claims)
+	token.Header["kid"] = c.KeyID
+	return token.SignedString(c.Key)
+}
