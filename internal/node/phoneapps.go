@@ -10,8 +10,8 @@ import (
 )
 
 // phoneApps returns the apps of a configuration. It reuses the previous apps that have not changed,
-// because Apple refuses frequent new credentials, and closes the others. A changed app gets new
-// connections, because Apple binds a connection to its first key.
+// because Apple refuses frequent new credentials. A changed app gets new connections, because Apple
+// binds a connection to its first key.
 func phoneApps(cfg *config.Config, roots *x509.CertPool, userAgent string, previous []*provider.App) (apps []*provider.App, err error) {
 	for _, a := range cfg.PhoneApps {
 		c, err := a.Credentials()
@@ -32,11 +32,6 @@ func phoneApps(cfg *config.Config, roots *x509.CertPool, userAgent string, previ
 			app = previous[i]
 		}
 		apps = append(apps, app)
-	}
-	for _, old := range previous {
-		if !slices.Contains(apps, old) {
-			old.Close()
-		}
 	}
 	return apps, nil
 }
