@@ -208,7 +208,7 @@ func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys [
 	if len(m.Tags) > 0 {
 		p.Meta = &message.Meta{Tags: m.Tags}
 	}
-	optionsErr := m.apply(&p, BadBody)
+	optionsErr := m.apply(&p, m.Expire != nil, BadBody)
 	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr, optionsErr)
 }
 

@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -132,8 +131,8 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	return []message.Push{push}
 }
 
-// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and
-// "replace" give. ok is false if the query has anything else.
+// parseOptionsInLoop sets the fields of push that the parameters "expire" and "wake_after" give. ok
+// is false if the query has anything else.
 func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	for len(query) > 0 {
 		var pair []byte
@@ -144,11 +143,6 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 			push.Expire, err = parseExpire(string(value))
 		case string(name) == "wake_after" && push.WakeAfter == 0:
 			push.WakeAfter, err = parseWakeAfter(string(value))
-		case string(name) == "replace" && push.Meta == nil && bytes.IndexByte(value, ';') < 0:
-			push.Meta = new(message.Meta)
-			if push.Meta.Name, err = url.QueryUnescape(string(value)); err == nil {
-				err = message.CheckName(push.Meta.Name)
-			}
 		default:
 			return false
 		}

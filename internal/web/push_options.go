@@ -44,11 +44,14 @@ func applyQueryOptions(q url.Values, p *message.Push) error {
 		}
 		o.Delay = new(uint32(seconds))
 	}
-	return o.apply(p, BadParameter)
+	return o.apply(p, q.Has("expire"), BadParameter)
 }
 
 // apply sets the fields of p that the options give. The function "refuse" makes the error.
-func (o *pushOptions) apply(p *message.Push, refuse func(string, ...any) *Error) (err error) {
+func (o *pushOptions) apply(p *message.Push, hasExpire bool, refuse func(string, ...any) *Error) (err error) {
+	if o.Edit != nil && hasExpire {
+		return refuse("an edit keeps the expiry of its message; leave expire out")
+	}
 	if p.Schedule, err = o.toSchedule(); err == nil && (o.Replace != nil || o.Edit != nil || o.Phone != nil) {
 		if p.Meta == nil {
 			p.Meta = new(message.Meta)
@@ -108,9 +111,9 @@ func CheckName(parameter, value string) error {
 	return nil
 }
 
-// needsHandler reports whether an event loop must leave p to net/http. Scheduling blocks, and an
-// edit needs another right and an entry in the audit log.
-func needsHandler(p message.Push) bool { return p.Schedule != nil || p.Meta.IsEdit() }
+// needsHandler reports whether an event loop must leave p to net/http. Scheduling, replacing and
+// editing block, and an edit also needs another right and an entry in the audit log.
+func needsHandler(p message.Push) bool { return p.Schedule != nil || p.Meta.IsVersion() }
 
 // checkEditRight returns an error if one of the pushes is an edit, and the sender of r lacks the
 // right admin.
