@@ -55,12 +55,14 @@ var mayImport = map[string]string{
 	"protocol":  "access clients feature gateway namespace peers store web wire",
 	"config":    "access/jwtkey namespace store/pg",
 	"node":      "access admin channel clients cluster config feature gateway namespace peers protocol store web testkit/fault",
-	"tool":      "client cluster/ring wire",
+	"tool":      "client cluster/ring packaging wire",
 	"testkit":   "client cluster/ring tool",
 
 	// These packages open what the settings name, and may import more than the rest of their group.
 	"config/jwtkeys": "access/auth",
 	"config/stores":  "store",
+
+	"packaging": "",
 
 	"client": "wire",
 	"cmd":    "admin client cluster/ring config feature node peers store tool",

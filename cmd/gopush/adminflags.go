@@ -10,6 +10,8 @@ type adminFlags struct {
 	Admin  string `aliases:"addr" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default})."`
 	APIKey string `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the admin listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 
+	nodeConfigFlags `embed:""`
+
 	TLS tlsFlags `embed:""`
 }
 

@@ -99,7 +99,7 @@ func (h *healthCmd) configuredAddress() (string, error) {
 	if _, err := os.Stat(h.Config); h.Config != "" && err != nil {
 		return "", fmt.Errorf("--config: %w", err)
 	}
-	return localURL(parsed.Serve.Config.Ops[0])
+	return localURL("ops", parsed.Serve.Config.Ops[0])
 }
 
 // findServeArgs returns "serve" and the flags that follow it in cmdline. cmdline is the command
@@ -116,14 +116,14 @@ func findServeArgs(cmdline, program string) commandLine {
 	return commandLine{"serve"}
 }
 
-// localURL returns the URL at which this machine reaches a listener.
-func localURL(a config.Address) (string, error) {
+// localURL returns the URL at which this machine reaches a listener of the named setting.
+func localURL(setting string, a config.Address) (string, error) {
 	host, port, err := net.SplitHostPort(a.HostPort)
 	if err != nil {
 		return "", err
 	}
 	if port == "0" {
-		return "", errors.New("the setting ops has the port 0: name the port that the node chose with --ops")
+		return "", fmt.Errorf("the setting %s has the port 0: name the port that the node chose with --%[1]s", setting)
 	}
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
 		host = "127.0.0.1" // Go listens on both IPv4 and IPv6 for such an address

@@ -22,6 +22,7 @@ import (
 // pass these arguments to Run: a context.Context that ends on SIGINT or SIGTERM, the *kong.Kong
 // with the output streams, and the commandLine.
 type cli struct {
+	Init        initCmd          `cmd:"" help:"Write a safe configuration and its secrets, for development or for a server with HTTPS."`
 	Serve       serveCmd         `cmd:"" help:"Run a node."`
 	Sub         subCmd           `cmd:"" help:"Subscribe to keys and print their messages."`
 	Push        pushCmd          `cmd:"" help:"Push a message, or each line of standard input."`

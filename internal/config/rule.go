@@ -86,6 +86,6 @@ func (c *Config) checkRules(add func(name, text string)) {
 		seen[r.Prefix] = true
 	}
 	if prefix := c.PersonalKeyPrefix; prefix != "" && !strings.HasSuffix(prefix, "#") {
-		add("personal_key_prefix", "must end with #, as in # or personal:#")
+		add("personal_key_prefix", "must end with #, as in # or inbox:#")
 	}
 }

@@ -81,7 +81,7 @@ func (l *loader) readSecret(name string, given Secret, file string) (raw, text S
 	}
 	raw, text, err := readSecretFile(file)
 	switch {
-	case given != "":
+	case given != "" && subtle.ConstantTimeCompare([]byte(given), []byte(text)) == 0:
 		l.add(Mistake{Setting: name, Text: "is given, and so is " + name + "_file: leave one out"})
 	case err != nil:
 		l.add(Mistake{Setting: name, From: name + "_file", Text: err.Error()})

@@ -42,7 +42,8 @@ func unquote(value string) string {
 
 // checkVariables reports unknown environment variables that have the prefix of gopush.
 func (l *loader) checkVariables() {
-	known := slices.Clone(l.otherVariables)
+	// Only backends read GOPUSH_URL, but a node may be started in their environment.
+	known := append(slices.Clone(l.otherVariables), variablePrefix+"URL")
 	for _, s := range settings() {
 		known = append(known, s.variable())
 	}

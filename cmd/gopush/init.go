@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/admin"
+	"gopush/internal/config"
+	"gopush/internal/tool/setup"
+)
+
+type initCmd struct {
+	Domain        string   `placeholder:"NAME" help:"Host name of this server, such as push.example.com. The node then serves HTTPS, and obtains its own certificate. Default: a node for development, which only this machine can reach."`
+	Origin        []string `placeholder:"URL" help:"Sites whose web pages may connect, such as https://app.example.org. Default: the site of --domain and its subdomains, or all sites in development."`
+	Dir           string   `placeholder:"DIR" xor:"place" help:"Directory for the files and the data. Default: the current directory."`
+	Service       bool     `xor:"place" help:"Write the files to /etc/gopush, and install and start the systemd service. This needs root."`
+	Listen        string   `placeholder:"ADDR" help:"Address on which the node listens for clients. Default: :443 with --domain, and otherwise 127.0.0.1:6969."`
+	ACMEDirectory string   `name:"acme-directory" placeholder:"URL" help:"Directory of the CA. Using a CA accepts its terms. Default: Let's Encrypt."`
+	DNS           string   `name:"dns" placeholder:"HOST:PORT" help:"DNS server with which the command checks that the domain points to this machine, or off. Default: that of the system."`
+	Root          string   `placeholder:"DIR" hidden:"" help:"Directory that stands for / with --service."`
+}
+
+// Help returns the text that is printed after the command's description.
+func (*initCmd) Help() string {
+	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. If one of them exists, it writes nothing.
+
+    gopush init
+    gopush init --domain push.example.com --service
+`
+}
+
+// Validate checks the flags, and normalizes the domain.
+func (c *initCmd) Validate() (err error) {
+	if c.Domain == "" {
+		if c.ACMEDirectory != "" {
+			return errors.New("--acme-directory needs --domain")
+		}
+		return nil
+	}
+	if c.Domain, err = config.ParseDomain(c.Domain); err != nil {
+		return fmt.Errorf("--domain: %w", err)
+	}
+	return nil
+}
+
+// Run writes the files, and starts the service if that was asked for.
+func (c *initCmd) Run(ctx context.Context, app *kong.Kong) error {
+	plan, err := setup.NewPlan(setup.Options{
+		Domain: c.Domain, ACMEDirectory: cmp.Or(c.ACMEDirectory, config.LetsEncrypt), Listen: c.Listen,
+		Origins: c.Origin, Dir: c.Dir, Service: c.Service, Root: c.Root,
+	})
+	if err != nil {
+		return err
+	}
+	files, err := plan.Write(func() error {
+		_, err := config.Load([]string{"--config", plan.ConfigFile}, nil)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	printPlan(app.Stdout, plan, files)
+	if c.Domain != "" && c.DNS != "off" {
+		if err := setup.CheckDNS(ctx, c.Domain, c.DNS); err != nil {
+			fmt.Fprintln(app.Stderr, "gopush: warning:", err)
+		}
+	}
+	withConfig := "--config " + shellQuote(plan.ConfigFile)
+	if !c.Service {
+		fmt.Fprintf(app.Stdout, "\nStart the node:\n  %s serve %s\n", programName(), withConfig)
+	} else if err := startService(ctx, app.Stdout, plan); err != nil {
+		return fmt.Errorf("%w\nThe files are in place. Correct the cause, and run: systemctl restart gopush", err)
+	}
+	fmt.Fprintf(app.Stdout, "Push a message to the user 42:\n  %s push %s 'inbox:#42' '{\"text\":\"Hello\"}'\n", programName(), withConfig)
+	return nil
+}
+
+func printPlan(w io.Writer, plan *setup.Plan, files []string) {
+	fmt.Fprintf(w, "These files are new. Keep their secrets out of version control.\n  %s\n", strings.Join(files, "\n  "))
+	fmt.Fprintf(w, "\nYour backend needs these variables, which are also in backend.env:\n")
+	for line := range strings.Lines(plan.Variables()) {
+		fmt.Fprint(w, "  ", line)
+	}
+	fmt.Fprintf(w, "\nClients connect to %s, from pages of %s.\n", plan.PublicURL, cmp.Or(strings.Join(plan.Origins, " and "), "any site"))
+	if plan.Domain != "" {
+		fmt.Fprintf(w, "The certificate comes from %s.\nBy using this CA, you accept its terms of service.\n", plan.ACMEDirectory)
+	}
+}
+
+func startService(ctx context.Context, w io.Writer, plan *setup.Plan) error {
+	if err := plan.StartService(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "\nThe service gopush is running.")
+	if plan.Domain == "" {
+		return nil
+	}
+	if err := awaitCertificate(ctx, plan); err != nil {
+		return fmt.Errorf("the node has no certificate yet: %w", err)
+	}
+	fmt.Fprintln(w, "The node has its certificate.")
+	return nil
+}
+
+// awaitCertificate waits until the node has its certificate, or reports why the order has failed.
+func awaitCertificate(ctx context.Context, plan *setup.Plan) error {
+	settings, err := loadNodeConfig(plan.ConfigFile)
+	if err != nil {
+		return err
+	}
+	node := adminFlags{APIKey: plan.APIKey}
+	if node.Admin, err = localURL("admin", settings.Admin[0]); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("the CA has not answered in three minutes"))
+	defer cancel()
+	for tick := time.Tick(time.Second / 2); ; <-tick {
+		problems, err := fetchProblems(ctx, &node)
+		if err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		find := func(code string) int {
+			return slices.IndexFunc(problems, func(p admin.Problem) bool { return p.Code == code })
+		}
+		if i := find("acme_fails"); i >= 0 {
+			return fmt.Errorf("%s\n%s", problems[i].Text, problems[i].Advice)
+		}
+		if find("certificate_missing") < 0 {
+			return nil
+		}
+	}
+}
+
+func fetchProblems(ctx context.Context, node *adminFlags) ([]admin.Problem, error) {
+	body, err := node.get(ctx, "/v1/status")
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	var status struct{ Problems []admin.Problem }
+	err = json.NewDecoder(body).Decode(&status)
+	return status.Problems, err
+}

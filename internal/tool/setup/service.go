@@ -1,0 +1,68 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"gopush/packaging"
+)
+
+// secretsGroup is the group as whose member the service reads its files.
+const secretsGroup = "gopush-secrets"
+
+// lowPorts is a drop-in for the unit, so that it survives upgrades of a package.
+const lowPorts = `# This file lets gopush listen on port 443.
+[Service]
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+`
+
+// serviceFiles returns the files that the service still lacks besides its configuration.
+func (p *Plan) serviceFiles() (files []file, err error) {
+	if _, err := exec.LookPath("systemctl"); err != nil {
+		return nil, fmt.Errorf("--service needs systemd: %w", err)
+	}
+	unit := filepath.Join(p.Root, "etc/systemd/system/gopush.service")
+	if dropIn := unit + ".d/ports.conf"; p.Domain != "" && !exists(dropIn) {
+		files = append(files, file{dropIn, lowPorts, 0o644})
+	}
+	if exists(unit) || exists(filepath.Join(p.Root, "usr/lib/systemd/system/gopush.service")) {
+		return files, nil
+	}
+	files = append(files, file{unit, packaging.Unit, 0o644})
+
+	// The unit hides home directories, so it cannot run this program in place.
+	installed := filepath.Join(p.Root, "usr/local/bin/gopush")
+	if exists(installed) {
+		return files, nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	binary, err := os.ReadFile(self)
+	return append(files, file{installed, string(binary), 0o755}), err
+}
+
+// StartService lets the service read the files that Write has created, and starts it. It returns
+// when the node is ready, which may be before the node has its certificate.
+func (p *Plan) StartService(ctx context.Context) error {
+	for _, command := range [][]string{
+		{"groupadd", "--system", "--force", secretsGroup},
+		{"chgrp", secretsGroup, p.Dir, p.ConfigFile, p.JWTSecretFile, p.APIKeysFile},
+		{"chmod", "g=rX,o=", p.Dir, p.ConfigFile, p.JWTSecretFile, p.APIKeysFile},
+		{"systemctl", "daemon-reload"},
+		{"systemctl", "enable", "gopush"},
+		{"systemctl", "restart", "gopush"}, // A package has already started the service.
+	} {
+		if output, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, bytes.TrimSpace(output))
+		}
+	}
+	return nil
+}
