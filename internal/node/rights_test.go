@@ -135,7 +135,7 @@ func parseRights(table string) map[string][]string {
 
 // runNodeWithAPIKeys starts a node that has one API key for each right, and requires an API key
 // from local callers, too.
-func runNodeWithAPIKeys(t *testing.T) *Node {
+func runNodeWithAPIKeys(t *testing.T, more ...string) *Node {
 	t.Helper()
 	flags := []string{"--store=memory", "--api-keys-on-loopback=true"}
 	for right, flag := range map[string]string{"admin": "--api-keys-file=", "read": "--api-keys-read-file=", "push": "--api-keys-push-file="} {
@@ -145,11 +145,11 @@ func runNodeWithAPIKeys(t *testing.T) *Node {
 		}
 		flags = append(flags, flag+file)
 	}
-	n, _ := runNode(t, flags...)
+	n, _ := runNode(t, append(flags, more...)...)
 	return n
 }
 
-func secretFor(right string) string { return "0123456789abcdef-" + right }
+func secretFor(right string) string { return "0123456789abcdef0123456789abcdef-" + right }
 
 // checkRights sends the request once with each kind of API key and once without. It compares the
 // statuses with the given cell of a table of rights.

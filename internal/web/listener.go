@@ -155,6 +155,9 @@ func (l *listener) findPath(segments []string) (found *pathEntry) {
 			found = rt
 		}
 	}
+	if found != nil && len(found.methods) == 0 {
+		return nil
+	}
 	return found
 }
 
