@@ -13,8 +13,8 @@ import (
 // Notification tells a receiver that users have not acknowledged a message in time.
 type Notification struct {
 	State    string   `json:"state"`              // due, queued, accepted, failed or stored
-	Via      string   `json:"via,omitempty"`      // webhook, webpush or events; absent while it is due
-	Receiver string   `json:"receiver,omitempty"` // the host of the push service
+	Via      string   `json:"via,omitempty"`      // webhook, webpush, phone or events; absent while it is due
+	Receiver string   `json:"receiver,omitempty"` // the host of the push service, or the name of the app
 	Users    []string `json:"users,omitempty"`
 	// Message is the ID of the message that has caused the notification. It may differ from the
 	// explained message, which the notification then covers. It is absent while the state is due.
@@ -70,6 +70,9 @@ func notificationsOf(r *wake.Report) (all []why.Notification) {
 	for i := range r.Results {
 		n, result := base, &r.Results[i]
 		n.Via, n.Receiver, n.Users = why.ViaWebPush, result.Receiver, recordedUsers(result.User)
+		if result.IsPhone {
+			n.Via, n.Remedy = why.ViaPhone, result.Remedy
+		}
 		all = append(all, withResult(n, result))
 	}
 	return all

@@ -118,6 +118,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.Err)
 	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
+	metrics.AddFailure("gopush_phone_failing", m.webPush.PhoneErr)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
 	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)

@@ -20,10 +20,15 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	if err != nil {
 		return err
 	}
+	apps, err := n.readPhoneApps(&cfg)
+	if err != nil {
+		return err
+	}
 	if err := n.jwt.Reload(ctx, &cfg); err != nil {
 		return err
 	}
 	n.http.useCertificates(read)
+	n.webPush.SetApps(apps)
 	n.level.Set(cfg.LogLevel)
 	namespaces := newNamespaces(&cfg)
 	n.gateway.SetLimits(newGatewayLimits(&cfg, namespaces))

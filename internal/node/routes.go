@@ -37,7 +37,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 		pusher.HealthRoute(),
 	}
-	return slices.Concat(routes, n.receipts.PublicRoutes(admit.Subscriber), n.webPush.PublicRoutes(admit.Subscriber), n.pusherRoutes(), n.streams.PublicRoutes(ln))
+	return slices.Concat(routes, n.receipts.PublicRoutes(admit.Subscriber), n.webPush.PublicRoutes(admit.Subscriber), n.webPush.PhoneRoutes(admit.User), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {

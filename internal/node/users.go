@@ -41,7 +41,7 @@ func (n *Node) connectUsers() {
 	n.jwt.verifier.OnAccept(func(user string, issuedAt int64) { n.users.Accept(user, issuedAt) })
 	n.users.SetPositions(n.receipts)
 	n.users.OnErase(n.erasePersonalKeys)
-	n.receipts.OnRead(n.gateway.NotifyRead)
+	n.receipts.OnRead(n.notifyRead)
 	n.users.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.users.Run)
 }

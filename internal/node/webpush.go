@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"gopush/internal/config"
+	"gopush/internal/feature/provider"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/webpush"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // openWebPush creates n.webPush. Call it when n.wake and n.quota exist.
@@ -19,19 +21,26 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 	if err != nil {
 		return fmt.Errorf("webpush.tls_ca: %w", err)
 	}
-	n.webPush, err = webpush.New(webpush.Config{
+	wc := webpush.Config{
 		Contact: cfg.WebPushSubject(), PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: roots,
 		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Quota: n.quota, Nodes: n.peers(),
 		Authority: n.access.guard.Authority, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
-		Log: partLogger(n.log, "webpush"),
-	})
+		Unread: n.countUnread, Log: partLogger(n.log, "webpush"),
+	}
+	if cfg.HasEvents() {
+		wc.AppendEvents = n.events.log.Append
+	}
+	if n.webPush, err = webpush.New(wc); err != nil {
+		return err
+	}
+	apps, err := n.readPhoneApps(cfg)
 	if err != nil {
 		return err
 	}
-	if n.webPush.IsOn() {
-		n.wake.SetNotifier(n.webPush)
-	}
+	n.webPush.SetApps(apps)
+	n.wake.SetNotifier(n.webPush)
+	n.users.OnErase(n.webPush.EraseUser)
 	n.users.OnRevoke(n.webPush.RemoveUser)
 	n.webPush.RegisterMetrics(n.metrics)
 	n.monitor.webPush = n.webPush
@@ -39,11 +48,28 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 	return nil
 }
 
+// readPhoneApps returns the apps of cfg for webpush.Service.SetApps. It reuses the unchanged ones.
+func (n *Node) readPhoneApps(cfg *config.Config) ([]*provider.App, error) {
+	return phoneApps(cfg, n.webPush.RootCAs(), "gopush/"+Version, n.webPush.Apps())
+}
+
+// notifyRead tells the connections and the phones of a user that the user has read messages.
+func (n *Node) notifyRead(ctx context.Context, m message.ReadMarker) {
+	n.gateway.NotifyRead(ctx, m)
+	n.webPush.NoteRead(m.Key, m.User)
+}
+
+// countUnread implements webpush.Config.Unread.
+func (n *Node) countUnread(ctx context.Context, g grant.Grant, user string) (int, error) {
+	receipt, err := n.receipts.Status(ctx, g, message.Holder{User: user})
+	return receipt.Unread, err
+}
+
 func (s *settings) webPush() webpush.Settings {
 	cfg := s.config()
 	return webpush.Settings{
 		Timeout: time.Duration(cfg.WebPushTimeout), TTL: time.Duration(cfg.WebPushTTL), Urgency: cfg.WebPushUrgency,
-		Keep: time.Duration(cfg.WebPushKeep), MaxPerUser: cfg.WebPushMaxPerUser,
+		Keep: time.Duration(cfg.WebPushKeep), MaxPerUser: cfg.WebPushMaxPerUser, PositionsKeep: time.Duration(cfg.PositionsKeep),
 	}
 }
 

@@ -104,6 +104,10 @@ func rules() []rule {
 			atLevel(Warning, detectFailure("gopush_webpush_failing", "A push service does not accept the Web Push notifications of {node}")),
 			"If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.",
 		}, {
+			"phone_fails", 0,
+			atLevel(Warning, detectFailure("gopush_phone_failing", "The push service of an app does not accept the notifications of {node}")),
+			"The node keeps the notifications and tries again. If the service is up, run `gopush phone test USER`, correct the phone_app, and reload.",
+		}, {
 			"webhook_fails", 0,
 			atLevel(Warning, detectFailure("gopush_webhook_failing", "The webhook gets no events from {node}")),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.",

@@ -25,6 +25,7 @@ const (
 const (
 	ViaWebhook = "webhook"
 	ViaWebPush = "webpush"
+	ViaPhone   = "phone"
 	ViaEvents  = "events"
 )
 
@@ -34,8 +35,8 @@ type Notification struct {
 	// the later messages up to Last, and the earlier ones that its users have not acknowledged.
 	First, Last int64
 	State       NotificationState
-	Via         string // ViaWebhook, ViaWebPush or ViaEvents; empty if State is Due
-	Receiver    string // the host of the push service; empty before the first attempt
+	Via         string // ViaWebhook, ViaWebPush, ViaPhone or ViaEvents; empty if State is Due
+	Receiver    string // the host of the push service, or the app; empty before the first attempt
 	// user IDs in the form of records.UserOf; clients without a user are not listed
 	Users []string
 	// the deadline if State is Due; otherwise the time of the latest attempt or, if that is
@@ -45,7 +46,8 @@ type Notification struct {
 	Error     string
 	Reason    string // what a push service has said about a failure; may be empty
 	IsRetried bool   // the node has planned another attempt to reach the push service
-	IsRemoved bool   // the node has removed the Web Push subscription
+	IsRemoved bool   // the node has removed the Web Push subscription or the phone
+	Remedy    string // what the operator should probably do about a failure; may be empty
 }
 
 // maxNotifications is the maximum number of notifications in an answer.
@@ -166,6 +168,8 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 		}
 		if n.State == Failed && n.Via == ViaWebhook {
 			a.Advice = "Check the backend at webhook.url. The node repeats the request until the backend accepts it."
+		} else if n.State == Failed && n.Remedy != "" {
+			a.Advice = n.Remedy
 		}
 	}
 	slices.SortStableFunc(a.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
@@ -177,6 +181,8 @@ func (f *Facts) describeNotification(m *target, n *Notification) string {
 	subject, receiver := "notification", "the webhook"
 	if n.Via == ViaWebPush {
 		subject, receiver = "Web Push notification", cmp.Or(n.Receiver, "the push service")
+	} else if n.Via == ViaPhone {
+		subject, receiver = "phone notification", fmt.Sprintf("the service of the app %q", n.Receiver)
 	}
 	if len(n.Users) == 1 {
 		subject += fmt.Sprintf(" for user %q", n.Users[0])
@@ -212,6 +218,8 @@ func (f *Facts) describeNotification(m *target, n *Notification) string {
 // describeSequel returns a clause that says what the node does after a failure, or "".
 func (n *Notification) describeSequel() string {
 	switch {
+	case n.IsRemoved && n.Via == ViaPhone:
+		return "; the phone was removed"
 	case n.IsRemoved:
 		return "; the subscription was removed"
 	case n.IsRetried:

@@ -26,7 +26,7 @@ type decision struct {
 	// up to two non-empty user IDs of the key; enough to tell whether it has a user besides the
 	// sender
 	named       []string
-	subscribers map[string]bool // the users that the notifier can reach
+	subscribers map[string]bool // the result of Notifier.Users
 	earlier     []Record
 	// banned has the banned users among the users of the key and its owners. The owners are the users
 	// for whom the key is reserved.
@@ -36,10 +36,11 @@ type decision struct {
 // A wakeUp is a Record together with the data that its event and its notifications need.
 type wakeUp struct {
 	Record
-	isRepeat    bool // the record is already stored
-	details     details
-	expires     time.Time // when the message expires
-	subscribers []string  // the users of the record that the notifier can reach
+	isRepeat bool // the record is already stored
+	details  details
+	expires  time.Time // when the message expires
+	shown    int64     // the ID of the message in details, which may have replaced Record.Message
+	notified []string  // the users of the record that the notifier may reach
 }
 
 // decide determines the wake-ups for the given deadlines, and stores them in d. The deadlines must
@@ -74,7 +75,7 @@ func (d *decision) load(ctx context.Context, s *Service, first message.Deadline,
 	for _, p := range positions {
 		d.addUser(p.User, p.ID)
 	}
-	if s.notifier != nil {
+	if s.hasNotifier() {
 		users, err := s.notifier.Users(ctx, first.Key)
 		if err != nil {
 			return fmt.Errorf("read the subscriptions of %q: %w", first.Key, err)
@@ -180,7 +181,7 @@ func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, b
 		return user == sender
 	}))
 	for _, part := range parts {
-		r := Record{Key: due.Key, Message: m.ID, Last: last, Time: s.cfg.Now(), Users: part, bound: coverBound(due.Deadline)}
+		r := Record{Key: due.Key, Message: due.ID, Last: last, Time: s.cfg.Now(), Users: part, bound: coverBound(due.Deadline)}
 		if len(parts) > 1 || len(repeats) > 0 {
 			r.part = events.NewID(part...)
 		}
@@ -228,10 +229,10 @@ func (d *decision) usersBefore(id int64, behind []string) (users []string) {
 }
 
 func (d *decision) add(r Record, m *message.Message, isRepeat bool) {
-	w := &wakeUp{Record: r, isRepeat: isRepeat, details: describe(m), expires: m.Expires}
+	w := &wakeUp{Record: r, isRepeat: isRepeat, details: describe(m), expires: m.Expires, shown: max(r.Message, m.FirstID())}
 	for _, user := range r.Users {
-		if d.subscribers[user] {
-			w.subscribers = append(w.subscribers, user)
+		if user != "" || d.subscribers[user] { // Any user may have a phone.
+			w.notified = append(w.notified, user)
 		}
 	}
 	d.wakeUps = append(d.wakeUps, w)
@@ -248,21 +249,24 @@ func senderOf(m *message.Message) string {
 // when the deadline is handled, so all leaders agree on it.
 func coverBound(d message.Deadline) int64 { return d.ID + int64(d.Delay/message.IDTick) }
 
-// readMessage returns the message of a deadline, or nil if that message is not stored. It also
-// returns the ID of the last stored message that a wake-up for this deadline covers.
+// readMessage returns the current version of the message of a deadline, or nil if there is none. It
+// also returns the ID of the last message that a wake-up for this deadline covers.
 func (s *Service) readMessage(ctx context.Context, d message.Deadline) (m *message.Message, last int64, err error) {
 	found, err := s.cfg.Store.Range(ctx, d.Key, d.ID, coverBound(d), false, 2, 0)
-	if err != nil || len(found) == 0 || found[0].ID != d.ID {
-		return nil, 0, err
+	if len(found) > 0 && found[0].ID == d.ID {
+		m = &found[0]
+	} else if err == nil && s.cfg.Current != nil {
+		callCtx, cancel := s.withCallTimeout(ctx)
+		defer cancel()
+		m, err = s.cfg.Current(callCtx, d.Key, d.ID)
 	}
-	if len(found) == 1 {
-		return &found[0], d.ID, nil
+	if err == nil && m != nil && len(found) > 1 {
+		found, err = s.cfg.Store.Range(ctx, d.Key, d.ID, coverBound(d), true, 1, 0)
 	}
-	newest, err := s.cfg.Store.Range(ctx, d.Key, d.ID, coverBound(d), true, 1, 0)
-	if err != nil || len(newest) == 0 {
-		return nil, 0, err
+	if last = d.ID; len(found) > 0 {
+		last = found[0].ID
 	}
-	return &found[0], newest[0].ID, nil
+	return m, last, err
 }
 
 // Users are added to a record until their number or the total length of their IDs reaches one of

@@ -58,5 +58,5 @@ func (w *wakeUp) event() events.Event {
 		Last    string   `json:"last"`
 		Users   []string `json:"users"`
 		details
-	}{w.Key, message.FormatID(w.Message), message.FormatID(w.Last), users, w.details}}
+	}{w.Key, message.FormatID(w.shown), message.FormatID(max(w.Last, w.shown)), users, w.details}}
 }

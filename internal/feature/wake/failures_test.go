@@ -60,6 +60,8 @@ func (r *rooms) check(step string, keys ...string) error {
 	return nil
 }
 
+func (*rooms) IsOn() bool { return true }
+
 func (r *rooms) Users(ctx context.Context, key string) ([]string, error) {
 	time.Sleep(r.latency * time.Duration(len(r.members)/1000))
 	return r.members, errors.Join(r.check("users", key), ctx.Err())

@@ -38,6 +38,9 @@ func (s *Service) standBy(context.Context) time.Duration {
 
 // work calls handleDue, and reports its failures.
 func (s *Service) work(ctx context.Context) time.Duration {
+	if !s.hasReceiver() { // The deadlines wait until a reload adds one.
+		return s.standBy(ctx)
+	}
 	pause, err := s.handleDue(ctx)
 	if err == nil || ctx.Err() != nil {
 		s.failures = 0

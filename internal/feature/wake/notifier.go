@@ -12,9 +12,11 @@ import (
 // The contexts have no deadline, because the work grows with the number of users. A Notifier must
 // limit the time of each call of the store itself.
 type Notifier interface {
-	// Users returns the users that have a subscription for key, in any order and possibly with
-	// duplicates. It is called for every key with a due deadline, so it should cost only one cheap
-	// read.
+	// IsOn reports whether the notifier is in use. The result may change, and must not block.
+	IsOn() bool
+
+	// Users returns the users whom key wakes even if they have no position in it, in any order and
+	// possibly with duplicates. It is called for every key with a due deadline, so it must be cheap.
 	Users(ctx context.Context, key string) ([]string, error)
 
 	// Notify durably queues notifications about messages of key. One call has all the notifications
@@ -39,17 +41,16 @@ type Notification struct {
 // calls are concurrent so that the store can commit their writes together.
 const maxNotifyCalls = 128
 
-// notify passes the wake-ups of one key to the notifier, with those of their users that the
-// notifier can reach.
+// notify passes the wake-ups of one key to the notifier.
 func (s *Service) notify(ctx context.Context, key string, wakeUps []*wakeUp) error {
 	var all []Notification
 	keep := retentionOf(wakeUps)
 	for _, w := range wakeUps {
-		if len(w.subscribers) > 0 {
-			all = append(all, Notification{Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: keep, Users: w.subscribers})
+		if len(w.notified) > 0 {
+			all = append(all, Notification{Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: keep, Users: w.notified})
 		}
 	}
-	if len(all) == 0 {
+	if len(all) == 0 || !s.hasNotifier() {
 		return nil
 	}
 	if err := s.notifier.Notify(ctx, key, all); err != nil {

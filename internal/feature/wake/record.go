@@ -98,6 +98,8 @@ type Result struct {
 	Reason    string `json:",omitempty"` // the receiver's own words for a failure; Error contains them too
 	IsRetried bool   `json:",omitempty"` // the notifier has planned another attempt
 	IsRemoved bool   `json:",omitempty"` // the notifier has removed the subscription
+	IsPhone   bool   `json:",omitempty"` // Receiver is the name of an app
+	Remedy    string `json:",omitempty"` // what the operator should probably do
 
 	Keep time.Duration `json:"-"` // how long the result is kept; 0 means Retention
 }

@@ -56,6 +56,8 @@ type Config struct {
 	// ReservedFor returns the users for whom a key is reserved; see auth.Access.ReservedFor. It may
 	// be nil.
 	ReservedFor func(key string) []string
+	// Current returns the current version of a replaced or edited message. It may be nil.
+	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
 
 	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are
 	// off.
@@ -94,7 +96,8 @@ func New(cfg Config) *Service {
 // must be called before the node runs.
 func (s *Service) SetNotifier(n Notifier) { s.notifier = n }
 
-func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.notifier != nil }
+func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.hasNotifier() }
+func (s *Service) hasNotifier() bool { return s.notifier != nil && s.notifier.IsOn() }
 
 // Delay returns the time within which the message of p must be acknowledged, or 0 if the message
 // gets no deadline. If p itself sets a wake_after that cannot work, the error wraps
@@ -122,7 +125,7 @@ func (s *Service) checkDelay(p *message.Push) error {
 	case p.Expire <= p.WakeAfter:
 		return fmt.Errorf("%w: it is %v, but the message expires after %v; set expire above wake_after", message.ErrWakeAfter, p.WakeAfter, p.Expire)
 	case !s.hasReceiver():
-		return fmt.Errorf("%w: there is nothing to notify; set webhook.url or events = true, or webpush.contact", message.ErrWakeAfter)
+		return fmt.Errorf("%w: there is nothing to notify; set webhook.url or events = true, or webpush.contact, or add a phone_app", message.ErrWakeAfter)
 	}
 	if err := peers.RequireNew(s.cfg.Nodes); err != nil {
 		return fmt.Errorf("%w: %v", message.ErrWakeAfter, err)
@@ -130,10 +133,7 @@ func (s *Service) checkDelay(p *message.Push) error {
 	return nil
 }
 
-// Run acts on deadlines while this node is the leader. It returns when ctx ends, or at once if
-// events are off and there is no Notifier.
+// Run acts on deadlines while this node is the leader. It returns when ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	if s.hasReceiver() {
-		peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: s.standBy})
-	}
+	peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: s.standBy})
 }

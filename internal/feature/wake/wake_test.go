@@ -103,6 +103,8 @@ func (f *fixture) append(_ context.Context, all ...events.Event) error {
 	return f.failure
 }
 
+func (*fixture) IsOn() bool { return true }
+
 func (f *fixture) Users(context.Context, string) (users []string, _ error) {
 	f.locked(func() { users = f.subscribers })
 	return users, nil
@@ -268,7 +270,7 @@ func TestLargeRoomIsSplitIntoEvents(t *testing.T) {
 	})
 }
 
-func TestNotifierGetsItsSubscribersAndAddsResults(t *testing.T) {
+func TestNotifierGetsTheUsersAndAddsResults(t *testing.T) {
 	run(t, []string{"phone", "reads"}, func(f *fixture) {
 		ctx := f.t.Context()
 		f.locked(func() { f.subscribers = []string{"browser", "", "reads", "browser"} })
@@ -280,7 +282,7 @@ func TestNotifierGetsItsSubscribersAndAddsResults(t *testing.T) {
 		}
 		f.expectAfter(time.Minute, "0-1 [browser phone]")
 		f.locked(func() {
-			if !slices.Equal(f.notified, []string{"", "browser"}) {
+			if !slices.Equal(f.notified, []string{"", "browser", "phone"}) {
 				f.t.Errorf("the notifier got %q", f.notified)
 			}
 		})

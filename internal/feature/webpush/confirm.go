@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
+
+	"gopush/internal/feature/provider"
 )
 
 // Much time can pass between the start of an attempt and its request: the hook or the store may be
@@ -28,7 +29,7 @@ var (
 func (s *Service) confirm(ctx context.Context, j *job) error {
 	ctx, cancel := s.withStoreTimeout(ctx)
 	defer cancel()
-	sub, err := s.registry.get(ctx, j.Key, j.Subscription)
+	sub, err := s.findSubscription(ctx, j)
 	switch {
 	case err != nil:
 	case sub == nil:
@@ -42,17 +43,37 @@ func (s *Service) confirm(ctx context.Context, j *job) error {
 	return nil
 }
 
-// postIfConfirmed is like post, but the answer has the error of confirm if that fails.
-func (s *Service) postIfConfirmed(ctx context.Context, q *queue, j *job, r *http.Request) answer {
-	began, copied := time.Now(), *j // The body may be read after this function has returned.
-	if err := s.confirm(ctx, j); err != nil {
-		return answer{err: err}
+// findSubscription returns the subscription of j, or nil. See also findPhone.
+func (s *Service) findSubscription(ctx context.Context, j *job) (*subscription, error) {
+	if j.Subscription.isPhone() {
+		return s.findPhone(ctx, j)
+	}
+	return s.registry.get(ctx, j.Key, j.Subscription)
+}
+
+// send sends n through the provider of q. If the function "confirm" fails, the answer has its error.
+// That function may still be called after send has returned.
+func (s *Service) send(ctx context.Context, q *queue, n *provider.Notification, confirm func() error) provider.Answer {
+	p, _ := s.providerOf(q)
+	if p == nil {
+		return provider.Unsent(errUnknownApp)
+	}
+	timeout := s.cfg.Settings().Timeout
+	buildCtx, cancel := context.WithTimeout(ctx, timeout+4*s.cfg.StoreTimeout)
+	defer cancel()
+	r, err := p.NewRequest(buildCtx, n)
+	if err != nil {
+		return provider.Unsent(err)
+	}
+	began := time.Now()
+	if err := confirm(); err != nil {
+		return provider.Unsent(err)
 	}
 	check := func() error {
 		if time.Since(began) < maxConfirmationAge {
 			return nil
 		}
-		return s.confirm(ctx, &copied)
+		return confirm()
 	}
 	getBody := r.GetBody
 	r.Body = &checkedBody{r.Body, check}
@@ -60,7 +81,9 @@ func (s *Service) postIfConfirmed(ctx context.Context, q *queue, j *job, r *http
 		body, err := getBody()
 		return &checkedBody{body, check}, err
 	}
-	return post(ctx, q.client, r, s.cfg.Settings().Timeout)
+	ctx, cancel = context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return p.Send(ctx, n, r)
 }
 
 // checkedBody is a body that calls check before its first byte is read.

@@ -43,12 +43,7 @@ const maxMetaBytes = 4 << 10
 // newCredential returns the facts about the credential of an admitted client.
 func (s *Service) newCredential(client grant.Grant) (c credential, err error) {
 	pass := client.Pass()
-	if b := pass.Bearer; b != nil {
-		c.User, c.IssuedAt = b.User, b.IssuedAt
-		if len(b.Meta) <= maxMetaBytes {
-			c.Meta = b.Meta
-		}
-	}
+	c = credentialOf(pass.Bearer)
 	switch c.IsListed = client.Claim().IsListed; {
 	case auth.IsRegistered(pass):
 		c.TokenHash = pass.Hash[:]
@@ -62,6 +57,28 @@ func (s *Service) newCredential(client grant.Grant) (c credential, err error) {
 		return c, errAnonymous
 	}
 	return c, nil
+}
+
+// credentialOf returns the facts about a credential that names no key. The bearer may be nil.
+func credentialOf(b *message.Bearer) (c credential) {
+	if b != nil {
+		c.User, c.IssuedAt = b.User, b.IssuedAt
+		if len(b.Meta) <= maxMetaBytes {
+			c.Meta = b.Meta
+		}
+	}
+	return c
+}
+
+// neededToken returns the hash of the registered token without which the client of g would have no
+// access, or nil.
+func (s *Service) neededToken(g grant.Grant) []byte {
+	pass := g.Pass()
+	asUser := grant.Claim{Key: g.Key(), Need: grant.Subscribe, Rules: grant.AnyProtocol, Pass: auth.AssumedPass(false, pass.Bearer)}
+	if !auth.IsRegistered(pass) || s.cfg.Authority.Verdict(asUser) >= auth.AskBackend {
+		return nil
+	}
+	return pass.Hash[:]
 }
 
 // owner returns the user of c, or else its token.
@@ -85,19 +102,19 @@ func (c *credential) payer() quota.Owner {
 // a credential that names the key, and that credential has lapsed. Such JWTs usually last only
 // minutes, so the subscription must outlive them. But only the backend knows whether it would issue
 // a new one. Unless the subscribe hook decides for the key, the notification is then sent without
-// the payload.
-func (s *Service) renewGrant(ctx context.Context, key string, c *credential) (g grant.Grant, maySeePayload bool, err error) {
+// the payload. A phone has no credential for the key, and is treated as if that had lapsed.
+func (s *Service) renewGrant(ctx context.Context, key string, c *credential, isPhone bool) (g grant.Grant, maySeePayload bool, err error) {
 	issuer := s.cfg.Authority
 	bearer := &message.Bearer{Identity: message.Identity{User: c.User, IssuedAt: c.IssuedAt}, Meta: c.Meta}
 	registered := grant.Claim{
 		Key: key, Need: grant.Subscribe, Rules: grant.AnyProtocol, Since: issuer.Stamp(), IsListed: c.IsListed,
-		Pass: auth.AssumedPass(c.IsKeyJWT && !c.IsListed || c.TokenHash != nil, bearer),
+		Pass: auth.AssumedPass(isPhone || c.IsKeyJWT && !c.IsListed || c.TokenHash != nil, bearer),
 	}
 	if err := s.checkCredential(ctx, key, c); err != nil {
 		return g, false, err
 	}
 	current := registered
-	if s.hasLapsed(c) {
+	if isPhone || s.hasLapsed(c) {
 		current.Pass, current.IsListed = auth.AssumedPass(false, bearer), false
 	}
 	if issuer.Verdict(current) < auth.AskBackend {

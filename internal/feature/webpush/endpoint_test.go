@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"gopush/internal/feature/provider"
 )
 
 // The names and addresses in this file are only parsed. Requests go to the tests' own servers.
@@ -86,36 +88,36 @@ func TestClientChecksAddressAndCertificateAndFollowsNoRedirect(t *testing.T) {
 	defer server.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	send := func(service pushService, roots *x509.CertPool) answer {
+	send := func(service pushService, roots *x509.CertPool) provider.Answer {
 		r, err := http.NewRequest(http.MethodPost, server.URL+"/secret", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := post(t.Context(), newClient(service, roots), r, time.Minute)
-		if a.err == nil || strings.Contains(a.err.Error(), "secret") {
-			t.Fatalf("the error is %v, want one without the endpoint's path", a.err)
+		a := (&browserProvider{client: newClient(service, roots)}).Send(t.Context(), nil, r)
+		if a.Err == nil || strings.Contains(a.Err.Error(), "secret") {
+			t.Fatalf("the error is %v, want one without the endpoint's path", a.Err)
 		}
 		return a
 	}
-	if a := send(pushService{}, roots); !errors.Is(a.err, errPrivateAddress) || requests.Load() != 0 {
-		t.Errorf("a service that must be public has got %d requests on loopback: %v", requests.Load(), a.err)
+	if a := send(pushService{}, roots); !errors.Is(a.Err, errPrivateAddress) || requests.Load() != 0 {
+		t.Errorf("a service that must be public has got %d requests on loopback: %v", requests.Load(), a.Err)
 	}
-	if a := send(pushService{mayBePrivate: true}, x509.NewCertPool()); a.outcome != failed || requests.Load() != 0 {
-		t.Errorf("a service with an unknown certificate has got %d requests: %v", requests.Load(), a.err)
+	if a := send(pushService{mayBePrivate: true}, x509.NewCertPool()); a.Outcome != provider.Failed || requests.Load() != 0 {
+		t.Errorf("a service with an unknown certificate has got %d requests: %v", requests.Load(), a.Err)
 	}
-	if a := send(pushService{mayBePrivate: true}, roots); a.outcome != refused || requests.Load() != 1 {
-		t.Errorf("a service that redirects has got %d requests: %v", requests.Load(), a.err)
+	if a := send(pushService{mayBePrivate: true}, roots); a.Outcome != provider.Refused || requests.Load() != 1 {
+		t.Errorf("a service that redirects has got %d requests: %v", requests.Load(), a.Err)
 	}
 }
 
 func TestRetryAfterIsLimited(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]time.Duration{
-		"": 0, "-1": 0, "soon": 0, "120": 2 * time.Minute, "99999999999999999999": maxRetryAfter,
-		"Mon, 01 Jan 2001 00:00:00 GMT": 0, "Fri, 01 Jan 2999 00:00:00 GMT": maxRetryAfter,
+		"": 0, "-1": 0, "soon": 0, "120": 2 * time.Minute, "99999999999999999999": 24 * time.Hour,
+		"Mon, 01 Jan 2001 00:00:00 GMT": 0, "Fri, 01 Jan 2999 00:00:00 GMT": 24 * time.Hour,
 	} {
-		if got := parseRetryAfter(value); got != want {
-			t.Errorf("parseRetryAfter(%q) = %v, want %v", value, got, want)
+		if got := provider.ParseRetryAfter(value); got != want {
+			t.Errorf("ParseRetryAfter(%q) = %v, want %v", value, got, want)
 		}
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
+
+	"gopush/internal/feature/provider"
 )
 
 // health tracks whether a push service is failing. A service counts as failing from a failed
@@ -33,23 +36,29 @@ const (
 
 // note records the result of a request. The parameter "backoff" is the minimum wait before a failed
 // request is repeated.
-func (h *health) note(a answer, backoff time.Duration) {
-	if dns, ok := errors.AsType[*net.DNSError](a.err); ok && dns.IsNotFound && h.service.isWildcard() {
+func (h *health) note(a provider.Answer, backoff time.Duration) {
+	if dns, ok := errors.AsType[*net.DNSError](a.Err); ok && dns.IsNotFound && h.service.isWildcard() {
 		// With a wildcard, a client can register a host that does not exist. That is not a failure
 		// of the service.
 		return
 	}
+	if a.Err != nil && a.Remedy != "" && h.service.host == "" { // The service is an app.
+		a.Err = fmt.Errorf("%w. %s", a.Err, strings.TrimSuffix(a.Remedy, "."))
+	}
 	h.mu.Lock()
 	before := h.failures
-	switch a.outcome {
-	case accepted, gone:
+	if a.IsMismatch {
+		a.Outcome = provider.Refused
+	}
+	switch a.Outcome {
+	case provider.Accepted, provider.Gone:
 		h.failures, h.cause = 0, nil
-	case failed:
+	case provider.Failed:
 		h.failures++
-		h.failFor(a.err, min(max(2*backoff, a.retryAfter), 2*maxBackoff)+retryMargin)
-	case refused:
+		h.failFor(a.Err, min(max(2*backoff, a.RetryAfter), 4*maxBackoff)+retryMargin)
+	case provider.Refused:
 		if h.failures++; h.failures >= minRefusals {
-			h.failFor(a.err, 2*maxBackoff)
+			h.failFor(a.Err, 2*maxBackoff)
 		}
 	}
 	failures := h.failures
@@ -58,7 +67,7 @@ func (h *health) note(a answer, backoff time.Duration) {
 	case failures == 0 && before > 0:
 		h.log.Info("a push service accepts notifications again", "failures", before)
 	case failures > 0 && failures&(failures-1) == 0: // Log only when the count is a power of two.
-		h.log.Warn("a push service has not accepted a notification", "err", a.err, "failures", failures)
+		h.log.Warn("a push service has not accepted a notification", "err", a.Err, "failures", failures)
 	}
 }
 
@@ -86,13 +95,16 @@ func (h *health) err() error {
 	return h.cause
 }
 
-// Err returns why a push service is failing, or nil if none is. It is nil on all nodes but the
-// leader.
-func (s *Service) Err() (err error) {
-	for _, service := range s.services {
-		if q := s.queues[service.name]; q != nil {
-			err = cmp.Or(err, q.health.err())
-		}
+// Err returns why a push service for browsers is failing, or nil if none is. It is nil on all nodes
+// but the leader.
+func (s *Service) Err() error { return firstFailure(s.queues) }
+
+// PhoneErr is like Err, for the services of apps.
+func (s *Service) PhoneErr() error { return firstFailure(s.appQueues()) }
+
+func firstFailure(queues []*queue) (err error) {
+	for _, q := range queues {
+		err = cmp.Or(err, q.health.err())
 	}
 	return err
 }

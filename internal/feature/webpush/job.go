@@ -5,14 +5,16 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
+	"gopush/internal/feature/provider"
 	"gopush/internal/feature/wake"
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -31,6 +33,12 @@ type job struct {
 	Keep     time.Duration `json:"keep,omitempty"` // see wake.Notification
 	// OmitsMsg is set when the push service has found the notification with the payload too large.
 	OmitsMsg bool `json:"omits_msg,omitempty"`
+	// IsBadge means that the job only updates the badge. First then orders such jobs.
+	IsBadge bool `json:"is_badge,omitempty"`
+
+	// The following fields describe the attempt in progress.
+	fingerprint string // see Service.providerOf
+	isDeferred  bool   // the job waits for a reason of its own, so its worker needs no rest
 }
 
 // item returns j as an item of a queue. Its name begins with the time at which it is due.
@@ -60,18 +68,21 @@ func parseTimeName(name string) int64 {
 	return milli
 }
 
-// The jobs of one browser coordinate through two more items in the store:
+// The jobs of one device coordinate through two more items in the store:
 //
 //   - The progress item of a subscription has the version 2×First of its newest job, plus 1 once
 //     that job is done. A job with a lower version is dropped. So a browser gets one notification
 //     for a key after an outage, and a repeated wake-up does not repeat the notification.
-//   - The pause item of a browser exists until the time that its push service has given in
-//     Retry-After. The browser's jobs wait until then.
+//   - The pause item of a device exists until the time that its push service has given in
+//     Retry-After. The device's jobs wait until then, or until the settings of its app change.
 
 func (j *job) stateSet() string { return "webpush:state:" + j.Subscription.owner() }
 
 func (j *job) progressItem(isDone bool) store.Item {
-	it := store.Item{Set: j.stateSet(), Name: j.Subscription.browser() + j.Key, Version: 2 * j.First, Expires: j.Expires}
+	it := store.Item{Set: j.stateSet(), Name: j.Subscription.device() + j.Key, Version: 2 * j.First, Expires: j.Expires}
+	if j.IsBadge {
+		it.Name += "\x00"
+	}
 	if isDone {
 		it.Version++
 	}
@@ -79,14 +90,14 @@ func (j *job) progressItem(isDone bool) store.Item {
 }
 
 func (j *job) pauseItem(until time.Time) store.Item {
-	return store.Item{Set: j.stateSet(), Name: j.Subscription.browser(), Version: until.UnixMilli(), Expires: until}
+	return store.Item{Set: j.stateSet(), Name: j.Subscription.device() + j.fingerprint, Version: until.UnixMilli(), Expires: until}
 }
 
 // readState reports whether j is already done, or was replaced by a newer job. It also returns the
-// time until which the push service has asked to get no requests for this browser, if any.
+// time until which the push service has asked to get no requests for this device, if any.
 func (j *job) readState(ctx context.Context, items store.Items) (isObsolete bool, pausedUntil time.Time, err error) {
 	queued := j.progressItem(false)
-	found, err := items.GetItems(ctx, j.stateSet(), []string{queued.Name, j.Subscription.browser()})
+	found, err := items.GetItems(ctx, j.stateSet(), []string{queued.Name, j.pauseItem(time.Time{}).Name})
 	if err != nil {
 		return false, time.Time{}, err
 	}
@@ -96,8 +107,8 @@ func (j *job) readState(ctx context.Context, items store.Items) (isObsolete bool
 	return found[0] != nil && found[0].Version > queued.Version, pausedUntil, nil
 }
 
-// Notify implements wake.Notifier. It queues a job for each subscription that the users of the
-// notifications have for key, and fails only if the store does.
+// Notify implements wake.Notifier. It queues a job for each phone of the notifications' users, and
+// for each subscription that they have for key. It fails only if the store does.
 func (s *Service) Notify(ctx context.Context, key string, notifications []wake.Notification) error {
 	jobs := map[string]*job{} // by user
 	for _, n := range notifications {
@@ -113,12 +124,36 @@ func (s *Service) Notify(ctx context.Context, key string, notifications []wake.N
 		}
 	}
 	prefix := ""
-	if user := notifications[0].Users[0]; len(jobs) == 1 && user != "" {
-		prefix = ownerID(message.Holder{User: user})
+	if len(jobs) == 1 {
+		prefix = prefixOf(notifications[0].Users[0])
 	}
-	return s.registry.eachPage(ctx, key, prefix, func(ctx context.Context, page []*subscription) error {
+	// A browser that is registered both with and without the key gets one notification.
+	queued := map[subscriptionID]bool{}
+	err := s.eachPageIfOn(ctx, key, prefix, func(ctx context.Context, page []*subscription) error {
+		for _, sub := range page {
+			queued[sub.id] = !sub.isDamaged
+		}
 		return s.enqueue(ctx, jobs, page)
 	})
+	if err != nil {
+		return err
+	}
+	return s.enqueuePhones(ctx, jobs, func(p *subscription) bool { return queued[p.id[:subscriptionIDBytes]] })
+}
+
+// enqueuePhones stores a job for each phone whose user has one in jobs, unless it is skipped.
+func (s *Service) enqueuePhones(ctx context.Context, jobs map[string]*job, isSkipped func(*subscription) bool) error {
+	for users := range slices.Chunk(slices.Collect(maps.Keys(jobs)), pageSize) {
+		pageCtx, cancel := context.WithTimeout(ctx, s.registry.pageTimeout)
+		phones, err := s.registry.phonesOf(pageCtx, users...)
+		if err == nil {
+			err = s.enqueue(pageCtx, jobs, slices.DeleteFunc(phones, isSkipped))
+		}
+		if cancel(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // enqueue stores a job for each of the subscriptions whose user has one in jobs.
@@ -133,15 +168,18 @@ func (s *Service) enqueue(ctx context.Context, jobs map[string]*job, subscriptio
 		if template == nil || sub.isDamaged {
 			continue
 		}
-		to, err := s.services.parseEndpoint(sub.Endpoint)
+		q, err := s.queueOf(sub)
 		// Keep the subscription, because its service may have been removed from webpush.services by
 		// mistake.
 		if err != nil {
 			s.stats.countDropped(unknownService, 1)
-			refused[template] = s.appendResult(refused[template], template, sub, answer{err: err})
+			refused[template] = s.appendResult(refused[template], template, sub, provider.Answer{Err: err})
 			continue
 		}
-		j, q := *template, s.queues[to.service]
+		if p, _ := s.providerOf(q); p == nil {
+			refused[template] = s.appendResult(refused[template], template, sub, provider.Unsent(errUnknownApp))
+		}
+		j := *template
 		j.Subscription, queues[q] = sub.id, true
 		item, progress := j.item(q, j.firstDue()), j.progressItem(false)
 		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Item(quota.WebPush, j.Key, &item), quota.Item(quota.WebPush, j.Key, &progress))
@@ -154,7 +192,7 @@ func (s *Service) enqueue(ctx context.Context, jobs map[string]*job, subscriptio
 		return nil
 	}
 	if err := s.cfg.Store.PutItems(ctx, items); err != nil {
-		return fmt.Errorf("queue Web Push notifications: %w", err)
+		return fmt.Errorf("store jobs: %w", err)
 	}
 	for q := range queues {
 		sleep.Signal(q.added)

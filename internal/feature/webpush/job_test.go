@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/access/authority"
+	"gopush/internal/feature/provider"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -42,7 +44,7 @@ func newRoom(t *testing.T, members int) (*Service, *countingStore, []*subscripti
 	s, err := New(Config{
 		Contact: "mailto:a@example.com", Services: []string{testService}, Store: items, StoreTimeout: time.Minute, Log: slog.New(slog.DiscardHandler),
 		Settings:  func() Settings { return Settings{Timeout: time.Minute} },
-		Authority: &authority.Authority{IsBanned: func(string, int64) bool { return false }},
+		Authority: &authority.Authority{Access: func() *auth.Access { return new(auth.Access) }, IsBanned: func(string, int64) bool { return false }},
 	})
 	var all []*subscription
 	for i := 0; i < members && err == nil; i++ {
@@ -66,7 +68,7 @@ func notifyEach(t *testing.T, s *Service, subscriptions []*subscription, n wake.
 		all = append(all, n)
 	}
 	err := s.Notify(t.Context(), "room", all)
-	jobs, listErr := s.cfg.Store.(*countingStore).Store.ListItems(t.Context(), s.queues[testService].set, "", "", 0)
+	jobs, listErr := s.cfg.Store.(*countingStore).Store.ListItems(t.Context(), s.queues[0].set, "", "", 0)
 	if err := errors.Join(err, listErr); err != nil {
 		t.Fatal(err)
 	}
@@ -127,15 +129,17 @@ func TestRemovalDuringASlowConnectStopsTheRequest(t *testing.T) {
 		}))
 		server.EnableHTTP2 = http2
 		server.StartTLS()
-		q := &queue{client: server.Client()}
-		q.client.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		q := &queue{browsers: &browserProvider{s, server.Client()}}
+		server.Client().Transport.(*http.Transport).DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 			<-time.After(maxConfirmationAge)
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
 			return conn, errors.Join(err, s.RemoveUser(ctx, members[0].Credential.User))
 		}
-		r, _ := http.NewRequest(http.MethodPost, server.URL, strings.NewReader("secret")) // The URL is valid.
-		a := s.postIfConfirmed(t.Context(), q, &job{Key: "room", Subscription: members[0].id}, r)
-		if server.Close(); !errors.Is(a.err, errUnsubscribed) || received.Load() > 0 {
+		s.services = parseServices([]string{server.Listener.Addr().String()})
+		_, public, _ := GenerateKey() // It fails only if the system has no randomness.
+		n := &provider.Notification{Token: server.URL, PublicKey: decodeBase64(public), AuthSecret: make([]byte, 16), Message: &message.Message{Key: "room"}}
+		a := s.send(t.Context(), q, n, func() error { return s.confirm(t.Context(), &job{Key: "room", Subscription: members[0].id}) })
+		if server.Close(); !errors.Is(a.Err, errUnsubscribed) || received.Load() > 0 {
 			t.Errorf("with HTTP/2 = %v, the answer is %+v, and the service has got %d bytes", http2, a, received.Load())
 		}
 	}

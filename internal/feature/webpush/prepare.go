@@ -2,44 +2,66 @@ package webpush
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"time"
 
+	"gopush/internal/feature/provider"
 	"gopush/internal/message"
-	"gopush/internal/message/grant"
 )
 
-// prepare returns the notification for j, or nil if all its messages are acknowledged or deleted.
-func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*notification, error) {
-	to, err := s.services.parseEndpoint(sub.Endpoint)
-	if err != nil {
+// prepare returns the notification for j, or nil if it is no longer needed.
+func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*provider.Notification, error) {
+	n, err := s.newNotification(sub, nil), error(nil)
+	if !j.IsBadge {
+		if n, err = s.prepareMessage(ctx, j, sub); n == nil {
+			return nil, err
+		}
+	}
+	if n.Badge, err = s.readBadge(ctx, sub); err != nil || j.IsBadge && n.Badge == nil {
 		return nil, err
 	}
+	return n, nil
+}
+
+// newNotification returns the notification about m, which may be nil.
+func (s *Service) newNotification(sub *subscription, m *message.Message) *provider.Notification {
+	settings := s.cfg.Settings()
+	ttl := settings.TTL
+	if m != nil && !m.Expires.IsZero() {
+		ttl = min(ttl, time.Until(m.Expires))
+	}
+	return &provider.Notification{
+		Token: sub.Endpoint, PublicKey: sub.Keys.Public, AuthSecret: sub.Keys.Auth, Message: m, TTL: max(ttl, minTTL), Urgency: settings.Urgency,
+	}
+}
+
+// A notification keeps its payload in memory until the service has answered, so it omits one that
+// is larger than this. A browser gets the whole payload, which would hardly fit even without its
+// white space. An app gets only a part.
+const (
+	maxBrowserPayload = 16 * maxNotificationBytes
+	maxAppPayload     = 1 << 20
+)
+
+func (s *Service) prepareMessage(ctx context.Context, j *job, sub *subscription) (*provider.Notification, error) {
 	position, err := s.cfg.Acknowledged(ctx, j.Key, sub.Credential.owner())
-	from := max(j.First, position+1)
-	if err != nil || from > j.Last {
+	if err != nil || position >= j.Last {
 		return nil, err
 	}
-	g, maySeePayload, err := s.renewGrant(ctx, j.Key, &sub.Credential)
+	g, maySeePayload, err := s.renewGrant(ctx, j.Key, &sub.Credential, sub.id.isPhone())
 	if err != nil {
 		return nil, err
 	}
-	s.readers <- struct{}{}
-	defer func() { <-s.readers }()
-	readCtx, cancel := s.withStoreTimeout(ctx)
-	defer cancel()
-	found, err := grant.Use(g, grant.Subscribe, func(key string) ([]message.Message, error) {
-		return s.cfg.Store.Range(readCtx, key, from, j.Last, false, 1, 0)
-	})
-	if errors.Is(err, message.ErrToken) {
-		// This must not remove the subscription, because the next attempt may get a new grant.
-		return nil, fmt.Errorf("the grant has ended during the attempt: %v", err)
-	}
-	if err != nil || len(found) == 0 {
+	found, err := s.findMessage(ctx, g, j, sub.Credential.owner(), position)
+	if err != nil || found == nil {
 		return nil, err
 	}
-	n := &notification{to: to, keys: sub.Keys, key: j.Key, expires: found[0].Expires}
-	n.content, n.hasMsg = encodeContent(&found[0], maySeePayload && !j.OmitsMsg)
+	m := *found
+	n := s.newNotification(sub, &m)
+	if !maySeePayload || j.OmitsMsg || len(m.Payload) > maxAppPayload || sub.App == "" && len(m.Payload) > maxBrowserPayload {
+		n.OmitsContent, m.Payload = true, nil
+	} else if m.Meta != nil && m.Meta.Phone != "" {
+		n.Options = []byte(m.Meta.Phone)
+	}
 	return n, nil
 }
 
@@ -47,9 +69,7 @@ func (s *Service) prepare(ctx context.Context, j *job, sub *subscription) (*noti
 func encodeContent(m *message.Message, withPayload bool) (content []byte, hasMsg bool) {
 	head := message.AppendKey([]byte(`{"key":`), m.Key)
 	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
-	// Encoding removes at most the white space of a payload. A payload that is far too large is
-	// unlikely to fit afterwards, so it is not encoded at all.
-	if withPayload && len(m.Payload) < 16*maxNotificationBytes {
+	if withPayload {
 		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
 			return whole, true
 		}

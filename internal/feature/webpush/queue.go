@@ -3,7 +3,6 @@ package webpush
 import (
 	"context"
 	"log/slog"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,13 +13,14 @@ import (
 	"gopush/internal/store"
 )
 
-// A queue holds the jobs of one push service, in the order in which they are due.
+// A queue holds the jobs of one push service or app, in the order in which they are due.
 type queue struct {
-	service pushService
-	set     string
-	client  *http.Client
-	added   chan struct{} // capacity 1; signals that this node has added jobs
-	health  health
+	service  pushService // for an app, only the name is set
+	set      string
+	browsers *browserProvider // nil for an app
+	stats    *stats
+	added    chan struct{} // capacity 1; signals that this node has added jobs
+	health   health
 	// oldestDue is the due time, in Unix milliseconds, of the oldest job that waits for a free
 	// worker. It is 0 if no job waits.
 	oldestDue atomic.Int64
@@ -41,9 +41,9 @@ const (
 	restartInterval = 5 * time.Second
 )
 
-func newQueue(service pushService, client *http.Client, log *slog.Logger) *queue {
+func newQueue(set string, service pushService, st *stats, log *slog.Logger) *queue {
 	return &queue{
-		service: service, set: "webpush:queue:" + service.name, client: client, added: make(chan struct{}, 1),
+		service: service, set: set, stats: st, added: make(chan struct{}, 1),
 		health: health{service: service, log: log.With("service", service.name)}, active: map[string]bool{}, ended: make(chan string, maxActiveJobs),
 	}
 }
@@ -51,7 +51,9 @@ func newQueue(service pushService, client *http.Client, log *slog.Logger) *queue
 // runQueue works on the jobs of q while this node is the leader. It returns when ctx and all its
 // workers have ended.
 func (s *Service) runQueue(ctx context.Context, q *queue) {
-	defer q.client.CloseIdleConnections()
+	if q.browsers != nil {
+		defer q.browsers.client.CloseIdleConnections()
+	}
 	from, restarted := "", time.Now()
 	rest := func() time.Duration {
 		from = ""
@@ -60,6 +62,9 @@ func (s *Service) runQueue(ctx context.Context, q *queue) {
 	}
 	peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{
 		Work: func(ctx context.Context) time.Duration {
+			if p, _ := s.providerOf(q); p == nil {
+				return rest()
+			}
 			if from == "" || time.Since(restarted) > restartInterval {
 				from, restarted = "", time.Now()
 			}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"unicode"
 )
 
 // wnsStatus returns what Microsoft's service has done with a notification, in lower case.
@@ -37,29 +36,4 @@ func findReason(header http.Header, body []byte) string {
 		return fmt.Sprintf("errno %d: %s", members.Errno, reason)
 	}
 	return reason
-}
-
-const (
-	maxReasonBytes = 240
-	// minSecretBytes is the shortest part of a secret that sanitize removes.
-	minSecretBytes = 8
-)
-
-var base64Word = regexp.MustCompile(`[A-Za-z0-9_-]+`)
-
-// sanitize makes the text of a push service fit for logs and terminals. It returns one short line,
-// without the words that repeat a part of secret, such as the path of the endpoint.
-func sanitize(text, secret string) string {
-	text = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, " "), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-	if len(text) > maxReasonBytes {
-		text = strings.ToValidUTF8(text[:maxReasonBytes], "") + "…"
-	}
-	return base64Word.ReplaceAllStringFunc(text, func(word string) string {
-		for end := minSecretBytes; end <= len(word); end++ {
-			if strings.Contains(secret, word[end-minSecretBytes:end]) {
-				return "…"
-			}
-		}
-		return word
-	})
 }

@@ -53,7 +53,7 @@ func (s *subscription) item() store.Item {
 }
 
 func (s *subscription) indexItem() store.Item {
-	return store.Item{Set: ownerSetPrefix + s.id.owner(), Name: s.id.browser() + s.key, Version: s.renewed, Expires: s.expires}
+	return store.Item{Set: ownerSetPrefix + s.id.owner(), Name: s.id.device() + s.key, Version: s.renewed, Expires: s.expires}
 }
 
 // decode returns the subscription in an item. It returns a damaged subscription too, so that it can
@@ -162,7 +162,9 @@ func (r registry) remove(ctx context.Context, subscriptions ...*subscription) er
 	}
 	var items, index []store.Item
 	for _, s := range subscriptions {
-		if items = append(items, s.item()); len(s.id) == subscriptionIDBytes {
+		if s.id.isPhone() {
+			items, index = append(items, s.phoneItem(s.id.tokenName())), append(index, s.phoneItem(s.id.indexName()))
+		} else if items = append(items, s.item()); len(s.id) == subscriptionIDBytes {
 			index = append(index, s.indexItem())
 		}
 	}

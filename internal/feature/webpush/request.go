@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"gopush/internal/base/outbound"
+	"gopush/internal/feature/provider"
 )
 
 // newClient returns the client for one push service. It follows no redirects and uses no proxy,
@@ -25,51 +26,57 @@ func newClient(service pushService, roots *x509.CertPool) *http.Client {
 	return outbound.NewClient(outbound.Config{Dial: dialer.DialContext, Roots: roots, MaxConns: maxActiveJobs, MaxIdleConns: maxActiveJobs})
 }
 
-// notification is what the node sends to one browser.
-type notification struct {
-	to      endpoint
-	keys    browserKeys
-	key     string
-	content []byte
-	hasMsg  bool      // the content has the payload
-	expires time.Time // when the message expires
+// browserProvider is the provider.Provider for one push service of browsers.
+type browserProvider struct {
+	service *Service
+	client  *http.Client
+}
+
+// Send implements provider.Provider.
+func (p *browserProvider) Send(ctx context.Context, _ *provider.Notification, r *http.Request) provider.Answer {
+	return provider.Post(ctx, p.client, r, func(response *http.Response, body []byte) provider.Answer { return newAnswer(r, response, body) })
 }
 
 // topic returns the Topic header, with which a push service replaces an older notification of the
 // same key that it still holds. The service must not be able to guess the key from it.
-func (n *notification) topic() string {
-	mac := hmac.New(sha256.New, n.keys.Auth)
-	mac.Write([]byte("topic " + n.key))
+func topic(n *provider.Notification) string {
+	mac := hmac.New(sha256.New, n.AuthSecret)
+	mac.Write([]byte("topic " + n.Message.Key))
 	// RFC 8030, section 5.4, allows 32 characters, which encode 24 bytes.
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:24])
 }
 
-// newRequest returns the request for a notification: RFC 8030, section 5.
-func (s *Service) newRequest(ctx context.Context, n *notification) (*http.Request, error) {
+// NewRequest implements provider.Provider: RFC 8030, section 5.
+func (p *browserProvider) NewRequest(ctx context.Context, n *provider.Notification) (*http.Request, error) {
+	s := p.service
+	to, err := s.services.parseEndpoint(n.Token)
+	if err != nil {
+		return nil, err
+	}
 	key, err := s.key.get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	authorization, err := key.authorization("https://"+n.to.host, s.cfg.Contact, time.Now())
+	authorization, err := key.authorization("https://"+to.host, s.cfg.Contact, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	body, err := n.keys.encrypt(n.content)
+	content, _ := encodeContent(n.Message, !n.OmitsContent)
+	keys := browserKeys{Public: n.PublicKey, Auth: n.AuthSecret}
+	body, err := keys.encrypt(content)
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequest(http.MethodPost, n.to.url, bytes.NewReader(body))
+	r, err := http.NewRequest(http.MethodPost, to.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, outbound.WithoutURL(err)
 	}
-	settings := s.cfg.Settings()
-	ttl := max(min(settings.TTL, time.Until(n.expires)), minTTL)
 	r.Header = http.Header{
 		"Authorization":    {authorization},
 		"Content-Encoding": {"aes128gcm"},
 		"Content-Type":     {"application/octet-stream"},
-		"Ttl":              {strconv.Itoa(int(ttl.Seconds()))},
-		"Urgency":          {settings.Urgency},
+		"Ttl":              {strconv.Itoa(int(n.TTL.Seconds()))},
+		"Urgency":          {n.Urgency},
 		"User-Agent":       {s.cfg.UserAgent},
 		// This lets net/http repeat the request if the service has just closed an idle connection.
 		// The header itself is not sent.
@@ -78,7 +85,7 @@ func (s *Service) newRequest(ctx context.Context, n *notification) (*http.Reques
 	// FCM throttles notifications with a topic to one every three minutes after a burst of 20, and
 	// keeps only four topics for a browser that is offline.
 	if !isFCM(r.URL) {
-		r.Header.Set("Topic", n.topic())
+		r.Header.Set("Topic", topic(n))
 	}
 	return r, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
+	"gopush/internal/feature/provider"
 	"gopush/internal/feature/wake"
 )
 
@@ -15,7 +16,7 @@ import (
 const resultBytes = 250
 
 // addResult records an answer for operators. A failure to record it does not affect the job.
-func (s *Service) addResult(ctx context.Context, j *job, sub *subscription, a answer) {
+func (s *Service) addResult(ctx context.Context, j *job, sub *subscription, a provider.Answer) {
 	if results := s.appendResult(nil, j, sub, a); len(results) > 0 {
 		s.noteError(ctx, s.cfg.AddResults(ctx, j.Key, j.First, results...))
 	}
@@ -23,19 +24,23 @@ func (s *Service) addResult(ctx context.Context, j *job, sub *subscription, a an
 
 // appendResult appends the result for an answer, and charges it to the owner of the subscription.
 // If there is no room for that owner, it appends nothing.
-func (s *Service) appendResult(results []wake.Result, j *job, sub *subscription, a answer) []wake.Result {
-	if s.cfg.Quota.Check(sub.Credential.payer(), quota.WebPush) != nil {
+func (s *Service) appendResult(results []wake.Result, j *job, sub *subscription, a provider.Answer) []wake.Result {
+	if j.IsBadge || s.cfg.Quota.Check(sub.Credential.payer(), quota.WebPush) != nil {
 		return results
 	}
 	r := wake.Result{
 		Receiver: sub.host(), User: sub.Credential.User, Target: string(sub.id), Time: time.Now(), Keep: cmp.Or(j.Keep, wake.Retention),
-		Status: a.status, Reason: a.reason, IsRetried: a.outcome == failed, IsRemoved: a.isRemoved,
+		Status: a.Status, Reason: a.Reason, IsRetried: a.Outcome == provider.Failed, IsRemoved: sub.isRemoved,
+		IsPhone: sub.App != "",
 	}
-	if a.err != nil {
-		r.Error = a.err.Error()
+	if r.IsPhone {
+		r.Receiver, r.Remedy = sub.App, a.Remedy
+	}
+	if a.Err != nil {
+		r.Error = a.Err.Error()
 	}
 	if j.Failures == 0 { // The result of a later attempt replaces this one.
-		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Timed(quota.WebPush, j.Key, resultBytes+len(j.Key)+2*len(r.User)+len(r.Error), r.Keep))
+		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Timed(quota.WebPush, j.Key, resultBytes+len(j.Key)+2*len(r.User)+len(r.Error)+len(r.Remedy), r.Keep))
 	}
 	return append(results, r)
 }
@@ -47,4 +52,12 @@ func (s *subscription) host() string {
 		return ""
 	}
 	return strings.ToLower(u.Host)
+}
+
+// shortToken returns enough of a phone's token for a person to recognize it.
+func (s *subscription) shortToken() string {
+	if s.App == "" {
+		return s.host()
+	}
+	return "…" + s.Endpoint[len(s.Endpoint)-min(len(s.Endpoint)/4, 6):]
 }

@@ -14,8 +14,13 @@ import (
 // Routes returns the routes of the admin listeners. They also work while Web Push is off.
 func (s *Service) Routes() []web.Route {
 	return []web.Route{
-		{Pattern: "GET /v1/keys/{key}/webpush", Right: auth.Read, JSON: s.serveList},
-		{Pattern: "DELETE /v1/keys/{key}/webpush", Audit: "remove Web Push subscriptions", JSON: s.serveRemove},
+		{Pattern: "GET /v1/keys/{key}/webpush", Backend: true, Right: auth.Read, JSON: s.serveList},
+		{Pattern: "DELETE /v1/keys/{key}/webpush", Backend: true, Audit: "remove Web Push subscriptions", JSON: s.serveRemove},
+		{Pattern: "GET /v1/users/{user}/phones", Backend: true, Right: auth.Read, JSON: forUser(s.serveListPhones)},
+		{Pattern: "POST /v1/users/{user}/phones", Backend: true, JSON: forUser(s.serveAddPhone)},
+		{Pattern: "DELETE /v1/users/{user}/phones", Backend: true, Audit: "remove phones", JSON: forUser(s.serveRemovePhones, "id")},
+		{Pattern: "POST /v1/users/{user}/phones/test", Backend: true, JSON: forUser(s.serveTestPhones)},
+		{Pattern: "POST /v1/phones/import", Backend: true, JSON: s.serveImport},
 	}
 }
 
@@ -83,6 +88,9 @@ func (s *Service) serveRemove(r *http.Request) (any, error) {
 		return nil, err
 	}
 	count, err := s.registry.removeOfKey(r.Context(), r.PathValue("key"), prefix)
+	if err == nil && !q.Has("id") {
+		err = s.endMembership(r.Context(), r.PathValue("key"), q.Get("user"))
+	}
 	return removed{count}, err
 }
 
@@ -95,9 +103,9 @@ func selectedPrefix(q url.Values) (string, error) {
 		return "", web.BadParameter("id is the ID of a subscription, which has %d characters, and cannot be combined with user", subscriptionIDBytes)
 	case q.Has("user"):
 		if err := message.CheckUser(q.Get("user")); err != nil {
-			return "", &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: err.Error()}
+			return "", badRequest("bad_user", err)
 		}
-		return ownerID(message.Holder{User: q.Get("user")}), nil
+		return userID(q.Get("user")), nil
 	}
 	return q.Get("id"), nil
 }

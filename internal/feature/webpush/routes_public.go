@@ -29,7 +29,7 @@ func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
 var errOff = &web.Error{Status: http.StatusConflict, Code: "no_webpush", Message: "Web Push is off; the setting webpush.contact turns it on"}
 
 func (s *Service) serveKey(r *http.Request) (any, error) {
-	if !s.IsOn() {
+	if !s.hasWebPush() {
 		return nil, errOff
 	}
 	ctx, cancel := s.withStoreTimeout(r.Context())
@@ -49,7 +49,7 @@ const maxRequestBytes = 16 << 10
 // yet, and the parsed body, which contains those keys.
 func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *subscription, *pushSubscription) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		if !s.IsOn() {
+		if !s.hasWebPush() {
 			return nil, errOff
 		}
 		if _, err := web.ParseQuery(r, "token"); err != nil {
@@ -73,59 +73,91 @@ func (s *Service) forClient(authorize Authorizer, serve func(*http.Request, *sub
 		if err != nil {
 			return nil, &web.Error{Status: http.StatusForbidden, Code: "anonymous", Message: err.Error()}
 		}
+		if r.Method == http.MethodPost {
+			if err := s.Join(r.Context(), client, c.User); err != nil {
+				return nil, err
+			}
+		}
 		return serve(r, &subscription{Endpoint: body.Endpoint, Credential: c, key: key, id: newSubscriptionID(c.owner(), body.Endpoint)}, &body)
 	}
 }
 
-func readPushSubscription(r *http.Request) (p pushSubscription, err error) {
+func readBody(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxRequestBytes+1))
-	if len(body) > maxRequestBytes {
-		return p, &web.Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes", maxRequestBytes)}
+	switch {
+	case len(body) > maxRequestBytes:
+		return nil, &web.Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes", maxRequestBytes)}
+	case err != nil:
+		return nil, web.BadBody("%v", err)
 	}
-	if err == nil {
-		p, err = parsePushSubscription(body)
-	}
+	return body, nil
+}
+
+func readPushSubscription(r *http.Request) (p pushSubscription, err error) {
+	body, err := readBody(r)
 	if err != nil {
+		return p, err
+	}
+	if p, err = parsePushSubscription(body); err != nil {
 		return p, web.BadBody("%v", err)
 	}
 	return p, nil
 }
 
-// registered is the response to POST /v1/webpush/{key}.
+// registered is the response to a registration.
 type registered struct {
-	ID      subscriptionID `json:"id"`
-	Expires time.Time      `json:"expires"`
+	ID      string    `json:"id"`
+	Secret  string    `json:"secret,omitempty"` // only for a phone
+	Expires time.Time `json:"expires"`
 }
 
-func (s *Service) serveRegister(r *http.Request, sub *subscription, body *pushSubscription) (_ any, err error) {
+// completeBrowser checks the endpoint of sub, and adds the keys of body.
+func (s *Service) completeBrowser(sub *subscription, body *pushSubscription) (err error) {
+	if !s.hasWebPush() {
+		return errOff
+	}
 	if _, err := s.services.parseEndpoint(sub.Endpoint); err != nil {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_endpoint", Message: err.Error()}
+		return badRequest("bad_endpoint", err)
 	}
 	if sub.Keys, err = body.browserKeys(); err != nil {
-		return nil, web.BadBody("%v", err)
+		return web.BadBody("%v", err)
+	}
+	return nil
+}
+
+func (s *Service) serveRegister(r *http.Request, sub *subscription, body *pushSubscription) (any, error) {
+	if err := s.completeBrowser(sub, body); err != nil {
+		return nil, err
 	}
 	settings := s.cfg.Settings()
 	sub.expires = time.Now().Add(settings.Keep).Truncate(time.Millisecond)
 	ctx, cancel := s.withStoreTimeout(r.Context())
 	defer cancel()
-	err = s.registry.put(ctx, sub, settings.MaxPerUser)
+	err := s.finishRegistration(ctx, sub, s.registry.put(ctx, sub, settings.MaxPerUser))
+	return registered{ID: string(sub.id), Expires: sub.expires.UTC()}, err
+}
+
+// finishRegistration takes the result of storing sub, and returns the error for the response.
+func (s *Service) finishRegistration(ctx context.Context, sub *subscription, err error) error {
 	// A ban that came after the check of the credential may have missed the subscription. Even a
 	// write that has failed may have stored it.
 	if c := &sub.Credential; c.User != "" && s.cfg.Authority.IsBanned(c.User, c.IssuedAt) {
 		removeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 		defer cancel()
-		return nil, cmp.Or(s.registry.remove(removeCtx, sub), auth.ErrRevoked)
+		return cmp.Or(s.registry.remove(removeCtx, sub), auth.ErrRevoked)
 	}
 	switch {
 	case errors.Is(err, errNoSpace):
-		return nil, &web.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), Header: map[string]string{"Retry-After": "60"}}
+		return &web.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: err.Error(), Header: map[string]string{"Retry-After": "60"}}
 	case errors.Is(err, errTooManySubscriptions):
-		return nil, &web.Error{Status: http.StatusConflict, Code: "too_many_subscriptions", Message: err.Error()}
+		return &web.Error{Status: http.StatusConflict, Code: "too_many_subscriptions", Message: err.Error()}
 	case err != nil:
-		return nil, err
+	case sub.App != "":
+		s.phoneStats.registrations.Inc()
+	default:
+		s.stats.registrations.Inc()
 	}
-	s.stats.registrations.Inc()
-	return registered{sub.id, sub.expires.UTC()}, nil
+	return err
 }
 
 // removed is the response to a DELETE request.

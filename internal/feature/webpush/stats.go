@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/base/metric"
 	"gopush/internal/base/pace"
+	"gopush/internal/feature/provider"
 )
 
 // dropReason says why a notification was not sent. It is a label of a metric.
@@ -41,13 +42,35 @@ func newStats() stats {
 		}, []string{"reason"}),
 		registrations: prometheus.NewCounter(prometheus.CounterOpts{Name: "gopush_webpush_registrations_total", Help: "Web Push subscriptions that were registered or renewed."}),
 		errors: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "gopush_webpush_errors_total", Help: "Errors of the store or of the subscribe hook while the node was sending Web Push notifications.",
+			Name: "gopush_webpush_errors_total", Help: "Errors of the store or of the subscribe hook while the node was sending notifications to browsers or phones.",
 		}),
 		errorLog: new(pace.Throttle),
 	}
 }
 
-func (s *stats) countRequest(service pushService, o outcome) {
+// newPhoneStats returns the counters for apps. Errors are counted together with those of Web Push.
+func newPhoneStats() stats {
+	return stats{
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "gopush_phone_requests_total",
+			Help: "Requests to APNs, FCM and Expo, by app and outcome: accepted, gone (the token is dead), refused (not repeated) or failed (repeated later).",
+		}, []string{"app", "outcome"}),
+		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "gopush_phone_dropped_total",
+			Help: "Notifications for apps that were not sent, by reason: acknowledged (or muted or deleted), replaced (by a newer one), unsubscribed (the user no longer has the phone) or forbidden (the user has no access to the key).",
+		}, []string{"reason"}),
+		registrations: prometheus.NewCounter(prometheus.CounterOpts{Name: "gopush_phone_registrations_total", Help: "Tokens of apps that were registered, renewed or imported."}),
+	}
+}
+
+// addService creates the series of a push service or an app.
+func (s *stats) addService(name string) {
+	for _, o := range []provider.Outcome{provider.Accepted, provider.Gone, provider.Refused, provider.Failed} {
+		s.requests.WithLabelValues(name, string(o))
+	}
+}
+
+func (s *stats) countRequest(service pushService, o provider.Outcome) {
 	s.requests.WithLabelValues(service.name, string(o)).Inc()
 }
 
@@ -77,20 +100,23 @@ func (s *Service) logError(text string, err error) {
 // RegisterMetrics registers the metrics of s with reg.
 func (s *Service) RegisterMetrics(reg prometheus.Registerer) {
 	for _, service := range s.services {
-		for _, o := range []outcome{accepted, gone, refused, failed} {
-			s.stats.requests.WithLabelValues(service.name, string(o))
-		}
+		s.stats.addService(service.name)
 	}
-	for _, reason := range []dropReason{acknowledged, replaced, unsubscribed, forbidden, unknownService} {
+	for _, reason := range []dropReason{acknowledged, replaced, unsubscribed, forbidden} {
 		s.stats.countDropped(reason, 0)
+		s.phoneStats.countDropped(reason, 0)
 	}
+	s.stats.countDropped(unknownService, 0)
 	metric.Failing(reg, "gopush_webpush_failing", "1 if this node sends Web Push notifications and a push service does not accept them, otherwise 0.", s.Err)
-	metric.Gauge(reg, "gopush_webpush_lag_seconds", "How long the oldest Web Push notification has waited because too many requests to its push service are in progress.", s.lagSeconds)
+	metric.Gauge(reg, "gopush_webpush_lag_seconds", "How long the oldest Web Push notification has waited because too many requests to its push service are in progress.", func() float64 { return lagSeconds(s.queues) })
+	metric.Failing(reg, "gopush_phone_failing", "1 if this node sends notifications to phones and the service of an app does not accept them, otherwise 0.", s.PhoneErr)
+	metric.Gauge(reg, "gopush_phone_lag_seconds", "How long the oldest notification for an app has waited because too many requests to its service are in progress.", func() float64 { return lagSeconds(s.appQueues()) })
+	reg.MustRegister(s.phoneStats.requests, s.phoneStats.dropped, s.phoneStats.registrations)
 	reg.MustRegister(s.stats.requests, s.stats.dropped, s.stats.registrations, s.stats.errors)
 }
 
-func (s *Service) lagSeconds() (lag float64) {
-	for _, q := range s.queues {
+func lagSeconds(queues []*queue) (lag float64) {
+	for _, q := range queues {
 		if due := q.oldestDue.Load(); due != 0 {
 			lag = max(lag, time.Since(time.UnixMilli(due)).Seconds())
 		}

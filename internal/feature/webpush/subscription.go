@@ -17,11 +17,17 @@ import (
 	"gopush/internal/message"
 )
 
-// subscription is the registration of one browser for one key. The store keeps it as JSON.
+// subscription is the registration of one browser for one key, or of a phone for all keys of its
+// user. The store keeps it as JSON.
 type subscription struct {
-	Endpoint   string      `json:"endpoint"`
-	Keys       browserKeys `json:"keys"`
+	Endpoint   string      `json:"endpoint"` // or the token of an app
+	Keys       browserKeys `json:"keys,omitzero"`
 	Credential credential  `json:"grant"`
+
+	// Only phones have the following three fields.
+	App        string `json:"app,omitempty"` // empty for a browser
+	Secret     string `json:"secret,omitempty"`
+	IsImported bool   `json:"is_imported,omitempty"`
 
 	// The following fields are not in the JSON. They come from the set, name, version and expiry of
 	// the store's item.
@@ -31,16 +37,19 @@ type subscription struct {
 	expires time.Time
 	// isDamaged means that the item cannot be decoded. The subscription gets no notifications.
 	isDamaged bool
+	isCharged bool // a client is registering the phone, and not a backend
+	isRemoved bool // the node has removed the subscription because of an answer
 }
 
 // subscriptionID identifies a subscription within its key. It is the ID of the owner followed by a
 // hash of the endpoint. A client cannot choose the first part, so it can reach only its own
-// subscriptions.
+// subscriptions. For a phone, the hash is longer; see phoneID.
 type subscriptionID string
 
 const (
 	ownerIDBytes        = 32
 	subscriptionIDBytes = ownerIDBytes + 16
+	phoneIDBytes        = 2 * sha256.Size
 )
 
 func newSubscriptionID(owner message.Holder, endpoint string) subscriptionID {
@@ -54,8 +63,17 @@ func ownerID(owner message.Holder) string {
 	return hex.EncodeToString(hash[:ownerIDBytes/2])
 }
 
-func (id subscriptionID) owner() string   { return string(id[:ownerIDBytes]) }
-func (id subscriptionID) browser() string { return string(id[ownerIDBytes:]) }
+func (id subscriptionID) owner() string  { return string(id[:ownerIDBytes]) }
+func (id subscriptionID) device() string { return string(id[ownerIDBytes:]) }
+func (id subscriptionID) isPhone() bool  { return len(id) == ownerIDBytes+phoneIDBytes }
+
+// prefixOf returns the prefix of the subscription IDs of user, or of all IDs if user is empty.
+func prefixOf(user string) string {
+	if user == "" {
+		return ""
+	}
+	return userID(user)
+}
 
 // pushSubscription is the JSON of a browser's PushSubscription. Other members are ignored, because
 // browsers may add some.

@@ -1,9 +1,10 @@
-// Package webpush sends notifications to browsers through their push services (RFC 8030, 8291 and
-// 8292). It is the notifier of package wake.
+// Package webpush keeps the subscriptions of browsers and phones, and sends their notifications. It
+// is the notifier of package wake. The provider for browsers (RFC 8030, 8291 and 8292) is in this
+// package, and those for apps are in package provider.
 //
-//	browser ── subscription ──> store
-//	wake ── Notify ──> one queue for each push service, in the store
-//	leader:  job that is due ──> still allowed? still unacknowledged? ──> encrypt ──> push service
+//	browser or app ── subscription ──> store
+//	wake ── Notify ──> one queue for each push service or app, in the store
+//	leader:  job that is due ──> still allowed? still unacknowledged? ──> provider ──> push service
 //
 // Notify only stores jobs, so package wake never waits for a push service. Each service has its own
 // queue, workers and connections, so it cannot delay another. A job leaves its queue only after the
@@ -24,8 +25,11 @@ import (
 	"gopush/internal/access/authority"
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/provider"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -37,6 +41,8 @@ type Settings struct {
 	Urgency    string
 	Keep       time.Duration // how long a subscription lasts
 	MaxPerUser int
+
+	PositionsKeep time.Duration // the setting positions_keep
 }
 
 // Store is the part of the store that a Service uses.
@@ -64,6 +70,12 @@ type Config struct {
 	Authority *authority.Authority
 	// Acknowledged returns the highest position that a user or a token has in key, or 0.
 	Acknowledged func(ctx context.Context, key string, owner message.Holder) (int64, error)
+	// Current returns the current version of a replaced or edited message. It may be nil.
+	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
+	// Unread returns the number of messages in the key of g that user has not read.
+	Unread func(ctx context.Context, g grant.Grant, user string) (int, error)
+	// AppendEvents is events.Log.Append, or nil if events are off.
+	AppendEvents func(ctx context.Context, events ...events.Event) error
 	// AddResults is wake.Service.AddResults.
 	AddResults func(ctx context.Context, key string, id int64, results ...wake.Result) error
 
@@ -76,12 +88,16 @@ type Service struct {
 	key      keySource
 	registry registry
 	services pushServices
-	queues   map[string]*queue // by name of the push service; empty while Web Push is off
-	readers  chan struct{}     // semaphore that limits the concurrent reads of messages to maxReaders
+	queues   []*queue      // of the push services for browsers; empty while Web Push is off
+	readers  chan struct{} // semaphore that limits the concurrent reads of messages to maxReaders
 	stats    stats
+
+	apps        appTable
+	phoneStats  stats
+	staleBadges chan string // the users who have read messages
 }
 
-// maxReaders limits how many messages are in memory at once. They can be much larger than their
+// maxReaders limits how many messages are read at once. They can be much larger than their
 // notifications.
 const maxReaders = 8
 
@@ -89,8 +105,11 @@ const maxReaders = 8
 func New(cfg Config) (*Service, error) {
 	s := &Service{
 		cfg: cfg, services: parseServices(cfg.Services),
-		queues: map[string]*queue{}, readers: make(chan struct{}, maxReaders), stats: newStats(),
+		readers: make(chan struct{}, maxReaders), stats: newStats(),
+		phoneStats: newPhoneStats(), staleBadges: make(chan string, maxWaitingReaders),
 	}
+	s.apps.changed = make(chan struct{}, 1)
+	s.apps.current.Store(new([]*provider.App))
 	s.registry = registry{items: cfg.Store, quota: cfg.Quota, pageTimeout: 10 * cfg.StoreTimeout, log: s.logDamage}
 	s.key.items, s.key.isConfigured = cfg.Store, cfg.PrivateKey != nil
 	if cfg.PrivateKey != nil {
@@ -100,28 +119,52 @@ func New(cfg Config) (*Service, error) {
 		}
 		s.key.current.Store(key)
 	}
-	if s.IsOn() {
-		for _, service := range s.services {
-			s.queues[service.name] = newQueue(service, cmp.Or(cfg.Client, newClient(service, cfg.RootCAs)), cfg.Log)
+	if !s.hasWebPush() {
+		return s, nil
+	}
+	for _, service := range s.services {
+		browsers := &browserProvider{s, cmp.Or(cfg.Client, newClient(service, cfg.RootCAs))}
+		for _, isPhone := range []bool{false, true} {
+			q := newQueue(browserQueueSet(service.name, isPhone), service, &s.stats, cfg.Log)
+			q.browsers, s.queues = browsers, append(s.queues, q)
 		}
 	}
 	return s, nil
 }
 
-// IsOn reports whether the node offers Web Push.
-func (s *Service) IsOn() bool { return s.cfg.Contact != "" }
+// IsOn reports whether the node offers Web Push or has an app. A reload can change that.
+func (s *Service) IsOn() bool { return s.hasWebPush() || len(s.Apps()) > 0 }
+
+func (s *Service) hasWebPush() bool { return s.cfg.Contact != "" }
 
 // keySyncInterval is how often a node compares its VAPID key with that in the store.
 const keySyncInterval = time.Minute
 
-// Run sends notifications while this node is the leader. It returns when ctx ends, or at once if
-// Web Push is off.
+// Run sends notifications while this node is the leader. It returns when ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	var queues sync.WaitGroup
-	for _, q := range s.queues {
-		queues.Go(func() { s.runQueue(ctx, q) })
+	var tasks sync.WaitGroup
+	tasks.Go(func() { s.syncKey(ctx) })
+	tasks.Go(func() { s.runBadges(ctx) })
+	for isStarted := map[*queue]bool{}; ctx.Err() == nil; {
+		for _, q := range append(s.appQueues(), s.queues...) {
+			if !isStarted[q] {
+				isStarted[q] = true
+				tasks.Go(func() { s.runQueue(ctx, q) })
+			}
+		}
+		select {
+		case <-s.apps.changed:
+		case <-ctx.Done():
+		}
 	}
-	for s.IsOn() && ctx.Err() == nil {
+	tasks.Wait()
+	for _, app := range s.Apps() {
+		app.Close()
+	}
+}
+
+func (s *Service) syncKey(ctx context.Context) {
+	for s.hasWebPush() && ctx.Err() == nil {
 		syncCtx, cancel := s.withStoreTimeout(ctx)
 		if err := s.key.sync(syncCtx); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Warn("the VAPID key cannot be read from the store", "err", err)
@@ -129,12 +172,22 @@ func (s *Service) Run(ctx context.Context) {
 		cancel()
 		sleep.For(ctx, keySyncInterval)
 	}
-	queues.Wait()
+}
+
+// eachPageIfOn is registry.eachPage, but does nothing while Web Push is off.
+func (s *Service) eachPageIfOn(ctx context.Context, key, prefix string, visit func(context.Context, []*subscription) error) error {
+	if !s.hasWebPush() {
+		return nil
+	}
+	return s.registry.eachPage(ctx, key, prefix, visit)
 }
 
 // Users implements wake.Notifier.
 func (s *Service) Users(ctx context.Context, key string) (users []string, err error) {
-	err = s.registry.eachPage(ctx, key, "", func(_ context.Context, page []*subscription) error {
+	if users, err = s.ownersWithPhones(ctx, key); err != nil {
+		return nil, err
+	}
+	err = s.eachPageIfOn(ctx, key, "", func(_ context.Context, page []*subscription) error {
 		for _, sub := range page {
 			if !sub.isDamaged {
 				users = append(users, sub.Credential.User)
@@ -145,39 +198,38 @@ func (s *Service) Users(ctx context.Context, key string) (users []string, err er
 	return users, err
 }
 
-// RemoveUser deletes all subscriptions of user.
+// RemoveUser deletes all subscriptions and phones of user.
 func (s *Service) RemoveUser(ctx context.Context, user string) error {
-	if err := s.registry.removeOfOwner(ctx, ownerID(message.Holder{User: user}), ""); err != nil {
-		return fmt.Errorf("remove Web Push subscriptions: %w", err)
-	}
-	return nil
+	_, err := s.registry.removePhonesOf(ctx, user, "")
+	return wrapRemoval(err, s.registry.removeOfOwner(ctx, userID(user), ""))
 }
 
 // RemoveFromKey removes the subscriptions that user has for key, or all subscriptions of key if user
-// is empty. It returns their number. Their waiting notifications are not sent.
+// is empty. It returns their number. It also ends the key's notifications for the phones of these
+// users, until Join is called. Waiting notifications are not sent.
 func (s *Service) RemoveFromKey(ctx context.Context, key, user string) (int, error) {
-	prefix := ""
-	if user != "" {
-		prefix = ownerID(message.Holder{User: user})
-	}
-	count, err := s.registry.removeOfKey(ctx, key, prefix)
-	if err != nil {
-		return count, fmt.Errorf("remove Web Push subscriptions: %w", err)
-	}
-	return count, nil
+	count, err := s.registry.removeOfKey(ctx, key, prefixOf(user))
+	return count, wrapRemoval(err, s.endMembership(ctx, key, user))
 }
 
-// Unsubscribe removes the subscriptions that user has for key, or for all keys if key is empty.
-// While Web Push is off, it does nothing, and so works without the store.
+// Unsubscribe is like RemoveFromKey for one user, and applies to all keys if key is empty. Unless the
+// service is on, it does nothing, and so works without the store.
 func (s *Service) Unsubscribe(ctx context.Context, key, user string) error {
 	if !s.IsOn() {
 		return nil
 	}
 	if key == "" {
-		return s.RemoveUser(ctx, user)
+		return wrapRemoval(s.registry.removeOfOwner(ctx, userID(user), ""), s.endMembership(ctx, "", user))
 	}
 	_, err := s.RemoveFromKey(ctx, key, user)
 	return err
+}
+
+func wrapRemoval(errs ...error) error {
+	if err := cmp.Or(errs...); err != nil {
+		return fmt.Errorf("end the notifications of browsers and phones: %w", err)
+	}
+	return nil
 }
 
 // withStoreTimeout returns a context for a few calls of the store.

@@ -1,6 +1,7 @@
 package webpush
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/base/pace"
+	"gopush/internal/feature/provider"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -31,7 +33,7 @@ const (
 func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.Duration) {
 	var j job
 	var next []store.Item
-	if json.Unmarshal(it.Value, &j) != nil || len(j.Subscription) != subscriptionIDBytes {
+	if json.Unmarshal(it.Value, &j) != nil || len(j.Subscription) != subscriptionIDBytes && !j.Subscription.isPhone() {
 		s.cfg.Log.Error("a stored Web Push notification is damaged, and is dropped")
 	} else if next = s.attempt(ctx, q, &j); len(next) > 0 && ctx.Err() != nil {
 		return 0 // The node is stopping, which is not a failure of the job.
@@ -45,7 +47,9 @@ func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.
 			s.noteError(ctx, err)
 			return restAfterStoreError
 		}
-		rest = restAfterFailure
+		if !j.isDeferred {
+			rest = restAfterFailure
+		}
 	}
 	if err := s.cfg.Store.DeleteItems(writeCtx, []store.Item{it}); err != nil {
 		s.noteError(ctx, err)
@@ -59,50 +63,62 @@ func (s *Service) work(ctx context.Context, q *queue, it store.Item) (rest time.
 func (s *Service) attempt(ctx context.Context, q *queue, j *job) []store.Item {
 	readCtx, cancel := context.WithTimeout(ctx, 4*s.cfg.StoreTimeout+maxHookTime)
 	defer cancel()
+	_, j.fingerprint = s.providerOf(q)
 	isObsolete, pausedUntil, err := j.readState(readCtx, s.cfg.Store)
+	if isObsolete {
+		q.stats.countDropped(replaced, 1)
+		return nil
+	}
 	var sub *subscription
-	switch {
+	if err == nil {
+		sub, err = s.findSubscription(readCtx, j)
+	}
+	if err != nil || sub == nil {
+		return s.handleUnsent(ctx, q, j, sub, cmp.Or(err, errUnsubscribed))
+	}
+	switch current, err := s.queueOf(sub); {
 	case err != nil:
-	case isObsolete:
-		s.stats.countDropped(replaced, 1)
-		return nil
+		return s.handleUnsent(ctx, q, j, sub, err)
+	case current != q: // The token has been registered for another app.
+		j.isDeferred = true
+		return []store.Item{j.item(current, time.Now())}
 	case !pausedUntil.IsZero():
-		return []store.Item{j.item(q, pausedUntil.Add(rand.N(minBackoff)))}
-	default:
-		sub, err = s.registry.get(readCtx, j.Key, j.Subscription)
-	}
-	if err != nil {
-		s.noteError(ctx, err)
-		return j.planRetry(q, 0)
-	}
-	if sub == nil {
-		s.stats.countDropped(unsubscribed, 1)
-		return nil
+		return s.handlePause(readCtx, q, j, sub, pausedUntil)
 	}
 	n, err := s.prepare(readCtx, j, sub)
 	switch {
 	case err != nil:
 		return s.handleUnsent(ctx, q, j, sub, err)
 	case n == nil:
-		s.stats.countDropped(acknowledged, 1)
+		q.stats.countDropped(acknowledged, 1)
 		return nil
 	}
-	r, err := s.newRequest(readCtx, n)
-	if err != nil {
-		return s.handleUnsent(ctx, q, j, sub, err)
+	copied := *j
+	a := s.send(ctx, q, n, func() error { return s.confirm(ctx, &copied) })
+	if errors.Is(a.Err, errUnconfirmed) {
+		return s.handleUnsent(ctx, q, j, sub, a.Err)
 	}
-	switch a := s.postIfConfirmed(ctx, q, j, r); {
-	case errors.Is(a.err, errUnconfirmed):
-		return s.handleUnsent(ctx, q, j, sub, a.err)
-	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show
-	// that.
-	case a.status == http.StatusRequestEntityTooLarge && n.hasMsg:
-		s.stats.countRequest(q.service, failed)
-		j.OmitsMsg = true
-		return s.attempt(ctx, q, j)
-	default:
-		return s.handleAnswer(ctx, q, j, sub, a)
+	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show that.
+	if a.Status == http.StatusRequestEntityTooLarge && sub.App == "" {
+		if _, hasMsg := encodeContent(n.Message, !n.OmitsContent); hasMsg {
+			q.stats.countRequest(q.service, provider.Failed)
+			j.OmitsMsg = true
+			return s.attempt(ctx, q, j)
+		}
 	}
+	return s.handleAnswer(ctx, q, j, sub, a)
+}
+
+// handlePause returns the item with which j waits while its device must get no requests.
+func (s *Service) handlePause(ctx context.Context, q *queue, j *job, sub *subscription, until time.Time) []store.Item {
+	if q.browsers != nil {
+		return []store.Item{j.item(q, until.Add(rand.N(minBackoff)))}
+	}
+	if j.Failures == 0 {
+		s.addResult(ctx, j, sub, provider.Unsent(fmt.Errorf("after an earlier failure, the phone gets no requests until %s", until.UTC().Format(time.RFC3339))))
+	}
+	j.isDeferred = true
+	return j.planRetry(q, time.Until(until))[:1]
 }
 
 // maxHookTime is the highest value of the setting hooks.timeout.
@@ -115,43 +131,49 @@ func (s *Service) handleUnsent(ctx context.Context, q *queue, j *job, sub *subsc
 	defer cancel()
 	switch {
 	case errors.Is(cause, errUnsubscribed):
-		s.stats.countDropped(unsubscribed, 1)
+		q.stats.countDropped(unsubscribed, 1)
+		return nil
+	case sub == nil: // The store has failed.
+		s.noteError(ctx, cause)
+		return j.planRetry(q, 0)
+	case errors.Is(cause, message.ErrToken) && sub.id.isPhone(): // The phone still serves other keys.
+		q.stats.countDropped(forbidden, 1)
+		s.addResult(writeCtx, j, sub, provider.Answer{Err: fmt.Errorf("the user has no access to the key: %w", cause)})
 		return nil
 	case errors.Is(cause, message.ErrToken):
-		s.stats.countDropped(forbidden, 1)
+		q.stats.countDropped(forbidden, 1)
 		s.noteError(ctx, s.registry.remove(writeCtx, sub))
-		s.addResult(writeCtx, j, sub, answer{err: fmt.Errorf("not sent, and the subscription was removed: %w", cause)})
+		s.addResult(writeCtx, j, sub, provider.Answer{Err: fmt.Errorf("not sent, and the subscription was removed: %w", cause)})
 		return nil
 	case errors.Is(cause, errUnknownService), errors.Is(cause, errEndpoint):
-		s.stats.countDropped(unknownService, 1)
-		s.addResult(writeCtx, j, sub, answer{err: cause})
+		q.stats.countDropped(unknownService, 1)
+		s.addResult(writeCtx, j, sub, provider.Answer{Err: cause})
 		return nil
 	}
 	s.noteError(ctx, cause)
-	s.addResult(writeCtx, j, sub, answer{err: fmt.Errorf("not sent yet: %w", cause)})
+	s.addResult(writeCtx, j, sub, provider.Answer{Err: fmt.Errorf("not sent yet: %w", cause)})
 	return j.planRetry(q, 0)
 }
 
 // handleAnswer acts on the answer of a push service. It returns the items for a retry, or nil if
 // the job has ended.
-func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subscription, a answer) []store.Item {
-	if a.outcome == failed && ctx.Err() != nil {
+func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subscription, a provider.Answer) []store.Item {
+	if a.Outcome == provider.Failed && ctx.Err() != nil {
 		return j.planRetry(q, 0)
 	}
 	writeCtx, cancel := s.withStoreTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	s.stats.countRequest(q.service, a.outcome)
+	q.stats.countRequest(q.service, a.Outcome)
 	q.health.note(a, j.backoff())
-	if a.outcome == gone {
-		err := s.registry.removeOfOwner(writeCtx, sub.id.owner(), sub.id.browser())
-		s.noteError(ctx, err)
-		a.isRemoved = err == nil
+	if a.Outcome == provider.Gone {
+		s.noteError(ctx, s.removeGone(writeCtx, sub, a))
 	}
 	s.addResult(writeCtx, j, sub, a)
-	switch a.outcome {
-	case failed:
-		return j.planRetry(q, a.retryAfter)
-	case accepted, refused:
+	switch a.Outcome {
+	case provider.Failed:
+		j.isDeferred = a.IsMismatch
+		return j.planRetry(q, a.RetryAfter)
+	case provider.Accepted, provider.Refused:
 		// If this write fails, a notification may be repeated, but none is lost.
 		s.noteError(ctx, s.cfg.Store.PutItems(writeCtx, []store.Item{j.progressItem(true)}))
 	}
@@ -161,12 +183,19 @@ func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subsc
 // backoff returns the minimum wait after the next failure of j.
 func (j *job) backoff() time.Duration { return pace.Backoff(minBackoff, maxBackoff, j.Failures) }
 
-// planRetry counts a failure, and returns the items for the next attempt. The parameter
-// "retryAfter" is the wait that the push service has asked for, or 0.
+// planRetry counts a failure, and returns the job's next item, followed by any pause item. The
+// parameter "retryAfter" is the wait that the push service has asked for, or 0.
 func (j *job) planRetry(q *queue, retryAfter time.Duration) []store.Item {
 	now, backoff := time.Now(), j.backoff()
 	j.Failures++
-	items := []store.Item{j.item(q, now.Add(max(backoff, retryAfter)+rand.N(backoff/2)))}
+	wait := max(backoff, retryAfter)
+	if q.browsers == nil {
+		// The pause item keeps the job from being sent too early. The job looks again sooner, in case
+		// the settings of its app are corrected.
+		wait = min(backoff, max(cmp.Or(retryAfter, backoff), minBackoff))
+		backoff = wait
+	}
+	items := []store.Item{j.item(q, now.Add(wait+rand.N(backoff/2)))}
 	if retryAfter > 0 {
 		items = append(items, j.pauseItem(now.Add(retryAfter)))
 	}

@@ -86,7 +86,7 @@ func (r *round) withdrawErased(ctx context.Context) error {
 // them, and whether the rest of e still wakes somebody.
 func (all erasures) removeFrom(e event) (isNamed, isNeeded bool) {
 	// The event user.offline that the erasure itself causes comes later, and stays.
-	if e.id <= all[e.text("user")] {
+	if e.id <= max(all[e.text("user")], all[e.text("previous_user")]) {
 		return true, false
 	}
 	isErased := func(user string) bool { return all[user] != 0 && e.id <= all[user]+wakeUpMargin }

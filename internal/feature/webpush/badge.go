@@ -1,0 +1,81 @@
+package webpush
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/provider"
+	"gopush/internal/message"
+)
+
+const (
+	// maxWaitingReaders limits the users whose badges wait to be queued. Further updates are dropped.
+	// So are those that wait during a crash, and the next notification corrects the badge.
+	maxWaitingReaders = 16_384
+	// badgeDelay lets the update for a later read replace that for an earlier one.
+	badgeDelay = time.Second
+	// badgeKeep is how long an update of a badge is retried.
+	badgeKeep = 24 * time.Hour
+)
+
+// NoteRead updates the badges on the phones of user, if key is the user's personal key. Call it on
+// every node. It does not block.
+func (s *Service) NoteRead(key, user string) {
+	if key == s.personalKey(user) && slices.ContainsFunc(s.Apps(), hasBadge) && s.cfg.Nodes.Leads(events.Key) {
+		select {
+		case s.staleBadges <- user:
+		default:
+		}
+	}
+}
+
+func hasBadge(app *provider.App) bool { return app != nil && app.Badge }
+
+// personalKey returns the personal key of user, or "" if there are no personal keys.
+func (s *Service) personalKey(user string) string {
+	if prefix := s.cfg.Authority.Access().PersonalPrefix; prefix != "" {
+		return prefix + user
+	}
+	return ""
+}
+
+// runBadges queues jobs for the users of NoteRead, until ctx ends.
+func (s *Service) runBadges(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case first := <-s.staleBadges:
+			users := []string{first}
+			for len(users) < pageSize && len(s.staleBadges) > 0 {
+				users = append(users, <-s.staleBadges)
+			}
+			jobs, now := map[string]*job{}, time.Now()
+			for _, user := range users {
+				jobs[user] = &job{Key: s.personalKey(user), IsBadge: true, First: message.IDAt(now), Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep)}
+			}
+			s.noteError(ctx, s.enqueuePhones(ctx, jobs, func(p *subscription) bool { return !hasBadge(s.findApp(p.App)) }))
+		}
+	}
+}
+
+// readBadge returns the number of unread messages in the personal key of the phone's user, or nil if
+// the phone gets no badge.
+func (s *Service) readBadge(ctx context.Context, p *subscription) (*int, error) {
+	c := p.Credential
+	if c.TokenHash = nil; !hasBadge(s.findApp(p.App)) || s.personalKey(c.User) == "" {
+		return nil, nil
+	}
+	g, maySeePayload, err := s.renewGrant(ctx, s.personalKey(c.User), &c, true)
+	unread := 0
+	if err == nil && maySeePayload {
+		unread, err = s.cfg.Unread(ctx, g, c.User)
+	}
+	if errors.Is(err, message.ErrToken) || err == nil && !maySeePayload {
+		return nil, nil
+	}
+	return &unread, err
+}
