@@ -33,9 +33,8 @@ func (r *ackRoute) call(ctx context.Context, a *address, method string, query ur
 	if r.token != "" {
 		query.Set("token", r.token)
 	}
-	u := withKey(a.base.JoinPath("v1/ack"), r.key)
-	u.RawQuery = query.Encode()
-	err = r.caller.call(ctx, request{method: method, url: u, contentType: "application/json"}, &p)
+	u := endpoint(a.base, "/v1/ack/{key}", r.key, query)
+	err = r.caller.call(ctx, request{method: method, url: u}, &p)
 	if failure, ok := errors.AsType[*url.Error](err); ok {
 		// Leave out the URL, because it contains the token.
 		return p, fmt.Errorf("%s: %w", a.host, failure.Err)

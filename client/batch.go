@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"time"
 
 	"gopush/internal/message"
 )
@@ -72,12 +73,12 @@ func (p *Publisher) pushRemaining(ctx context.Context, base *url.URL, b *batch) 
 	}
 	body, err := json.Marshal(b.body())
 	if err != nil {
-		return err
+		return permanentError{err}
 	}
 	var response struct {
 		Results []batchResult `json:"results"`
 	}
-	err = p.call(ctx, request{url: pushEndpoint(base), contentType: "application/json", body: body}, &response)
+	err = p.call(ctx, request{url: base.JoinPath("v1/push"), body: body}, &response)
 	if err == nil && len(response.Results) != len(b.remaining) {
 		err = fmt.Errorf("%w: %d results came", errProtocol, len(response.Results))
 	}
@@ -137,7 +138,8 @@ func (b *batch) body() batchBody {
 		push := &b.pushes[i]
 		items[n] = batchItem{
 			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), IdempotencyKey: push.IdempotencyKey,
-			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter),
+			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter), Tags: push.Tags, Phone: push.Phone,
+			Replace: push.Replace, Edit: push.Edit, At: push.At.UTC(), Delay: wholeSeconds(push.Delay), Schedule: push.Schedule,
 		}
 	}
 	return batchBody{items}
@@ -154,6 +156,14 @@ type batchItem struct {
 	Expire         *int64 `json:"expire,omitempty"`
 	WakeAfter      *int64 `json:"wake_after,omitempty"`
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
+
+	Tags     map[string]string `json:"tags,omitempty"`
+	Replace  string            `json:"replace,omitempty"`
+	Edit     string            `json:"edit,omitempty"`
+	At       time.Time         `json:"at,omitzero"`
+	Delay    *int64            `json:"delay,omitempty"`
+	Schedule string            `json:"schedule,omitempty"`
+	Phone    PhoneOptions      `json:"phone,omitzero"`
 }
 
 type batchResult struct {

@@ -31,7 +31,7 @@ var (
 // another connection may succeed.
 var errProtocol = errors.New("not the gopush protocol: the address may belong to another server, or need another scheme")
 
-// permanentError wraps an error after which Subscribe returns instead of reconnecting.
+// permanentError wraps an error after which neither a connection nor a request is tried again.
 type permanentError struct{ error }
 
 func (p permanentError) Unwrap() error { return p.error }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -21,6 +22,22 @@ const (
 	CodeUnknown = "unknown"
 	// CodeNoTokens means that the server does not use tokens, because its setting auth is none.
 	CodeNoTokens = "auth_none"
+)
+
+// These errors match an *Error with errors.Is. For any other refusal, compare Error.Code.
+var (
+	// ErrAPIKey means that the API key is missing or wrong, or lacks the right for the request.
+	ErrAPIKey = errors.New("the API key is missing or wrong, or lacks a right")
+	// ErrTooLarge means that a message, a request or a stream exceeds a limit of the server.
+	ErrTooLarge = errors.New("the data is too large")
+	// ErrUnavailable means that the server has not applied the request, but may do so later.
+	ErrUnavailable = errors.New("the server is unavailable")
+	// ErrStreamClosed means that a stream takes no more data, for whatever reason.
+	ErrStreamClosed = errors.New("the stream is closed")
+	// ErrStreamStopped means that a reader or a backend has closed a stream before it was complete.
+	ErrStreamStopped = errors.New("the stream was stopped")
+	// ErrStreamNotFound means that a stream was never created, has expired, or was deleted.
+	ErrStreamNotFound = errors.New("the stream does not exist")
 )
 
 // Error is the response of a server that refuses a call.
@@ -45,6 +62,30 @@ func (e *Error) Error() string {
 		return e.Code
 	}
 	return e.Code + ": " + e.Message
+}
+
+// Is reports whether target, such as ErrAPIKey, stands for the code of e.
+func (e *Error) Is(target error) bool {
+	switch e.Code {
+	case "api_key_missing", "api_key_wrong", "api_key_rights":
+		return target == ErrAPIKey
+	case CodeTooLarge, "stream_full":
+		return target == ErrTooLarge
+	case CodeUnavailable, "busy", "no_node", "old_nodes":
+		return target == ErrUnavailable
+	case "stream_closed", "stream_abandoned":
+		return target == ErrStreamClosed
+	case "stream_stopped":
+		return target == ErrStreamClosed || target == ErrStreamStopped
+	case "stream_not_found", "stream_deleted":
+		return target == ErrStreamNotFound
+	}
+	return false
+}
+
+// isStreamOver reports whether err means that a stream is closed or does not exist.
+func isStreamOver(err error) bool {
+	return errors.Is(err, ErrStreamClosed) || errors.Is(err, ErrStreamNotFound)
 }
 
 // Unknown reports whether the message may have been stored in spite of the error.

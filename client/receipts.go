@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -49,26 +51,48 @@ func ReadMarker(ctx context.Context, cfg Config) (Position, error) {
 	return p, nil
 }
 
-// Receipts returns the positions and read markers in key. If user is not empty, it returns only
+// ListReceipts lists the positions and read markers in key. If user is not empty, it lists only
 // those of that user.
-func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []DeviceReceipt, err error) {
-	query := url.Values{"limit": {"1000"}}
-	if user != "" {
-		query.Set("user", user)
+func (p *Publisher) ListReceipts(ctx context.Context, key, user string) iter.Seq2[DeviceReceipt, error] {
+	op := newOperation("list the receipts of", "GET /v1/keys/{key}/receipts", key)
+	return list[DeviceReceipt](ctx, p, op.withQuery(optional("user", user, "limit", "1000")), "receipts", "after")
+}
+
+// Receipts is like ListReceipts, but returns all receipts at once.
+func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []DeviceReceipt, _ error) {
+	for receipt, err := range p.ListReceipts(ctx, key, user) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, receipt)
 	}
-	for {
-		var page struct {
-			Receipts []DeviceReceipt `json:"receipts"`
-			Next     string          `json:"next"`
+	return all, nil
+}
+
+// MarkRead marks the messages of key up to the given ID as read for user, and returns the read
+// marker. If id is empty, it marks all messages. The user is woken for later messages of the key.
+func (p *Publisher) MarkRead(ctx context.Context, key, user, id string) (Position, error) {
+	op := newOperation("mark messages as read in", "POST /v1/keys/{key}/receipts", key)
+	return do[Position](ctx, p, op.withQuery(optional("user", user, "id", id)))
+}
+
+// Unread returns the read marker and the unread count of user in each of the keys, in their order.
+func (p *Publisher) Unread(ctx context.Context, user string, keys ...string) (all []Position, _ error) {
+	op := newOperation("count the unread messages of user", "POST /v1/users/{user}/unread", user)
+	for _, key := range keys {
+		// Check here, because encoding/json would replace invalid UTF-8 and so name another key.
+		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
+			return nil, op.wrap(err)
 		}
-		if err := p.callReceipts(ctx, http.MethodGet, key, query, &page); err != nil {
-			return nil, fmt.Errorf("list the receipts of %q: %w", key, err)
-		}
-		if all = append(all, page.Receipts...); page.Next == "" {
-			return all, nil
-		}
-		query.Set("after", page.Next)
 	}
+	for group := range slices.Chunk(keys, maxNames) {
+		page, err := do[struct{ Counts []Position }](ctx, p, op.withBody(object{"keys": group}))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.Counts...)
+	}
+	return all, nil
 }
 
 // Removal is the result of Publisher.RemoveReceipts.
@@ -82,11 +106,9 @@ type Removal struct {
 
 // RemoveReceipts removes the positions, the read marker and the Web Push subscriptions of user in
 // key. Call it when a user leaves a room, so that the user is no longer woken for its messages.
-func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (done Removal, err error) {
-	if err := p.callReceipts(ctx, http.MethodDelete, key, url.Values{"user": {user}}, &done); err != nil {
-		return Removal{}, fmt.Errorf("forget receipts of %q: %w", key, err)
-	}
-	return done, nil
+func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (Removal, error) {
+	op := newOperation("forget receipts of", "DELETE /v1/keys/{key}/receipts", key)
+	return do[Removal](ctx, p, op.withQuery(url.Values{"user": {user}}))
 }
 
 // ForgetReceipts is like RemoveReceipts, but returns only the number of removed positions. It does
@@ -94,15 +116,4 @@ func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (done 
 func (p *Publisher) ForgetReceipts(ctx context.Context, key, user string) (int, error) {
 	done, err := p.RemoveReceipts(ctx, key, user)
 	return done.Deleted, err
-}
-
-func (p *Publisher) callReceipts(ctx context.Context, method, key string, query url.Values, response any) error {
-	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
-		return err
-	}
-	return p.send(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
-		u := withKey(base.JoinPath("v1/keys"), key)
-		u.RawPath, u.Path, u.RawQuery = u.RawPath+"/receipts", u.Path+"/receipts", query.Encode()
-		return p.call(ctx, request{method: method, url: u, contentType: "application/json"}, response)
-	})
 }

@@ -21,6 +21,15 @@ const (
 // newIdempotencyKey returns a random, unique idempotency key.
 func newIdempotencyKey() string { return rand.Text() }
 
+// send calls the function "try". If isRetryable is true, it repeats the call after temporary
+// errors.
+func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context.Context, *url.URL) error) error {
+	if !isRetryable {
+		return p.tryOnce(ctx, 0, try)
+	}
+	return p.retry(ctx, try)
+}
+
 // retry calls the function "try" for each address in turn, until a call succeeds or fails
 // permanently. It gives up when ctx ends, or when PublisherConfig.RetryFor would run out during the
 // next pause. It returns the error of the last attempt, changed by withUnknownOutcome if an earlier
@@ -33,7 +42,7 @@ func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.UR
 	maybeStored := false
 	for attempt := 0; ; attempt++ {
 		err := p.tryOnce(ctx, p.tryTimeout, try)
-		if err == nil || ctx.Err() != nil || !isTemporary(err) {
+		if _, isFinal := errors.AsType[permanentError](err); err == nil || isFinal || ctx.Err() != nil || !isTemporary(err) {
 			return withUnknownOutcome(err, maybeStored)
 		}
 		pause := p.retryDelay(attempt, err)
@@ -101,10 +110,10 @@ func mayBeStored(err error) bool {
 // parameter maybeStored says whether an earlier attempt may have stored the message. If so, a
 // refusal becomes CodeUnknown, because refusing the last attempt does not undo the earlier attempt.
 // The exception is a message that is invalid: the server must have refused every attempt, so the
-// error is returned unchanged.
+// error is returned unchanged. The same applies to a stream that has ended.
 func withUnknownOutcome(err error, maybeStored bool) error {
 	serverErr, ok := errors.AsType[*Error](err)
-	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() {
+	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() || isStreamOver(err) {
 		return err
 	}
 	return &Error{

@@ -2,11 +2,8 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"time"
 
 	"gopush/internal/message"
@@ -25,21 +22,38 @@ type Token struct {
 // is rounded up to whole seconds. Zero means the server's default, 30 days. If the server has auth
 // = none, the error is an *Error with CodeNoTokens.
 func (p *Publisher) CreateToken(ctx context.Context, key string, lifetime time.Duration) (Token, error) {
-	input := map[string]int64{}
-	if lifetime != 0 {
-		input["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
-	}
-	var token Token
-	if err := p.callTokens(ctx, http.MethodPost, key, input, &token); err != nil {
+	return p.createToken(ctx, key, object{}, lifetime)
+}
+
+// CreateUserToken is like CreateToken, but the connections that use the token belong to user. It
+// also works if the server has auth = none. The text of the token contains the user's ID. The
+// server refuses a lifetime above its setting revocations_keep, and shortens the default to that
+// setting.
+func (p *Publisher) CreateUserToken(ctx context.Context, key, user string, lifetime time.Duration) (Token, error) {
+	if err := message.CheckUser(user); err != nil {
 		return Token{}, fmt.Errorf("create a token for %q: %w", key, err)
 	}
-	return token, nil
+	return p.createToken(ctx, key, object{"user": user}, lifetime)
+}
+
+// RegisterToken is like CreateToken, but the caller chooses the text of the token.
+func (p *Publisher) RegisterToken(ctx context.Context, key, token string, lifetime time.Duration) (Token, error) {
+	return p.createToken(ctx, key, object{"token": token}, lifetime)
+}
+
+func (p *Publisher) createToken(ctx context.Context, key string, body object, lifetime time.Duration) (Token, error) {
+	if lifetime != 0 {
+		body["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
+	}
+	return do[Token](ctx, p, newOperation("create a token for", "POST /v1/keys/{key}/tokens", key).withBody(body))
 }
 
 // Revocation is the result of a revocation.
 type Revocation struct {
 	Revoked int `json:"revoked"` // number of tokens that were valid before
 	Closed  int `json:"closed"`  // number of connections that were closed
+	// Incomplete means that some servers did not answer, so their connections may still be open.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // RevokeToken revokes a token of key and closes the connections that use it.
@@ -55,30 +69,11 @@ func (p *Publisher) RevokeTokens(ctx context.Context, key string) (Revocation, e
 	return p.revoke(ctx, key, nil)
 }
 
-func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Revocation, err error) {
-	if err := p.callTokens(ctx, http.MethodDelete, key, which, &done); err != nil {
-		return Revocation{}, fmt.Errorf("revoke tokens of %q: %w", key, err)
-	}
-	return done, nil
-}
-
-// callTokens sends a request to the token endpoint of key. The parameter "input", unless it is nil,
-// is sent as the JSON body, and the answer is decoded into the parameter "response". All token
-// requests can be retried safely.
-func (p *Publisher) callTokens(ctx context.Context, method, key string, input, response any) error {
-	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
-		return err
-	}
-	var body []byte
-	if input != nil {
-		var err error
-		if body, err = json.Marshal(input); err != nil {
-			return err
-		}
-	}
-	return p.send(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
-		u := withKey(base.JoinPath("v1/keys"), key)
-		u.RawPath, u.Path = u.RawPath+"/tokens", u.Path+"/tokens"
-		return p.call(ctx, request{method: method, url: u, contentType: "application/json", body: body}, response)
-	})
+func (p *Publisher) revoke(ctx context.Context, key string, which any) (Revocation, error) {
+	done, err := do[struct {
+		Revocation
+		Missing []string
+	}](ctx, p, newOperation("revoke tokens of", "DELETE /v1/keys/{key}/tokens", key).withBody(which))
+	done.Incomplete = len(done.Missing) > 0
+	return done.Revocation, err
 }

@@ -2,10 +2,8 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
+	"strconv"
 	"time"
 
 	"gopush/internal/message"
@@ -30,48 +28,74 @@ type UserStatuses struct {
 }
 
 // UsersOnline returns the status of up to 10,000 users.
-func (p *Publisher) UsersOnline(ctx context.Context, users ...string) (statuses UserStatuses, err error) {
+func (p *Publisher) UsersOnline(ctx context.Context, users ...string) (UserStatuses, error) {
 	for i, user := range users {
 		// Check here, because encoding/json would replace invalid UTF-8 and so name another user.
 		if err := message.CheckUser(user); err != nil {
 			return UserStatuses{}, fmt.Errorf("ask who is online: users[%d]: %w", i, err)
 		}
 	}
-	body, err := json.Marshal(map[string][]string{"users": append([]string{}, users...)})
-	if err == nil {
-		err = p.send(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
-			return p.call(ctx, request{url: base.JoinPath("v1/users/online"), contentType: "application/json", body: body}, &statuses)
-		})
-	}
-	if err != nil {
-		return UserStatuses{}, fmt.Errorf("ask who is online: %w", err)
-	}
-	return statuses, nil
+	op := newOperation("ask who is online", "POST /v1/users/online", "")
+	return do[UserStatuses](ctx, p, op.withBody(object{"users": append([]string{}, users...)}))
 }
 
-// Disconnection is the result of closing the connections of a user.
+// UserDetails is the result of Publisher.User. UserStatuses explains Missing and LastSeenError.
+type UserDetails struct {
+	UserStatus
+	Connections   []Connection `json:"connections"` // the newest connections of the user
+	Missing       []string     `json:"missing"`
+	LastSeenError string       `json:"last_seen_error"`
+}
+
+// Connection is an open connection of a client.
+type Connection struct {
+	Client        string    `json:"client"` // the ID of the client, as in Sender.Client
+	Node          string    `json:"node"`
+	Address       string    `json:"address"`
+	Protocol      string    `json:"speaks"`
+	Connected     time.Time `json:"connected"`
+	Keys          []string  `json:"keys"`          // some or all of the keys to which the client has subscribed
+	Subscriptions int       `json:"subscriptions"` // the number of all those keys
+}
+
+// User returns the status and the connections of user.
+func (p *Publisher) User(ctx context.Context, user string) (UserDetails, error) {
+	return do[UserDetails](ctx, p, newOperation("describe user", "GET /v1/users/{user}", user))
+}
+
+// Disconnection is the result of closing the connections of a user or a key.
 type Disconnection struct {
 	Closed  int      `json:"closed"`  // number of connections
 	Missing []string `json:"missing"` // servers that did not answer
 }
 
 // DisconnectUser closes the connections of user on all servers. Their tokens stay valid.
-func (p *Publisher) DisconnectUser(ctx context.Context, user string) (done Disconnection, err error) {
-	if err := p.deleteOfUser(ctx, user, "/connections", &done); err != nil {
-		return Disconnection{}, fmt.Errorf("disconnect user %.100q: %w", user, err)
+func (p *Publisher) DisconnectUser(ctx context.Context, user string) (Disconnection, error) {
+	return p.DisconnectUserWith(ctx, user, DisconnectOptions{})
+}
+
+// DisconnectOptions are the options of Publisher.DisconnectUserWith.
+type DisconnectOptions struct {
+	Client string // closes only the connection with this client ID
+	Code   int    // the code for Centrifuge SDKs, from 3000 to 4999
+	Text   string // the text that goes with Code
+}
+
+// DisconnectUserWith is like DisconnectUser, but takes options.
+func (p *Publisher) DisconnectUserWith(ctx context.Context, user string, o DisconnectOptions) (Disconnection, error) {
+	query := optional("client", o.Client, "text", o.Text)
+	if o.Code != 0 {
+		query.Set("code", strconv.Itoa(o.Code))
 	}
-	return done, nil
+	return do[Disconnection](ctx, p, newOperation("disconnect user", "DELETE /v1/users/{user}/connections", user).withQuery(query))
 }
 
 // RevokeUser revokes all tokens that have been issued to user so far, including JWTs, and closes
 // the user's connections. The user is not woken until the user sends a new token. Tokens that are
 // issued after it has returned are valid. It takes about a second. The servers in
 // Disconnection.Missing may not have applied it in full; call it again when they are back.
-func (p *Publisher) RevokeUser(ctx context.Context, user string) (done Disconnection, err error) {
-	if err := p.deleteOfUser(ctx, user, "/tokens", &done); err != nil {
-		return Disconnection{}, fmt.Errorf("revoke the tokens of user %.100q: %w", user, err)
-	}
-	return done, nil
+func (p *Publisher) RevokeUser(ctx context.Context, user string) (Disconnection, error) {
+	return do[Disconnection](ctx, p, newOperation("revoke the tokens of user", "DELETE /v1/users/{user}/tokens", user))
 }
 
 // Erasure is the result of Publisher.EraseUser.
@@ -86,22 +110,6 @@ type Erasure struct {
 // EraseUser does what RevokeUser does, and deletes the user's positions in all keys, the time at
 // which the user was last seen, and the user's personal key. The messages that the user has sent to
 // other keys remain. Calling it again is safe.
-func (p *Publisher) EraseUser(ctx context.Context, user string) (done Erasure, err error) {
-	if err := p.deleteOfUser(ctx, user, "", &done); err != nil {
-		return Erasure{}, fmt.Errorf("erase user %.100q: %w", user, err)
-	}
-	return done, nil
-}
-
-// deleteOfUser sends the request DELETE /v1/users/USER, with the given suffix after the path. These
-// requests can be retried safely.
-func (p *Publisher) deleteOfUser(ctx context.Context, user, suffix string, response any) error {
-	if err := message.CheckUser(user); err != nil {
-		return err
-	}
-	return p.send(ctx, p.retryFor >= 0, func(ctx context.Context, base *url.URL) error {
-		u := withKey(base.JoinPath("v1/users"), user)
-		u.RawPath, u.Path = u.RawPath+suffix, u.Path+suffix
-		return p.call(ctx, request{method: http.MethodDelete, url: u, contentType: "application/json"}, response)
-	})
+func (p *Publisher) EraseUser(ctx context.Context, user string) (Erasure, error) {
+	return do[Erasure](ctx, p, newOperation("erase user", "DELETE /v1/users/{user}", user))
 }

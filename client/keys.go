@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"time"
+)
+
+// KeyInfo is the result of Publisher.KeyInfo.
+type KeyInfo struct {
+	Key         string `json:"key"`
+	Subscribers int    `json:"subscribers"`
+	Stored      int    `json:"stored"` // the number of stored messages
+	Last        string `json:"last"`   // the ID of the newest message, or ""
+}
+
+// KeyInfo returns the numbers of subscribers and stored messages of key.
+func (p *Publisher) KeyInfo(ctx context.Context, key string) (KeyInfo, error) {
+	return do[KeyInfo](ctx, p, newOperation("describe", "GET /v1/keys/{key}", key))
+}
+
+// Member is a connection that is present in a key.
+type Member = Sender
+
+// Presence lists the members of key, whose namespace must have the setting presence.
+func (p *Publisher) Presence(ctx context.Context, key string) iter.Seq2[Member, error] {
+	return list[Member](ctx, p, newOperation("list the members of", "GET /v1/keys/{key}/presence", key), "clients", "after")
+}
+
+// PresenceCount is the result of Publisher.CountPresence.
+type PresenceCount struct {
+	Clients int `json:"num_clients"`
+	Users   int `json:"num_users"`
+}
+
+// CountPresence counts the members of key, and their users.
+func (p *Publisher) CountPresence(ctx context.Context, key string) (PresenceCount, error) {
+	op := newOperation("count the members of", "GET /v1/keys/{key}/presence", key)
+	return do[PresenceCount](ctx, p, op.withQuery(optional("limit", "1")))
+}
+
+// DisconnectKey disconnects the subscribers of key on all servers. They may reconnect.
+func (p *Publisher) DisconnectKey(ctx context.Context, key string) (Disconnection, error) {
+	return do[Disconnection](ctx, p, newOperation("disconnect the subscribers of", "DELETE /v1/keys/{key}/connections", key))
+}
+
+// WebPushSubscription is a browser that gets notifications for one key.
+type WebPushSubscription struct {
+	ID      string    `json:"id"`
+	User    string    `json:"user"`
+	Service string    `json:"service"` // the host of the push service
+	Renewed time.Time `json:"renewed"`
+	Expires time.Time `json:"expires"`
+}
+
+// WebPush lists the Web Push subscriptions of key. If user is not empty, it lists only those of
+// that user.
+func (p *Publisher) WebPush(ctx context.Context, key, user string) iter.Seq2[WebPushSubscription, error] {
+	op := newOperation("list the Web Push subscriptions of", "GET /v1/keys/{key}/webpush", key)
+	return list[WebPushSubscription](ctx, p, op.withQuery(optional("user", user)), "subscriptions", "after")
+}
+
+// RemoveWebPush removes the Web Push subscription of key with the given ID, and reports whether it
+// has existed.
+func (p *Publisher) RemoveWebPush(ctx context.Context, key, id string) (bool, error) {
+	return p.removeByID(ctx, newOperation("remove a Web Push subscription of", "DELETE /v1/keys/{key}/webpush", key), id)
+}

@@ -1,0 +1,70 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Content is the payload of a stored or scheduled message.
+type Content struct {
+	Type  string          `json:"type"` // "json", "text" or "bytes"; names the field that is set
+	JSON  json.RawMessage `json:"payload,omitempty"`
+	Text  string          `json:"text,omitempty"`
+	Bytes []byte          `json:"base64,omitempty"`
+}
+
+// Payload returns the payload, whatever its type is.
+func (c Content) Payload() []byte { return slices.Concat([]byte(c.JSON), []byte(c.Text), c.Bytes) }
+
+// StoredMessage is a message in the store of a server.
+type StoredMessage struct {
+	ID string `json:"id"`
+	Content
+	Expires time.Time         `json:"expires,omitzero"` // zero if the message does not expire
+	Sender  *Sender           `json:"sender,omitempty"` // nil if a backend pushed the message
+	Tags    map[string]string `json:"tags,omitempty"`
+}
+
+// Range selects stored messages. Its zero value selects all of them, oldest first.
+type Range struct {
+	After, Before string // message IDs, which are excluded
+	Reverse       bool   // lists the newest messages first
+}
+
+// Messages lists stored messages of key.
+func (p *Publisher) Messages(ctx context.Context, key string, r Range) iter.Seq2[StoredMessage, error] {
+	query, cursor := optional("after", r.After, "before", r.Before), "after"
+	if r.Reverse {
+		query.Set("reverse", "true")
+		cursor = "before"
+	}
+	op := newOperation("list the messages of", "GET /v1/keys/{key}/messages", key)
+	return list[StoredMessage](ctx, p, op.withQuery(query), "messages", cursor)
+}
+
+// DeleteMessages deletes the messages of key with the given IDs, and returns how many it has
+// deleted. Without IDs, it deletes nothing.
+func (p *Publisher) DeleteMessages(ctx context.Context, key string, ids ...string) (deleted int, _ error) {
+	for group := range slices.Chunk(ids, maxNames) {
+		n, err := p.deleteMessages(ctx, key, group)
+		if deleted += n; err != nil {
+			return deleted, err
+		}
+	}
+	return deleted, nil
+}
+
+// DeleteAllMessages deletes all stored messages of key, and returns their number.
+func (p *Publisher) DeleteAllMessages(ctx context.Context, key string) (int, error) {
+	return p.deleteMessages(ctx, key, nil)
+}
+
+func (p *Publisher) deleteMessages(ctx context.Context, key string, ids []string) (int, error) {
+	op := newOperation("delete messages of", "DELETE /v1/keys/{key}/messages", key)
+	done, err := do[struct{ Deleted int }](ctx, p, op.withQuery(url.Values{"id": ids}))
+	return done.Deleted, err
+}
