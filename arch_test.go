@@ -62,10 +62,12 @@ var mayImport = map[string]string{
 	"config/jwtkeys": "access/auth",
 	"config/stores":  "store",
 
+	"gopushtest": "client config node",
+
 	"packaging": "",
 
 	"client": "wire",
-	"cmd":    "admin client cluster/ring config feature node peers store tool",
+	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store tool",
 	"test":   "client cluster/ring testkit tool",
 }
 
@@ -77,7 +79,7 @@ var onlyImportedBy = map[string]string{
 	"store/redis":         "config/stores node",
 	"store/postgres":      "config/stores node cmd",
 	"store/pg":            "store/postgres feature/outbox config node cmd",
-	"cluster/etcd":        "node",
+	"cluster/etcd":        "cmd",
 	"cluster/instore":     "node",
 	"cluster/static":      "node",
 	"cluster/zookeeper":   "node",

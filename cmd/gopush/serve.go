@@ -43,7 +43,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	log := newLogger(app.Stderr, s.Config.LogFormat, level)
 	slog.SetDefault(log) // for libraries that write with package log
 	logWarnings(s.Config, log)
-	n, err := node.Open(ctx, s.Config, log, level)
+	n, err := nodeProgram().Open(ctx, s.Config, log, level)
 	if err != nil && ctx.Err() != nil {
 		return nil // A signal has interrupted the wait for the store.
 	}

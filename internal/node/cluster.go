@@ -29,7 +29,7 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	}
 	self := describeSelf(cfg, &n.sockets, addrs)
 	m := &membership{self: self, servesRPC: cfg.LegacyRPC == "on", log: n.log}
-	reg, err := m.openRegistry(cfg, n.storage.store)
+	reg, err := m.openRegistry(cfg, n.storage.store, n.program)
 	if err != nil {
 		return fmt.Errorf("cluster.registry: %w", err)
 	}

@@ -61,6 +61,7 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 		}
 		return admin
 	case gateway.Ops:
+		cfg.Profiles = n.program.Profiles
 		return web.Ops(cfg)
 	}
 	cfg.Streams = n.publicStreams(ln)

@@ -25,14 +25,14 @@ const (
 
 // watchMemory returns memory to the operating system after bursts, until ctx ends. It also logs
 // when the connection limit is reached.
-func watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog.Logger) {
+func (p Program) watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog.Logger) {
 	last := connectionChurn(g)
 	atLastRelease := last
 	connections := newConnectionLimitWatch(g, s, log)
 	for range sleep.Ticks(ctx, memoryCheckInterval) {
 		connections.check()
 		now := connectionChurn(g)
-		if now-atLastRelease >= releaseAfterConnections && now-last <= calmChurn {
+		if p.FreesMemory && now-atLastRelease >= releaseAfterConnections && now-last <= calmChurn {
 			// Collect garbage twice (FreeOSMemory collects, too), because only the second
 			// collection empties a sync.Pool.
 			runtime.GC()

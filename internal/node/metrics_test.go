@@ -63,7 +63,7 @@ func openNode(t *testing.T, flags ...string) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := Open(t.Context(), cfg, slog.New(slog.DiscardHandler), new(slog.LevelVar))
+	n, err := Program{}.Open(t.Context(), cfg, slog.New(slog.DiscardHandler), new(slog.LevelVar))
 	if err != nil {
 		t.Fatal(err)
 	}

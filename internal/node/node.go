@@ -61,6 +61,7 @@ type Node struct {
 	level   *slog.LevelVar
 	metrics *prometheus.Registry
 	faults  faults
+	program Program
 
 	// The following fields are the parts that this package implements; see the package comment.
 	settings *settings
@@ -119,8 +120,8 @@ type Addrs struct{ Public, Admin, Ops []net.Addr }
 
 // Open creates a node and binds its addresses. Call Run to start serving. The caller must have
 // checked cfg with Validate.
-func Open(ctx context.Context, cfg config.Config, log *slog.Logger, level *slog.LevelVar) (*Node, error) {
-	n := &Node{name: nodeName(&cfg), log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), recheck: make(chan struct{}, 1), ready: make(chan struct{})}
+func (p Program) Open(ctx context.Context, cfg config.Config, log *slog.Logger, level *slog.LevelVar) (*Node, error) {
+	n := &Node{program: p, name: nodeName(&cfg), log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), recheck: make(chan struct{}, 1), ready: make(chan struct{})}
 	n.settings = &settings{log: log}
 	n.settings.use(&cfg)
 	n.certs = &certs.Set{OnChange: n.requestRecheck, Metrics: n.metrics, Log: log}

@@ -28,7 +28,7 @@ func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err = Open(t.Context(), cfg, slog.New(slog.DiscardHandler), new(slog.LevelVar)); err != nil {
+	if n, err = (Program{}).Open(t.Context(), cfg, slog.New(slog.DiscardHandler), new(slog.LevelVar)); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

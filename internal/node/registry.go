@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"gopush/internal/cluster"
-	"gopush/internal/cluster/etcd"
 	"gopush/internal/cluster/instore"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/cluster/static"
@@ -20,7 +19,7 @@ import (
 
 // openRegistry returns the registry that cfg names, and sets m.registry, m.storeRegistry and
 // m.messageRegistry.
-func (m *membership) openRegistry(cfg *config.Config, s store.Backend) (cluster.Registry, error) {
+func (m *membership) openRegistry(cfg *config.Config, s store.Backend, p Program) (cluster.Registry, error) {
 	setting, err := registry.Parse(cfg.ClusterRegistry)
 	if err != nil {
 		return nil, err
@@ -54,7 +53,10 @@ func (m *membership) openRegistry(cfg *config.Config, s store.Backend) (cluster.
 		m.messageRegistry = zk
 		return zk, nil
 	case registry.Etcd:
-		return etcd.New(etcd.Config{Servers: setting.Servers, Prefix: setting.Prefix, Timeout: timeout, Access: access, Node: m.self, Log: log})
+		if p.OpenEtcd == nil {
+			return nil, errors.New("only the command gopush can use etcd")
+		}
+		return p.OpenEtcd(EtcdConfig{Servers: setting.Servers, Prefix: setting.Prefix, Timeout: timeout, Access: access, Node: m.self, Log: log})
 	}
 	return nil, fmt.Errorf("no registry %q is known", setting.Kind)
 }

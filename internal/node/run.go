@@ -20,7 +20,7 @@ func (n *Node) Run(ctx context.Context) error {
 	endLease := n.runLease(ctx)
 	var hub, cluster, gateway, servers, revoked sync.WaitGroup
 	hub.Go(func() { n.hub.Run(hubCtx) })
-	hub.Go(func() { watchMemory(hubCtx, n.gateway, n.settings, n.log) })
+	hub.Go(func() { n.program.watchMemory(hubCtx, n.gateway, n.settings, n.log) })
 	hub.Go(func() { n.certs.Watch(hubCtx) })
 	for _, t := range n.tasks {
 		hub.Go(func() { t(hubCtx) })

@@ -22,6 +22,7 @@ import (
 	"gopush/internal/namespace"
 	"gopush/internal/store/memory"
 	"gopush/internal/web"
+	"gopush/internal/web/profiles"
 	"gopush/internal/wire/http1"
 )
 
@@ -283,7 +284,10 @@ func (d listenerAddress) withCaller(h http.Handler) http.Handler {
 	})
 }
 
-func (d listenerAddress) ops(cfg web.Config) http.Handler { return d.withCaller(web.Ops(cfg)) }
+func (d listenerAddress) ops(cfg web.Config) http.Handler {
+	cfg.Profiles = profiles.Handler()
+	return d.withCaller(web.Ops(cfg))
+}
 
 func (d listenerAddress) admin(cfg web.Config) adminListener {
 	h := web.Admin(cfg)

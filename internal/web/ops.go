@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"net/http"
-	"net/http/pprof"
 
 	"gopush/internal/access/auth"
 )
@@ -30,15 +29,11 @@ func Ops(cfg Config) http.Handler {
 		http.MethodGet: l.jsonHandler(l.serveLogLevel),
 		http.MethodPut: l.jsonHandler(l.serveSetLogLevel),
 	}).rights[http.MethodGet] = auth.Read
-	get("/debug/pprof/profile", apiKeyAccess, http.HandlerFunc(pprof.Profile))
-	get("/debug/pprof/trace", apiKeyAccess, http.HandlerFunc(pprof.Trace))
-	l.handle("/debug/pprof/symbol", apiKeyAccess, methodHandlers{
-		http.MethodGet:  http.HandlerFunc(pprof.Symbol),
-		http.MethodPost: http.HandlerFunc(pprof.Symbol),
-	})
-	// /debug/pprof/cmdline is omitted, because the command line may contain secrets.
-	get("/debug/pprof/", apiKeyAccess, http.HandlerFunc(pprof.Index))
-	get("/debug/pprof/{profile}", apiKeyAccess, http.HandlerFunc(pprof.Index))
+	get("/debug/pprof/profile", apiKeyAccess, l.cfg.Profiles)
+	get("/debug/pprof/trace", apiKeyAccess, l.cfg.Profiles)
+	l.handle("/debug/pprof/symbol", apiKeyAccess, methodHandlers{http.MethodGet: l.cfg.Profiles, http.MethodPost: l.cfg.Profiles})
+	get("/debug/pprof/", apiKeyAccess, l.cfg.Profiles)
+	get("/debug/pprof/{profile}", apiKeyAccess, l.cfg.Profiles)
 	return l
 }
 

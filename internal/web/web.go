@@ -122,6 +122,7 @@ type Config struct {
 	Stats          Stats
 	Started        time.Time      // start time of the process, for /stat
 	MetricsHandler http.Handler   // serves GET /metrics
+	Profiles       http.Handler   // serves /debug/pprof/
 	Level          *slog.LevelVar // the log level that /loglevel reads and sets
 
 	// ReserveRead is gateway.Gateway.ReserveRead. If it is nil, the memory for reads is unlimited.
@@ -181,6 +182,9 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.Subscribe == nil {
 		cfg.Subscribe = http.NotFoundHandler()
+	}
+	if cfg.Profiles == nil {
+		cfg.Profiles = http.NotFoundHandler()
 	}
 	if cfg.MetricsHandler == nil {
 		cfg.MetricsHandler = http.NotFoundHandler()
