@@ -38,8 +38,8 @@ type acknowledger struct {
 // handled is the last message that the callback has handled.
 type handled struct{ id, prev int64 }
 
-func newAcknowledger(cfg *Config, addrs []address) *acknowledger {
-	return &acknowledger{cfg: cfg, addrs: addrs, route: newAckRoute(cfg), wake: make(chan struct{}, 1)}
+func newAcknowledger(cfg *Config, addrs []address, tokens *tokenSource) *acknowledger {
+	return &acknowledger{cfg: cfg, addrs: addrs, route: newAckRoute(cfg, tokens), wake: make(chan struct{}, 1)}
 }
 
 // register makes the device known to the server at the address with the given index, and returns

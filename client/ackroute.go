@@ -14,12 +14,13 @@ const ackIdleTimeout = 5 * time.Second
 
 // ackRoute sends requests to /v1/ack/KEY on a public listener. It is safe for concurrent use.
 type ackRoute struct {
-	key, token string
-	caller     Publisher // only its HTTP client is set
+	key    string
+	tokens *tokenSource
+	caller Publisher // only its HTTP client is set
 }
 
-func newAckRoute(cfg *Config) *ackRoute {
-	return &ackRoute{key: cfg.Key, token: cfg.Token, caller: Publisher{http: &http.Client{
+func newAckRoute(cfg *Config, tokens *tokenSource) *ackRoute {
+	return &ackRoute{key: cfg.Key, tokens: tokens, caller: Publisher{http: &http.Client{
 		Transport:     &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS.Clone(), IdleConnTimeout: ackIdleTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       connectTimeout,
@@ -28,11 +29,19 @@ func newAckRoute(cfg *Config) *ackRoute {
 
 func (r *ackRoute) close() { r.caller.http.CloseIdleConnections() }
 
-// call sends one request. It adds the token to query.
+// call sends a request, and repeats it only with a new token. It adds the token to query.
 func (r *ackRoute) call(ctx context.Context, a *address, method string, query url.Values) (p Position, err error) {
-	if r.token != "" {
-		query.Set("token", r.token)
-	}
+	err = r.tokens.use(ctx, func(token string) error {
+		if token != "" {
+			query.Set("token", token)
+		}
+		p, err = r.send(ctx, a, method, query)
+		return err
+	})
+	return p, err
+}
+
+func (r *ackRoute) send(ctx context.Context, a *address, method string, query url.Values) (p Position, err error) {
 	u := endpoint(a.base, "/v1/ack/{key}", r.key, query)
 	err = r.caller.call(ctx, request{method: method, url: u}, &p)
 	if failure, ok := errors.AsType[*url.Error](err); ok {
@@ -56,7 +65,7 @@ func (r *ackRoute) call(ctx context.Context, a *address, method string, query ur
 // and on every node.
 func isRefusal(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return errors.Is(err, ErrAnonymous) || ok && e.Code != "" && (e.Status == http.StatusBadRequest || e.Status == http.StatusForbidden)
+	return errors.Is(err, ErrAnonymous) || errors.Is(err, ErrToken) || ok && e.Code != "" && (e.Status == http.StatusBadRequest || e.Status == http.StatusForbidden)
 }
 
 // callOnce sends a request to the addresses of cfg in turn, until one of them answers it.
@@ -65,7 +74,7 @@ func callOnce(ctx context.Context, cfg Config, method string, query url.Values) 
 		return p, err
 	}
 	addrs, err := parseAddresses(cfg.Addr)
-	route := newAckRoute(&cfg)
+	route := newAckRoute(&cfg, newTokenSource(&cfg))
 	defer route.close()
 	for i := range addrs {
 		if p, err = route.call(ctx, &addrs[i], method, query); err == nil || isRefusal(err) {

@@ -17,6 +17,16 @@
 //
 // For a clone on your machine, write its folder instead of HOST/PATH@main.
 //
+// # Backends
+//
+// A [Publisher] has a method for every route that is meant for backends. It also signs tokens
+// ([Publisher.SignToken]) and writes streams ([Publisher.CreateStream]). [Webhook] and [Hooks] handle
+// the requests that a server sends to a backend. The package gopushtest runs a server inside a test.
+//
+// Methods that list something return an iterator, which fetches each page when the loop reaches it.
+// If a request fails, its error is the last element. A server's refusal is an [*Error], and errors.Is
+// compares it with errors such as [ErrAPIKey].
+//
 // # What Subscribe promises
 //
 // The callback receives the messages of a key in order, each once, and no stored message is

@@ -33,8 +33,15 @@ type Config struct {
 	// Key is the key to subscribe to: 1 to 255 bytes of UTF-8 without control characters.
 	Key string
 	// Token allows the client to subscribe to the key, if the server requires a token.
-	// Publisher.CreateToken creates tokens.
+	// Publisher.SignToken and Publisher.CreateToken create tokens.
 	Token string
+	// GetToken fetches a token, usually from your backend. It is called if Token is empty, and when
+	// the server no longer accepts the current token. Subscribe then reconnects and misses no stored
+	// message. Calls do not overlap, but may come from another goroutine.
+	//
+	// After an error of GetToken, Subscribe tries again later. It returns if that error matches
+	// ErrToken, or if the server refuses a new token.
+	GetToken func(context.Context) (string, error)
 	// After is the ID of the last message that was handled; delivery begins after that message. The
 	// value is Message.ID, or Message.Mid in decimal. If After is empty, delivery begins now. If it
 	// is "0", delivery begins with the oldest message that the server still has.

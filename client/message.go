@@ -26,6 +26,11 @@ type Message struct {
 
 	Sender *Sender           // the client that published the message; nil if a backend pushed it
 	Tags   map[string]string // labels that a backend has set; nil if there are none
+
+	// Name is the value of Push.Replace. The message replaces earlier messages of that name.
+	Name string `json:",omitempty"`
+	// FirstID is set if the message corrects another one. It is the ID of the first version.
+	FirstID string `json:",omitempty"`
 }
 
 // Sender identifies the client that published a message. The server takes it from the client's
@@ -55,8 +60,10 @@ func decodeMessage(key string, data []byte) (Message, error) {
 		GID  int             `json:"gid"`
 		Prev int64           `json:"prev"`
 
-		Sender *Sender           `json:"sender"`
-		Tags   map[string]string `json:"tags"`
+		Sender  *Sender           `json:"sender"`
+		Tags    map[string]string `json:"tags"`
+		Name    string            `json:"name"`
+		FirstID string            `json:"first_id"`
 	}
 	if err := json.Unmarshal(data, &wire); err != nil {
 		return Message{}, fmt.Errorf("%w: message: %w", errProtocol, err)
@@ -65,7 +72,7 @@ func decodeMessage(key string, data []byte) (Message, error) {
 		return Message{}, fmt.Errorf("%w: message without mid or msg", errProtocol)
 	}
 	m := Message{Key: key, ID: message.FormatID(wire.Mid), Mid: wire.Mid, Prev: wire.Prev, GID: wire.GID, Payload: wire.Msg}
-	m.Sender, m.Tags = wire.Sender, wire.Tags
+	m.Sender, m.Tags, m.Name, m.FirstID = wire.Sender, wire.Tags, wire.Name, wire.FirstID
 	if wire.Msg[0] != '"' {
 		return m, nil
 	}

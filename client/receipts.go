@@ -33,7 +33,7 @@ type DeviceReceipt struct {
 
 // MarkRead marks the messages of cfg.Key up to the given ID as read, for the user of cfg.Token on
 // all devices. It returns the read marker, which never moves back. It uses the fields Addr, Key,
-// Token, TLS and Dial of cfg, and tries each address at most once. Repeating it is safe.
+// Token, GetToken, TLS and Dial of cfg, and tries each address at most once. Repeating it is safe.
 func MarkRead(ctx context.Context, cfg Config, id string) (Position, error) {
 	p, err := callOnce(ctx, cfg, http.MethodPost, url.Values{"id": {id}})
 	if err != nil {

@@ -17,11 +17,11 @@ type respTransport struct {
 	limit int // maximum size of a message, in bytes
 }
 
-func (s *subscription) openRESP(conn net.Conn) (transport, error) {
+func (s *subscription) openRESP(conn net.Conn, token string) (transport, error) {
 	t := &respTransport{bufferedConn: bufferedConn{Conn: conn}, limit: s.cfg.MaxMessageBytes}
 	cmd := resp.AppendArray(nil, 6)
 	for _, arg := range []string{
-		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), s.cfg.Token, protocolVersion, strconv.FormatInt(s.lastID, 10),
+		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, protocolVersion, strconv.FormatInt(s.lastID, 10),
 	} {
 		cmd = resp.AppendBulk(cmd, arg)
 	}

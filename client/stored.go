@@ -27,6 +27,8 @@ type StoredMessage struct {
 	Expires time.Time         `json:"expires,omitzero"` // zero if the message does not expire
 	Sender  *Sender           `json:"sender,omitempty"` // nil if a backend pushed the message
 	Tags    map[string]string `json:"tags,omitempty"`
+	Name    string            `json:"name,omitempty"`     // see Message.Name
+	FirstID string            `json:"first_id,omitempty"` // see Message.FirstID
 }
 
 // Range selects stored messages. Its zero value selects all of them, oldest first.

@@ -16,7 +16,7 @@ const (
 	// A connection that lasts for stableUptime resets the count of reconnect attempts.
 	stableUptime = 10 * time.Second
 	// stableUptimeAfterNotice replaces stableUptime if the server ended the connection with a retry
-	// time.
+	// time, or because its token expired.
 	stableUptimeAfterNotice = time.Second
 	heartbeatGrace          = 15 * time.Second // how late a heartbeat reply may be
 )
@@ -53,6 +53,7 @@ type subscription struct {
 	cfg    Config
 	addrs  []address // at least one
 	handle func(Message) error
+	tokens *tokenSource
 	acks   *acknowledger // nil without Config.Device
 
 	isRegistered bool // whether the server knows the device
@@ -75,9 +76,9 @@ func newSubscription(cfg Config, handle func(Message) error) (*subscription, err
 	if err != nil {
 		return nil, err
 	}
-	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, hasPosition: cfg.After != "", reportedGap: noGap, random: rand.N[time.Duration]}
+	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, tokens: newTokenSource(&cfg), hasPosition: cfg.After != "", reportedGap: noGap, random: rand.N[time.Duration]}
 	if cfg.Device != "" {
-		s.acks = newAcknowledger(&s.cfg, addrs)
+		s.acks = newAcknowledger(&s.cfg, addrs, s.tokens)
 	}
 	if s.hasPosition {
 		if s.lastID, err = message.ParseID(cfg.After); err != nil {
@@ -100,7 +101,7 @@ func (s *subscription) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if uptime >= stableUptime || uptime >= stableUptimeAfterNotice && errors.Is(err, ErrLater) {
+		if uptime >= stableUptime || uptime >= stableUptimeAfterNotice && (errors.Is(err, ErrLater) || errors.Is(err, ErrToken)) {
 			attempt = 0
 		}
 		pause := s.reconnectDelay(attempt, err)
@@ -121,7 +122,11 @@ func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err e
 	if err := s.initPosition(ctx); err != nil {
 		return 0, err
 	}
-	t, err := s.dial(ctx)
+	var t transport
+	err = s.tokens.use(ctx, func(token string) (err error) {
+		t, err = s.dial(ctx, token)
+		return err
+	})
 	if err != nil {
 		return 0, s.markPermanent(err)
 	}
@@ -130,7 +135,10 @@ func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err e
 	defer s.keepAlive(t)()
 	err = s.receive(t)
 	s.disconnectedAt = time.Now()
-	return s.disconnectedAt.Sub(since), s.markPermanent(err)
+	if !errors.Is(err, ErrToken) || !s.tokens.discard() {
+		err = s.markPermanent(err)
+	}
+	return s.disconnectedAt.Sub(since), err
 }
 
 // markPermanent marks err as permanent if it is a refusal that reconnecting cannot fix.

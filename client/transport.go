@@ -28,12 +28,12 @@ type transport interface {
 }
 
 // dial connects, and subscribes to the messages after s.lastID.
-func (s *subscription) dial(ctx context.Context) (transport, error) {
+func (s *subscription) dial(ctx context.Context, token string) (transport, error) {
 	conn, err := s.addr().dial(ctx, &s.cfg)
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.open(conn)
+	t, err := s.open(conn, token)
 	if err == nil {
 		err = readConfirmation(t)
 	}
@@ -45,11 +45,11 @@ func (s *subscription) dial(ctx context.Context) (transport, error) {
 	return t, nil
 }
 
-func (s *subscription) open(conn net.Conn) (transport, error) {
+func (s *subscription) open(conn net.Conn, token string) (transport, error) {
 	if s.addr().webSocket {
-		return s.openWebSocket(conn)
+		return s.openWebSocket(conn, token)
 	}
-	return s.openRESP(conn)
+	return s.openRESP(conn, token)
 }
 
 // readConfirmation reads the server's first reply, and returns nil if it confirms the subscription.

@@ -25,7 +25,7 @@ type webSocketTransport struct {
 	partial *ws.Assembly // the partly received message, or nil
 }
 
-func (s *subscription) openWebSocket(conn net.Conn) (transport, error) {
+func (s *subscription) openWebSocket(conn net.Conn, token string) (transport, error) {
 	req := s.addr().newRequest("sub")
 	query := url.Values{
 		"key":       {s.cfg.Key},
@@ -33,8 +33,8 @@ func (s *subscription) openWebSocket(conn net.Conn) (transport, error) {
 		"ver":       {protocolVersion},
 		"mid":       {strconv.FormatInt(s.lastID, 10)},
 	}
-	if s.cfg.Token != "" {
-		query.Set("token", s.cfg.Token)
+	if token != "" {
+		query.Set("token", token)
 	}
 	req.URL.RawQuery = query.Encode()
 	buffered, err := upgrade(conn, req)
