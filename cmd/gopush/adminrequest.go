@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,26 +23,18 @@ func adminGet(ctx context.Context, addr, path, apiKey string, certs *tlsFlags) (
 	if err != nil {
 		return nil, err
 	}
-	req, err := newGetRequest(ctx, addr, path)
-	if err != nil {
+	if _, err := newGetRequest(ctx, addr, path); err != nil { // This only checks the address.
 		return nil, fmt.Errorf("--admin: %w", err)
-	}
-	if secret != "" {
-		req.Header.Set("Authorization", "Bearer "+secret)
 	}
 	httpClient := &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: settings, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	resp, err := httpClient.Do(req)
+	publisher, err := client.NewPublisher(client.PublisherConfig{Addr: nodeURL(addr), APIKey: secret, HTTPClient: httpClient})
 	if err != nil {
 		return nil, err
 	}
-	if resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
-	}
-	defer resp.Body.Close()
-	return nil, responseError(resp)
+	return publisher.Get(ctx, path)
 }
 
 // newGetRequest returns a GET request for path at the listener addr. If addr contains a user and
@@ -75,15 +66,4 @@ func normalizeAPIKey(apiKey string) (string, error) {
 		return "", fmt.Errorf("--api-key or GOPUSH_API_KEY: %w", err)
 	}
 	return secret, nil
-}
-
-// responseError converts a failed response to a *client.Error.
-func responseError(resp *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // Even a partial body is useful.
-	var response struct{ Error client.Error }
-	if json.Unmarshal(text, &response) != nil || response.Error.Code == "" {
-		response.Error = client.Error{Message: fmt.Sprintf("%.200q", text)}
-	}
-	response.Error.Status = resp.StatusCode
-	return &response.Error
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/client"
 	"gopush/internal/message"
 )
 
@@ -43,16 +44,8 @@ func (c *receiptsCmd) Validate() error {
 	return message.CheckUser(*c.User)
 }
 
-// receiptRow is an element of the response to GET /v1/keys/{key}/receipts.
-type receiptRow struct {
-	User, Token, Device, Acknowledged string
-
-	Time       time.Time
-	Unread     int
-	MoreUnread bool `json:"more_unread"`
-}
-
-func (r *receiptRow) cells(now time.Time) []string {
+// receiptCells returns the row of a receipt in the table.
+func receiptCells(r *client.DeviceReceipt, now time.Time) []string {
 	id, age, unread := "", "", strconv.Itoa(r.Unread)
 	if !r.Time.IsZero() {
 		id, age = r.Acknowledged, formatAge(now.Sub(r.Time))+" ago"
@@ -78,7 +71,7 @@ func (c *receiptsCmd) Run(ctx context.Context, app *kong.Kong, line commandLine)
 		q.Set("user", *c.User)
 	}
 	var page struct {
-		Receipts []receiptRow
+		Receipts []client.DeviceReceipt
 		Next     string
 	}
 	// Dots are encoded too, so that proxies do not take the key ".." for a part of the path.
@@ -93,7 +86,7 @@ func (c *receiptsCmd) Run(ctx context.Context, app *kong.Kong, line commandLine)
 	}
 	rows := make([][]string, len(page.Receipts))
 	for i := range page.Receipts {
-		rows[i] = page.Receipts[i].cells(time.Now())
+		rows[i] = receiptCells(&page.Receipts[i], time.Now())
 	}
 	if err := printTable(app.Stdout, []string{"USER", "DEVICE", "ACKNOWLEDGED", "WHEN", "UNREAD"}, rows); err != nil {
 		return err
