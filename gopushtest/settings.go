@@ -1,0 +1,71 @@
+package gopushtest
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/BurntSushi/toml"
+
+	"gopush/internal/config"
+)
+
+// defaults suit a small node that shares its process, and that stops without waiting for clients.
+const defaults = `
+engine = "net"
+loops = 1
+min_free_bytes = 0
+drain_timeout = "0s"
+shutdown_timeout = "1s"`
+
+// values holds the values of settings by their full names, such as "jwt.audience".
+type values map[string]any
+
+// loadConfig merges the settings into a file in dir, and reads that file as a node does.
+func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
+	all := values{}
+	for i, text := range append([]string{defaults}, settings...) {
+		var table map[string]any
+		if _, err := toml.Decode(text, &table); err != nil {
+			return config.Config{}, fmt.Errorf("setting number %d: %w", i, err)
+		}
+		all.merge("", table)
+	}
+	all["public"], all["admin"], all["ops"], all["data"] = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", filepath.Join(dir, "data")
+	switch ours := "gopushtest:" + apiKey; theirs := all["api_keys"].(type) {
+	case nil:
+		all["api_keys"] = ours
+	case string:
+		all["api_keys"] = ours + "," + theirs
+	case []any:
+		all["api_keys"] = append(theirs, ours)
+	}
+	if file := all["jwt.hmac_secret_file"]; all["jwt.hmac_secret"] == nil && (file == nil || file == "") {
+		all["jwt.hmac_secret"] = rand.Text() + rand.Text()
+	}
+	file := filepath.Join(dir, "gopush.toml")
+	text, err := toml.Marshal(all)
+	if err == nil {
+		err = os.WriteFile(file, text, 0o600)
+	}
+	if err != nil {
+		return config.Config{}, err
+	}
+	return config.Load([]string{"--config", file}, nil)
+}
+
+// merge adds the values of a TOML table, whose names get the given prefix.
+func (v values) merge(prefix string, table map[string]any) {
+	for name, value := range table {
+		switch name = prefix + name; value := value.(type) {
+		case map[string]any:
+			v.merge(name+".", value)
+		case []map[string]any:
+			earlier, _ := v[name].([]map[string]any)
+			v[name] = append(earlier, value...)
+		default:
+			v[name] = value
+		}
+	}
+}
