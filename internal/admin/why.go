@@ -116,6 +116,9 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if f.Stored, err = e.readAround(ctx, key, id, f.Records); err != nil {
 		return answer, err
 	}
+	if f.IsReplaced, err = e.cfg.Hub.IsReplaced(ctx, key, id); err != nil {
+		return answer, err
+	}
 	if f.Groups, err = e.readGroups(ctx, key, id, id); err != nil {
 		return answer, err
 	}

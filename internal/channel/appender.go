@@ -156,7 +156,7 @@ func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 	}
 	if entries, deadlines := b.entries, b.deadlines; len(entries) > 0 {
 		ctx := b.beginAppend(h) // from here on, another appender may take over b
-		results := a.store(ctx, h.cfg.Store, entries, deadlines)
+		results := a.store(ctx, h, entries, deadlines)
 		if !b.endAppend(ctx) {
 			a.abandoned.Add(-1)
 			return false

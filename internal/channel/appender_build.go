@@ -127,6 +127,9 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored in
 	if p.dropsMeta {
 		meta = nil
 	}
+	if meta.IsVersion() {
+		maxStored = -1 // The limit is applied when the older version has been removed.
+	}
 	b.entries = append(b.entries, store.Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner, MaxStored: maxStored,
 		Message: message.Message{
@@ -163,6 +166,9 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 
 // expires returns the expiry time of p's message, counted from the arrival of the push.
 func (p *pendingPush) expires() time.Time {
+	if p.push.Meta.IsEdit() {
+		return time.UnixMilli(p.push.Meta.Expires)
+	}
 	if p.push.Expire == math.MaxInt64 {
 		return message.Never
 	}

@@ -77,6 +77,7 @@ type Hub struct {
 
 	onRemove func(key string, ids ...int64) // see OnRemove; never nil
 	streams  Streams                        // see SetStreams; may be nil
+	versions Versions                       // see SetVersions; may be nil
 
 	table    table        // finds and locks the channel of a key
 	limits   limits       // rejects pushes and subscribers that exceed a setting

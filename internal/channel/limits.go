@@ -60,8 +60,8 @@ func checkVersion(p *message.Push) error {
 		return fmt.Errorf("%w: the message must be stored (expire above 0)", message.ErrVersion)
 	case !p.Meta.IsEdit():
 		return message.CheckName(p.Meta.Name)
-	case p.Meta.Name != "" || p.WakeAfter > 0:
-		return fmt.Errorf("%w: an edit keeps the message's name, and wakes nobody", message.ErrVersion)
+	case p.Meta.Expires == 0: // The push has bypassed package versions.
+		return fmt.Errorf("%w: this kind of request cannot edit", message.ErrVersion)
 	}
 	return nil
 }

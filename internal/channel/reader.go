@@ -3,7 +3,9 @@ package channel
 import (
 	"context"
 	"math"
+	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -69,9 +71,27 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 			return Page{}, err
 		}
 	}
+	// A relay may have to wait until the owner has sent the version that has overtaken the read.
+	for pause := time.Duration(0); ; pause += time.Millisecond {
+		p, last, err := h.readMissedPage(ctx, key, id, first)
+		if err != nil {
+			return Page{}, err
+		}
+		if again, err := h.isOvertaken(ctx, key, last, &p); !again {
+			h.countPage(&p, first)
+			return p, err
+		}
+		if err := sleep.For(ctx, pause); err != nil {
+			return Page{}, err
+		}
+	}
+}
+
+// readMissedPage reads a page for Resume. It also returns the ID of the last missed message.
+func (h *Hub) readMissedPage(ctx context.Context, key string, id int64, first bool) (_ Page, last int64, err error) {
 	upTo, last, since, err := h.reader.resumeBounds(ctx, h, key)
 	if err != nil {
-		return Page{}, err
+		return Page{}, 0, err
 	}
 	if last <= id {
 		upTo = last // the client has missed nothing, and newer messages will be posted to it
@@ -79,11 +99,13 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	var found []message.Message
 	if upTo > id {
 		found, err = h.cfg.Store.Range(ctx, key, id+1, upTo, false, pageMessages, pageBytes)
-		if found, err = h.visible(ctx, key, found, err); err != nil {
-			return Page{}, err
-		}
+		found, err = h.visibleAfter(ctx, key, id, found, err)
 	}
-	return h.reader.finishPage(ctx, h, key, id, last, first, newPage(found, id, upTo, last, since))
+	p := newPage(found, id, upTo, last, since)
+	if first && err == nil {
+		err = h.reader.findGap(ctx, key, id, last, since, &p)
+	}
+	return p, last, err
 }
 
 // newPage builds a Page from the given messages, whose IDs are above the argument "id" and do not
@@ -100,18 +122,14 @@ func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	return p
 }
 
-// finishPage updates the statistics for the page p and returns the page. If p is the first page
-// that a resuming client gets, finishPage first calls findGap to check for missed messages that no
-// longer exist.
-func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last int64, first bool, p Page) (_ Page, err error) {
+// countPage updates the statistics for a page that a resuming client gets.
+func (h *Hub) countPage(p *Page, first bool) {
 	if first {
 		h.Stats.Resumes.Add(1)
-		err = r.findGap(ctx, key, id, last, p.Since, &p)
 	}
 	if p.Gap {
 		h.Stats.Gaps.Add(1)
 	}
-	return p, err
 }
 
 // cachedBounds determines how far a resuming client must read the store, using only the state of

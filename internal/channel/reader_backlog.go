@@ -33,7 +33,7 @@ func (h *Hub) Backlog(ctx context.Context, key string, id int64) (store.Backlog,
 	if err == nil && b.TooLong {
 		err = ErrNotShort
 	}
-	b.Messages, err = h.visible(ctx, key, b.Messages, err)
+	b.Messages, err = h.visibleAfter(ctx, key, id, b.Messages, err)
 	return b, err
 }
 
@@ -73,7 +73,14 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 		// case.
 		return Page{}, ErrNotShort
 	}
-	return h.reader.finishPage(ctx, h, key, id, last, first, p)
+	if len(found) == 0 && p.Gap && b.Last > last {
+		return Page{}, ErrNotShort // A later message may have replaced the missing one.
+	}
+	if first {
+		err = h.reader.findGap(ctx, key, id, last, p.Since, &p)
+	}
+	h.countPage(&p, first)
+	return p, err
 }
 
 // resumeBoundsFrom determines which messages a resuming client must get from the store rather than

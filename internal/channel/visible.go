@@ -54,11 +54,16 @@ func withoutControl(messages []message.Message) []message.Message {
 	return messages
 }
 
-// Range returns messages of key as Store.Range does, but only those that clients may see.
+// Range returns messages of key as Store.Range does, but only those that clients may see. Unless
+// the order is reversed, Prev skips replaced messages.
 func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	for extra := 0; ; {
 		found, err := h.cfg.Store.Range(ctx, key, from, to, reverse, limit+extra, maxBytes)
-		found, err = h.visible(ctx, key, found, err)
+		if reverse {
+			found, err = h.visible(ctx, key, found, err)
+		} else {
+			found, err = h.visibleAfter(ctx, key, max(from, 1)-1, found, err)
+		}
 		read := len(found)
 		if err != nil || read == 0 {
 			return found, err
@@ -82,7 +87,7 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 }
 
 // Batcher returns a batcher whose results are like those of Range and Groups, or nil if the store
-// does not read in batches.
+// does not read in batches. In its results, Prev may name a replaced message.
 func (h *Hub) Batcher() store.MessageBatcher {
 	if b, ok := h.cfg.Store.(store.MessageBatcher); ok {
 		return visibleBatcher{b, visibleGroups{b.(store.Groups), h}}

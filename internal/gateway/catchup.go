@@ -258,6 +258,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 		if promise.GapNotices.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
 			out, stays = cu.appendGap(l, out, c, s, Gap{First: m.ID, Within: true})
 		}
+		r.skipReplaced(m)
 		out = cu.appendBuffered(l, out, c, s, r, m.ID)
 		out = cu.appendMissed(l, out, c, s, m)
 		r.position = m.ID
@@ -266,6 +267,22 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 		r.position = max(r.position, page.UpTo)
 	}
 	return out, stays
+}
+
+// skipReplaced lowers the field Prev of the buffered messages before "next", a message from the
+// store, if it names a message that next.Prev skips. A client would take that for a gap.
+func (r *catchUp) skipReplaced(next *message.Message) {
+	prev := max(next.Prev, r.position)
+	for i := 0; i < len(r.buffered) && r.buffered[i].ID < next.ID; i++ {
+		m := r.buffered[i]
+		if m.Prev > prev {
+			lowered := *m
+			lowered.Prev, r.buffered[i] = next.Prev, &lowered
+		}
+		if m.Stored() {
+			prev = max(prev, m.ID)
+		}
+	}
 }
 
 // startsWithGap reports whether the client needs a gap notice before the messages of page.

@@ -70,8 +70,12 @@ func (pr *pageReader) searchBack(key string, position int64, before *message.Mes
 			return nil, false, nil
 		}
 		messages, err := pr.cfg.Keys.Range(ctx, key, position+1, before.ID-1, true, searchMessages, searchBytes)
-		if len(messages) == 0 {
+		if err != nil {
 			return nil, false, err
+		}
+		if len(messages) == 0 { // Only a forward read tells replaced messages from lost ones.
+			messages, err = pr.cfg.Keys.Range(ctx, key, position+1, before.ID, false, 1, 0)
+			return nil, len(messages) > 0 && !message.HasGap(messages, position), err
 		}
 		for i := range messages {
 			if before = &messages[i]; filter.Match(before) {

@@ -24,7 +24,10 @@ type Meta struct {
 	// First is not 0 if the message is an edit, and is then the ID of the message before its first
 	// edit. In a Push, it may be the ID of any version.
 	First int64
-	Phone string // options for the services that notify phones, as JSON; clients never get them
+	// Expires is the expiry that an edit keeps, in Unix milliseconds. Package versions sets it, and
+	// it takes the place of Push.Expire.
+	Expires int64
+	Phone   string // options for the services that notify phones, as JSON; clients never get them
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -55,6 +58,7 @@ const (
 	metaName        = 10
 	metaFirst       = 11 // 8 bytes, big-endian
 	metaPhone       = 12
+	metaExpires     = 13 // 8 bytes, big-endian
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -88,6 +92,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 	if m.First != 0 {
 		dst = binary.BigEndian.AppendUint64(append(dst, metaFirst, 8), uint64(m.First))
 	}
+	if m.Expires != 0 {
+		dst = binary.BigEndian.AppendUint64(append(dst, metaExpires, 8), uint64(m.Expires))
+	}
 	if m.Phone != "" {
 		dst = appendMetaField(dst, metaPhone, m.Phone)
 	}
@@ -112,6 +119,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 		return nil, nil
 	}
 	var values [metaPhone + 1]string // the latest value of each kind
+	var numbers [metaExpires + 1]uint64
 	m, text := new(Meta), string(encoded)
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
@@ -137,18 +145,14 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				m.Tags = map[string]string{}
 			}
 			m.Tags[values[metaTagName]] = values[metaTagValue]
-		case metaExcept:
+		case metaExcept, metaFirst, metaExpires:
 			if size != 8 {
 				return nil, ErrMeta
 			}
-			m.Except = binary.BigEndian.Uint64(encoded[at-8:])
-		case metaFirst:
-			if size != 8 {
-				return nil, ErrMeta
-			}
-			m.First = int64(binary.BigEndian.Uint64(encoded[at-8:]))
+			numbers[kind] = binary.BigEndian.Uint64(encoded[at-8:])
 		}
 	}
+	m.Except, m.First, m.Expires = numbers[metaExcept], int64(numbers[metaFirst]), int64(numbers[metaExpires])
 	m.Name, m.Phone = values[metaName], values[metaPhone]
 	if m.Stream.Kind != NoStream {
 		m.Stream.State = values[metaStreamState]

@@ -1,7 +1,6 @@
 package message
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// The messages of a key that have the same name, or the same first ID, are versions of one item.
-// Only the current version is kept; see package feature/versions.
+// The messages of a key that have the same name, or the same first ID, are versions of one message.
+// Only the version with the highest ID is kept; see package feature/versions.
 
 // MaxNameBytes is the maximum length of Meta.Name.
 const MaxNameBytes = 255
@@ -56,10 +55,14 @@ func (m *Message) FirstID() int64 {
 	return m.ID
 }
 
-// CompareVersions orders the versions of an item, of which the greatest is the current one. An edit
-// of a message that has been replaced meanwhile does not displace the replacement.
-func CompareVersions(a, b *Message) int {
-	return cmp.Or(cmp.Compare(a.FirstID(), b.FirstID()), cmp.Compare(a.ID, b.ID))
+// HasVersions reports whether one of the pushes replaces or edits a message.
+func HasVersions(pushes []Push) bool {
+	for i := range pushes {
+		if pushes[i].Meta.IsVersion() {
+			return true
+		}
+	}
+	return false
 }
 
 // AppendVersion appends the JSON members "name" and "first_id", each after a comma, unless they are

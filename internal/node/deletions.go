@@ -11,10 +11,10 @@ import (
 // openDeletions makes n.keys and n.streams report the messages that backends delete. Call it after
 // openStreams, whose deletions would otherwise bypass it, and before the protocols get n.keys.
 func (n *Node) openDeletions() {
-	s := deletions.New(n.peers(), n.hub.NotifyDeleted)
+	s := n.deletions
 	s.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, s.Run)
-	n.keys = reportingKeys{n.keys, s}
+	n.keys = reportingKeys{keysWithVersions{n.keys, n.versions}, s}
 	n.streams.OnDelete(s.Report)
 }
 

@@ -45,7 +45,7 @@ func (n *Node) openEvents(cfg *config.Config) {
 		Appended: e.log.Appended(), UserAgent: "gopush/" + Version, Stats: &e.webhookStats, Log: partLogger(n.log, "webhook"),
 	})
 	e.keeper = keeper.New(keeper.Config{
-		Nodes: nodes, Events: e.log, Store: n.storage.store, Timeout: 2 * storeTimeout, Limits: n.settings.eventLimits,
+		Nodes: nodes, Events: e.log, Store: n.storage.store, Timeout: 2 * storeTimeout, Limits: n.settings.eventLimits, Current: n.versions.Current,
 		Delivered: n.webhookPosition, OnLoss: e.occupancy.Recheck, StateFile: n.eventsStateFile(cfg), Log: partLogger(n.log, "events"),
 	})
 	n.hub.OnRemove(e.keeper.NoteDeleted)

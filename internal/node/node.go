@@ -34,11 +34,13 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/config"
 	"gopush/internal/config/certs"
+	"gopush/internal/feature/deletions"
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/users"
+	"gopush/internal/feature/versions"
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
 	"gopush/internal/gateway"
@@ -85,6 +87,8 @@ type Node struct {
 	presence      *presence.Presence
 	rosters       *roster.Service
 	receipts      *receipts.Service
+	versions      *versions.Service
+	deletions     *deletions.Service
 	wake          *wake.Service
 	webPush       *webpush.Service
 	streamService *streams.Service
@@ -162,6 +166,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain, hooks: n.access.hooks,
 	}
+	n.openVersions(cfg)
 	n.openEvents(cfg)
 	n.openWake(cfg)
 	n.openStreams(cfg)

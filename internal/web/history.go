@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"gopush/internal/base/fair"
@@ -65,7 +66,9 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, g grant.Gr
 	if err != nil {
 		return nil, err
 	}
-	if e.Complete && len(h.legacyMessages) == 0 {
+	// Only Keys.Range tells replaced messages from lost ones.
+	hasVersions := slices.ContainsFunc(e.Messages, func(m message.Message) bool { return m.Meta.IsVersion() })
+	if e.Complete && len(h.legacyMessages) == 0 && !hasVersions {
 		if len(e.Messages) == 0 {
 			return nil, nil
 		}

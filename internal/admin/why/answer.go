@@ -301,6 +301,8 @@ const (
 // explainRemoval explains why a message is no longer stored.
 func (f *Facts) explainRemoval(m *target) (text, advice string) {
 	switch d := f.findDeletion(m.id); {
+	case f.IsReplaced:
+		return "A later push has replaced or edited it.", ""
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
 	case m.mayBeLost:

@@ -74,6 +74,7 @@ type Facts struct {
 	Deletions    []Deletion
 	SimilarKeys  []string // keys that may have been meant; a key that has the message comes first
 	InSimilarKey bool     // the message was pushed to the key SimilarKeys[0]
+	IsReplaced   bool     // a later push has replaced or edited the message
 }
 
 // Policy describes how the key's namespace keeps messages. The zero value describes a key outside
@@ -248,7 +249,7 @@ func (f *Facts) findTarget(id int64) *target {
 // trace of the messages between id and before, and there were none if before is the lower one.
 func (f *Facts) findEvidence(id, before int64) evidence {
 	switch {
-	case before == id, before > id && f.isPosition(id), f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
+	case f.IsReplaced, before == id, before > id && f.isPosition(id), f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
 		return wasStored
 	case f.wasLastSent(id):
 		if before < id {

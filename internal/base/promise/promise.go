@@ -23,4 +23,6 @@ const (
 	WakeUps Promise = "wake"
 	// a user who was banned or erased cannot connect again with an earlier token
 	Bans Promise = "ban"
+	// a lost message is reported even if a replaced message follows it
+	LossesBesideVersions Promise = "replace"
 )

@@ -94,7 +94,8 @@ func (r *round) findFirst(ctx context.Context, key string) int64 {
 }
 
 // withdrawTexts withdraws the events with the given IDs. A wake-up is still needed if it covers a
-// message that exists. That can be a later message, or its own if the deletion has failed.
+// message that exists. That can be a later message, a new version, or its own message if the
+// deletion has failed.
 func (r *round) withdrawTexts(ctx context.Context, ids []int64) error {
 	var w withdrawal
 	for _, id := range ids {
@@ -115,5 +116,8 @@ func (r *round) withdrawTexts(ctx context.Context, ids []int64) error {
 func (r *round) mayCoverStored(ctx context.Context, e event) bool {
 	first, last := e.messageID("message"), e.messageID("last")
 	covered, err := r.cfg.Store.Range(ctx, e.text("key"), first, max(first, last), false, 1, 0)
-	return len(covered) > 0 || err != nil
+	return len(covered) > 0 || err != nil || r.cfg.Current != nil && slices.ContainsFunc([]int64{first, last}, func(id int64) bool {
+		current, err := r.cfg.Current(ctx, e.text("key"), id)
+		return current != nil || err != nil
+	})
 }

@@ -53,6 +53,8 @@ type Config struct {
 	// there is a webhook.
 	Delivered func(ctx context.Context) (position int64, hasWebhook bool, err error)
 	OnLoss    func() // called when the store has lost data
+	// Current returns the current version of a message, or nil if it has none. The field may be nil.
+	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
 	// StateFile lets the node notice a loss of data that happens while the node is stopped. It may be
 	// empty, and its directory need not exist.
 	StateFile string

@@ -1,0 +1,182 @@
+package versions
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/store"
+)
+
+// settleAll does the jobs of many keys. A key that fails does not stop the others.
+func (s *Service) settleAll(ctx context.Context, jobs map[string][]record) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	keys, failures := slices.Collect(maps.Keys(jobs)), make([]error, len(jobs))
+	_ = parallel.Each(len(keys), maxParallel, func(i int) error {
+		w, err := s.load(ctx, keys[i], jobs[keys[i]])
+		if err == nil {
+			_, err = w.settle(ctx)
+		}
+		failures[i] = err
+		return nil
+	})
+	return cmp.Or(failures...)
+}
+
+// A settlement removes the outdated versions of some series of one key.
+type settlement struct {
+	*Service
+	key string
+	// info is read first. A message with an ID up to info.Last that is missing afterwards will never
+	// be stored. Messages with higher IDs are left to their own jobs.
+	info    store.Info
+	jobs    []record // only the IDs and the series are needed
+	indexes []*index
+}
+
+// load prepares a settlement of the series that the jobs name.
+func (s *Service) load(ctx context.Context, key string, jobs []record) (*settlement, error) {
+	info, err := s.cfg.Store.Info(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	w := &settlement{Service: s, key: key, info: info}
+	var series []string
+	for _, j := range jobs {
+		if j.id <= info.Last {
+			w.jobs, series = append(w.jobs, j), append(series, j.series)
+		}
+	}
+	slices.Sort(series)
+	series = slices.Compact(series)
+	w.indexes = make([]*index, len(series))
+	return w, parallel.Each(len(series), maxParallel, func(i int) error {
+		x, err := s.readIndex(ctx, key, series[i])
+		x.ids = slices.DeleteFunc(x.ids, func(id int64) bool { return id > info.Last })
+		w.indexes[i] = x
+		return err
+	})
+}
+
+// A plan lists the changes of a settlement.
+type plan struct {
+	records  []record     // tombstones, and corrected records
+	remove   []int64      // the messages to remove
+	deleted  []int64      // the IDs that clients must be told of
+	obsolete []store.Item // index entries and jobs
+	newest   int64        // the highest ID of a current version
+}
+
+// settle returns the number of messages that it has removed. It is safe to repeat after a failure.
+func (w *settlement) settle(ctx context.Context) (removed int, err error) {
+	stored, err := w.readVersions(ctx)
+	if err != nil || len(w.jobs) == 0 {
+		return 0, err
+	}
+	var p plan
+	for _, x := range w.indexes {
+		p.add(w.key, x, stored)
+	}
+	if err := w.saveRecords(ctx, &p); err != nil {
+		return 0, err
+	}
+	if len(p.remove) > 0 {
+		removed, err = w.cfg.Remove(ctx, w.key, p.remove...)
+	}
+	if len(p.deleted) > 0 {
+		w.cfg.OnDelete(w.key, p.deleted...)
+	}
+	// The hub appends versions without a limit, so that they push no other message out of a full key.
+	// A version that has replaced nothing must make room now.
+	if limit := w.cfg.MaxStored(w.key); err == nil && p.newest > 0 && removed < len(w.jobs) && limit > 0 && w.info.Length-removed > limit {
+		_, err = w.cfg.Store.Trim(ctx, w.key, limit, 0)
+	}
+	if err != nil {
+		return removed, err
+	}
+	for _, j := range w.jobs {
+		p.obsolete = append(p.obsolete, j.job(w.key))
+	}
+	return removed, w.cfg.Store.DeleteItems(ctx, p.obsolete)
+}
+
+// readVersions describes the stored messages that the indexes list, and possibly their neighbours.
+func (w *settlement) readVersions(ctx context.Context) (map[int64]record, error) {
+	const pageMessages, pageBytes = 64, 64 << 10
+	var ids []int64
+	for _, x := range w.indexes {
+		ids = append(ids, x.ids...)
+	}
+	slices.Sort(ids)
+	stored := map[int64]record{}
+	for len(ids) > 0 {
+		found, err := w.cfg.Store.Range(ctx, w.key, ids[0], ids[len(ids)-1], false, min(len(ids), pageMessages), pageBytes)
+		if err != nil || len(found) == 0 {
+			return stored, err
+		}
+		for i := range found {
+			stored[found[i].ID] = recordOf(&found[i])
+		}
+		done, _ := slices.BinarySearch(ids, found[len(found)-1].ID+1)
+		ids = ids[done:]
+	}
+	return stored, nil
+}
+
+// add decides what happens to each version in x.
+func (p *plan) add(key string, x *index, stored map[int64]record) {
+	var current record
+	for _, id := range slices.Backward(x.ids) {
+		switch r, isStored := stored[id]; {
+		case !isStored:
+		case r.series != x.series: // The push has failed, and another message has got its ID.
+			p.records = append(p.records, r)
+		case r.first <= x.fence:
+			p.remove, p.deleted = append(p.remove, id), append(p.deleted, id, r.first)
+		case current.id == 0:
+			current, p.newest = r, max(p.newest, id)
+			continue
+		default:
+			r.isReplaced, r.expires = true, later(r.expires, current.expires)
+			p.remove, p.records = append(p.remove, id), append(p.records, r)
+		}
+		p.obsolete = append(p.obsolete, record{id: id, series: x.series}.indexEntry(key))
+	}
+}
+
+// saveRecords stores p.records. Each tombstone also covers the tombstones directly before it, so a
+// reader skips any number of consecutive versions in one step.
+func (w *settlement) saveRecords(ctx context.Context, p *plan) error {
+	if len(p.records) == 0 {
+		return nil
+	}
+	// A failover must not lose a new version after the old one is deleted.
+	if p.newest > 0 {
+		if err := store.ConfirmStored(ctx, w.cfg.Store, w.key, p.newest); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(p.records, func(a, b record) int { return cmp.Compare(a.id, b.id) })
+	var before []int64
+	for _, r := range p.records {
+		before = append(before, r.prev)
+	}
+	known, err := w.getTombstones(ctx, w.key, before)
+	if err != nil {
+		return err
+	}
+	var items []store.Item
+	for _, r := range p.records {
+		if r.isReplaced {
+			if r.prev, err = w.skip(ctx, w.key, known, r.prev, 0); err != nil {
+				return err
+			}
+			known[r.id] = r.prev
+		}
+		items = append(items, r.item(w.key))
+	}
+	return w.cfg.Store.PutItems(ctx, items)
+}
