@@ -42,7 +42,7 @@ func convertMessages(found []message.Message, connections []records.Record) []wh
 	var deflater ws.Deflater
 	for i := range found {
 		m := &found[i]
-		all[i] = why.Message{ID: m.ID, Prev: m.Prev, Expires: m.Expires}
+		all[i] = why.Message{ID: m.ID, Prev: m.Prev, First: m.FirstID(), Expires: m.Expires}
 		if m.Meta != nil && m.Meta.Sender != nil {
 			all[i].Sender = records.UserOf(m.Meta.Sender.User)
 		}

@@ -39,7 +39,7 @@ const maxPositions = 5 * receipts.MaxPageSize
 // addPositions adds the saved positions of the key to f. If user is not empty, it adds only the
 // positions of that user.
 func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string) error {
-	q := receipts.Query{Key: f.Key, User: user, SkipUnread: true}
+	q := receipts.Query{Key: f.Key, User: user, SkipUnread: true, WithMarks: true}
 	for {
 		page, err := e.cfg.Receipts.List(ctx, q)
 		if err != nil {
@@ -47,7 +47,7 @@ func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string)
 		}
 		for _, r := range page.Receipts {
 			r.User = records.UserOf(r.User)
-			f.Positions = append(f.Positions, why.Position{Holder: r.Holder, ID: r.Acknowledged, Time: r.Time})
+			f.Positions = append(f.Positions, why.Position{Holder: r.Holder, ID: r.Acknowledged, Time: r.Time, Marks: r.Marks})
 		}
 		if q.After = page.Next; q.After == "" || len(f.Positions) >= maxPositions {
 			f.HasMorePositions = q.After != ""

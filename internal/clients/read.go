@@ -60,7 +60,7 @@ func (sv *Service) checkRead(s gateway.Session, c *grant.Claim) error {
 	if err := sv.checkKey(s, c.Key); err != nil {
 		return err
 	}
-	if p := sv.guard.Access().Namespaces.For(c.Key); c.Need == grant.Presence && !p.ListsMembers() || c.Need == grant.History && p.HidesHistory {
+	if p := sv.guard.Access().Namespaces.For(c.Key); c.Need == grant.Presence && !p.ListsMembers() || c.Need&grant.History != 0 && p.HidesHistory {
 		return ErrNotAvailable
 	}
 	return nil
@@ -69,7 +69,11 @@ func (sv *Service) checkRead(s gateway.Session, c *grant.Claim) error {
 // Holder returns the grant of a client that may acknowledge the messages of key. It also returns
 // the holder of the device's position, or of the read marker if device is empty.
 func (sv *Service) Holder(s gateway.Session, key, device string, do *gateway.Step) (grant.Grant, message.Holder, error) {
-	g, err := sv.GrantRead(s, key, grant.Subscribe, do)
+	return sv.holderWith(s, key, grant.Subscribe, device, do)
+}
+
+func (sv *Service) holderWith(s gateway.Session, key string, need grant.Rights, device string, do *gateway.Step) (grant.Grant, message.Holder, error) {
+	g, err := sv.GrantRead(s, key, need, do)
 	if err != nil {
 		return g, message.Holder{}, err
 	}

@@ -74,11 +74,13 @@ func CheckDevice(name string) error {
 	return nil
 }
 
-// ReadMarker reports that a user's read marker in a key has moved. Reports from different nodes may
-// overtake each other, so the one with the highest ID counts.
+// ReadMarker reports that a user's read marker or marks in a key have changed. Reports from
+// different nodes may overtake each other.
 type ReadMarker struct {
 	Key, User string
 	ID        int64
-	Unread    int    // the number of stored messages after ID that the user has not sent
-	Client    string // the ID of the connection that has moved the marker, or empty
+	Unread    int    // the number of unread messages
+	Client    string // the ID of the connection that has made the change, or empty
+	// Inbox has further JSON members for the notice, each after a comma, if the user has marks.
+	Inbox string `json:",omitempty"`
 }

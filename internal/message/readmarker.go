@@ -12,5 +12,6 @@ func (m *ReadMarker) AppendJSON(dst []byte) []byte {
 	dst = AppendKey(append(dst, `{"read":{"key":`...), m.Key)
 	dst = AppendID(append(dst, `,"id":"`...), m.ID)
 	dst = strconv.AppendInt(append(dst, `","unread":`...), int64(m.Unread), 10)
+	dst = append(dst, m.Inbox...)
 	return EscapeLineBreaks(append(dst, "}}"...), from)
 }

@@ -52,6 +52,7 @@ const (
 /v1/keys/{key}              read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/connections  read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/groups       read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}/inbox        admin    (admin)  admin    (admin)  (admin)
 /v1/keys/{key}/presence     read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/receipts     read     (read)   admin    (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin

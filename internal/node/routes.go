@@ -37,6 +37,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		{Pattern: "POST /emulation", Serve: n.centrifuge.Emulate(n.gateway)},
 		pusher.HealthRoute(),
 	}
+	routes = append(routes, n.receipts.InboxRoutes(admit.InboxReader, admit.Subscriber)...)
 	return slices.Concat(routes, n.receipts.PublicRoutes(admit.Subscriber), n.webPush.PublicRoutes(admit.Subscriber), n.webPush.PhoneRoutes(admit.User), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }
 

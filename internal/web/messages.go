@@ -13,14 +13,14 @@ import (
 	"gopush/internal/message"
 )
 
-// listedMessage is a stored message in the response to GET /v1/keys/{key}/messages. Type says which
+// ListedMessage is a stored message in the response to GET /v1/keys/{key}/messages. Type says which
 // field holds the message:
 //
 //   - "json": Payload holds a JSON value. The fields of a Redis stream entry become a JSON object.
 //   - "text": Text holds the message. Base64 holds it too, because the first release of gopush
 //     offered only that form.
 //   - "bytes": Base64 holds the message.
-type listedMessage struct {
+type ListedMessage struct {
 	ID      string            `json:"id"`
 	Type    string            `json:"type"`
 	Payload json.RawMessage   `json:"payload,omitempty"`
@@ -33,7 +33,7 @@ type listedMessage struct {
 	FirstID string            `json:"first_id,omitempty"` // absent unless the message is an edit
 }
 
-// listedSender is the client that published a listedMessage.
+// listedSender is the client that published a ListedMessage.
 type listedSender struct {
 	User    string          `json:"user"`
 	Client  string          `json:"client"`
@@ -41,8 +41,9 @@ type listedSender struct {
 	KeyInfo json.RawMessage `json:"key_info,omitempty"`
 }
 
-func newListedMessage(m *message.Message) listedMessage {
-	v := listedMessage{ID: message.FormatID(m.ID)}
+// NewListedMessage returns m as the HTTP API lists it.
+func NewListedMessage(m *message.Message) ListedMessage {
+	v := ListedMessage{ID: message.FormatID(m.ID)}
 	payload := m.Payload
 	if m.Form == message.Fields {
 		payload = m.AppendPayload(nil)
@@ -79,7 +80,7 @@ func newListedMessage(m *message.Message) listedMessage {
 // messagePage is one page of a list of messages. If there are more messages, the next request
 // passes Next as the query parameter "after", or as "before" if the list is reversed.
 type messagePage struct {
-	Messages []listedMessage `json:"messages"`
+	Messages []ListedMessage `json:"messages"`
 	Next     string          `json:"next,omitempty"`
 }
 
@@ -145,9 +146,9 @@ func (l *listener) serveMessages(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := messagePage{Messages: make([]listedMessage, len(found))}
+	p := messagePage{Messages: make([]ListedMessage, len(found))}
 	for i := range found {
-		p.Messages[i] = newListedMessage(&found[i])
+		p.Messages[i] = NewListedMessage(&found[i])
 	}
 	if more {
 		p.Next = message.FormatID(found[len(found)-1].ID)

@@ -31,7 +31,7 @@ type ScheduledPush struct {
 
 // NewScheduledPush describes p, which must have a Schedule.
 func NewScheduledPush(p *message.Push) ScheduledPush {
-	m := newListedMessage(&message.Message{Payload: p.Payload})
+	m := NewListedMessage(&message.Message{Payload: p.Payload})
 	v := ScheduledPush{
 		Schedule: p.Schedule.Name, At: p.Schedule.At.UTC(), Expire: int64(p.Expire / time.Second),
 		Type: m.Type, Payload: m.Payload, Text: m.Text, Base64: m.Base64,

@@ -146,7 +146,7 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 		if len(c.positions) == 0 || c.user != "" && c.user == m.sender() {
 			continue
 		}
-		if hasPositions = true; c.isBehind(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
+		if hasPositions = true; c.isBehind(m) && !c.hasDismissed(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
 			return true
 		}
 	}
@@ -172,6 +172,7 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 			a.Advice = n.Remedy
 		}
 	}
+	a.Text += f.describeMutes(m)
 	slices.SortStableFunc(a.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return a
 }

@@ -18,6 +18,7 @@ type Position struct {
 	message.Holder           // Holder.User has the form of records.UserOf
 	ID             int64     // 0 if nothing was acknowledged
 	Time           time.Time // when that ID was acknowledged
+	Marks          Marks     // may be nil
 }
 
 // resumes reports whether the holder's subscriptions start at the position.
@@ -88,6 +89,11 @@ func (f *Facts) tracePositions(d *delivery, m *target) {
 		}
 		if p.IsReadMarker() {
 			d.readMarker = p
+		}
+	}
+	for _, p := range d.client.positions {
+		if p.Marks != nil {
+			d.traceMark(p, m)
 		}
 	}
 	if d.proof != nil && d.received == nil && d.sent != nil {

@@ -92,6 +92,7 @@ type Policy struct {
 // Message is a stored message.
 type Message struct {
 	ID, Prev        int64 // Prev is the ID of the previous stored message
+	First           int64 // the message's ID before its first edit; 0 means ID
 	Bytes           int   // lower bound for the message's size on the wire; 0 if unknown
 	CompressedBytes int   // like Bytes, for a connection with compression
 	Expires         time.Time

@@ -23,22 +23,26 @@ type Receipt struct {
 	message.Holder
 	Acknowledged int64     // the position; 0 if nothing was acknowledged
 	Time         time.Time // when that ID was acknowledged; zero if nothing was
-	// Unread is the number of stored messages after the position, without the user's own messages.
-	Unread int
+	Marks        Marks     // empty for a device
+	// Unread is the number of stored messages that are neither read nor archived; see flagsOf.
+	// Unseen is the number of those that are above both the position and the seen messages.
+	Unread, Unseen int
 	// MoreUnread means that Unread is only a lower bound, because there were too many messages.
 	MoreUnread bool
 }
 
-func newReceipt(h message.Holder, p position) Receipt {
+func newReceipt(h message.Holder, p position, marks Marks) Receipt {
 	if p.id == 0 {
-		return Receipt{Holder: h}
+		return Receipt{Holder: h, Marks: marks}
 	}
-	return Receipt{Holder: h, Acknowledged: p.id, Time: time.UnixMilli(p.time)}
+	return Receipt{Holder: h, Marks: marks, Acknowledged: p.id, Time: time.UnixMilli(p.time)}
 }
 
 // Acknowledge moves a position forward to a.ID, and returns when the position is durable. A lower
-// ID changes nothing, and is not an error. The error is message.ErrNotIssued if the key has not had
+// ID does not move it, and is not an error. The error is message.ErrNotIssued if the key has not had
 // a message with such a high ID. After any other error, the caller should repeat the request.
+//
+// For a read marker, Acknowledge also clears the marks "read" and "unread" up to a.ID.
 func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 	key := a.Grant.Key()
 	id, err := grant.Use(a.Grant, grant.Subscribe, func(key string) (int64, error) { return s.checkID(ctx, key, a.ID) })
@@ -47,7 +51,11 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 	}
 	at := slot{key, a.Holder}
 	defer s.Hold(key, a.Holder.User)()
-	old, owned, err := s.loadGranted(ctx, a.Grant, a.Holder)
+	marks, err := s.registry.loadMarks(ctx, at)
+	if err != nil {
+		return Receipt{}, err
+	}
+	old, owned, err := s.loadJoining(ctx, a.Grant, a.Holder)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -56,9 +64,15 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 		return Receipt{}, fmt.Errorf("save a position: %w", err)
 	}
 	s.stats.acknowledged.Add(1)
-	receipt, err := s.describe(ctx, a.Grant, a.Holder, current, fullCount)
-	if err == nil && current.id > old.id && a.Holder.IsReadMarker() && a.Holder.User != "" {
-		s.markers.announce(ctx, message.ReadMarker{Key: key, User: a.Holder.User, ID: current.id, Unread: receipt.Unread, Client: a.Client})
+	covered := marks.filter(func(name markName, _ mark) bool { return name.kind == readMark && name.id <= id })
+	if err := s.registry.dropMarks(ctx, at, marks, covered); err != nil {
+		return Receipt{}, fmt.Errorf("delete marks: %w", err)
+	}
+	s.registry.renewMarks(ctx, at, current, marks)
+	receipt, err := s.describe(ctx, a.Grant, newReceipt(a.Holder, current, marks), fullCount)
+	wereUnread := covered.filter(func(_ markName, m mark) bool { return m.value == 0 })
+	if err == nil && (current.id > old.id || len(wereUnread) > 0) {
+		s.announce(ctx, key, &receipt, notice{a.Client, "read", wereUnread})
 	}
 	return receipt, err
 }
@@ -85,22 +99,41 @@ func (s *Service) Status(ctx context.Context, g grant.Grant, h message.Holder) (
 }
 
 func (s *Service) status(ctx context.Context, g grant.Grant, h message.Holder, limit countLimit) (Receipt, error) {
-	at := slot{g.Key(), h}
-	if !at.holder.IsReadMarker() { // A read marker is written as soon as it moves.
+	if !h.IsReadMarker() { // A read marker is written as soon as it moves.
 		s.flusher.flushIfResponsive(ctx)
 	}
-	defer s.Hold(at.key, at.holder.User)()
+	receipt, err := s.loadReceipt(ctx, g, h)
+	if err != nil {
+		return Receipt{}, err
+	}
+	return s.describe(ctx, g, receipt, limit)
+}
+
+// loadReceipt returns the position and the marks of h, without counts, and renews them.
+func (s *Service) loadReceipt(ctx context.Context, g grant.Grant, h message.Holder) (Receipt, error) {
+	at := slot{g.Key(), h}
+	defer s.Hold(at.key, h.User)()
+	// Acknowledge moves the marker before it deletes marks. Read them in the opposite order, so that
+	// a message that was marked as read cannot look unread.
+	marks, err := s.registry.loadMarks(ctx, at)
+	if err != nil {
+		return Receipt{}, err
+	}
 	current, owned, err := s.loadGranted(ctx, g, h)
 	if err != nil {
 		return Receipt{}, err
 	}
 	s.renew(at, owned)
-	return s.describe(ctx, g, h, current, limit)
+	if _, isStored := owned[h]; isStored {
+		s.registry.renewMarks(ctx, at, current, marks)
+	}
+	return newReceipt(h, current, marks), nil
 }
 
-func (s *Service) describe(ctx context.Context, g grant.Grant, h message.Holder, p position, limit countLimit) (Receipt, error) {
+// describe returns r with its counts.
+func (s *Service) describe(ctx context.Context, g grant.Grant, r Receipt, limit countLimit) (Receipt, error) {
 	return grant.Use(g, grant.Subscribe, func(key string) (Receipt, error) {
-		receipts := []Receipt{newReceipt(h, p)}
+		receipts := []Receipt{r}
 		err := s.counter.count(ctx, key, receipts, limit)
 		return receipts[0], err
 	})

@@ -19,8 +19,9 @@ type Query struct {
 	Token uint64 // if set and User is not, only the receipts of the token with this tag are selected
 	After string // Page.Next of the previous page, or empty
 	Limit int    // 0 means MaxPageSize
-	// SkipUnread leaves the unread counts at 0, so that no messages are read.
-	SkipUnread bool
+	// SkipUnread leaves the unread counts at 0, so that no messages are read. The marks are then
+	// left out too, unless WithMarks is set.
+	SkipUnread, WithMarks bool
 }
 
 // Page is a part of the receipts of a key. The receipts of one user or token follow each other,
@@ -54,11 +55,14 @@ func (s *Service) List(ctx context.Context, q Query) (Page, error) {
 	}
 	for i := range items {
 		if h, ok := parseName(items[i].Name); ok {
-			page.Receipts = append(page.Receipts, newReceipt(h, recordOf(&items[i]).position))
+			page.Receipts = append(page.Receipts, newReceipt(h, recordOf(&items[i]).position, nil))
 		}
 	}
-	if q.SkipUnread {
-		return page, nil
+	if !q.SkipUnread || q.WithMarks {
+		err = s.registry.addMarks(ctx, q.Key, page.Receipts)
+	}
+	if err != nil || q.SkipUnread {
+		return page, err
 	}
 	return page, s.counter.count(ctx, q.Key, page.Receipts, fullCount)
 }
@@ -117,8 +121,9 @@ func (s *Service) scan(ctx context.Context, key string, visit func([]store.Item)
 	}
 }
 
-// Forget deletes the stored positions of user in key, or all those in key if user is empty. It
-// returns their number. Unlike Remove, it does not keep the nodes from writing them again.
+// Forget deletes the marks and the stored positions of user in key, or all those in key if user is
+// empty. It returns the number of positions. Unlike Remove, it does not keep the nodes from writing
+// them again.
 func (s *Service) Forget(ctx context.Context, key, user string) (int, error) {
 	return store.RemoveDurably(ctx, s.cfg.Store, keySet(key), func() (int, error) {
 		if user != "" {
@@ -128,8 +133,11 @@ func (s *Service) Forget(ctx context.Context, key, user string) (int, error) {
 	})
 }
 
-// forgetKey removes all positions in key, and returns their number.
+// forgetKey removes all marks and positions in key, and returns the number of positions.
 func (s *Service) forgetKey(ctx context.Context, key string) (removed int, err error) {
+	if err := s.registry.forgetMarks(ctx, key, "", true); err != nil {
+		return 0, err
+	}
 	err = s.scan(ctx, key, func(items []store.Item) error {
 		holders := make([]message.Holder, 0, len(items))
 		for i := range items {

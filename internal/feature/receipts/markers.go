@@ -35,9 +35,9 @@ func newMarkers(nodes peers.Nodes, st *stats) *markers {
 	return m
 }
 
-// OnRead sets the function that is called on every node when a user's read marker has moved. Calls
-// may be concurrent. The function should return at once if the user has no connection to the node.
-// Call OnRead before the node serves requests.
+// OnRead sets the function that is called on every node when a user's read marker or marks have
+// changed. Calls may be concurrent. The function should return at once if the user has no
+// connection to the node. Call OnRead before the node serves requests.
 func (s *Service) OnRead(notify func(context.Context, message.ReadMarker)) { s.markers.notify = notify }
 
 func (m *markers) announce(ctx context.Context, marker message.ReadMarker) {

@@ -1,6 +1,7 @@
 // Package receipts keeps positions: the highest message ID that a device, or a user on any device,
 // has acknowledged in a key. The position of a user on any device is called the read marker. The
-// package also counts unread messages, and reports moved read markers.
+// package also counts unread messages, and reports moved read markers. An inbox (inbox.go) lists
+// messages with the read marker and with the marks on single messages (marks.go).
 //
 //	pongs, XACK ── Confirm ──> writer ── twice a second ──┐
 //	HTTP, rpc ──── Acknowledge ───────────────────────────┼──> store ──> Position, List, Highest
@@ -91,6 +92,9 @@ type Config struct {
 	// also stops the user's present subscriptions from calling Confirm. Both fields may be nil.
 	Detach   func(ctx context.Context, key, user string) error
 	Removals *grant.Removals
+	// OnJoin is called under Hold before a user subscribes with a device, acknowledges or marks. Its
+	// error fails that request. It may be nil.
+	OnJoin func(ctx context.Context, g grant.Grant, user string) error
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging
@@ -187,7 +191,7 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 	at := slot{g.Key(), h}
 	s.flusher.flushIfResponsive(ctx)
 	defer s.Hold(at.key, h.User)()
-	current, owned, err := s.loadGranted(ctx, g, h)
+	current, owned, err := s.loadJoining(ctx, g, h)
 	if err != nil {
 		return 0, err
 	}
@@ -201,6 +205,9 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 		}
 	}
 	s.renew(at, owned)
+	if marker, ok := owned[at.owner()]; ok && s.isStale(marker) {
+		_, _ = s.loadReceipt(ctx, g, at.owner()) // This renews the marks, which can also be done later.
+	}
 	return current.id, nil
 }
 
@@ -220,6 +227,15 @@ func (s *Service) loadGranted(ctx context.Context, g grant.Grant, h message.Hold
 	return current, owned, cmp.Or(err, g.Check(grant.Subscribe))
 }
 
+// loadJoining is like loadGranted, for a request that gives h a position.
+func (s *Service) loadJoining(ctx context.Context, g grant.Grant, h message.Holder) (position, map[message.Holder]record, error) {
+	current, owned, err := s.loadGranted(ctx, g, h)
+	if err == nil && h.User != "" && s.cfg.OnJoin != nil {
+		err = cmp.Or(s.cfg.OnJoin(ctx, g, h.User), g.Check(grant.Subscribe))
+	}
+	return current, owned, err
+}
+
 // load returns the current position in a slot, which may not have been written yet. It also returns
 // all stored positions that the slot's user or token has in the key.
 func (s *Service) load(ctx context.Context, at slot) (current position, owned map[message.Holder]record, err error) {
@@ -236,13 +252,17 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 // the same user or token, so that they do not expire while they are in use. It skips a position
 // that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
-	keep := s.cfg.Limits().Keep
-	fresh := s.cfg.Now().Add(keep - min(keep/16, time.Hour))
 	for h, r := range owned {
-		if (h == at.holder || h.IsReadMarker()) && r.expires.Before(fresh) {
+		if (h == at.holder || h.IsReadMarker()) && s.isStale(r) {
 			s.writer.add(slot{at.key, h}, r.position)
 		}
 	}
+}
+
+// isStale reports whether a stored position is due for renewal.
+func (s *Service) isStale(r record) bool {
+	keep := s.cfg.Limits().Keep
+	return r.expires.Before(s.cfg.Now().Add(keep - min(keep/16, time.Hour)))
 }
 
 // Sync returns when the positions that any node has accepted before the call are in the store. It

@@ -171,9 +171,12 @@ func (r *registry) limitKeys(ctx context.Context, at slot) error {
 	return r.cfg.Store.DeleteItems(ctx, oldest)
 }
 
-// forgetUser removes the positions of user in key, and returns their number.
+// forgetUser removes the marks and positions of user in key, and returns the number of positions.
 func (r *registry) forgetUser(ctx context.Context, key, user string) (int, error) {
 	owned, err := r.loadOwned(ctx, slot{key, message.Holder{User: user}})
+	if _, hasMarker := owned[message.Holder{User: user}]; err == nil {
+		err = r.forgetMarks(ctx, key, user, hasMarker)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -34,7 +34,10 @@ func (s *Service) PublicRoutes(authorize Authorizer) []web.Route {
 
 // Routes returns the routes of the admin listeners.
 func (s *Service) Routes() []web.Route {
+	inbox := inboxHandlers{s, "user", s.identifyUser}
 	return []web.Route{
+		{Pattern: "GET /v1/keys/{key}/inbox", Backend: true, JSON: inbox.servePage},
+		{Pattern: "POST /v1/keys/{key}/inbox", Backend: true, JSON: inbox.serveChange},
 		{Pattern: "GET /v1/keys/{key}/receipts", Backend: true, Right: auth.Read, JSON: s.serveList},
 		{Pattern: "POST /v1/keys/{key}/receipts", Backend: true, JSON: s.serveMarkRead},
 		{Pattern: "DELETE /v1/keys/{key}/receipts", Backend: true, Audit: "forget receipts", JSON: s.serveForget},
@@ -106,10 +109,18 @@ func (h publicHandlers) serveAck(r *http.Request) (any, error) {
 // answerAck applies a, and returns the response to the request r.
 func (s *Service) answerAck(r *http.Request, a Ack) (any, error) {
 	receipt, err := s.Acknowledge(r.Context(), a)
-	if errors.Is(err, message.ErrNotIssued) {
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_id", Message: err.Error()}
+	return receipt.status(), toWebError(err)
+}
+
+// toWebError gives a status and a code to the errors that package web does not know.
+func toWebError(err error) error {
+	switch {
+	case errors.Is(err, message.ErrNotIssued):
+		return &web.Error{Status: http.StatusBadRequest, Code: "bad_id", Message: err.Error()}
+	case errors.Is(err, ErrTooManyMarks):
+		return &web.Error{Status: http.StatusConflict, Code: "too_many_marks", Message: err.Error()}
 	}
-	return receipt.status(), err
+	return err
 }
 
 // hasBody reports whether the body of r is not empty. It may consume a byte of the body.
@@ -172,6 +183,15 @@ func (s *Service) serveList(r *http.Request) (any, error) {
 	return response, err
 }
 
+// identifyUser returns a backend's grant, and the read marker of the user for whom it acts.
+func (s *Service) identifyUser(r *http.Request, params url.Values) (g grant.Grant, h message.Holder, err error) {
+	if !params.Has("user") {
+		return g, h, &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: "name the user, as ?user=USER"}
+	}
+	h.User = params.Get("user")
+	return grant.OnBehalfOf(h.User, r.PathValue("key"), s.cfg.Removals), h, checkUser(h.User)
+}
+
 // serveMarkRead moves a user's read marker for a backend.
 func (s *Service) serveMarkRead(r *http.Request) (any, error) {
 	params, err := parseAdminQuery(r, "user", "id")
@@ -182,13 +202,13 @@ func (s *Service) serveMarkRead(r *http.Request) (any, error) {
 	// marks all messages as read.
 	case hasBody(r):
 		return nil, web.BadBody("this path takes no body; send the user and the ID as ?user=USER&id=ID")
-	case !params.Has("user"):
-		return nil, &web.Error{Status: http.StatusBadRequest, Code: "bad_user", Message: "name the user who has read the messages, as ?user=USER"}
 	}
-	key, user := r.PathValue("key"), params.Get("user")
-	a := Ack{Grant: grant.OnBehalfOf(user, key, s.cfg.Removals), Holder: message.Holder{User: user}}
+	var a Ack
+	if a.Grant, a.Holder, err = s.identifyUser(r, params); err != nil {
+		return nil, err
+	}
 	if !params.Has("id") {
-		info, err := s.cfg.Store.Info(r.Context(), key)
+		info, err := s.cfg.Store.Info(r.Context(), a.Grant.Key())
 		if err != nil {
 			return nil, fmt.Errorf("read the last ID: %w", err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"sort"
 
 	"gopush/internal/message"
 )
@@ -25,14 +24,8 @@ func (l countLimit) maxBytes() int {
 	return 64 << 20
 }
 
-const (
-	// These constants limit the pages that are read from the store, in messages and in bytes. The
-	// first page is small, because most users have few unread messages.
-	firstPage, firstPageBytes = 128, 64 << 10
-	laterPage, laterPageBytes = 1024, 1 << 20
-	// maxLongCounts limits the concurrent reads of pages after the first. Further reads wait.
-	maxLongCounts = 4
-)
+// maxLongCounts limits the concurrent reads of pages after the first. Further reads wait.
+const maxLongCounts = 4
 
 // counter counts unread messages. It reads the messages instead of keeping numbers, so the result
 // is right after messages have expired or were deleted, and a push costs nothing.
@@ -45,13 +38,6 @@ func newCounter(s Messages) *counter {
 	return &counter{store: s, long: make(chan struct{}, maxLongCounts)}
 }
 
-// newest holds the IDs of the newest messages of a key, in descending order.
-type newest struct {
-	all    []int64
-	sentBy map[string][]int64 // the IDs of the messages that each user has sent
-	cutAt  int64              // ID of the newest message that a limit has left out, or 0
-}
-
 // count sets the number of unread messages in each receipt. It reads the messages only once.
 func (c *counter) count(ctx context.Context, key string, receipts []Receipt, limit countLimit) error {
 	if len(receipts) == 0 {
@@ -59,60 +45,45 @@ func (c *counter) count(ctx context.Context, key string, receipts []Receipt, lim
 	}
 	lowest := int64(math.MaxInt64 - 1)
 	for i := range receipts {
-		lowest = min(lowest, receipts[i].Acknowledged)
+		lowest = min(lowest, receipts[i].floor())
 	}
-	found, err := c.readAfter(ctx, key, lowest, limit)
-	if err != nil {
+	sc := c.newScanner(key, limit, func(m *message.Message) bool {
+		for i := range receipts {
+			receipts[i].tally(m, receipts[i].flagsOf(m))
+		}
+		return true
+	})
+	if err := sc.scan(ctx, lowest, math.MaxInt64); err != nil {
 		return fmt.Errorf("count unread messages: %w", err)
 	}
 	for i := range receipts {
-		r := &receipts[i]
-		r.Unread = countAbove(found.all, r.Acknowledged) - countAbove(found.sentBy[r.User], r.Acknowledged)
-		r.MoreUnread = found.cutAt > r.Acknowledged
+		receipts[i].MoreUnread = sc.cutAt > receipts[i].floor()
 	}
 	return nil
 }
 
-func countAbove(descending []int64, id int64) int {
-	return sort.Search(len(descending), func(i int) bool { return descending[i] <= id })
-}
+// floor returns an ID up to which all messages are read.
+func (r *Receipt) floor() int64 { return min(r.Acknowledged, r.Marks.below(readMark, 0)) }
 
-// readAfter reads the messages of key that have an ID above the given one, newest first.
-func (c *counter) readAfter(ctx context.Context, key string, after int64, limit countLimit) (newest, error) {
-	found, bytes := newest{sentBy: map[string][]int64{}}, 0
-	page, err := c.store.Range(ctx, key, after+1, math.MaxInt64, true, firstPage, firstPageBytes)
-	for err == nil && len(page) > 0 {
-		for i := range page {
-			if len(found.all) == int(limit) || bytes > limit.maxBytes() {
-				found.cutAt = page[i].ID
-				return found, nil
-			}
-			found.add(&page[i])
-			bytes += page[i].Size()
-		}
-		oldest := &page[len(page)-1]
-		if oldest.Prev <= after {
-			break
-		}
-		page, err = c.readLaterPage(ctx, key, after+1, oldest.ID-1)
+// flagsOf returns the state of m. A message without a mark is read if the position has reached it,
+// or if the user has sent it.
+func (r *Receipt) flagsOf(m *message.Message) Flags {
+	id := m.FirstID()
+	isRead := id <= r.Acknowledged || r.User != "" && m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == r.User
+	if len(r.Marks) == 0 {
+		return Flags{IsRead: isRead}
 	}
-	return found, err
-}
-
-func (c *counter) readLaterPage(ctx context.Context, key string, from, to int64) ([]message.Message, error) {
-	select {
-	case c.long <- struct{}{}:
-		defer func() { <-c.long }()
-		return c.store.Range(ctx, key, from, to, true, laterPage, laterPageBytes)
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if own, ok := r.Marks[markName{readMark, id}]; ok {
+		isRead = own.value != 0
 	}
+	return Flags{isRead, r.Marks.isArchived(id)}
 }
 
-func (n *newest) add(m *message.Message) {
-	n.all = append(n.all, m.ID)
-	if m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User != "" {
-		user := m.Meta.Sender.User
-		n.sentBy[user] = append(n.sentBy[user], m.ID)
+// tally adds m to the counts of r.
+func (r *Receipt) tally(m *message.Message, flags Flags) {
+	if flags.isIn(viewUnread) {
+		if r.Unread++; m.FirstID() > max(r.Acknowledged, r.Marks.seen()) {
+			r.Unseen++
+		}
 	}
 }

@@ -22,6 +22,8 @@ type Receipts interface {
 	Acknowledge(ctx context.Context, a receipts.Ack) (receipts.Receipt, error)
 	Status(ctx context.Context, g grant.Grant, h message.Holder) (receipts.Receipt, error)
 	Count(ctx context.Context, keys []string, holderOf receipts.HolderFunc) (receipts.Counts, error)
+	Inbox(ctx context.Context, g grant.Grant, h message.Holder, q receipts.InboxQuery) (receipts.InboxPage, error)
+	Change(ctx context.Context, g grant.Grant, h message.Holder, c receipts.Change) (receipts.InboxState, error)
 }
 
 // ackRequest is the data of a call of ackMethod.
@@ -108,16 +110,26 @@ func (p *Protocol) acknowledge(ctx context.Context, a receipts.Ack, hasID bool) 
 	} else {
 		receipt, err = p.cfg.Receipts.Status(ctx, a.Grant, a.Holder)
 	}
-	switch {
-	case errors.Is(err, message.ErrNotIssued):
-		return nil, invalid(err)
-	case errors.Is(err, receipts.ErrNoRoom):
-		return nil, clients.Explained{Code: clients.ErrBusy, Cause: err}
-	case err != nil:
-		p.cfg.Log.Debug("acknowledgement failed", "key", a.Grant.Key(), "err", err)
-		return nil, clients.ErrInternal
+	if err != nil {
+		return nil, p.receiptsError(a.Grant.Key(), err)
 	}
 	// Strings and numbers can always be encoded.
 	data, _ := json.Marshal(ackResult{message.FormatID(receipt.Acknowledged), receipt.Unread, receipt.MoreUnread})
 	return &reply{RPC: &rpcResult{data}}, nil
+}
+
+// receiptsError converts an error of Config.Receipts to the error for the client.
+func (p *Protocol) receiptsError(key string, err error) error {
+	switch {
+	case errors.Is(err, message.ErrNotIssued):
+		return invalid(err)
+	case errors.Is(err, receipts.ErrNoRoom):
+		return clients.Explained{Code: clients.ErrBusy, Cause: err}
+	case errors.Is(err, receipts.ErrTooManyMarks):
+		return clients.Explained{Code: clients.ErrLimit, Cause: err}
+	case errors.Is(err, message.ErrOldNodes):
+		return clients.ErrOldNodes
+	}
+	p.cfg.Log.Debug("request for receipts failed", "key", key, "err", err)
+	return clients.ErrInternal
 }

@@ -197,6 +197,10 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		return nil, p.ack(s, c, cmd, do)
 	case cmd.RPC != nil && cmd.RPC.Method == unreadMethod:
 		return nil, p.unread(s, c, cmd, do)
+	case cmd.RPC != nil && cmd.RPC.Method == inboxMethod:
+		return nil, p.inbox(s, c, cmd, do)
+	case cmd.RPC != nil && cmd.RPC.Method == markMethod:
+		return nil, p.mark(s, c, cmd, do)
 	case cmd.RPC != nil && c.readsStreams && (cmd.RPC.Method == readMethod || cmd.RPC.Method == stopMethod):
 		return nil, p.callStream(s, c, cmd, do)
 	case cmd.RPC != nil:

@@ -112,6 +112,7 @@ func centrifugePaths() []*Path {
 			ask: overWebSocket.asks(func(c *Client) string { return fmt.Sprintf(`"rpc":{"method":"test","data":%q}`, c.Payload) }),
 		},
 	}
+	paths = append(paths, centrifugeInboxPaths()...)
 	end := regexp.MustCompile(`"unsubscribe":|"disconnect":`)
 	// The node omits the member "recovered" if it is false.
 	gap, noGap := regexp.MustCompile(`"was_recovering":true|"gap":true`), regexp.MustCompile(`"recovered":true`)

@@ -142,7 +142,7 @@ const PusherPrefix = "pusher:1:"
 
 // Paths returns all paths.
 func Paths() []*Path {
-	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
+	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), httpInboxPaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
 }
 
 // IsLive reports whether the path delivers messages or notices after its request has been answered.

@@ -1,0 +1,108 @@
+package centrifuge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"gopush/internal/feature/receipts"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+const (
+	// These methods of an rpc list and change an inbox. The node answers them without the rpc hook.
+	inboxMethod, markMethod = "gopush.inbox", "gopush.mark"
+
+	inboxEnvelope = 384 // maximum size of a page without its messages, in bytes
+	flagsEnvelope = 32  // maximum size of the flags of a message, in bytes
+)
+
+// parseInboxCall parses and checks the data of an rpc. The key is a field of the request.
+func parseInboxCall(s gateway.Session, cmd *command, request interface{ Check() error }, key *string) error {
+	d := json.NewDecoder(bytes.NewReader(cmd.RPC.Data))
+	d.DisallowUnknownFields()
+	if err := d.Decode(request); err != nil {
+		return fmt.Errorf("the data is not the JSON object of %s: %.200s", cmd.RPC.Method, strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return cmp.Or(message.CheckKey(*key, s.Limits().MaxKeyBytes), request.Check())
+}
+
+// inbox answers a call of inboxMethod, unless it returns an error.
+func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway.Step) error {
+	var r struct {
+		Key string `json:"key"`
+		receipts.InboxQuery
+	}
+	if err := parseInboxCall(s, cmd, &r, &r.Key); err != nil {
+		return invalid(err)
+	}
+	g, holder, err := p.cfg.Clients.InboxReader(s, r.Key, do)
+	if err != nil {
+		return err
+	}
+	report, maxBytes := s.ReadReport(), s.Limits().MaxPendingBytes
+	do.MaxReply = maxBytes
+	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
+		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.InboxQuery)
+		if err != nil {
+			return nil, p.receiptsError(r.Key, err)
+		}
+		data := encodeInbox(&page, maxBytes-inboxEnvelope)
+		// Report the range for gopush why. A view leaves out only messages that the user has marked.
+		if n := len(page.Messages); n > 0 && r.IDs == nil && r.View != "archived" {
+			report.Add(r.Key, page.Messages[0].FirstID(), page.Messages[n-1].FirstID())
+		}
+		return &reply{RPC: &rpcResult{data}}, nil
+	})
+	return nil
+}
+
+// encodeInbox truncates page to maxBytes, but to no less than one message, and returns its JSON.
+func encodeInbox(page *receipts.InboxPage, maxBytes int) []byte {
+	type row struct {
+		Publication
+		receipts.Flags
+	}
+	rows := make([]row, 0, len(page.Messages))
+	for i, m := range page.Messages {
+		pub := frameJSON.publication(&m.Message)
+		if maxBytes -= len(pub.Data) + metaSize(m.Meta) + messageEnvelope + flagsEnvelope; maxBytes < 0 && i > 0 {
+			page.Truncate(i)
+			break
+		}
+		rows = append(rows, row{pub, m.Flags})
+	}
+	return message.EscapeLineBreaks(web.EncodeJSON(struct {
+		Messages []row `json:"messages"`
+		*receipts.InboxPage
+	}{rows, page}), 0)
+}
+
+// mark answers a call of markMethod, unless it returns an error.
+func (p *Protocol) mark(s gateway.Session, c *client, cmd *command, do *gateway.Step) error {
+	var r struct {
+		Key string `json:"key"`
+		receipts.Change
+	}
+	if err := parseInboxCall(s, cmd, &r, &r.Key); err != nil {
+		return invalid(err)
+	}
+	g, holder, err := p.cfg.Clients.Holder(s, r.Key, "", do)
+	if err != nil {
+		return err
+	}
+	r.Client = s.ClientID()
+	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
+		state, err := p.cfg.Receipts.Change(ctx, g, holder, r.Change)
+		if err != nil {
+			return nil, p.receiptsError(r.Key, err)
+		}
+		return &reply{RPC: &rpcResult{web.EncodeJSON(state)}}, nil
+	})
+	return nil
+}
