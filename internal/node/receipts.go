@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/config"
 	"gopush/internal/feature/receipts"
+	"gopush/internal/message/grant"
 )
 
 // openReceipts creates n.receipts. The gateway needs it, so it is opened before the gateway.
@@ -21,6 +22,7 @@ func (n *Node) openReceipts(cfg *config.Config) {
 	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
 		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
 	}
+	rc.OnJoin = func(ctx context.Context, g grant.Grant, user string) error { return n.webPush.Join(ctx, g, user) }
 	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
 	}

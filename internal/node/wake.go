@@ -19,7 +19,7 @@ func (n *Node) openWake(cfg *config.Config) {
 	wc := wake.Config{
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Readers: 1, Positions: n.positionsForWake,
 		Banned: n.users.Banned, ReservedFor: func(key string) []string { return n.settings.access().ReservedFor(key) },
-		Namespaces: n.settings.namespaces, Nodes: n.peers(),
+		Dismissals: n.receipts.Dismissals, Namespaces: n.settings.namespaces, Nodes: n.peers(), Current: n.versions.Current,
 		Quota: n.quota, HasWebhook: func() bool { return n.settings.config().WebhookURL != "" }, Now: n.faults.now(), Log: partLogger(n.log, "wake"),
 	}
 	if n.storage.traits.Shared {

@@ -24,9 +24,9 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 	wc := webpush.Config{
 		Contact: cfg.WebPushSubject(), PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: roots,
 		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
-		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Quota: n.quota, Nodes: n.peers(),
+		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Quota: n.quota, Nodes: n.peers(), Current: n.versions.Current,
 		Authority: n.access.guard.Authority, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
-		Unread: n.countUnread, Log: partLogger(n.log, "webpush"),
+		Dismissals: n.receipts.Dismissals, Unread: n.countUnread, Log: partLogger(n.log, "webpush"),
 	}
 	if cfg.HasEvents() {
 		wc.AppendEvents = n.events.log.Append

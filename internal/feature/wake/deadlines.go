@@ -12,7 +12,15 @@ import (
 	"gopush/internal/base/promise"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemqueue"
 )
+
+// deadlineSet holds the deadlines, as a queue of package itemqueue.
+const deadlineSet = "wake:deadlines"
+
+// sortable encodes n in 8 bytes whose byte order is the order of the numbers. n must not be
+// negative.
+func sortable(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n))) }
 
 // maxItemDeadlines is the maximum number of deadlines in one store item. That many fit into an item
 // even if all their keys have the maximum length.
@@ -40,7 +48,7 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 		deadlines = deadlines[n:]
 	}
 	if !promise.WakeUps.IsKept() {
-		time.AfterFunc(dueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.Background(), items) })
+		time.AfterFunc(itemqueue.DueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.Background(), items) })
 		return nil
 	}
 	return items
@@ -50,7 +58,7 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 // The argument "misses" says how often the leader has already looked for their messages without
 // finding them.
 func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store.Item {
-	name := timePrefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
+	name := itemqueue.TimePrefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
 	return store.Item{Set: deadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 

@@ -172,6 +172,9 @@ func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, b
 		d.missing = append(d.missing, due)
 		return nil
 	}
+	if users, err = d.dropDismissed(ctx, s, m, users); err != nil {
+		return err
+	}
 	sender := senderOf(m)
 	hasUsers := d.isOnlyForBanned(sender) || slices.ContainsFunc(d.named, func(user string) bool { return user != sender })
 	parts := splitUsers(slices.DeleteFunc(users, func(user string) bool {
@@ -192,6 +195,29 @@ func (d *decision) decideOne(ctx context.Context, s *Service, due dueDeadline, b
 		d.add(r, m, false)
 	}
 	return nil
+}
+
+// dropDismissed returns the users without those who have muted the key, or have seen or marked m.
+func (d *decision) dropDismissed(ctx context.Context, s *Service, m *message.Message, users []string) (rest []string, _ error) {
+	var owners []message.Holder
+	for _, user := range users {
+		if user == "" {
+			rest = append(rest, user)
+		} else {
+			owners = append(owners, message.Holder{User: user})
+		}
+	}
+	if s.cfg.Dismissals == nil || len(owners) == 0 {
+		return users, nil
+	}
+	found, err := s.cfg.Dismissals(ctx, m, owners)
+	for i, dismissal := range found {
+		user := owners[i].User
+		if d.reached[user] = max(d.reached[user], dismissal.Through); !dismissal.IsDismissed {
+			rest = append(rest, user)
+		}
+	}
+	return rest, err
 }
 
 // recordsOf returns the stored records of a message, without the users who have been removed or

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/feature/receipts"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemqueue"
 )
 
 // A group is a part of the keys of a page, whose records and events are written together. Its
@@ -28,7 +29,7 @@ type group struct {
 }
 
 func newGroup(p *page, keys []string) *group {
-	g := &group{due: dueTime(&p.items[0]), keys: keys, decisions: make([]decision, len(keys)), failures: make([]error, len(keys))}
+	g := &group{due: itemqueue.DueTime(&p.items[0]), keys: keys, decisions: make([]decision, len(keys)), failures: make([]error, len(keys))}
 	for _, key := range keys {
 		deadlines := p.keys[key]
 		slices.SortFunc(deadlines, func(a, b dueDeadline) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.misses, b.misses)) })

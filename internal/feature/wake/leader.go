@@ -12,6 +12,7 @@ import (
 	"gopush/internal/feature/events"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemqueue"
 )
 
 const (
@@ -32,8 +33,8 @@ const (
 
 func (s *Service) standBy(context.Context) time.Duration {
 	s.Stats.noteIdle()
-	s.scanner.start = ""
-	return pollInterval
+	s.scanner.Rewind()
+	return itemqueue.PollInterval
 }
 
 // work calls handleDue, and reports its failures.
@@ -59,9 +60,9 @@ func (s *Service) work(ctx context.Context) time.Duration {
 func (s *Service) handleDue(ctx context.Context) (pause time.Duration, err error) {
 	scanCtx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
 	defer cancel()
-	items, pause, err := s.scanner.scan(scanCtx, s.cfg.Now(), maxScanItems)
+	items, pause, err := s.scanner.Scan(scanCtx, s.cfg.Now(), maxScanItems)
 	if err != nil {
-		return pollInterval, fmt.Errorf("read deadlines: %w", err)
+		return itemqueue.PollInterval, fmt.Errorf("read deadlines: %w", err)
 	}
 	if len(items) == maxScanItems {
 		pause = 0
@@ -69,18 +70,18 @@ func (s *Service) handleDue(ctx context.Context) (pause time.Duration, err error
 	var keyErr error
 	for len(items) > 0 && s.cfg.Nodes.Leads(events.Key) {
 		if keyErr == nil {
-			s.Stats.noteWaiting(s.cfg.Now().Sub(dueTime(&items[0])))
+			s.Stats.noteWaiting(s.cfg.Now().Sub(itemqueue.DueTime(&items[0])))
 		}
 		p := s.readPage(items)
 		if err := s.handlePage(ctx, p); err != nil {
-			return pollInterval, err
+			return itemqueue.PollInterval, err
 		}
 		items, keyErr = items[len(p.items):], cmp.Or(keyErr, p.keyErr())
 	}
 	switch {
 	case pause == 0: // More deadlines are due.
 	case keyErr != nil:
-		pause = pollInterval
+		pause = itemqueue.PollInterval
 	default:
 		s.Stats.noteIdle()
 	}

@@ -31,6 +31,7 @@ import (
 	"gopush/internal/namespace"
 	"gopush/internal/peers"
 	"gopush/internal/store"
+	"gopush/internal/store/itemqueue"
 )
 
 // Store is the part of the store that a Service uses.
@@ -56,8 +57,10 @@ type Config struct {
 	// ReservedFor returns the users for whom a key is reserved; see auth.Access.ReservedFor. It may
 	// be nil.
 	ReservedFor func(key string) []string
-	// Current returns the current version of a replaced or edited message. It may be nil.
-	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
+	// Dismissals is receipts.Service.Dismissals. Current returns the current version of a message
+	// that has been replaced or edited, or nil. Both fields may be nil.
+	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]receipts.Dismissal, error)
+	Current    func(ctx context.Context, key string, id int64) (*message.Message, error)
 
 	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are
 	// off.
@@ -82,14 +85,14 @@ type Service struct {
 	notifier Notifier // nil if there is none
 
 	// Only Run uses the following fields.
-	scanner  scanner
+	scanner  itemqueue.Scanner
 	failures int // consecutive failed attempts
 }
 
 // New returns a Service. Call Run to start it.
 func New(cfg Config) *Service {
 	cfg.Store = newTimedStore(cfg.Store, callTimeouts*cfg.StoreTimeout)
-	return &Service{cfg: cfg, scanner: scanner{items: cfg.Store}}
+	return &Service{cfg: cfg, scanner: itemqueue.Scanner{Items: cfg.Store, Set: deadlineSet}}
 }
 
 // SetNotifier makes the service pass wake-ups to n, in addition to any events for the backend. It

@@ -19,7 +19,14 @@ func (s *Service) findMessage(ctx context.Context, g grant.Grant, j *job, owner 
 			return nil, err
 		}
 		if m.FirstID() > through { // Otherwise m is an edit of an earlier message.
-			return m, nil
+			if s.cfg.Dismissals == nil {
+				return m, nil
+			}
+			found, err := s.cfg.Dismissals(ctx, m, []message.Holder{owner})
+			if err != nil || !found[0].IsDismissed {
+				return m, err
+			}
+			through = max(through, found[0].Through)
 		}
 		from = max(place, through) + 1
 	}

@@ -27,6 +27,7 @@ import (
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/provider"
+	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -70,8 +71,10 @@ type Config struct {
 	Authority *authority.Authority
 	// Acknowledged returns the highest position that a user or a token has in key, or 0.
 	Acknowledged func(ctx context.Context, key string, owner message.Holder) (int64, error)
-	// Current returns the current version of a replaced or edited message. It may be nil.
-	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
+	// Dismissals is receipts.Service.Dismissals. Current returns the current version of a message
+	// that has been replaced or edited, or nil. Both fields may be nil.
+	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]receipts.Dismissal, error)
+	Current    func(ctx context.Context, key string, id int64) (*message.Message, error)
 	// Unread returns the number of messages in the key of g that user has not read.
 	Unread func(ctx context.Context, g grant.Grant, user string) (int, error)
 	// AppendEvents is events.Log.Append, or nil if events are off.
