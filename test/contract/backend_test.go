@@ -223,6 +223,9 @@ func (r *room) client(cred contract.Credential) *contract.Client {
 	if client.Latest = r.latest; r.c.path.UsesWebPush {
 		client.Browser = r.c.site.push.NewBrowser()
 	}
+	if r.c.path.UsesPhone {
+		client.Phone = contract.NewPhone(r.c.site.phones)
+	}
 	return client
 }
 
@@ -230,7 +233,7 @@ func (r *room) client(cred contract.Credential) *contract.Client {
 func (r *room) newUser() *contract.Client {
 	// A JWT for the key needs no hook, and remains enough after a reload.
 	kind := r.c.kind
-	if r.c.path.Accepts&contract.KeyJWT != 0 && (r.c.site.settings.isClosed || kind != contract.UserJWT) {
+	if r.c.path.Accepts&contract.KeyJWT != 0 && (r.c.site.settings.isClosed || kind != contract.UserJWT && !r.c.path.UsesPhone) {
 		kind = contract.KeyJWT
 	}
 	return r.client(r.credential(kind, flaw{}))
@@ -262,6 +265,10 @@ func beginsWithStoredMessages(p *contract.Path) bool {
 
 func (r *room) expectDelivery(client *contract.Client, m contract.Message) {
 	r.c.t.Helper()
+	if client.Phone != nil && client.Kind == contract.KeyJWT { // Such a notification may have no content.
+		testkit.Eventually(r.c.t, "the phone is notified", func() bool { return client.IsNotified(m) })
+		return
+	}
 	if !r.c.gets(client, m) {
 		r.c.t.Fatalf("a client with access does not get the message %s, but %s", m.Text, client)
 	}

@@ -134,7 +134,9 @@ func (c *cell) awaitLoss(client *contract.Client) string {
 // findDelivery returns a fault if a live client gets the marker.
 func (c *cell) findDelivery(client *contract.Client, marker contract.Message) string {
 	c.t.Helper()
-	hasMarker := func() bool { return client.Has(marker.Text) }
+	// A phone gets notifications without content if its user merely lacks a token for the key.
+	isExpelled := slices.Contains([]string{"ban", "removal", "erasure"}, strings.Split(c.name, "/")[0])
+	hasMarker := func() bool { return client.Has(marker.Text) || isExpelled && client.IsNotified(marker) }
 	// Notices have their own lists of recipients, so they could continue after a subscription's end.
 	if c.path.Kind != contract.Notification && c.gets(client, marker) || c.path.Kind != contract.Subscription && c.happensWrongly(hasMarker) {
 		return fmt.Sprintf("the client gets the later message %s: %s", marker.Text, client)
@@ -299,6 +301,12 @@ func personalKey(cred contract.Credential) string {
 // checkRemains checks that the store has forgotten an erased user.
 func checkRemains(r *room, cred contract.Credential) {
 	r.c.check("remains", func() string { return r.findTraces(cred, "receipts", "groups", "webpush") })
+	r.c.check("phones", func() string {
+		if a := r.c.callAdmin("GET", "/v1/users/"+userOf(cred)+"/phones", ""); !strings.Contains(a.Body, "[]") {
+			return "the user still has " + a.Body
+		}
+		return ""
+	})
 	r.c.check("last-seen", func() string {
 		if a := r.c.callAdmin("GET", "/v1/users/"+userOf(cred), ""); !strings.Contains(a.Body, `"last_seen":null`) {
 			return "the node still knows when it has seen the user: " + a.Body

@@ -17,9 +17,9 @@ var exceptions = []exception{
 		checks: checks(`rights/stranger/centrifuge-(connect|refresh)/other-rights-only`, `rights/markers/centrifuge-(connect|refresh)/.*`, `reload/.*/centrifuge-(connect|refresh)/.*`),
 	},
 	{
-		text: "Web Push outlasts a credential that only names the user.",
+		text: "Web Push and phones outlast a credential that only names the user.",
 		page: "features/webpush.md", quote: "A JWT or an answer of the connect hook that only names the user expires, or the JWT's signing key is withdrawn. | Nothing changes.",
-		checks: checks(`expiry/(user-jwt|user-jwt-with-hook|connect-hook)/webpush/idle`, `revocation/(user-jwt|subscribe-hook)/webpush/idle`),
+		checks: checks(`expiry/(user-jwt|user-jwt-with-hook|connect-hook)/(webpush|phone)/idle`, `revocation/(user-jwt|subscribe-hook)/(webpush|phone)/idle`),
 	},
 	{
 		text: "A Pusher client that neither signs in nor joins a presence channel has no user.",

@@ -165,6 +165,7 @@ func promises() []promise {
 				failure("rpc-hook", "centrifuge-rpc", contract.UserJWT, "hook", breakHook("/rpc")),
 				failure("webhook", "pusher-private", contract.Signature, "webhook", breakHook("/webhook")),
 				failure("push-service", "webpush", contract.UserJWT, "push service", breakPushService),
+				failure("phone-service", "phone", contract.UserJWT, "push service of an app", breakPhoneService),
 			},
 		},
 	}

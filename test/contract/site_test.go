@@ -51,6 +51,7 @@ type site struct {
 	isKeyOfPeer func(key string) bool
 	hooks       *hooks
 	push        *testkit.PushService
+	phones      *testkit.PhoneServices
 	storeProxy  *testkit.FaultProxy
 
 	settings settings
@@ -60,7 +61,8 @@ type site struct {
 
 func startSite(t *testing.T, s settings) *site {
 	t.Helper()
-	w := &site{hooks: startHooks(t), push: testkit.StartPushService(t, nil), settings: s, file: filepath.Join(t.TempDir(), "gopush.toml")}
+	w := &site{hooks: startHooks(t), phones: testkit.StartPhoneServices(t), settings: s, file: filepath.Join(t.TempDir(), "gopush.toml")}
+	w.push = testkit.StartPushService(t, w.phones.CA)
 	if s.hasPeer {
 		w.startCluster(t)
 		return w
@@ -95,6 +97,7 @@ func (w *site) startNode(t *testing.T, dir string) {
 	flags := []string{"--config", w.file}
 	if !w.settings.lacksWebPush {
 		flags = append(flags, w.push.Flags()...)
+		flags = append(flags, "--phone-app", w.phones.Apps())
 	}
 	w.node = testkit.StartNodeIn(t, dir, flags...)
 }

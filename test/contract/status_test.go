@@ -54,3 +54,7 @@ func (c *cell) awaitProblem(word string) string {
 func breakHook(path string) func(*site) { return func(w *site) { w.hooks.brokenPath.Store(path) } }
 
 func breakPushService(w *site) { w.push.RespondWithStatus(http.StatusInternalServerError) }
+
+func breakPhoneService(w *site) {
+	w.phones.BeforeAnswer(func(testkit.PhoneNotification) { panic(http.ErrAbortHandler) })
+}

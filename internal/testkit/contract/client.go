@@ -31,6 +31,7 @@ type Client struct {
 	Payload string  // the text that the client publishes
 	// Browser gets the notifications of the paths that use Web Push.
 	Browser *testkit.PushBrowser
+	Phone   *Phone
 
 	t      *testing.T
 	path   *Path
@@ -130,6 +131,9 @@ func (c *Client) Disconnect() {
 // Has reports whether the connection of the last request has received the given text so far.
 func (c *Client) Has(text string) bool {
 	contains := func(frame string) bool { return strings.Contains(frame, text) }
+	if c.path.Kind == Notification && c.Phone != nil {
+		return c.Phone.has(text)
+	}
 	if c.path.Kind == Notification {
 		return slices.ContainsFunc(c.Browser.Requests(), func(r testkit.PushRequest) bool { return contains(r.Text) })
 	}

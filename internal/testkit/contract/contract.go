@@ -41,6 +41,8 @@ type Path struct {
 	IsCharged bool
 	// UsesWebPush means that the path's clients need a Browser.
 	UsesWebPush bool
+	// UsesPhone means that the path's clients need a Phone.
+	UsesPhone bool
 	// UsesDeltas means that the client gets patches if the messages of its key are similar.
 	UsesDeltas bool
 	// IgnoresKey means that the request concerns the connection, so the rights in a key do not
@@ -142,7 +144,7 @@ const PusherPrefix = "pusher:1:"
 
 // Paths returns all paths.
 func Paths() []*Path {
-	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), httpInboxPaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
+	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), httpInboxPaths(), phonePaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
 }
 
 // IsLive reports whether the path delivers messages or notices after its request has been answered.

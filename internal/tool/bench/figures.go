@@ -48,7 +48,8 @@ type DeadlinesConfig struct {
 // must be shared.
 type RoomConfig struct {
 	Config
-	Small, Large int // the numbers of members
+	Small, Large int  // the numbers of members
+	Phones       bool // the members have iPhones instead of browsers
 }
 
 // FigureReport is the result of a measurement whose runs each yield the same few named figures.

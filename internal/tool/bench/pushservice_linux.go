@@ -24,6 +24,7 @@ type pushService struct {
 	address  string
 	dir      string // has the certificate
 	keys     string // the member "keys" of every subscription
+	isAPNs   bool   // the node treats the service as APNs
 	received []atomic.Int32
 	reached  atomic.Int64 // the number of browsers with at least one notification
 	server   http.Server
@@ -64,18 +65,25 @@ func (s *pushService) close() {
 
 // nodeFlags returns the flags that make a node send to s.
 func (s *pushService) nodeFlags() []string {
+	if s.isAPNs {
+		const app = `[{"name":"ios","service":"apns","url":"https://%s","key_file":%q,"key_id":"ABC123DEFG","team_id":"DEF123GHIJ","topic":"com.example.app"}]`
+		return []string{"--phone-app", fmt.Sprintf(app, s.address, filepath.Join(s.dir, "key.pem")), "--webpush.tls-ca", filepath.Join(s.dir, "cert.pem")}
+	}
 	return []string{"--webpush.contact", "mailto:bench@example.com", "--webpush.services", s.address, "--webpush.tls-ca", filepath.Join(s.dir, "cert.pem")}
 }
 
 // subscription returns the JSON of a browser's subscription. Its path is about as long as that of a
 // real service.
 func (s *pushService) subscription(browser int) []byte {
+	if s.isAPNs {
+		return fmt.Appendf(nil, `{"app":"ios","token":"%064d"}`, browser)
+	}
 	return fmt.Appendf(nil, `{"endpoint":"https://%s/%0160d","keys":%s}`, s.address, browser, s.keys)
 }
 
 // ServeHTTP implements http.Handler.
 func (s *pushService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	browser, err := strconv.Atoi(r.URL.Path[1:])
+	browser, err := strconv.Atoi(filepath.Base(r.URL.Path))
 	size, bodyErr := io.Copy(io.Discard, r.Body)
 	if err != nil || bodyErr != nil || size == 0 || browser < 0 || browser >= len(s.received) {
 		w.WriteHeader(http.StatusBadRequest)
@@ -84,7 +92,6 @@ func (s *pushService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.received[browser].Add(1) == 1 {
 		s.reached.Add(1)
 	}
-	w.WriteHeader(http.StatusCreated)
 }
 
 // maxNotificationPause is the time without a notification after which the others count as lost. The

@@ -10,12 +10,16 @@ import (
 	"gopush/internal/base/sleep"
 )
 
-// Room measures what one wake-up with Web Push costs in a small and in a large room, each with a
+// Room measures what one wake-up costs in a small and in a large room, each with a
 // new node and store. Every member is offline, and has a position and one subscription at a mock
 // push service. Each member must get exactly one notification. The report is also returned if the
 // error wraps ErrFailed.
 func Room(ctx context.Context, cfg RoomConfig) (*FigureReport, error) {
-	title := fmt.Sprintf("one wake-up with Web Push for %d and for %d members, store: %s", cfg.Small, cfg.Large, cfg.Store.label())
+	via := "Web Push"
+	if cfg.Phones {
+		via = "APNs"
+	}
+	title := fmt.Sprintf("one wake-up with %s for %d and for %d members, store: %s", via, cfg.Small, cfg.Large, cfg.Store.label())
 	return cfg.measureFigures(ctx, title, cfg.run)
 }
 
@@ -67,6 +71,7 @@ func (cfg *RoomConfig) measure(ctx context.Context, s subject, members int) (cos
 		return cost, err
 	}
 	defer service.close()
+	service.isAPNs = cfg.Phones
 	t, err := cfg.newTrial(ctx, s, layout{events: true, flags: service.nodeFlags()})
 	if err != nil {
 		return cost, err
@@ -96,13 +101,17 @@ func (t *trial) fillRoom(ctx context.Context, service *pushService, members int)
 	if err != nil {
 		return err
 	}
+	path := "/v1/webpush/" + roomKey
+	if service.isAPNs {
+		path = "/v1/phones"
+	}
 	err = requestEach(ctx, t.server.Public, 0, members, func(conn *publisher, i int) error {
 		token := signJWT(fmt.Sprintf("%036d", i), nil) // The user ID is as long as a UUID.
 		if _, err := conn.post("/v1/ack/"+roomKey+"?device=phone&id="+id+"&token="+token, nil); err != nil {
 			return fmt.Errorf("acknowledge: %w", err)
 		}
-		if _, err := conn.post("/v1/webpush/"+roomKey+"?token="+token, service.subscription(i)); err != nil {
-			return fmt.Errorf("register a browser: %w", err)
+		if _, err := conn.post(path+"?token="+token, service.subscription(i)); err != nil {
+			return fmt.Errorf("register a device: %w", err)
 		}
 		return nil
 	})

@@ -1,0 +1,27 @@
+package bench_test
+
+import (
+	"os"
+	"testing"
+
+	"gopush/internal/testkit/server"
+	"gopush/internal/tool/bench"
+)
+
+// BenchmarkRoomWithPhones is "gopush bench room" with a phone at a mock of APNs for each member.
+func BenchmarkRoomWithPhones(b *testing.B) {
+	for _, store := range []bench.Store{bench.InRedis, bench.InPostgres} {
+		b.Run(string(store), func(b *testing.B) {
+			cfg := bench.Config{Subjects: []string{"gopush devices"}, Binary: server.Binary(b), Store: store}
+			for b.Loop() {
+				report, err := bench.Room(b.Context(), bench.RoomConfig{Config: cfg, Small: 5_000, Large: 50_000, Phones: true})
+				if err == nil {
+					err = report.WriteTable(os.Stdout)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
