@@ -11,14 +11,19 @@ import (
 
 // Content is the payload of a stored or scheduled message.
 type Content struct {
-	Type  string          `json:"type"` // "json", "text" or "bytes"; names the field that is set
-	JSON  json.RawMessage `json:"payload,omitempty"`
-	Text  string          `json:"text,omitempty"`
-	Bytes []byte          `json:"base64,omitempty"`
+	Type  string          `json:"type"`              // "json", "text" or "bytes"
+	JSON  json.RawMessage `json:"payload,omitempty"` // only for JSON
+	Text  string          `json:"text,omitempty"`    // only for text
+	Bytes []byte          `json:"base64,omitempty"`  // for all types except JSON
 }
 
 // Payload returns the payload, whatever its type is.
-func (c Content) Payload() []byte { return slices.Concat([]byte(c.JSON), []byte(c.Text), c.Bytes) }
+func (c Content) Payload() []byte {
+	if c.Type == "json" {
+		return c.JSON
+	}
+	return c.Bytes
+}
 
 // StoredMessage is a message in the store of a server.
 type StoredMessage struct {
