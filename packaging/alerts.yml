@@ -254,6 +254,16 @@ groups:
             "gopush top" names the cause. Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.
           manual: docs/features/wake.md#failures
 
+      - alert: GopushScheduleOverdue
+        expr: gopush_schedule_overdue == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Scheduled pushes are overdue at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. Repair the store or the link to the other node, or give all nodes the same version. No scheduled push is lost.
+          manual: docs/features/schedule.md#failures
+
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
         for: 5m

@@ -156,6 +156,12 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	for _, refusal := range o.Refusals {
 		fmt.Fprintln(out, formatEvent(refusal))
 	}
+	for _, push := range o.Scheduled {
+		fmt.Fprintln(out, formatEvent(push))
+	}
+	if o.MoreScheduled {
+		fmt.Fprintln(errs, `gopush: more pushes are scheduled: "gopush push KEY --list" shows all`)
+	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, m := range o.Messages {
 		at := ""

@@ -1766,6 +1766,8 @@ components:
           format: date-time
         sender: {$ref: "#/components/schemas/ClientInfo"}
         tags: {$ref: "#/components/schemas/Tags"}
+        name: {$ref: "#/components/schemas/Name"}
+        first_id: {$ref: "#/components/schemas/MessageID"}
     ClientInfo:
       description: A connection that has published a message, or that is a member of a key
       type: object

@@ -28,6 +28,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
+	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/wake"
 	"gopush/internal/gateway"
@@ -55,6 +56,8 @@ type Config struct {
 	Monitor  Monitor
 
 	Cluster Cluster // nil on a single node
+
+	Schedules *schedule.Service
 
 	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
 	// key are stored, or "" if another setting does.

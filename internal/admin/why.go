@@ -74,6 +74,9 @@ type Outcomes struct {
 	// refused attempts to subscribe; set only if the key has no messages
 	Refusals []Event  `json:"refusals,omitempty"`
 	Missing  []string `json:"missing"`
+
+	Scheduled     []Event `json:"scheduled,omitempty"` // the pushes that wait for their time
+	MoreScheduled bool    `json:"more_scheduled,omitempty"`
 }
 
 // Outcome is the delivery outcome of one message.
@@ -173,6 +176,9 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 		}
 	}
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
+	if list.Scheduled, list.MoreScheduled, err = e.listScheduled(ctx, key, limit); err != nil {
+		return list, err
+	}
 	if f.IsStream {
 		if list.Stream, list.Note, err = e.describeStream(ctx, key); err != nil {
 			return list, err

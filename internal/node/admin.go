@@ -8,7 +8,7 @@ func (n *Node) openAdmin() {
 	n.gateway.NameProtocols(protocolName)
 	n.monitor.quota = n.quota
 	cfg := admin.Config{
-		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal,
+		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal, Schedules: n.schedules,
 		Receipts: n.receipts, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 	}

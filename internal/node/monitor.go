@@ -14,6 +14,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/config/certs"
 	"gopush/internal/feature/outbox"
+	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/wake"
 	"gopush/internal/feature/webpush"
 	"gopush/internal/gateway"
@@ -36,6 +37,7 @@ type monitor struct {
 	drain    *drain
 	events   *backendEvents
 	wake     *wake.Stats
+	schedule *schedule.Stats
 	webPush  *webpush.Service
 	outbox   *outbox.Stats
 	quota    *quota.Limiter
@@ -124,6 +126,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
+	metrics.AddFailure("gopush_schedule_overdue", m.schedule.Err)
 	metrics.AddFailure("gopush_outbox_delayed", m.outbox.Err)
 	metrics.AddFailure("gopush_client_share_used_up", func() error { return m.quota.Report().ExplainShares(health.FormatBytes) })
 	metrics.AddFailure("gopush_client_space_used_up", func() error { return m.quota.Report().ExplainRefusal(health.FormatBytes) })

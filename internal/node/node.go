@@ -38,6 +38,7 @@ import (
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
+	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/versions"
@@ -90,6 +91,7 @@ type Node struct {
 	versions      *versions.Service
 	deletions     *deletions.Service
 	wake          *wake.Service
+	schedules     *schedule.Service
 	webPush       *webpush.Service
 	streamService *streams.Service
 	streams       *durablestreams.Server
@@ -171,6 +173,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openWake(cfg)
 	n.openStreams(cfg)
 	n.openDeletions()
+	n.openSchedules(cfg)
 	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {

@@ -56,6 +56,7 @@ const (
 /v1/keys/{key}/presence     read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/receipts     read     (read)   admin    (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
+/v1/keys/{key}/scheduled    admin    (admin)  (admin)  (admin)  push
 /v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
 /v1/keys/{key}/webpush      read     (read)   (admin)  (admin)  admin
 /v1/me                      any      (any)    (any)    (any)    (any)

@@ -16,6 +16,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events.Admission = web.AccessCheck
 	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.receipts.Routes(), n.webPush.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
 	routes = append(routes, n.streams.AdminRoutes(ln)...)
+	routes = append(routes, n.schedules.Routes()...)
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }

@@ -40,6 +40,7 @@ func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
 	n.jwt.verifier.OnAccept(func(user string, issuedAt int64) { n.users.Accept(user, issuedAt) })
 	n.users.SetPositions(n.receipts)
+	n.users.OnErase(n.eraseSchedules) // first, so that no push refills a personal key
 	n.users.OnErase(n.erasePersonalKeys)
 	n.receipts.OnRead(n.notifyRead)
 	n.users.RegisterMetrics(n.metrics)

@@ -95,6 +95,11 @@ func (c *checker) callMessages(token string) (id string) {
 	c.call("push", first)
 	id = c.call("push", first)["id"].(string)
 	c.call("push", request{name: room, body: "text", header: []string{"Content-Type", "text/plain"}})
+	for _, name := range []string{"a", "b", "c"} {
+		c.call("push", request{name: room, query: "delay=3600&wake_after=5&tag=a:b&replace=r&phone=%7B%22fcm%22:%7B%7D%7D&schedule=" + name, body: "1"})
+	}
+	c.call("listScheduled", request{name: room, query: "limit=1&after=a"})
+	c.call("cancelScheduled", request{name: room, query: "name=a"})
 	c.call("push", request{name: "unread", query: "wake_after=1&tag=a:b", body: `"wake"`})
 	c.call("pushBatch", request{body: `{"messages":[
 		{"key":"room:a/b","payload":null,"idempotency_key":"first"}, {"keys":["room:a/b","b"],"base64":"/w==","tags":{"a":"b"}},

@@ -124,6 +124,10 @@ func rules() []rule {
 			atLevel(Warning, detectFailure("gopush_wake_overdue", "Wake-ups for unacknowledged messages are overdue at {node}")),
 			"Repair the store, or give all nodes the same version. If the node is only busy, use wake_after for fewer messages. No wake-up is lost.",
 		}, {
+			"schedule_overdue", 0,
+			atLevel(Warning, detectFailure("gopush_schedule_overdue", "Scheduled pushes are overdue at {node}")),
+			"Repair the store or the link to the other node, or give all nodes the same version. No scheduled push is lost.",
+		}, {
 			"outbox_delayed", 0,
 			atLevel(Warning, detectFailure("gopush_outbox_delayed", "Messages from the PostgreSQL outbox are delayed at {node}")),
 			"Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.",

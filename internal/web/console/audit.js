@@ -37,7 +37,7 @@ const row = e => h("tr", {class: "row"}, h("td", {class: "nowrap"}, when(Date.pa
 // words writes the node's answer as text: {"deleted":14} is "14 deleted".
 function words(result) {
   if (result === null || typeof result !== "object") return String(result ?? "");
-  const numbers = Object.entries(result).filter(([name, value]) => typeof value === "number" && ["deleted", "closed", "revoked", "disconnected"].includes(name));
+  const numbers = Object.entries(result).filter(([name, value]) => typeof value === "number" && ["deleted", "closed", "revoked", "disconnected", "cancelled"].includes(name));
   if (numbers.length) return numbers.map(([name, value]) => `${count(value)} ${name}`).join(", ");
   return Object.entries(result).filter(([name, value]) => typeof value === "string" && name !== "node" && name !== "phase").map(([name, value]) => `${name}: ${value}`).join(", ");
 }

@@ -6,6 +6,7 @@ import {nameOf, withNames} from "./names.js";
 import {ask} from "./ask.js";
 import {ago, capital, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
+import {scheduledPanel} from "./scheduled.js";
 import {timeline} from "./timeline.js";
 
 const shownMessages = 50;
@@ -73,6 +74,7 @@ export async function key({name, query, signal, show}) {
         h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
           h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
+        scheduledPanel(why),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
       h("div", {class: "stack"}, answer, receiptsPanel(receipts), webPushPanel(browsers),
         presence.error?.code === "no_presence" ? null : presencePanel(presence), membersPanel(past), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not answer`)

@@ -1,0 +1,111 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Cancel cancels the key's scheduled push of that name, or all of them if the name is empty. It
+// returns how many it has cancelled. These pushes are never stored.
+func (s *Service) Cancel(ctx context.Context, key, name string) (total int, err error) {
+	err = s.eachPage(ctx, spanOf(key, name), func(jobs []*job) error {
+		n, err := s.cancelJobs(ctx, jobs)
+		total += n
+		return err
+	})
+	return total, err
+}
+
+// cancelOnce applies a push that cancels. If the push is repeated with its idempotency key, it
+// spares the jobs that were added after its first success.
+func (s *Service) cancelOnce(ctx context.Context, p *message.Push) error {
+	request := s.request(&job{Push: *p}, confirmed)
+	err := s.eachPage(ctx, spanOf(p.Key, p.Schedule.Name), func(jobs []*job) error {
+		// Reading the request after the jobs also covers a first attempt that has just ended.
+		found, err := s.cfg.Items.GetItems(ctx, requestSet, []string{request.Name})
+		if err == nil && found[0] == nil {
+			_, err = s.cancelJobs(ctx, jobs)
+		}
+		return err
+	})
+	if err != nil || len(p.IdemKey) == 0 {
+		return err
+	}
+	return s.cfg.Items.PutItems(ctx, []store.Item{request})
+}
+
+// cancelJobs cancels and deletes the jobs that have not fired, and returns their number.
+func (s *Service) cancelJobs(ctx context.Context, jobs []*job) (n int, err error) {
+	outcomes, isNew := make([]store.Item, len(jobs)), make([]bool, len(jobs))
+	err = parallel.Each(len(jobs), maxCalls, func(i int) (err error) {
+		outcomes[i], isNew[i], err = s.cfg.Items.CreateItem(ctx, s.outcome(jobs[i].id, cancelled))
+		return err
+	})
+	if err != nil {
+		return 0, unknownOutcome(err)
+	}
+	var ended []*job
+	for i, j := range jobs {
+		if outcomes[i].Version == cancelled {
+			ended = append(ended, j)
+		}
+		if isNew[i] {
+			n++
+		}
+	}
+	s.Stats.Cancelled.Add(int64(n))
+	return n, unknownOutcome(s.remove(ctx, ended, entriesOf(ended)))
+}
+
+// EraseUser deletes the jobs in the user's personal keys, and in the keys that reservedFor gives to
+// that user alone. Unlike Cancel, it also stops a push that has fired and is waiting for a retry.
+func (s *Service) EraseUser(ctx context.Context, user string, personalKeys []string, reservedFor func(key string) []string) error {
+	spans := []span{prefixSpan(userPrefix(user))}
+	for _, key := range personalKeys {
+		spans = append(spans, spanOf(key, ""))
+	}
+	isShared := func(j *job) bool {
+		return !slices.Contains(personalKeys, j.Key) && !slices.Equal(slices.Compact(reservedFor(j.Key)), []string{user})
+	}
+	for _, names := range spans {
+		if err := s.eachPage(ctx, names, func(jobs []*job) error { return s.erase(ctx, slices.DeleteFunc(jobs, isShared)) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) erase(ctx context.Context, jobs []*job) error {
+	var outcomes []store.Item
+	for _, j := range jobs {
+		outcomes = append(outcomes, s.outcome(j.id, cancelled))
+	}
+	if err := s.cfg.Items.PutItems(ctx, outcomes); err != nil {
+		return err
+	}
+	s.Stats.Cancelled.Add(int64(len(jobs)))
+	return s.remove(ctx, jobs, entriesOf(jobs))
+}
+
+// remove deletes jobs before entries, because a job without an entry would stay for ever.
+func (s *Service) remove(ctx context.Context, jobs []*job, entries []store.Item) error {
+	items := make([]store.Item, len(jobs))
+	for i, j := range jobs {
+		items[i] = j.reference()
+	}
+	if err := s.cfg.Items.DeleteItems(ctx, items); err != nil {
+		return err
+	}
+	return s.cfg.Items.DeleteItems(ctx, entries)
+}
+
+func entriesOf(jobs []*job) (entries []store.Item) {
+	for _, j := range jobs {
+		entries = append(entries, j.id.entry(j.id.due(), confirmed))
+	}
+	return entries
+}

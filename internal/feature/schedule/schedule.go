@@ -1,0 +1,180 @@
+// Package schedule keeps pushes until they are due, and then stores each message exactly once.
+//
+// All state is in store items, so any node serves requests, and any node can take over the firing:
+//
+//	job      the push, under its key and name; a job with a higher version replaces it
+//	entry    names the job in a queue that is ordered by time
+//	outcome  says whether the job has fired or was cancelled, under the job's unique ID
+//	request  remembers which job an idempotency key has made
+//
+// # Firing and cancelling
+//
+// Exactly one of the two wins the outcome. A cancellation calls CreateItem, which fails if the job
+// has fired. The leader writes a whole page of outcomes with PutItems, at a version that cannot
+// overwrite a cancellation, and reads them back. It then pushes the jobs that it has won, with their
+// IDs as idempotency keys, and deletes them. So any leader may repeat any step.
+//
+// # Versions
+//
+// A job is deleted at its version, possibly late or twice. That must not hit a later job of the same
+// name, even if the nodes' clocks differ. So versions come from a counter in the store.
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/message"
+	"gopush/internal/peers"
+	"gopush/internal/store"
+	"gopush/internal/store/itemqueue"
+)
+
+const (
+	maxPayloadBytes = 128 << 10 // with the largest Meta, this fits into an item
+	maxAhead        = 366 * 24 * time.Hour
+
+	// batchJobs limits the jobs of unknown size that one call reads, and thus their memory.
+	batchJobs = 128
+	// maxCalls limits the store calls that a request has in progress.
+	maxCalls = 32
+)
+
+// Config configures a Service. All fields are required.
+type Config struct {
+	Items store.Items // each call must have a timeout
+	Nodes peers.Nodes
+
+	// Publish pushes messages now, and returns a receipt for each, like channel.Hub.Publish.
+	Publish func(ctx context.Context, pushes []message.Push) []message.Receipt
+	// Check returns an error if Publish would refuse a push; see channel.Hub.CheckPush.
+	Check             func(*message.Push) error
+	IdempotencyWindow func() time.Duration
+
+	Now func() time.Time
+	Log *slog.Logger
+}
+
+// Service stores, cancels and fires scheduled pushes. It is safe for concurrent use.
+type Service struct {
+	Stats Stats
+
+	cfg Config
+
+	// Only Run uses the following fields.
+	queue          itemqueue.Scanner
+	postponedUntil time.Time
+}
+
+// New returns a Service. Call Run to start it.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, queue: itemqueue.Scanner{Items: cfg.Items, Set: entrySet}}
+}
+
+// A change is a push with a Schedule that is being stored, or that cancels other pushes.
+type change struct {
+	push    *message.Push
+	receipt *message.Receipt
+}
+
+// Publish is Config.Publish for pushes that may have a Schedule. The changes to the schedules of a
+// key are applied in order, but independently of the pushes that have no Schedule.
+func (s *Service) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+	if !slices.ContainsFunc(pushes, func(p message.Push) bool { return p.Schedule != nil }) {
+		return s.cfg.Publish(ctx, pushes)
+	}
+	receipts := make([]message.Receipt, len(pushes))
+	var changes []change
+	var plain []message.Push
+	var plainAt []int
+	for i := range pushes {
+		if p := &pushes[i]; p.Schedule == nil {
+			plain, plainAt = append(plain, *p), append(plainAt, i)
+		} else if receipts[i].Err = s.check(p); receipts[i].Err == nil {
+			changes = append(changes, change{p, &receipts[i]})
+		}
+	}
+	if len(plain) > 0 {
+		for i, r := range s.cfg.Publish(ctx, plain) {
+			receipts[plainAt[i]] = r
+		}
+	}
+	err := peers.RequireInbox(s.cfg.Nodes)
+	for _, round := range splitIntoRounds(changes) {
+		for batch := range slices.Chunk(round, batchJobs) {
+			if err == nil {
+				err = s.apply(ctx, batch)
+			}
+			for _, c := range batch {
+				c.receipt.Err = err
+			}
+		}
+	}
+	return receipts
+}
+
+// check refuses a push that could not be stored as a job, or that would fail when it is due.
+func (s *Service) check(p *message.Push) error {
+	switch at := p.Schedule.At; {
+	case p.Schedule.Cancels:
+		return message.CheckKey(p.Key, message.MaxKeyBytes)
+	case p.Expire == 0:
+		return fmt.Errorf("%w: only a stored message can be pushed exactly once; set expire above 0", message.ErrSchedule)
+	case p.Schedule.Delay > maxAhead || at.Sub(s.cfg.Now()) > maxAhead:
+		return fmt.Errorf("%w: the time is more than 366 days ahead", message.ErrSchedule)
+	case !at.IsZero() && at.Unix() < 0:
+		return fmt.Errorf("%w: the time is before 1970", message.ErrSchedule)
+	case len(p.Payload) > maxPayloadBytes:
+		return fmt.Errorf("%w: it has %d bytes, and a scheduled message may have %d", message.ErrTooLarge, len(p.Payload), maxPayloadBytes)
+	}
+	return s.cfg.Check(p)
+}
+
+// splitIntoRounds groups changes that can be applied together. A cancellation shares no round with
+// other changes of its key, and a repeated idempotency key waits for its first use.
+func splitIntoRounds(changes []change) (rounds [][]change) {
+	roundOf, hasCancelled, isRequested := map[string]int{}, map[string]bool{}, map[string]bool{}
+	for _, c := range changes {
+		key, cancels, request := c.push.Key, c.push.Schedule.Cancels, requestName(c.push)
+		n, isKnown := roundOf[key]
+		if isKnown && (cancels || hasCancelled[key] || isRequested[request]) {
+			n++
+		}
+		if n == len(rounds) {
+			rounds = append(rounds, nil)
+		}
+		rounds[n] = append(rounds[n], c)
+		roundOf[key], hasCancelled[key], isRequested[request] = n, cancels, len(c.push.IdemKey) > 0
+	}
+	return rounds
+}
+
+// apply applies changes of one round.
+func (s *Service) apply(ctx context.Context, changes []change) error {
+	var additions, cancellations []change
+	for _, c := range changes {
+		if c.push.Schedule.Cancels {
+			cancellations = append(cancellations, c)
+		} else {
+			additions = append(additions, c)
+		}
+	}
+	if len(additions) > 0 {
+		if err := s.add(ctx, additions); err != nil {
+			return err
+		}
+	}
+	return unknownOutcome(parallel.Each(len(cancellations), maxCalls, func(i int) error { return s.cancelOnce(ctx, cancellations[i].push) }))
+}
+
+// unknownOutcome converts the error of a step whose earlier steps may have had an effect.
+func unknownOutcome(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %v", message.ErrUnknown, err)
+}
