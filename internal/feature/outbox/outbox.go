@@ -21,11 +21,14 @@ var sqlFiles embed.FS
 func Part() pg.Part {
 	part := pg.Part{
 		Name: "outbox", Format: 1, SQL: pg.JoinSQL(sqlFiles, "sql"),
-		Revision: 1, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
+		Revision: 2, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
 	}
 	for _, payload := range []string{"text", "json", "jsonb", "bytea"} {
-		part.AppFunctions = append(part.AppFunctions, "gopush.push(text, "+payload+", interval, interval, jsonb)")
+		part.AppFunctions = append(part.AppFunctions, "gopush.push(text, "+payload+", interval, interval, jsonb)",
+			"gopush.replace(text, "+payload+", text, interval, interval, jsonb, jsonb)",
+			"gopush.schedule(text, "+payload+", timestamptz, text, interval, interval, jsonb, jsonb, text)")
 	}
+	part.AppFunctions = append(part.AppFunctions, "gopush.cancel(text, text)", "gopush.cancel(text)")
 	return part
 }
 
@@ -52,6 +55,7 @@ type Config struct {
 	Nodes peers.Nodes // the leader of package events relays
 
 	// Publish pushes messages and returns one result for each, in order, like channel.Hub.Publish.
+	// It must also accept pushes that have a Schedule.
 	Publish    func(ctx context.Context, pushes []message.Push) []message.Receipt
 	Items      store.Items // the node's store; the relay keeps the store's identity in it
 	Limits     func() Limits
@@ -129,6 +133,14 @@ func (r *Relay) migrate(ctx context.Context) error {
 		return nil
 	}
 	err := r.cfg.DB.Migrate(ctx, Part())
+	if pg.Code(err) == pg.CodeNoRights {
+		// The relay itself needs only revision 1, so an upgrade need not wait for an administrator.
+		released := Part()
+		if released.Revision = 1; r.cfg.DB.Migrate(ctx, released) == nil {
+			r.cfg.Log.Warn("the SQL functions replace, schedule and cancel are missing", "err", describe(err))
+			err = nil
+		}
+	}
 	r.isMigrated = err == nil
 	return describe(err)
 }

@@ -48,7 +48,7 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 		case waiting[row.key] || errors.Is(err, message.ErrSkipped):
 			waiting[row.key] = true
 			rest = append(rest, row)
-		case isPermanent(err) && len(batch) > 1:
+		case message.IsPermanent(err) && len(batch) > 1:
 			// When pushes are forwarded to another node, one invalid push makes all pushes of the
 			// call fail. So push this row alone, to find out whether it caused the error.
 			r.finish(row, r.cfg.Publish(ctx, []message.Push{r.newPush(row)})[0].Err)
@@ -85,7 +85,7 @@ func (r *Relay) finish(row *row, err error) {
 	case err == nil:
 		r.cfg.Stats.Pushed.Add(1)
 		r.finished = append(r.finished, finishedRow{id: row.id, idem: row.idem})
-	case isPermanent(err):
+	case message.IsPermanent(err):
 		r.reject(row, err.Error())
 	default:
 		r.cfg.Stats.Failed.Add(1)
@@ -107,12 +107,6 @@ func (r *Relay) reject(row *row, reason string) {
 	r.finished = append(r.finished, finishedRow{id: row.id, idem: row.idem, reason: reason})
 }
 
-// isPermanent reports whether a push would get err again unless the settings change.
-func isPermanent(err error) bool {
-	return errors.Is(err, message.ErrKey) || errors.Is(err, message.ErrTooLarge) || errors.Is(err, message.ErrWakeAfter) ||
-		errors.Is(err, message.ErrStream)
-}
-
 func (r *Relay) newPush(row *row) message.Push {
 	push := message.Push{Key: row.key, Payload: row.payload, Text: utf8.Valid(row.payload), IdemKey: row.idem[:]}
 	lifetime := namespace.DefaultLifetime
@@ -128,8 +122,9 @@ func (r *Relay) newPush(row *row) message.Push {
 			push.WakeAfter = message.NoWake
 		}
 	}
-	if len(row.tags) > 0 {
-		push.Meta = &message.Meta{Tags: row.tags}
+	if push.Meta = row.meta; row.schedule != nil {
+		// A cancellation needs its idempotency key even if the namespace stores no messages.
+		push.Schedule, push.IdemKey = new(*row.schedule), row.idem[:]
 	}
 	return push
 }

@@ -2,7 +2,6 @@ package outbox
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
 )
@@ -53,7 +53,8 @@ type row struct {
 	key               string
 	payload           []byte
 	expire, wakeAfter *int64 // in milliseconds; nil if the key's namespace decides
-	tags              map[string]string
+	meta              *message.Meta
+	schedule          *message.Schedule
 }
 
 // finishedRow identifies a row that was pushed or rejected, and must be deleted from the outbox.
@@ -105,7 +106,8 @@ func scanRow(rows pgx.Rows) (*row, error) {
 	}
 	r.key, r.created = string(key), time.Now().Add(-time.Duration(age)*time.Millisecond)
 	if tags != nil {
-		if err := json.Unmarshal(tags, &r.tags); err != nil {
+		var err error
+		if r.meta, r.schedule, err = parseOptions(tags); err != nil {
 			r.problem = "bad tags: " + err.Error()
 		}
 	}

@@ -29,38 +29,15 @@ BEGIN
 END
 $$;
 
--- push queues a message, which a node pushes if the calling transaction commits. Concurrent callers
--- never wait for each other. The function makes the same checks as the node, so that an invalid
--- message causes an error in the caller's transaction.
-CREATE OR REPLACE FUNCTION gopush.push(
-    key text, payload bytea,
-    expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL
-) RETURNS void
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+-- outbox_insert_v1 checks a key and a payload, and inserts their row.
+CREATE OR REPLACE FUNCTION gopush.outbox_insert_v1(
+    key text, payload bytea, expire interval, wake_after interval, tags jsonb
+) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     limits record;
     utf8 bytea;
     problem text;
 BEGIN
-    IF expire IS NOT NULL OR wake_after IS NOT NULL OR tags IS NOT NULL THEN
-        PERFORM gopush.outbox_check_options_v1(expire, wake_after, tags);
-    END IF;
-
-    -- This is the fast path for keys of printable ASCII. A single statement checks and inserts the
-    -- message, because PL/pgSQL prepares each separate expression again in every transaction.
-    --
-    -- The IDs must follow the clock. After a move to another server, a new row could otherwise get
-    -- the ID of a waiting row or overtake it, before any node has noticed the move.
-    INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
-    SELECT key, payload, expire, wake_after, tags FROM gopush.outbox_limits l
-    WHERE key COLLATE "C" ~ '^[ -~]+$' AND octet_length(key) <= l.max_key_bytes
-        AND key <> l.reserved_key AND length(payload) <= l.max_message_bytes
-        AND pg_sequence_last_value('gopush.outbox_id_seq')
-            > (date_part('epoch', clock_timestamp()) - 1) * 1000000;
-    IF FOUND THEN
-        RETURN;
-    END IF;
-
     IF key IS NULL OR payload IS NULL THEN
         RAISE null_value_not_allowed USING MESSAGE = format(
             'gopush: the %s is NULL', CASE WHEN key IS NULL THEN 'key' ELSE 'payload' END);
@@ -91,6 +68,36 @@ BEGIN
     PERFORM gopush.raise_sequence_v1('gopush.outbox_id_seq');
     INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
     VALUES (key, payload, expire, wake_after, tags);
+END
+$$;
+
+-- push queues a message, which a node pushes if the calling transaction commits. Concurrent callers
+-- never wait for each other. The function makes the same checks as the node, so that an invalid
+-- message causes an error in the caller's transaction.
+CREATE OR REPLACE FUNCTION gopush.push(
+    key text, payload bytea,
+    expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL
+) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    IF expire IS NOT NULL OR wake_after IS NOT NULL OR tags IS NOT NULL THEN
+        PERFORM gopush.outbox_check_options_v1(expire, wake_after, tags);
+    END IF;
+
+    -- This is the fast path for keys of printable ASCII. A single statement checks and inserts the
+    -- message, because PL/pgSQL prepares each separate expression again in every transaction.
+    --
+    -- The IDs must follow the clock. After a move to another server, a new row could otherwise get
+    -- the ID of a waiting row or overtake it, before any node has noticed the move.
+    INSERT INTO gopush.outbox (key, payload, expire, wake_after, tags)
+    SELECT key, payload, expire, wake_after, tags FROM gopush.outbox_limits l
+    WHERE key COLLATE "C" ~ '^[ -~]+$' AND octet_length(key) <= l.max_key_bytes
+        AND key <> l.reserved_key AND length(payload) <= l.max_message_bytes
+        AND pg_sequence_last_value('gopush.outbox_id_seq')
+            > (date_part('epoch', clock_timestamp()) - 1) * 1000000;
+    IF NOT FOUND THEN
+        PERFORM gopush.outbox_insert_v1(key, payload, expire, wake_after, tags);
+    END IF;
 END
 $$;
 

@@ -3,8 +3,14 @@
 -- would keep pg_restore from replacing the tables with those of an earlier version's dump.
 CREATE OR REPLACE FUNCTION gopush.outbox_problem_v1(o record, l record)
 RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    tags jsonb := o.tags;
 BEGIN
-    PERFORM gopush.outbox_check_options_v1(o.expire, o.wake_after, o.tags),
+    -- The node checks the other options in such an array; see 25-options.sql.
+    IF tags -> 0 ?| ARRAY['replace', 'at', 'cancel'] AND octet_length(tags::text) < 1048576 THEN
+        tags := nullif(tags -> 0 -> 'tags', 'null');
+    END IF;
+    PERFORM gopush.outbox_check_options_v1(o.expire, o.wake_after, tags),
         convert_to(o.tags::text, 'UTF8');
     RETURN CASE
         WHEN length(convert_to(o.key, 'UTF8')) > l.max_key_bytes THEN
