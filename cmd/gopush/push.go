@@ -28,7 +28,11 @@ type pushCmd struct {
 	Addr           string           `aliases:"admin" default:"127.0.0.1:6970" placeholder:"ADDR" help:"Admin listener of a node: HOST:PORT, http://HOST:PORT or https://HOST:PORT (${default}). For a cluster, give several addresses separated by commas."`
 	APIKey         string           `env:"GOPUSH_API_KEY" placeholder:"SECRET" help:"API key, if the listener requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 
-	TLS tlsFlags `embed:""`
+	Options         pushOptionFlags `embed:""`
+	TLS             tlsFlags        `embed:""`
+	nodeConfigFlags `embed:""`
+
+	template client.Push // what Options says about each push; set by Validate
 }
 
 // Help returns the text that is printed after the command's description.
@@ -37,10 +41,28 @@ func (*pushCmd) Help() string {
 
     gopush push alice 'hello'
     gopush push alice '{"text":"hello"}' --expire 1h
+    gopush push alice 'Call Bob' --delay 2h --schedule call
+    gopush push alice --cancel call
     gopush push thermometer -5
     gopush push alice -- --this-is-no-flag
     tail -f app.log | gopush push logs --expire 0
 `
+}
+
+// Validate checks the flags. It is called by kong.
+func (p *pushCmd) Validate() error {
+	if p.Options.managesSchedules() && p.Message != nil {
+		return errors.New("--list, --cancel and --cancel-all take no message")
+	}
+	return p.Options.applyTo(&p.template)
+}
+
+// newPush returns the push of one message.
+func (p *pushCmd) newPush(payload []byte, idempotencyKey string) client.Push {
+	push := p.template
+	push.Key, push.Expire, push.WakeAfter = string(p.Key), p.expire(), p.wakeAfter()
+	push.Payload, push.IdempotencyKey = payload, idempotencyKey
+	return push
 }
 
 // Run pushes the message, or the lines of standard input.
@@ -54,6 +76,9 @@ func (p *pushCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 		return err
 	}
 	flag := adminFlag{"--addr", p.Addr, &p.TLS}
+	if p.Options.managesSchedules() {
+		return flag.addAdvice(ctx, p.Options.manageSchedules(ctx, publisher, string(p.Key), app.Stdout))
+	}
 	if p.Message != nil && *p.Message != "-" {
 		warnIfInvalidJSON(app.Stderr, *p.Message)
 		return flag.addAdvice(ctx, p.pushOne(ctx, publisher, escapeIfTerminal(app.Stdout)))
@@ -70,8 +95,13 @@ func (p *pushCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 
 // pushOne pushes the message of the command line.
 func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out io.Writer) error {
-	receipt, err := publisher.Push(ctx, string(p.Key), []byte(*p.Message), client.Expire(p.expire()), client.WakeAfter(p.wakeAfter()), client.IdempotencyKey(p.IdempotencyKey))
+	push := p.newPush([]byte(*p.Message), p.IdempotencyKey)
+	receipt, err := publisher.Push(ctx, push.Key, push.Payload, func(to *client.Push) { *to = push })
 	if err != nil {
+		return err
+	}
+	if receipt.Schedule != "" {
+		_, err = fmt.Fprintf(out, "%s scheduled for %s\n", receipt.Schedule, receipt.At.Local().Format(time.RFC3339))
 		return err
 	}
 	stored := "not stored"

@@ -115,7 +115,7 @@ func (l *linePusher) rejectIfNotText(ln inputLine) bool {
 func (l *linePusher) toPushes(b lineBatch) []client.Push {
 	pushes := make([]client.Push, len(b))
 	for i, ln := range b {
-		pushes[i] = client.Push{Key: string(l.cmd.Key), Payload: ln.text, Expire: l.cmd.expire(), WakeAfter: l.cmd.wakeAfter(), IdempotencyKey: l.cmd.idempotencyKey(ln.number)}
+		pushes[i] = l.cmd.newPush(ln.text, l.cmd.idempotencyKey(ln.number))
 	}
 	return pushes
 }
