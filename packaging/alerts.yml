@@ -133,15 +133,35 @@ groups:
             was replaced or evicts keys, the messages that it held are lost.
           manual: docs/reference/guarantees.md#how-long-messages-are-kept
 
-      # If your certificates are valid for less than a month, lower the limit.
+      - alert: GopushCertificateMissing
+        expr: gopush_certificate_missing == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has no certificate, so clients cannot connect with TLS'
+          description: >-
+            An order usually takes a few seconds. If it fails, the problem acme_fails has the cause.
+          manual: docs/reference/https.md#failures
+
+      - alert: GopushAcmeFails
+        expr: gopush_acme_failing == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot obtain or renew its certificate'
+          description: >-
+            "gopush top" shows the CA's explanation. Fix the cause. The node tries again within an hour, or at once after a restart.
+          manual: docs/reference/https.md#failures
+
+      # A short-lived certificate causes the alert only in the last quarter of its lifetime.
       - alert: GopushCertificateExpires
-        expr: gopush_certificate_expiry_seconds < 14 * 86400
+        expr: gopush_certificate_expiry_seconds < 14 * 86400 unless gopush_certificate_expiry_seconds > gopush_certificate_lifetime_seconds / 4
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: 'A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}'
           description: >-
-            Replace the certificate files. The node loads the new files without a reload.
+            Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.
           manual: docs/operate/run.md#change-secrets
 
       - alert: GopushTokenKeysFail

@@ -88,6 +88,9 @@ func firstListener(configured []config.Address, bound []net.Addr) (l listener, o
 // file with which a client can verify the certificate, or "" if this system already trusts it. ok
 // is false if there is no such host name.
 func verifiableHost(a config.Address, addr netip.Addr) (host, ca string, ok bool) {
+	if a.ACME != "" {
+		return a.ACME, "", true
+	}
 	pair, err := tls.LoadX509KeyPair(a.TLSCert, a.TLSKey)
 	if err != nil {
 		return "", "", false

@@ -27,7 +27,7 @@
 // capitalized methods. All parts run under the loop's lock.
 //
 //	loop*.go          turns, the inbox, input, deadlines, and closing connections
-//	engine*.go        socket I/O, with epoll or with net.Conn
+//	engine*.go        I/O with epoll, with net.Conn, or on an HTTP/2 stream (see http2.go)
 //	setup*.go         the admission queue, protocol detection, WebSockets, handover to net/http
 //	peers*.go         client addresses, and connections without a credential
 //	tls*.go           TLS handshakes and decryption

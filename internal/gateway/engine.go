@@ -5,8 +5,8 @@ import (
 	"net/netip"
 )
 
-// engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
-// how they read, write and wake the loop.
+// engine does the I/O of connections. The implementations, epoll, netConn and http2Stream, differ
+// only in how they read, write and wake the loop.
 type engine interface {
 	// updateReading pauses or resumes reading from c, depending on whether c has the flag "paused".
 	updateReading(c *conn)
@@ -50,10 +50,13 @@ type poller interface {
 
 // engine returns the engine that does the I/O of c.
 func (l *loop) engine(c *conn) engine {
-	if c.fd < 0 {
-		return c.aux.net
+	if c.fd >= 0 {
+		return l.poll
 	}
-	return l.poll
+	if s := c.stream(); s != nil {
+		return s
+	}
+	return c.aux.net
 }
 
 // addSocket adds a connection to l. The connection uses the descriptor fd, or the net.Conn nc if fd

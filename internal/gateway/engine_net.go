@@ -125,6 +125,11 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 		return
 	}
 	g.Stats.countHandshake(nc)
+	if isChallenge(nc) {
+		nc.Close()
+		g.limiter.Drop(&o, PeerClosed)
+		return
+	}
 	ln.assignNet(nc, o, sniffing)
 }
 

@@ -76,6 +76,12 @@ func (lm *limiter) Admit(kind Kind, from netip.AddrPort) (o origin, first state,
 	return o, sniffing, true
 }
 
+// MakeRoom reports whether a new client from the given address, which is already counted as open,
+// may stay. If max_connections is reached, it tries to close another connection.
+func (lm *limiter) MakeRoom(from fair.Address) bool {
+	return lm.fitsMaxConnections() || lm.evictFor(from)
+}
+
 // fitsMaxConnections reports whether a new connection, which is already counted as open, fits
 // within max_connections. If necessary, it closes a connection without a credential to make room.
 func (lm *limiter) fitsMaxConnections() bool {

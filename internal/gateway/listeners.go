@@ -28,6 +28,7 @@ type Listener struct {
 
 	services   atomic.Pointer[[]Service]
 	webSockets atomic.Pointer[[]webSocketRoute]
+	http2      atomic.Pointer[Listener] // accepts the HTTP/2 connections; see ServeHTTP2
 
 	mu       sync.Mutex
 	nonEmpty sync.Cond

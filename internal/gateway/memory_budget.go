@@ -22,12 +22,16 @@ type memoryBudget struct {
 	TopAddress       atomic.Pointer[topAddress] // the result of the last search; see FindTopAddress
 	CatchUpProgress  atomic.Pointer[time.Time]  // when a waiting catch-up of any loop last got memory
 
+	Requests streamShare // HTTP/2 requests in progress
+	Streams  streamShare // HTTP/2 subscribers
+
 	Closes pace.Throttle // limits the log lines about connections that are closed for memory
 }
 
 // Used returns the bytes of memory that all connections use.
 func (mb *memoryBudget) Used() int64 {
-	return mb.LargeHeaderBytes.Load() + mb.UnsentBytes.Load() + mb.loops.Sum(func(l *loop) int64 { return l.memory.Ledger.PublishedTotal() })
+	return mb.LargeHeaderBytes.Load() + mb.UnsentBytes.Load() + mb.Requests.bytes.Load() + mb.Streams.bytes.Load() +
+		mb.loops.Sum(func(l *loop) int64 { return l.memory.Ledger.PublishedTotal() })
 }
 
 // Limit returns the memory budget of all connections in bytes.

@@ -46,6 +46,9 @@ func (ps *peers) Prove(l *loop, c *conn) {
 		return
 	}
 	c.flags &^= isUnproven
+	if s := c.stream(); s != nil {
+		s.Prove()
+	}
 	o := ps.TakeOrigin(c)
 	l.g.limiter.Unproven.remove(o.entry)
 	o.entry = nil

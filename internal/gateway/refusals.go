@@ -19,7 +19,7 @@ func refusalAdvice(why Reason) string {
 	case TooLong:
 		return "the request headers are longer than max_head_bytes; large cookies are the usual cause"
 	case Memory:
-		return "large request headers take more than their share of max_memory_bytes"
+		return "HTTP/2 streams or large request headers take more than their share of max_memory_bytes"
 	case OriginRefused:
 		return "the origin of the web page is not in allowed_origins"
 	case BadHandshake:

@@ -23,6 +23,8 @@ type httpConn struct {
 	g      *Gateway
 	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
+	// isCounted is the initial value of origin.counted, which Close changes.
+	isCounted bool
 	// socket is the connection below TLS. HandOver sets the fields "socket" and "entry", and they
 	// never change.
 	socket    net.Conn
@@ -70,8 +72,11 @@ func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
 		l.g.Stats.HandedToHTTP.Add(1)
 		l.g.limiter.Unproven.remove(o.entry)
 		o.entry = nil
-		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, origin: o, caller: from, socket: tlsconn.Socket(nc)}
+		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, origin: o, isCounted: o.counted, caller: from, socket: tlsconn.Socket(nc)}
 		h.addUnproven()
+		if ln.isHTTP2(unread) {
+			ln = ln.http2.Load()
+		}
 		ln.enqueue(h)
 	}
 }
@@ -175,6 +180,9 @@ func (ln *Listener) moveToLoop(w http.ResponseWriter, o origin, begin func(*loop
 	nc, buffered, err := hijacker.Hijack()
 	if err != nil {
 		return err
+	}
+	if s, ok := nc.(*http2Stream); ok {
+		return ln.adoptStream(s, o, begin)
 	}
 	unread, _ := io.ReadAll(io.LimitReader(buffered.Reader, int64(buffered.Reader.Buffered())))
 	if h, ok := nc.(*httpConn); ok {

@@ -27,7 +27,7 @@ func (st *setup) Sniff(l *loop, c *conn, b []byte) {
 // consumed.
 func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
 	line, _, complete := bytes.Cut(b, []byte("\n"))
-	if complete && !isRequestLine(line) {
+	if complete && !isRequestLine(line) && !l.listenerOf(c).isHTTP2(b) {
 		st.matchProtocol(l, c, b)
 		return 0
 	}

@@ -13,9 +13,9 @@ import (
 // AllowHandOver lets the protocol of a connection that came from net/http set Step.HandOver. It
 // reports whether that is possible. It is not if a proxy has forwarded the request, because the
 // connection has the address of that request's client, and the next request may be another
-// client's.
+// client's. It is not possible for an HTTP/2 stream either.
 func (s Session) AllowHandOver() bool {
-	if s.l.peers.IsForwarded(s.c) {
+	if s.l.peers.IsForwarded(s.c) || s.c.stream() != nil {
 		return false
 	}
 	s.c.flags |= mayHandOver
@@ -29,7 +29,7 @@ func (s Session) AllowHandOver() bool {
 func (ln *Listener) TakeBack(w http.ResponseWriter, r *http.Request) {
 	services := ln.allServices()
 	at := slices.IndexFunc(services, func(s Service) bool { return s.Requests })
-	if at < 0 || r.Close || !r.ProtoAtLeast(1, 1) || w.Header().Get("Connection") == "close" || http.NewResponseController(w).Flush() != nil {
+	if at < 0 || r.Close || r.Proto != "HTTP/1.1" || w.Header().Get("Connection") == "close" || http.NewResponseController(w).Flush() != nil {
 		return
 	}
 	// After an error, the connection is closed or stays with net/http. The client has its response.

@@ -60,7 +60,11 @@ func (c *conn) tlsConn() *tls.Conn {
 	if c.aux == nil || c.aux.net == nil {
 		return nil
 	}
-	conn, _ := c.aux.net.nc.(*tls.Conn)
+	nc := c.aux.net.nc
+	if s := c.stream(); s != nil {
+		nc = s.Conn
+	}
+	conn, _ := nc.(*tls.Conn)
 	return conn
 }
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/tls"
 	"runtime"
 
 	"gopush/internal/base/fair"
@@ -154,12 +155,21 @@ func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 	s := c.aux.tls
 	s.FinishHandshake()
 	l.g.Stats.countHandshake(s.TLS())
-	c.flags |= isEncrypted
+	if c.flags |= isEncrypted; isChallenge(s.TLS()) {
+		l.closeGracefully(c, PeerClosed)
+		return
+	}
 	if c.state = sniffing; c.kind() == Public {
 		c.state = expectsFirstBytes
 	}
 	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	ts.Decrypt(l, c, nil)
+}
+
+// isChallenge reports whether a CA has made the handshake to validate a domain. Such a connection
+// carries no data (RFC 8737, section 4).
+func isChallenge(conn *tls.Conn) bool {
+	return conn.ConnectionState().NegotiatedProtocol == "acme-tls/1"
 }
 
 // AbortHandshake ends the goroutine of c's handshake, if it has one.

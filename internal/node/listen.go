@@ -3,10 +3,10 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"gopush/internal/config/certs"
 	"gopush/internal/gateway"
 	"gopush/internal/web"
 )
@@ -15,8 +15,8 @@ import (
 func (n *Node) listen() error {
 	shared := n.webConfig()
 	stopBackups := n.storage.serveBackups(&shared)
-	for _, s := range n.sockets.all {
-		if err := n.listenOn(s, shared); err != nil {
+	for i, s := range n.sockets.all {
+		if err := n.listenOn(i, s, shared); err != nil {
 			return err
 		}
 	}
@@ -27,8 +27,8 @@ func (n *Node) listen() error {
 	return nil
 }
 
-func (n *Node) listenOn(s socket, shared web.Config) error {
-	cert, err := certs.Load(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
+func (n *Node) listenOn(index int, s socket, shared web.Config) error {
+	cert, err := n.loadCertificate(s)
 	if err != nil {
 		return err
 	}
@@ -44,9 +44,12 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 	shared.Subscribe = ln.WebSocket(subscriberPath)
 	shared.OnOriginRefused = n.gateway.LogRefusedOrigin
 	server := newHTTPServer(cert.RequireTrusted(n.newHandler(ln, s.kind, shared)), n.settings.config(), n.log)
+	if n.servesHTTP2(s) {
+		n.http = append(n.http, n.newHTTP2Server(ln, cert, server.Handler))
+	}
 	shared.Metrics.CountMalformedRequests(server)
 	cert.AddChainToContext(server, gateway.PeerCertificates)
-	n.http = append(n.http, httpServer{listener: ln, tls: cert, Server: server})
+	n.http = slices.Insert(n.http, index, httpServer{listener: ln, tls: cert, Server: server})
 	return nil
 }
 

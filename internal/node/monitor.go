@@ -29,6 +29,7 @@ type monitor struct {
 	settings *settings
 	sockets  *sockets
 	certs    *certs.Set
+	acme     acmeDomains
 	storage  *storage
 	hub      *channel.Hub
 	member   *membership // nil on a single node
@@ -118,6 +119,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	})
 	integer("gopush_draining", m.drain.activeFlag)
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
+	metrics.AddFailure("gopush_certificate_missing", m.acme.checkIssued)
+	metrics.AddFailure("gopush_acme_failing", m.acme.checkOrders)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.Err)
 	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
 	metrics.AddFailure("gopush_phone_failing", m.webPush.PhoneErr)
@@ -155,6 +158,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	})
 	for _, c := range m.certs.All {
 		metrics.Add(fmt.Sprintf("gopush_certificate_expiry_seconds{of=%q}", c.Name), c.SecondsLeft)
+		metrics.Add(fmt.Sprintf("gopush_certificate_lifetime_seconds{of=%q}", c.Name), c.LifetimeSeconds)
 	}
 	m.storage.addHealthMetrics(metrics, m.settings.config)
 	if m.member != nil {

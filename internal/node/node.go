@@ -191,6 +191,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openRPC(cfg)
 	n.openCentrifuge()
 	n.pusherHooks = n.openPusherWebhooks()
+	n.openACME(ctx, cfg)
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()

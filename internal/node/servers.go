@@ -14,14 +14,15 @@ import (
 	"gopush/internal/gateway"
 )
 
-// httpServers holds the server of each socket, in the order of sockets.all.
+// httpServers holds the server of each socket, in the order of sockets.all, and then the servers
+// for HTTP/2.
 type httpServers []httpServer
 
 // httpServer serves the HTTP requests on one address that the event loops do not handle.
 type httpServer struct {
 	*http.Server
 	listener *gateway.Listener
-	tls      *certs.Certificate // nil without TLS
+	tls      *certs.Certificate // nil without TLS, and for HTTP/2
 }
 
 // Timeouts for HTTP peers. The headers of the first request are also subject to

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
@@ -36,6 +37,12 @@ type CA struct {
 // StartCA starts a CA that sends its challenges to the given address, which must be on 127.0.0.1.
 func StartCA(t *testing.T, challenged string) *CA {
 	t.Helper()
+	return StartCAFor(t, challenged, 90*24*time.Hour)
+}
+
+// StartCAFor is like StartCA, but the CA's certificates have the given lifetime.
+func StartCAFor(t *testing.T, challenged string, lifetime time.Duration) *CA {
+	t.Helper()
 	pebble, dnsStub := server.PebbleTools(t)
 	port, ok := strings.CutPrefix(challenged, "127.0.0.1:")
 	if !ok {
@@ -49,7 +56,8 @@ func StartCA(t *testing.T, challenged string) *CA {
 
 	config := filepath.Join(dir, "pebble.json")
 	WriteFile(t, config, fmt.Appendf(nil, `{"pebble": {"listenAddress": %q, "managementListenAddress": %q, "certificate": %q,
-		"privateKey": %q, "tlsPort": %s, "keyAlgorithm": "ecdsa"}}`, api, management, cert, key, port))
+		"privateKey": %q, "tlsPort": %s, "keyAlgorithm": "ecdsa", "profiles": {"default": {"validityPeriod": %d}}}}`,
+		api, management, cert, key, port, lifetime/time.Second))
 	cmd := exec.Command(pebble, "-config", config, "-dnsserver", ca.DNS)
 	cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0", "PEBBLE_WFE_NONCEREJECT=0")
 	ca.process = server.Launch(t, cmd)

@@ -42,6 +42,7 @@ type Member struct {
 	Cluster *Cluster
 	Name    string
 	Binary  string      // the path of the gopush binary; "" means the binary under test
+	Program []string    // if not nil, the command line that replaces Binary
 	Proxy   *FaultProxy // other nodes reach this node through the proxy
 	Flags   []string
 
@@ -148,7 +149,11 @@ func (m *Member) Launch() (ready func() error) {
 		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
 		"--max-stored-per-key", "100000",
 	}, m.Cluster.storeFlags(), m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
-	m.Node, ready = LaunchNode(m.Cluster.T, m.Cluster.T.TempDir(), []string{cmp.Or(m.Binary, BinaryPath())}, flags...)
+	program := m.Program
+	if program == nil {
+		program = []string{cmp.Or(m.Binary, BinaryPath())}
+	}
+	m.Node, ready = LaunchNode(m.Cluster.T, m.Cluster.T.TempDir(), program, flags...)
 	return ready
 }
 

@@ -43,9 +43,15 @@ type requestState struct {
 type requestStateKey struct{}
 
 func (h *requestTracker) connContext(ctx context.Context, c net.Conn) context.Context {
-	x := &requestState{conn: c}
-	h.conns.Store(c, x)
-	return context.WithValue(trust.NewContext(ctx, trust.FromConn(c)), requestStateKey{}, x)
+	ctx = ConnContext(ctx, c)
+	h.conns.Store(c, ctx.Value(requestStateKey{}))
+	return ctx
+}
+
+// ConnContext adds what handlers need to know about c to ctx. It is the ConnContext of an HTTP/2
+// server, which cannot use CountMalformedRequests because its requests are concurrent.
+func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(trust.NewContext(ctx, trust.FromConn(c)), requestStateKey{}, &requestState{conn: c})
 }
 
 // connState is the server's ConnState hook.

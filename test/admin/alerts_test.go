@@ -46,6 +46,12 @@ func alertCases() []alertCase {
 		{"GopushSlowClients", "25m", "35m", seriesHistory{`gopush_connections_closed_total{reason="slow"}`: "0x10 20+20x60", "gopush_connections": "500x70"}},
 		{"GopushMessagesMissed", "25h", "26h30m", seriesHistory{"gopush_resume_gaps_total": "0+1x1499 1500+10x200"}},
 		{"GopushCertificateExpires", "1h10m", "1h12m", seriesHistory{`gopush_certificate_expiry_seconds{of="public :443"}`: "1210200-60x100"}},
+		// This certificate is valid for 160 hours.
+		{"GopushCertificateExpires", "1h9m", "1h12m", seriesHistory{
+			`gopush_certificate_expiry_seconds{of="public :443"}`: "144600-60x100", `gopush_certificate_lifetime_seconds{of="public :443"}`: "576000x100",
+		}},
+		{"GopushCertificateMissing", "15m", "16m", seriesHistory{"gopush_certificate_missing": "0x10 1x10"}},
+		{"GopushAcmeFails", "40m", "41m", seriesHistory{"gopush_acme_failing": "0x10 1x40"}},
 		{"GopushTokenKeysFail", "15m", "16m", seriesHistory{"gopush_jwt_keys_failing": "0x10 1x10"}},
 		{"GopushClientSpaceUsedUp", "15m", "16m", seriesHistory{"gopush_client_space_used_up": "0x10 1x10", "gopush_store_healthy": "1x20"}},
 		{"GopushClientShareUsedUp", "15m", "16m", seriesHistory{"gopush_client_share_used_up": "0x10 1x10"}},

@@ -219,7 +219,7 @@ func userOf(cred contract.Credential) string {
 
 // client returns a client of the cell's path that has not made its request yet.
 func (r *room) client(cred contract.Credential) *contract.Client {
-	client := r.c.path.NewClient(r.c.t, r.c.node().Public[0], r.key, cred)
+	client := r.c.path.NewClient(r.c.t, r.c.path.AddrOf(r.c.node()), r.key, cred)
 	if client.Latest = r.latest; r.c.path.UsesWebPush {
 		client.Browser = r.c.site.push.NewBrowser()
 	}

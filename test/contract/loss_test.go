@@ -90,7 +90,7 @@ func resumeAcrossRestore(c *cell) {
 	saved.Disconnect()
 	c.awaitEvent()
 
-	late.Addr, saved.Addr = c.node().Public[0], c.node().Public[0]
+	late.Addr, saved.Addr = c.path.AddrOf(c.node()), c.path.AddrOf(c.node())
 	if c.path.IsDevice || c.path.Start == contract.AfterLastVisit {
 		c.check("saved-position", func() string { return r.findSilentGap(saved, missed, r.push()) })
 	}

@@ -77,7 +77,7 @@ func startSite(t *testing.T, s settings) *site {
 
 func (w *site) startCluster(t *testing.T) {
 	t.Helper()
-	flags := []string{"--config", w.file, "--cluster.session-timeout", "1m"}
+	flags := append(testkit.HTTP2Flags(t), "--config", w.file, "--cluster.session-timeout", "1m")
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: flags, Idle: true})
 	w.storeProxy = testkit.NewFaultProxy(t, c.Store.Addr)
 	testkit.WriteFile(t, w.file, w.configuration())
@@ -94,7 +94,7 @@ func (w *site) startCluster(t *testing.T) {
 
 func (w *site) startNode(t *testing.T, dir string) {
 	t.Helper()
-	flags := []string{"--config", w.file}
+	flags := append(testkit.HTTP2Flags(t), "--config", w.file)
 	if !w.settings.lacksWebPush {
 		flags = append(flags, w.push.Flags()...)
 		flags = append(flags, "--phone-app", w.phones.Apps())

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
@@ -218,17 +219,16 @@ func TestFailedCertificateRenewalIsReported(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	cert, key, first := testkit.SelfSigned(t, dir)
+	cert, key, first := testkit.SelfSignedUntil(t, time.Now().Add(10*time.Minute), dir)
 	n := testkit.StartNode(t, "--public", "127.0.0.1:0?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	if err := os.Truncate(key, 10); err != nil {
 		t.Fatal(err)
 	}
-	// Test certificates are valid for a day at most, so they always expire soon.
 	n.ExpectProblems("reload_failed", "certificate_expires")
 	if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != 200 || !strings.Contains(a.Body, "\nconfiguration: not reloaded; the old one stays: certificate of public ") {
 		t.Errorf("/readyz is %d %s, want 200 and the cause", a.Status, a.Body)
 	}
 	n.SubscribeTLS(first)
 	testkit.SelfSigned(t, dir)
-	n.ExpectProblems("certificate_expires")
+	n.ExpectProblems() // The new certificate expires in an hour, but that is half of its lifetime.
 }

@@ -48,6 +48,9 @@ func rules() []rule {
 			"not_ready", 0, atLevel(Critical, detectNotReady),
 			"Fix the cause. The node then accepts clients again without a restart.",
 		}, {
+			"certificate_missing", 0, atLevel(Critical, detectFailure("gopush_certificate_missing", "Clients cannot connect to {node} with TLS")),
+			"An order usually takes a few seconds. If it fails, the problem acme_fails has the cause.",
+		}, {
 			"link_down", 0, atLevel(Critical, detectLinkDown),
 			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
@@ -139,8 +142,11 @@ func rules() []rule {
 			atLevel(Warning, detectFailure("gopush_config_reload_failed", "The new configuration of {node} has an error and is not in use")),
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
+			"acme_fails", 0, atLevel(Warning, detectFailure("gopush_acme_failing", "{node} cannot obtain or renew its certificate")),
+			"Fix the cause. The node tries again within an hour, or at once after a restart.",
+		}, {
 			"certificate_expires", 0, atLevel(Warning, detectExpiringCertificate),
-			"Replace the certificate files. The node loads the new files without a reload.",
+			"Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.",
 		},
 	}
 }
@@ -308,7 +314,12 @@ func detectExpiringCertificate(m *Metrics) string {
 	const prefix = `gopush_certificate_expiry_seconds{of="`
 	first, owner := math.Inf(1), ""
 	for name := range m.values {
-		if rest, ok := strings.CutPrefix(name, prefix); ok && m.Value(name) < first {
+		rest, ok := strings.CutPrefix(name, prefix)
+		// A short-lived certificate is normally renewed when a third of its lifetime is left.
+		if !ok || m.Value(name) > m.Value(`gopush_certificate_lifetime_seconds{of="`+rest)/4 {
+			continue
+		}
+		if m.Value(name) < first {
 			first, owner = m.Value(name), strings.TrimSuffix(rest, `"}`)
 		}
 	}

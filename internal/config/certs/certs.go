@@ -7,8 +7,10 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +27,7 @@ const expiryWarningPeriod = 7 * 24 * time.Hour
 type Certificate struct {
 	Name       string // the listener address or setting that uses it, for log messages
 	minVersion uint16 // minimum TLS version
+	options    Options
 	current    atomic.Pointer[Files]
 	reloadErr  atomic.Pointer[error] // why the changed files cannot be used, or nil
 
@@ -41,14 +44,26 @@ type Files struct {
 	config  *tls.Config // server configuration that uses pair
 }
 
+// Options says how a listener uses TLS.
+type Options struct {
+	MinVersion string // "1.3", or anything else for 1.2
+	HTTP2      bool   // offer HTTP/2
+	Source     Source // if not nil, it replaces the certificate files
+}
+
 // Load reads the certificate files of addr. It returns nil if addr does not use TLS. The
 // name identifies the certificate in log messages.
 func Load(name string, addr config.Address, minVersion string) (*Certificate, error) {
+	return LoadWith(name, addr, Options{MinVersion: minVersion})
+}
+
+// LoadWith is like Load, with more options.
+func LoadWith(name string, addr config.Address, options Options) (*Certificate, error) {
 	if !addr.TLS() {
 		return nil, nil
 	}
-	c := &Certificate{Name: name, minVersion: tls.VersionTLS12}
-	if minVersion == "1.3" {
+	c := &Certificate{Name: name, minVersion: tls.VersionTLS12, options: options}
+	if options.MinVersion == "1.3" {
 		c.minVersion = tls.VersionTLS13
 	}
 	loaded, err := c.ReadFiles(addr)
@@ -71,17 +86,25 @@ func (c *Certificate) Use(loaded *Files) {
 // ReadFiles reads and parses the certificate files of addr, for Use.
 func (c *Certificate) ReadFiles(addr config.Address) (*Files, error) {
 	watch := filewatch.Start(addr.TLSCert, addr.TLSKey, addr.ClientCA)
-	pair, err := config.LoadPair(addr.TLSCert, addr.TLSKey)
-	if err != nil {
-		return nil, fmt.Errorf("certificate of %s: %w", c.Name, err)
-	}
-	loaded := &Files{addr: addr, watch: watch, pair: pair, expires: pair.Leaf.NotAfter}
+	loaded := &Files{addr: addr, watch: watch}
 	loaded.config = &tls.Config{
-		MinVersion: c.minVersion, NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{pair},
+		MinVersion: c.minVersion, NextProtos: []string{"http/1.1"},
 		// Use full-size TLS records from the start. Small records would not reduce latency, because
 		// a client can only use a whole message.
 		DynamicRecordSizingDisabled: true,
 	}
+	if c.options.HTTP2 {
+		loaded.config.NextProtos = []string{"h2", "http/1.1"}
+	}
+	if c.options.Source != nil {
+		loaded.config.GetCertificate = c.issued
+		return loaded, nil
+	}
+	pair, err := config.LoadPair(addr.TLSCert, addr.TLSKey)
+	if err != nil {
+		return nil, fmt.Errorf("certificate of %s: %w", c.Name, err)
+	}
+	loaded.pair, loaded.expires, loaded.config.Certificates = pair, pair.Leaf.NotAfter, []tls.Certificate{pair}
 	if addr.ClientCA == "" {
 		return loaded, nil
 	}
@@ -101,10 +124,7 @@ func (c *Certificate) ServerConfig() *tls.Config {
 	if c == nil {
 		return nil
 	}
-	return &tls.Config{
-		MinVersion:         c.minVersion,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.current.Load().config, nil },
-	}
+	return &tls.Config{MinVersion: c.minVersion, GetConfigForClient: c.configFor}
 }
 
 // reloadIfChanged rereads the files of c if they have changed, and reports whether the certificate
@@ -131,10 +151,29 @@ func (c *Certificate) reloadIfChanged(log *slog.Logger) bool {
 
 // warnIfExpiring logs a warning if the certificate expires soon.
 func (loaded *Files) warnIfExpiring(name string, log *slog.Logger) {
-	if left := time.Until(loaded.expires); left < expiryWarningPeriod {
+	if left := time.Until(loaded.expires); left < expiryWarningPeriod && !loaded.expires.IsZero() {
 		log.Warn("a certificate expires soon or has expired", "of", name, "expires", loaded.expires)
 	}
 }
 
-// SecondsLeft returns the time until the certificate expires. It is negative afterwards.
-func (c *Certificate) SecondsLeft() float64 { return time.Until(c.current.Load().expires).Seconds() }
+// SecondsLeft returns the time until the certificate expires. It is negative afterwards, and NaN
+// while there is no certificate.
+func (c *Certificate) SecondsLeft() float64 {
+	return c.seconds(func(leaf *x509.Certificate) time.Duration { return time.Until(leaf.NotAfter) })
+}
+
+// LifetimeSeconds returns for how long the certificate is valid in total, or NaN if there is none.
+func (c *Certificate) LifetimeSeconds() float64 {
+	return c.seconds(func(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(leaf.NotBefore) })
+}
+
+func (c *Certificate) seconds(of func(*x509.Certificate) time.Duration) float64 {
+	pair := &c.current.Load().pair
+	if c.options.Source != nil {
+		pair = c.options.Source.Certificate()
+	}
+	if pair == nil {
+		return math.NaN()
+	}
+	return of(pair.Leaf).Seconds()
+}

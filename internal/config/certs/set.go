@@ -31,6 +31,10 @@ func (cs *Set) Add(c *Certificate) {
 		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
 		ConstLabels: prometheus.Labels{"of": c.Name},
 	}, c.SecondsLeft))
+	cs.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "gopush_certificate_lifetime_seconds", Help: "Seconds for which a certificate is valid in total.",
+		ConstLabels: prometheus.Labels{"of": c.Name},
+	}, c.LifetimeSeconds))
 }
 
 // Watch polls the files of all certificates until ctx ends.

@@ -41,6 +41,13 @@ func (c *Conn) Handshake(d Driver) (lastFlight []byte, err error) {
 	return h.out, err
 }
 
+// Yield lets other handshakes use the processor until resume is called. A callback of tls.Config
+// that may block finds this method in ClientHelloInfo.Conn.
+func (t *transport) Yield() (resume func()) {
+	t.handshake.driver.Flight(nil)
+	return t.handshake.driver.Resume
+}
+
 // InHandshake reports whether FinishHandshake has not been called yet.
 func (c *Conn) InHandshake() bool { return c.handshake != nil }
 

@@ -59,6 +59,8 @@ type Path struct {
 	// Cause causes a notice on a path of the kind Notice, and returns a text that identifies it.
 	Cause func(Scene) string
 
+	// usesHTTP2 means that the client connects with TLS; see AddrOf.
+	usesHTTP2 bool
 	// open, if not nil, does what the client must do to get its credential.
 	open func(*Client)
 	// ask makes the request, waits for the answer, and reports whether the node has accepted it.
@@ -144,7 +146,7 @@ const PusherPrefix = "pusher:1:"
 
 // Paths returns all paths.
 func Paths() []*Path {
-	return slices.Concat(subscriberPaths(), httpPaths(), httpNoticePaths(), httpInboxPaths(), phonePaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
+	return slices.Concat(subscriberPaths(), httpPaths(), http2Paths(), httpNoticePaths(), httpInboxPaths(), phonePaths(), centrifugePaths(), redisPaths(), streamPaths(), socketStreamPaths(), pusherPaths())
 }
 
 // IsLive reports whether the path delivers messages or notices after its request has been answered.

@@ -163,17 +163,20 @@ func (c *Client) request(method, target, body string, headers ...string) *link {
 // of the body to handle.
 func receiveHTTP(method string, handle func(l *link, line string)) receiver {
 	return func(l *link, r *bufio.Reader) {
-		response, err := http.ReadResponse(r, &http.Request{Method: method})
-		if err != nil {
-			return
+		if response, err := http.ReadResponse(r, &http.Request{Method: method}); err == nil {
+			l.readResponse(response, handle)
 		}
-		l.record(fmt.Sprint(response.StatusCode, " ", response.Header))
-		for body := bufio.NewReader(response.Body); err == nil; {
-			var line string
-			line, err = body.ReadString('\n')
-			if line = strings.TrimSpace(line); line != "" {
-				handle(l, line)
-			}
+	}
+}
+
+func (l *link) readResponse(response *http.Response, handle func(l *link, line string)) {
+	var err error
+	l.record(fmt.Sprint(response.StatusCode, " ", response.Header))
+	for body := bufio.NewReader(response.Body); err == nil; {
+		var line string
+		line, err = body.ReadString('\n')
+		if line = strings.TrimSpace(line); line != "" {
+			handle(l, line)
 		}
 	}
 }

@@ -1,0 +1,43 @@
+package certs
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+)
+
+// challengeProtocol is the ALPN protocol with which a CA asks for a challenge (RFC 8737).
+const challengeProtocol = "acme-tls/1"
+
+// Source provides the certificates of an address with ?acme=DOMAIN.
+type Source interface {
+	// Certificate returns the current certificate, or nil if there is none yet. It does not block.
+	Certificate() *tls.Certificate
+	// Challenge returns the certificate that answers the CA's challenge. It may block.
+	Challenge() (*tls.Certificate, error)
+}
+
+var errNotIssued = errors.New("the CA has not issued the certificate yet")
+
+// issued returns the certificate of the source, whichever server name the client has sent.
+func (c *Certificate) issued(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if pair := c.options.Source.Certificate(); pair != nil {
+		return pair, nil
+	}
+	return nil, errNotIssued
+}
+
+// configFor returns the configuration for the handshake of a client or of the CA.
+func (c *Certificate) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if c.options.Source == nil || !slices.Equal(hello.SupportedProtos, []string{challengeProtocol}) {
+		return c.current.Load().config, nil
+	}
+	if conn, ok := hello.Conn.(interface{ Yield() (resume func()) }); ok {
+		defer conn.Yield()() // Other handshakes must not wait for the store.
+	}
+	pair, err := c.options.Source.Challenge()
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{NextProtos: hello.SupportedProtos, Certificates: []tls.Certificate{*pair}, SessionTicketsDisabled: true}, nil
+}

@@ -1,0 +1,179 @@
+package gateway
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// net/http serves the connections that begin with the preface of HTTP/2. The result of ALPN is
+// ignored, because some WebSocket clients offer h2 and then speak HTTP/1.1. A request that
+// subscribes becomes a connection of a loop, whose engine is the stream (engine_http2.go).
+//
+//	loop ─> preface ─> net/http ─> handler ─> Listener.Subscribe ─> loop ─> http2Stream ─> net/http
+
+const (
+	http2Preface = "PRI * HTTP/2.0\r\n"
+	// maxStreams limits the requests in progress on one connection. net/http also closes a
+	// connection on which four times as many have been reset before their handlers could start.
+	maxStreams = 250
+	// streamMemory is about how many bytes a stream needs besides its request's headers and body.
+	streamMemory = 24 << 10
+	streamWindow = 64 << 10 // bytes of a request's body that net/http buffers
+	// http2Timeout is the silence after which a peer gets a ping, and the time for its answer. It is
+	// also the time in which a client must read the rest of a stream that a loop has closed.
+	http2Timeout = 30 * time.Second
+)
+
+type httpConnKey struct{}
+
+// ServeHTTP2 makes ln accept HTTP/2, and configures s for that protocol. s must have a Handler and
+// a ConnContext. The caller must run s on the returned listener, which has no other use.
+func (ln *Listener) ServeHTTP2(s *http.Server) *Listener {
+	s.Protocols = new(http.Protocols)
+	s.Protocols.SetUnencryptedHTTP2(true) // The gateway has already done the TLS handshake.
+	s.MaxHeaderBytes, s.DisableGeneralOptionsHandler = ln.Limits().MaxHeadBytes, true
+	s.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 16 << 10,
+		MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: 4 * streamWindow,
+		SendPingTimeout: http2Timeout, PingTimeout: http2Timeout,
+	}
+	next, connContext := s.Handler, s.ConnContext
+	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(connContext(ctx, c), httpConnKey{}, c)
+	}
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Context().Value(httpConnKey{}).(*httpConn).serveStream(next, w, r)
+	})
+	queue := &Listener{addr: ln.addr}
+	queue.nonEmpty.L = &queue.mu
+	ln.http2.Store(queue)
+	return queue
+}
+
+// isHTTP2 reports whether ln serves HTTP/2, and a connection's first bytes belong to that protocol.
+func (ln *Listener) isHTTP2(first []byte) bool {
+	return bytes.HasPrefix(first, []byte(http2Preface)) && ln.http2.Load() != nil
+}
+
+// serveStream serves one request of an HTTP/2 connection. A subscriber's output is sent after the
+// handler has returned, so that the handler releases its resources as it does with HTTP/1.1.
+func (c *httpConn) serveStream(handler http.Handler, w http.ResponseWriter, r *http.Request) {
+	m, s, size := &c.g.memory, &http2Stream{httpConn: c}, requestMemory(r)
+	defer s.finish()
+	release := m.Requests.hold(c, size, m.Limit()/4)
+	defer release()
+	writer := http2Writer{w, s}
+	if handler.ServeHTTP(writer, r); s.loop == nil {
+		writer.Flush() // A response that the client does not read must still count.
+		return
+	}
+	release()
+	defer m.Streams.hold(c, size, m.Limit()/2)()
+	s.send(r.Context(), w)
+}
+
+// requestMemory estimates the bytes of memory that the stream of r needs.
+func requestMemory(r *http.Request) int64 {
+	size := streamMemory + len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value) + headerFieldOverhead
+		}
+	}
+	if r.ContentLength < 0 {
+		return int64(size) + streamWindow
+	}
+	return int64(size) + min(r.ContentLength, streamWindow)
+}
+
+// streamShare is a share of max_memory_bytes for HTTP/2 streams. They need a limit of their own,
+// because a stream costs its client neither a socket nor a handshake.
+type streamShare struct {
+	bytes   atomic.Int64
+	streams evictionSet
+}
+
+// hold counts a stream of c until release is first called. While the streams use more than "limit"
+// bytes, it closes connections of the address that has the most streams.
+func (s *streamShare) hold(c *httpConn, size, limit int64) (release func()) {
+	s.bytes.Add(size)
+	uncount := sync.OnceFunc(func() { s.bytes.Add(-size) })
+	entry := s.streams.add(c.origin.client, func() {
+		if uncount(); c.socket.Close() == nil {
+			c.g.Stats.Closed[Memory].Add(1)
+			c.g.refusals.Log(Memory, c.RemoteAddr().String())
+		}
+	})
+	for s.bytes.Load() > limit && s.streams.evictAbove(1) {
+		continue
+	}
+	return func() { s.streams.remove(entry); uncount() }
+}
+
+// http2Writer is the http.ResponseWriter of a request over HTTP/2.
+type http2Writer struct {
+	http.ResponseWriter
+	stream *http2Stream
+}
+
+// WriteHeader keeps the connection open after a refusal that concerns only this request. After
+// other refusals, "Connection: close" becomes GOAWAY, so that the client leaves a draining node.
+func (w http2Writer) WriteHeader(status int) {
+	if status/100 == 4 && status != http.StatusUnauthorized && status != http.StatusMisdirectedRequest {
+		w.Header().Del("Connection")
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w http2Writer) Write(p []byte) (int, error) {
+	if len(p) > streamBuffer {
+		defer w.stream.countUnsent(len(p))()
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+func (w http2Writer) Flush()                      { w.ResponseWriter.(http.Flusher).Flush() }
+func (w http2Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// Hijack passes the stream to Listener.moveToLoop, through the writers that wrap w. It has no
+// effect by itself, and the result must not be read or written.
+func (w http2Writer) Hijack() (net.Conn, *bufio.ReadWriter, error) { return w.stream, nil, nil }
+
+// adoptStream adds s to a loop, and calls the function "begin" on that loop. The stream counts as a
+// connection. If o is zero, the stream has the origin of its socket. The error is a *Refusal.
+func (ln *Listener) adoptStream(s *http2Stream, o origin, begin func(*loop, *conn)) error {
+	g := ln.g
+	if g.limiter.Open.Add(1); !g.limiter.MakeRoom(s.origin.client) {
+		g.limiter.Open.Add(-1)
+		g.refusals.Log(MaxConnections, s.RemoteAddr().String())
+		return &Refusal{http.StatusServiceUnavailable, "busy", "the node has reached max_connections, try again later", addressRetry, MaxConnections}
+	}
+	if o == (origin{}) {
+		// A stream has no handshake, so it does not count towards the rate of its address.
+		o = origin{addr: s.origin.addr, forwarded: s.origin.forwarded, client: s.origin.client, counted: s.isCounted}
+		if o.counted && g.limiter.Addresses.add(o.client, g.Limits().MaxPerAddress, 0, time.Now()) != 0 {
+			g.limiter.Open.Add(-1)
+			g.refusals.Log(AddressLimit, s.RemoteAddr().String())
+			return tooManyConnections(AddressLimit)
+		}
+	}
+	s.loop, s.changed.L = g.loops.LeastLoaded(), &s.mu
+	g.wg.Add(1)
+	s.loop.do(func(l *loop) {
+		defer g.wg.Done()
+		c := l.add(ln, -1)
+		s.id, c.ensureAux().net = c.id, &netConn{nc: s}
+		if l.peers.SetUnproven(l, c, o); l.closed {
+			l.close(c, Shutdown)
+			return
+		}
+		begin(l, c)
+	})
+	return nil
+}
