@@ -19,8 +19,8 @@ import (
 const (
 	packageDir = "../../sdk/js"
 
-	apiKey        = "an-api-key-with-all-rights"
-	pushKey       = "an-api-key-that-only-pushes"
+	apiKey        = "an-api-key-with-all-rights-and-32-bytes"
+	pushKey       = "an-api-key-that-only-pushes-messages"
 	jwtSecret     = "the secret of these tests' JWTs"
 	webhookSecret = "whsec_dGhlIHNlY3JldCBvZiB0aGVzZSB0ZXN0cycgd2ViaG9va3M="
 
@@ -113,6 +113,18 @@ func checkServerEntry(t *testing.T, dir string, manual map[string]string, names 
 				"webhookPort": json.Number(port), "webhookSecret": webhookSecret, "manual": manual,
 			})
 		})
+	}
+}
+
+func TestServerEntryThroughPublicAPI(t *testing.T) {
+	t.Parallel()
+	needPackage(t)
+	flags := append(secretFlags(t), "--public-api", "--namespace", namespaces)
+	n := testkit.StartNode(t, append(flags, testkit.StartPhoneServices(t).Flags()...)...)
+	node := describeNode(n)
+	node["admin"], node["listener"] = n.PublicURL("/backend"), n.AdminURL("")
+	for _, name := range []string{"inbox", "phones"} {
+		runJavaScript(t, packageDir, name, map[string]any{"nodes": []any{node}})
 	}
 }
 

@@ -175,5 +175,13 @@ func TestSDKEnablesWebPush(t *testing.T) {
 		if !wasListed || isListed() {
 			t.Errorf("the subscription is listed before disablePush: %v, and after it: %v", wasListed, isListed())
 		}
+
+		hasBrowser := func() bool { return strings.Contains(s.ask("GET", "/v1/users/ada/phones", ""), `"webpush"`) }
+		p.expectValue(`outcome(gopush.enablePush())`, "ok")
+		if !hasBrowser() {
+			t.Error("enablePush without a key has not registered the browser for the user")
+		}
+		s.open(p, "ada", "", "gopush.disablePush()")
+		testkit.Eventually(t, "the next page removes the browser", func() bool { return !hasBrowser() })
 	})
 }

@@ -17,7 +17,7 @@ export default [
     ],
   },
   js.configs.recommended,
-  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["sdk/**/*.ts", "test/**/*.tsx"] })),
+  ...typescript.configs.recommended.map((config) => ({ ...config, files: ["sdk/**/*.{ts,tsx}", "test/**/*.tsx"] })),
   { files: ["**/*.jsx"], languageOptions: { parser: typescript.parser, parserOptions: { ecmaFeatures: { jsx: true } } } },
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },

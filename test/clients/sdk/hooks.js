@@ -1,5 +1,6 @@
 // This app uses every hook. The tests render it in Node.js, and hydrate it in a browser.
 
+import { Inbox } from "gopush/inbox";
 import { GopushProvider, useConnection, useFeed, useFollow, useInbox, usePresence, useStream, useSubscription } from "gopush/react";
 import { createElement, StrictMode, useState } from "react";
 import { hydrateRoot } from "react-dom/client";
@@ -30,6 +31,7 @@ function App() {
     createElement(Badge, { id: "first" }),
     createElement(Badge, { id: "second" }),
     createElement(Room, { room }),
+    createElement(Inbox, { inline: true }),
   );
 }
 

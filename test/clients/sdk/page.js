@@ -2,6 +2,7 @@
 
 import { connect, GopushError } from "gopush";
 import { hydrate } from "./hooks.js";
+import { renderInbox } from "./inbox.js";
 import { renderAs } from "./users.js";
 
 /** Maps the name of each live value to the descriptions of all its states. */
@@ -35,6 +36,7 @@ Object.assign(window, {
   fetchToken,
   hydrate,
   renderAs,
+  renderInbox,
   /** Creates the client `gopush`. Its timeout suits a busy machine. */
   signIn(url, user, options) {
     const centrifuge = { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 300 };

@@ -3,6 +3,7 @@ import { GopushError } from "./error.js";
 import type { WatchForeground } from "./foreground.js";
 import { closedError, type Scope } from "./live.js";
 import type { Options } from "./options.js";
+import { Phones } from "./phones.js";
 import { enablePush, endPush, type PushOptions } from "./push.js";
 import { createSession, readUser, type Session } from "./session.js";
 import { Tabs } from "./tabs.js";
@@ -14,6 +15,7 @@ const signedOutError = () => new GopushError("unauthorized", "the user is signed
 
 /** An Account knows a client's user, and replaces the session whenever that user changes. */
 export class Account {
+  readonly phones: Phones;
   readonly #options: Options;
   readonly #scope: Scope;
   readonly #watchForeground: WatchForeground;
@@ -35,6 +37,12 @@ export class Account {
     this.#scope = scope;
     this.#watchForeground = watchForeground;
     this.#tabs = new Tabs(options);
+    this.phones = new Phones(options);
+  }
+
+  /** The user that the app has named, or else the user in the connection's token. */
+  get user(): string | undefined {
+    return this.#user ?? (this.#tokenUser || undefined);
   }
 
   /** Returns the session, and creates it at its first use. It throws if there may be none. */
@@ -42,7 +50,7 @@ export class Account {
     if (this.#scope.error) throw this.#scope.error;
     if (!this.#session) {
       const session: Session = (this.#session = createSession(this.#options, (user, key) => this.#checkToken(session, user, key)));
-      this.#tabs.listen((user) => (!user || user === (this.#user ?? this.#tokenUser)) && this.restart(signedOutError()));
+      this.#tabs.listen((user) => (!user || user === this.user) && this.restart(signedOutError()));
     }
     return this.#session;
   }
@@ -82,9 +90,10 @@ export class Account {
     return ended;
   }
 
-  async enablePush(key: string, options: PushOptions): Promise<void> {
-    const findOwner = () => this.#user ?? this.#tokenUser ?? "";
-    return enablePush(this.openPushSession(), key, { ...options, ready: this.#pushEnded, findOwner });
+  async enablePush(key: string | undefined, options: PushOptions): Promise<void> {
+    const session = this.openPushSession();
+    const register = (subscription: PushSubscription) => this.phones.register(session, subscription, this.user);
+    return enablePush(session, key, { ...options, ready: this.#pushEnded, findOwner: () => this.user ?? "", register });
   }
 
   /** Is like `openSession`, but also works after `close`, because Web Push needs no connection. */
@@ -134,7 +143,7 @@ export class Account {
   }
 
   #endPush(isSelected: (owner: string) => boolean): Promise<void> {
-    const ended = this.#pushEnded.then(() => endPush(isSelected));
+    const ended = Promise.all([this.#pushEnded.then(() => endPush(isSelected)), this.phones.end(isSelected)]).then(() => {});
     this.#pushEnded = ended.catch(() => {});
     return ended;
   }

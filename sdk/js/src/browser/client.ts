@@ -2,11 +2,13 @@ import type { Centrifuge } from "centrifuge";
 import { Account, type UserID } from "./account.js";
 import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
-import { followList, type FeedOptions, type List } from "./feed.js";
+import { FeedFollower, type Feed, type FeedData, type FeedOptions, type ListConfig } from "./feed.js";
 import { watchPage } from "./foreground.js";
+import { createActions, InboxFollower, views, type Inbox, type InboxData, type InboxOptions } from "./inbox.js";
 import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
-import { toOffset, type Message } from "./message.js";
+import type { Message } from "./message.js";
 import { loadDeviceName, type Options } from "./options.js";
+import type { Phone } from "./phones.js";
 import { followPresence, type PresenceData } from "./presence.js";
 import { disablePush, type PushOptions } from "./push.js";
 import { Replica } from "./replica.js";
@@ -31,39 +33,6 @@ export interface FollowOptions<Data, T = unknown> {
   load: (signal: AbortSignal) => Promise<Data>;
   /** Returns new data with the message applied. The loaded data may already contain the change. */
   reduce: (data: Data, message: Message<T>) => Data;
-}
-
-export interface FeedData<T = unknown, Info = unknown> {
-  /** The newest messages of the key, oldest first. */
-  messages: Message<T, Info>[];
-  /** Whether `loadMore` would find older messages. */
-  hasMore: boolean;
-  /** Whether messages have expired or were deleted before this client could receive them. */
-  hasGap: boolean;
-}
-
-export interface Feed<T = unknown, Info = unknown> extends Live<State<FeedData<T, Info>>> {
-  /** Adds a page of older messages to the state. */
-  loadMore: () => void;
-}
-
-export interface InboxMessage<T = unknown, Info = unknown> extends Message<T, Info> {
-  /** Whether the user's read marker covers the message. */
-  isRead: boolean;
-}
-
-export interface InboxData<T = unknown, Info = unknown> extends FeedData<T, Info> {
-  /** The newest messages of the key, newest first. */
-  messages: InboxMessage<T, Info>[];
-  /** The number of unread messages, including those that are not loaded. */
-  unread: number;
-}
-
-export interface Inbox<T = unknown, Info = unknown> extends Live<State<InboxData<T, Info>>> {
-  /** Adds a page of older messages to the state. */
-  loadMore: () => void;
-  /** Marks all messages up to the ID as read. The default is the newest message of the state. */
-  markRead: (id?: string) => Promise<void>;
 }
 
 export interface Stream<T = unknown> extends Live<StreamState<T>> {
@@ -95,6 +64,11 @@ export class Client {
     return device === true ? (this.#device ??= loadDeviceName()) : device || undefined;
   }
 
+  /** @internal The user that the app or the connection's token has named. */
+  get user(): string | undefined {
+    return this.#account.user;
+  }
+
   /** The client of the Centrifuge SDK, for what this package lacks. `reconnect` replaces it. */
   get centrifuge(): Centrifuge {
     return this.#open().centrifuge;
@@ -123,24 +97,15 @@ export class Client {
 
   /** Returns the newest messages of a key as a live list, as a chat room needs it. */
   feed<T = unknown, Info = unknown>(key: string, options?: FeedOptions): Feed<T, Info> {
-    return this.#list(key, { ...options, hasMarker: false }, ({ messages }) => ({ messages: [...messages].reverse() }));
+    return this.#list<FeedData<T, Info>>(key, options, (config) => new FeedFollower(config));
   }
 
-  /** Returns the newest messages of a key and the user's unread count as a live value. */
-  inbox<T = unknown, Info = unknown>(key: string, options?: FeedOptions): Inbox<T, Info> {
-    const inbox = this.#list<InboxData<T, Info>>(key, { ...options, hasMarker: true }, ({ messages, marker }) => ({
-      messages: messages.map((message) => ({ ...message, isRead: toOffset(message.id) <= toOffset(marker!.acknowledged) })),
-      unread: marker!.unread,
-    }));
-    const markRead = async (upTo?: string) => {
-      // As an event handler, the function gets an event instead of an ID.
-      const id = typeof upTo === "string" ? upTo : inbox.state.messages?.[0]?.id;
-      if (!id) return;
-      const connection = this.#open();
-      await connection.rpc("gopush.ack", { key, id });
-      connection.notify({ read: { key } }); // The node notifies only the other connections.
-    };
-    return Object.assign(inbox, { markRead });
+  /** Returns the newest messages of a key, with the user's marks and counts, as a live value. */
+  inbox<T = unknown, Info = unknown>(key: string, options?: InboxOptions): Inbox<T, Info> {
+    const view = options?.view;
+    if (view && !views[view]) throw new TypeError('view must be "inbox", "unread" or "archived"');
+    const inbox = this.#list<InboxData<T, Info>>(key, options, (config) => new InboxFollower(config, view));
+    return Object.assign(inbox, createActions(key, inbox, () => this.#open()));
   }
 
   /** Returns the members of a key as a live list. Its namespace must set `presence`. */
@@ -178,14 +143,27 @@ export class Client {
     return Object.fromEntries(entries);
   }
 
-  /** Asks for the user's permission, and turns on Web Push for a key. Call it during a click. */
-  enablePush(key: string, options: PushOptions = {}): Promise<void> {
+  /**
+   * Asks for the user's permission, and turns on Web Push for a key, or without one for all keys of
+   * the user. Call it during a click.
+   */
+  enablePush(key?: string, options: PushOptions = {}): Promise<void> {
     return this.#account.enablePush(key, options);
   }
 
-  /** Turns off Web Push for a key in this browser. */
-  async disablePush(key: string, options: PushOptions = {}): Promise<void> {
-    return disablePush(this.#account.openPushSession(), key, options);
+  /** Undoes the call of `enablePush` that had the same key, or none, in this browser. */
+  async disablePush(key?: string, options: PushOptions = {}): Promise<void> {
+    return key === undefined ? this.unregisterPhone() : disablePush(this.#account.openPushSession(), key, options);
+  }
+
+  /** Makes the node notify this phone for the user, until a sign-out. Call it at every start. */
+  async registerPhone({ app, token }: Phone): Promise<void> {
+    return this.#account.phones.register(this.#account.openPushSession(), { app, token }, this.user);
+  }
+
+  /** Ends the notifications of this phone. The removal is repeated until the node confirms it. */
+  unregisterPhone(): Promise<void> {
+    return this.#account.phones.end(() => true);
   }
 
   /**
@@ -199,7 +177,8 @@ export class Client {
   /**
    * Disconnects all tabs at once. Their live values forget their data, and fail with "unauthorized"
    * until `setUser` or `reconnect` is called. The promise resolves when this browser's Web Push
-   * subscriptions have ended too. The method needs neither the network nor a token.
+   * subscriptions have ended too, and the removal of this phone is saved. The method needs neither
+   * the network nor a token.
    */
   signOut(): Promise<void> {
     return this.#account.signOut();
@@ -256,16 +235,15 @@ export class Client {
     });
   }
 
-  #list<Data>(key: string, options: FeedOptions & { hasMarker: boolean }, toData: (list: List) => object) {
-    const { pageSize = 50, hasMarker } = options;
+  #list<Data>(key: string, options: FeedOptions | undefined, follow: (config: ListConfig) => FeedFollower) {
+    const { pageSize = 50 } = options ?? {};
     if (!(pageSize >= 1)) throw new TypeError("pageSize must be at least 1");
-    let loadMore: (() => void) | undefined;
+    let follower: FeedFollower | undefined;
     const live = this.#live<Data>((set, signal) => {
-      const report = (state: State, list: List | undefined, hasGap: boolean) =>
-        set({ ...state, ...(list && { ...toData(list), hasMore: list.hasMore, hasGap }) });
-      loadMore = followList(this.#open(), { key, pageSize, hasMarker, report }, signal);
+      const connection = this.#open();
+      connection.listen(key, (follower = follow({ connection, key, pageSize, set, signal })), signal);
     });
-    return Object.assign(live, { loadMore: () => loadMore?.() });
+    return Object.assign(live, { loadMore: () => follower?.loadMore() });
   }
 }
 

@@ -3,6 +3,8 @@ import { fromCentrifuge, fromEnd, GopushError } from "./error.js";
 import { NetworkEvents, type WatchForeground } from "./foreground.js";
 import { Key, type KeyListener, type Notice } from "./key.js";
 import { backoff, interrupted, loading, type State } from "./live.js";
+import type { Change } from "./marks.js";
+import { keepVersions } from "./message.js";
 import { resolveURL, type Options } from "./options.js";
 
 interface ConnectionConfig {
@@ -19,8 +21,13 @@ const codes = { timeout: 1, tooLarge: 3, denied: 103, invalidToken: 3500 };
 /** A Connection shares one Centrifuge client, and one subscription per key, among its listeners. */
 export class Connection {
   state: State = loading;
-  /** Whether the node serves streams here. It says so just before it confirms the connection. */
-  hasStreams = false;
+  /**
+   * Whether the node is newer than 0.4.0, and so serves streams and marks here. It says so just
+   * before it confirms the connection.
+   */
+  isCurrent = false;
+  /** The changes of inboxes that the node has not answered yet, in order, with their calls. */
+  readonly changes = new Map<Change, Promise<void>>();
   readonly centrifuge: Centrifuge;
   readonly options: Options;
   /** The keys to which the node has subscribed the client, such as the user's personal key. */
@@ -45,9 +52,10 @@ export class Connection {
       networkEventTarget: this.#network as unknown as EventTarget,
       getToken: getToken ?? null,
     });
+    keepVersions(this.centrifuge);
     this.#followState(url, onOtherUser);
     this.#followServerKeys();
-    this.centrifuge.on("message", ({ data }) => this.notify(data ?? {})).connect();
+    this.centrifuge.on("message", ({ data }) => this.#notify(data ?? {})).connect();
     this.#unwatchForeground = watchForeground((wasSuspended) => this.#wake(wasSuspended));
   }
 
@@ -74,10 +82,15 @@ export class Connection {
     key.add(listener);
   }
 
+  /** Calls a function for each listener of a key. */
+  emit(key: string, call: (listener: KeyListener) => void): void {
+    this.#keys.get(key)?.emit(call);
+  }
+
   /** Passes a notice to the listeners of its key. */
-  notify(notice: Notice): void {
-    if (notice.gopush_streams) this.hasStreams = true;
-    this.#keys.get((notice.read ?? notice.deleted ?? notice.stream)?.key ?? "")?.emit((listener) => listener.onNotice?.(notice));
+  #notify(notice: Notice): void {
+    if (notice.gopush_streams) this.isCurrent = true;
+    this.emit((notice.read ?? notice.deleted ?? notice.stream)?.key ?? "", (listener) => listener.onNotice?.(notice));
   }
 
   /** Runs a command, and converts its error. The subject names the command in the error. */
@@ -141,7 +154,7 @@ export class Connection {
         this.#setState({ status: "live" });
       })
       .on("connecting", ({ reason }) => {
-        this.hasStreams = false;
+        this.isCurrent = false;
         if (wasConnected) this.#setState(interrupted(true, new GopushError("offline", `${url}: ${reason}`)));
       })
       .on("error", ({ error }) => {

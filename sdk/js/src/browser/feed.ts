@@ -1,105 +1,108 @@
 import type { Connection } from "./connection.js";
-import type { State } from "./live.js";
+import type { KeyListener, Notice } from "./key.js";
+import { addLive, covers, maxMessages, merge, placedMessages, placeOf, type List } from "./list.js";
+import type { Live, State } from "./live.js";
 import { toMessage, toOffset, type Message } from "./message.js";
 import { Replica } from "./replica.js";
-
-/** The number of messages above which a new message displaces the oldest one from the list. */
-const maxMessages = 1000;
 
 export interface FeedOptions {
   /** The number of messages that are loaded at first and by each `loadMore`. The default is 50. */
   pageSize?: number;
 }
 
-/** The answer of the RPC `gopush.ack`. */
-interface ReadMarker {
-  acknowledged: string;
-  unread: number;
-}
-
-/** The newest messages of a key, newest first. */
-export interface List {
-  messages: Message[];
+export interface FeedData<T = unknown, Info = unknown> {
+  /** The newest messages of the key, oldest first. */
+  messages: Message<T, Info>[];
+  /** Whether `loadMore` would find older messages. */
   hasMore: boolean;
-  marker?: ReadMarker;
+  /** Whether messages have expired or were deleted before this client could receive them. */
+  hasGap: boolean;
 }
 
-interface ListConfig {
+export interface Feed<T = unknown, Info = unknown> extends Live<State<FeedData<T, Info>>> {
+  /** Adds a page of older messages to the state. */
+  loadMore: () => void;
+}
+
+export interface ListConfig {
+  connection: Connection;
   key: string;
   pageSize: number;
-  /** Whether the list includes the user's read marker. */
-  hasMarker: boolean;
-  report(state: State, list: List | undefined, hasGap: boolean): void;
+  set(state: State): void;
+  signal: AbortSignal;
 }
 
-/** Keeps a list up to date until the signal aborts. The returned function loads one more page. */
-export function followList(connection: Connection, config: ListConfig, signal: AbortSignal): () => void {
-  const { key, hasMarker, pageSize } = config;
-  let hasGap = false;
-  let wantsMore = false;
+/** A FeedFollower keeps the newest messages of a key up to date. An inbox extends it. */
+export class FeedFollower implements KeyListener {
+  protected readonly config: ListConfig;
+  protected readonly replica: Replica<List>;
+  #hasGap = false;
+  #wantsMore = false;
 
-  async function addPage({ messages }: List): Promise<List> {
-    const oldest = messages.at(-1);
-    const since = oldest && { offset: toOffset(oldest.id), epoch: "" };
+  constructor(config: ListConfig) {
+    this.config = config;
+    const report = (state: State, list?: List) =>
+      config.set({ ...state, ...(list && { ...this.toData(list), hasMore: !!list.next, hasGap: this.#hasGap }) });
+    this.replica = new Replica<List>((previous, isComplete) => this.#load(previous, isComplete), report, config.signal);
+  }
+
+  loadMore(): void {
+    this.#wantsMore = true;
+    this.replica.refresh(false);
+  }
+
+  onState(state: State, isAfterGap: boolean): void {
+    this.#hasGap ||= isAfterGap;
+    this.replica.setKeyState(state, true); // The node does not repeat the notices that were missed.
+  }
+
+  onMessage(message: Message): void {
+    this.replica.apply((list) => addLive(list, message));
+  }
+
+  onNotice({ deleted }: Notice): void {
+    const ids = deleted?.ids;
+    if (ids) this.replica.apply((list) => ({ ...list, messages: list.messages.filter((message) => !ids.includes(placeOf(message))) }));
+    if (deleted) this.replica.refresh(!ids);
+  }
+
+  /** Returns the members that the list adds to the state. */
+  protected toData(list: List): { messages: Message[] } {
+    return { messages: placedMessages(list).reverse() };
+  }
+
+  /** Loads the parts of the list that new messages and notices do not tell. */
+  protected update?(list: List, isFresh: boolean): Promise<List>;
+
+  protected async addPage(list: List): Promise<List> {
+    const { connection, key, pageSize } = this.config;
+    const since = list.next ? { offset: toOffset(list.next), epoch: "" } : undefined;
     const { publications } = await connection.load(`history of ${key}`, (centrifuge) =>
       centrifuge.history(key, { since, limit: pageSize + 1, reverse: true }),
     );
     const page = publications.slice(0, pageSize).map(toMessage);
-    return { messages: [...messages, ...page], hasMore: publications.length > pageSize };
+    return merge({ ...list, next: publications.length > pageSize ? page.at(-1)!.id : undefined }, page);
   }
 
-  async function load(previous: List | undefined, isComplete: boolean): Promise<List> {
-    let list = previous;
-    if (isComplete || !list) {
-      // The new list goes back as far as the previous list, so that the user keeps their place.
-      const oldest = previous?.messages.at(-1);
-      const limit = Math.max(maxMessages, previous?.messages.length ?? 0);
-      list = { messages: [], hasMore: true };
-      do list = await addPage(list);
-      while (oldest && list.hasMore && list.messages.length < limit && isOlder(oldest, list.messages.at(-1)!));
-    }
-    if (list.hasMore && (wantsMore || list.messages.length < pageSize)) list = await addPage(list);
-    wantsMore = false;
-    return hasMarker ? { ...list, marker: await connection.rpc<ReadMarker>("gopush.ack", { key }, "load") } : list;
+  async #load(previous: List | undefined, isComplete: boolean): Promise<List> {
+    const { pageSize, signal } = this.config;
+    let list = isComplete || !previous ? await this.#reload(previous ? placedMessages(previous) : []) : previous;
+    if (this.update) list = await this.update(list, list !== previous);
+    // A page may add nothing that is shown, for example if it has only edits of older messages.
+    const count = () => this.toData(list).messages.length;
+    const wanted = Math.max(pageSize, this.#wantsMore ? count() + 1 : 0);
+    while (list.next && count() < wanted && !signal.aborted) list = await this.addPage(list);
+    this.#wantsMore = false;
+    return list;
   }
 
-  const replica = new Replica(load, (state, list) => config.report(state, list, hasGap), signal);
-  // Only the node knows which messages count as unread, so each change asks for the count again.
-  const recount = () => hasMarker && replica.refresh(false);
-  connection.listen(key, {
-    onState(state, isAfterGap) {
-      hasGap ||= isAfterGap;
-      replica.setKeyState(state, true); // The node does not repeat the notices that were missed.
-    },
-    onMessage(message) {
-      replica.apply((list) => insert(list, message));
-      recount();
-    },
-    onNotice({ deleted, read }) {
-      const ids = deleted?.ids;
-      if (ids) replica.apply((list) => ({ ...list, messages: list.messages.filter(({ id }) => !ids.includes(id)) }));
-      if (deleted) replica.refresh(!ids);
-      else if (read) recount();
-    },
-  }, signal);
-
-  return () => {
-    wantsMore = true;
-    replica.refresh(false);
-  };
-}
-
-function isOlder(a: Message, b: Message): boolean {
-  return toOffset(a.id) < toOffset(b.id);
-}
-
-/** Adds a message, unless the list has it or it belongs to a page that is not loaded. */
-function insert(list: List, message: Message): List {
-  const messages = [...list.messages];
-  const index = messages.findIndex((other) => !isOlder(message, other));
-  if (index < 0 ? list.hasMore && messages.length > 0 : messages[index]?.id === message.id) return list;
-  messages.splice(index < 0 ? messages.length : index, 0, message);
-  const isFull = messages.length > maxMessages;
-  if (isFull) messages.pop();
-  return { ...list, messages, hasMore: list.hasMore || isFull };
+  /** Loads a list that goes back as far as the previous one, so that the user keeps their place. */
+  async #reload(previous: Message[]): Promise<List> {
+    const oldest = previous.at(-1);
+    const limit = Math.max(maxMessages, previous.length);
+    let list: List = { messages: [] };
+    do list = await this.addPage(list);
+    while (oldest && list.messages.length < limit && !covers(list, placeOf(oldest)));
+    return list;
+  }
 }

@@ -1,11 +1,14 @@
 export type { UserID } from "./account.js";
 export { connect } from "./client.js";
-export type { Client, Feed, FeedData, FollowOptions, Inbox, InboxData, InboxMessage, Stream, SubscribeOptions } from "./client.js";
+export type { Client, FollowOptions, Stream, SubscribeOptions } from "./client.js";
 export { GopushError, type ErrorCode } from "./error.js";
-export type { FeedOptions } from "./feed.js";
+export type { Feed, FeedData, FeedOptions } from "./feed.js";
+export type { Inbox, InboxData, InboxMessage, InboxOptions, InboxView } from "./inbox.js";
 export type { Live, State } from "./live.js";
+export type { Mark } from "./marks.js";
 export type { Member, Message } from "./message.js";
-export type { Options } from "./options.js";
+export type { AppStorage, Options } from "./options.js";
+export type { Phone } from "./phones.js";
 export type { PresenceData } from "./presence.js";
 export type { PushOptions } from "./push.js";
 export type { StreamData, StreamEnd, StreamState } from "./stream.js";

@@ -2,12 +2,13 @@ import type { ClientInfo, PublicationContext, StreamPosition, SubscribedContext,
 import type { Connection } from "./connection.js";
 import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
 import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
+import type { Change, Outcome } from "./marks.js";
 import { toMember, toMessage, type Member, type Message } from "./message.js";
 import type { Part } from "./stream-content.js";
 
-/** A notice from the node: a moved read marker, deleted messages, or a part of a stream. */
+/** A notice from the node: changed marks or counts, deleted messages, or a part of a stream. */
 export interface Notice {
-  read?: { key: string };
+  read?: { key: string; ids?: string[] };
   deleted?: { key: string; ids?: string[] };
   stream?: Part;
   /** The node serves streams on the connection that it is about to confirm. */
@@ -21,6 +22,8 @@ export interface KeyListener {
   onState(state: State, hasGap: boolean): void;
   onMessage?(message: Message): void;
   onNotice?(notice: Notice): void;
+  /** Is called when this client begins a change of the inbox, and when the change has ended. */
+  onChange?(change: Change, outcome: Outcome): void;
   /** Is called for joins and leaves, which the node sends only if a listener has this method. */
   onMember?(member: Member, hasJoined: boolean): void;
 }

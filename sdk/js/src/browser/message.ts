@@ -1,4 +1,4 @@
-import type { ClientInfo, PublicationContext } from "centrifuge";
+import type { Centrifuge, ClientInfo, PublicationContext } from "centrifuge";
 
 /** A member is one connection of a user. A user with two tabs is two members. */
 export interface Member<Info = unknown> {
@@ -18,11 +18,43 @@ export interface Message<T = unknown, Info = unknown> {
   id: string;
   key: string;
   data: T;
-  /** The approximate time of the push. */
+  /** The approximate time of the push. An edit does not change it. */
   time: Date;
   /** The client that has published the message. A backend's message has no sender. */
   sender?: Member<Info>;
   tags?: Record<string, string>;
+  /** The message replaces the earlier messages of this name. */
+  name?: string;
+  /** If the message is an edit, this is the ID of its first version. */
+  firstId?: string;
+}
+
+/** The members that gopush adds to a publication of the Centrifuge protocol. */
+interface Version {
+  name?: string;
+  first_id?: string;
+}
+
+/** A publication as the node sends it. */
+export interface WirePublication extends Version, Pick<PublicationContext, "data" | "offset" | "tags"> {
+  info?: { user: string; client: string; conn_info?: unknown; chan_info?: unknown };
+}
+
+/**
+ * Makes a client pass on the members of Version. The SDK drops unknown members in a private method,
+ * and has no public way to keep them. Tags cannot carry them, because any publisher may set tags.
+ */
+export function keepVersions(centrifuge: Centrifuge): void {
+  const client = centrifuge as unknown as { _getPublicationContext(key: string, wire: Version): object };
+  const convert = client._getPublicationContext;
+  client._getPublicationContext = (key, wire) => {
+    const { name, first_id } = wire;
+    return Object.assign(convert.call(client, key, wire), name && { name }, first_id && { first_id });
+  };
+}
+
+export function fromWire(channel: string, { info, ...rest }: WirePublication): Message {
+  return toMessage({ ...rest, channel, info: info && { ...info, connInfo: info.conn_info, chanInfo: info.chan_info } });
 }
 
 /** Converts a message ID to a Centrifuge offset. Offsets compare in the order of the messages. */
@@ -35,11 +67,11 @@ export function toMember<Info>({ user, client, connInfo, chanInfo }: ClientInfo)
   return { user: user ?? "", client, info: connInfo, keyInfo: chanInfo };
 }
 
-export function toMessage<T, Info>(publication: PublicationContext): Message<T, Info> {
-  const { channel: key, data, info, tags } = publication;
+export function toMessage<T, Info>(publication: PublicationContext & Version): Message<T, Info> {
+  const { channel: key, data, info, tags, name, first_id: firstId } = publication;
   // A number holds an offset exactly, but only BigInt divides and prints the offset exactly.
   const offset = BigInt(publication.offset ?? 0);
-  const milliseconds = offset / 10000n;
-  const id = `${milliseconds}-${offset % 10000n}`;
-  return { id, key, data, time: new Date(Number(milliseconds)), sender: info && toMember(info), tags };
+  const id = `${offset / 10000n}-${offset % 10000n}`;
+  const time = new Date(parseInt(firstId ?? id));
+  return { id, key, data, time, sender: info && toMember(info), tags, ...(name && { name }), ...(firstId && { firstId }) };
 }

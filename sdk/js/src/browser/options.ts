@@ -1,5 +1,11 @@
 import type { Options as CentrifugeOptions } from "centrifuge";
 
+/** A storage that outlasts a restart of the app, such as `localStorage` or `AsyncStorage`. */
+export interface AppStorage {
+  getItem(name: string): string | null | undefined | Promise<string | null | undefined>;
+  setItem(name: string, value: string): unknown;
+}
+
 /** The options of `connect`. */
 export interface Options {
   /** The URL of a node's public listener, or of the load balancer in front of the nodes. */
@@ -20,6 +26,8 @@ export interface Options {
    * the device and keeps it in `localStorage`.
    */
   device?: boolean | string;
+  /** Keeps the secret with which a sign-out removes this phone. The default is `localStorage`. */
+  storage?: AppStorage;
   /** Data for the connect hook. */
   data?: Record<string, unknown>;
   /** Set "include" if streams or Web Push must send cookies to a node of another origin. */

@@ -21,6 +21,8 @@ interface PushConfig extends PushOptions {
   ready: Promise<unknown>;
   /** Returns the ID of the user, or an empty string if it is unknown. */
   findOwner(): string;
+  /** Registers a subscription for all keys of the user. */
+  register(subscription: PushSubscription): Promise<void>;
 }
 
 /** Returns a scope that has no pages, so that the worker does not replace the app's own worker. */
@@ -28,7 +30,8 @@ function scopeOf(worker: string): string {
   return new URL(ownScope, new URL(worker, location.href)).href;
 }
 
-export async function enablePush(options: Options, key: string, { serviceWorker = defaultWorker, ready, findOwner }: PushConfig): Promise<void> {
+export async function enablePush(options: Options, key: string | undefined, config: PushConfig): Promise<void> {
+  const { serviceWorker = defaultWorker, ready, findOwner, register } = config;
   if (!globalThis.PushManager || !navigator.serviceWorker) {
     throw new GopushError("push_failed", "this page has no Web Push");
   }
@@ -45,6 +48,7 @@ export async function enablePush(options: Options, key: string, { serviceWorker 
   const subscription = await subscribe(serviceWorker, public_key, owner).catch((error) => {
     throw wrapError("push_failed", error);
   });
+  if (key === undefined) return register(subscription);
   await request(pushURL(options, key), { method: "POST", body: JSON.stringify(subscription) });
 }
 

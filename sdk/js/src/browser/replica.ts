@@ -34,6 +34,10 @@ export class Replica<Value> {
     this.#signal = signal;
   }
 
+  get isStale(): boolean {
+    return this.#isStale;
+  }
+
   /** Records the state of the key. If changes may have been missed, the value is loaded again. */
   setKeyState(state: State, mayHaveMissed: boolean): void {
     this.#keyState = state;

@@ -42,7 +42,7 @@ export async function stopStream(options: Options, key: string, open: () => Conn
   const connection = hasWebSocket(options) ? open() : undefined;
   try {
     await connection?.call(key, (centrifuge) => centrifuge.ready(options.centrifuge?.timeout ?? 5000));
-    if (connection?.hasStreams) return await stopOverSocket(connection, key);
+    if (connection?.isCurrent) return await stopOverSocket(connection, key);
   } catch (error) {
     if (!isRefusal(error as GopushError)) throw error;
   }
@@ -95,7 +95,7 @@ export function readStream(options: Options, key: string, set: (state: StreamSta
   if (!connection) return startHTTP();
   connection.watch(({ status, error }) => {
     if (status === "live") {
-      if (wasRefused || !connection.hasStreams) startHTTP();
+      if (wasRefused || !connection.isCurrent) startHTTP();
       else if (!usesSocket) readOverSocket(connection, key, content, replaceReader(true));
     } else if (!usesSocket) {
       if (isRefusal(error)) return startHTTP();

@@ -2,7 +2,7 @@
 
 import { Component, createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useSyncExternalStore } from "react";
 import type { ReactElement, ReactNode } from "react";
-import type { Client, Feed, FeedOptions, FollowOptions, Inbox, Live, Message, PresenceData, State, Stream, SubscribeOptions, UserID } from "../browser/index.js";
+import type { Client, Feed, FeedOptions, FollowOptions, Inbox, InboxOptions, Live, Message, PresenceData, State, Stream, SubscribeOptions, UserID } from "../browser/index.js";
 
 /** A key, or nothing while the app does not know the key yet. The status is then "loading". */
 export type OptionalKey = string | null | undefined;
@@ -40,7 +40,7 @@ const getLoading = () => loading;
 const doNothing = async () => {};
 
 /** Stands in for any live value while there is no key. */
-const idle = { state: loading, watch: () => doNothing, loadMore: doNothing, markRead: doNothing, stop: doNothing };
+const idle = { state: loading, watch: () => doNothing, loadMore: doNothing, markRead: doNothing, markSeen: doNothing, mark: doNothing, mute: doNothing, stop: doNothing };
 
 /**
  * Tells the client its user. As the provider's first child, it does so before any effect of the app
@@ -87,10 +87,18 @@ export function useConnection(): State {
   return useSyncExternalStore(watch, () => (binding.isApplied ? connection.state : loading), getLoading);
 }
 
-/** Returns the messages of a key, newest first, and the user's unread count. */
-export function useInbox<T = unknown, Info = unknown>(key: OptionalKey, { pageSize }: FeedOptions = {}): Result<Inbox<T, Info>> {
-  const [state, { loadMore, markRead }] = useLive(key, (client, key) => client.inbox<T, Info>(key, { pageSize }), pageSize);
-  return { ...state, loadMore, markRead };
+/** @internal Returns the user that the provider or the token names, and the connection's state. */
+export function useUser(): { user?: string; connection: State } {
+  const connection = useConnection();
+  const { client, user, isApplied } = useContext(Context)!;
+  return { user: user?.toString() ?? (isApplied ? client.user : undefined), connection };
+}
+
+/** Returns the messages of a key, newest first, with the user's marks and counts. */
+export function useInbox<T = unknown, Info = unknown>(key: OptionalKey, { pageSize, view }: InboxOptions = {}): Result<Inbox<T, Info>> {
+  const [state, { loadMore, markRead, markSeen, mark, mute }] =
+    useLive(key, (client, key) => client.inbox<T, Info>(key, { pageSize, view }), `${pageSize} ${view}`);
+  return { ...state, loadMore, markRead, markSeen, mark, mute };
 }
 
 /** Returns the newest messages of a key, oldest first. */

@@ -1,3 +1,5 @@
+import type { Schemas } from "./schemas.js";
+
 export function toUTF8(text: string): Uint8Array<ArrayBuffer> {
   return new TextEncoder().encode(text);
 }
@@ -34,4 +36,23 @@ export function required(name: string, value: unknown): string {
   if (Number.isSafeInteger(value) || typeof value === "bigint") return String(value);
   const actual = value === "" ? "empty" : String(value);
   throw new TypeError(`gopush: the ${name} must be a string, but it is ${actual}`);
+}
+
+/** Returns a time as text. It throws a TypeError for an invalid Date, whose JSON would be null. */
+export function toTime(name: string, time: Date | string): string {
+  const text = typeof time === "string" ? time : time?.toJSON?.();
+  if (!text) throw new TypeError(`gopush: ${name} must be a valid Date, or a time as a string`);
+  return text;
+}
+
+/** The members in which the HTTP API sends a payload. */
+type Content = Pick<Schemas["Message"], "type" | "payload" | "text" | "base64">;
+
+/** An object of the HTTP API whose payload is in data, as a Uint8Array if it is not UTF-8. */
+export type WithData<Item, T> = { data: T } & Omit<Item, keyof Content>;
+
+export function withData<Item extends Content, T>(item: Item): WithData<Item, T> {
+  const { type, payload, text, base64 = "", ...rest } = item;
+  const data = type === "json" ? payload : type === "text" ? text : fromBase64(base64);
+  return { ...rest, data: data as T };
 }

@@ -1,10 +1,11 @@
-import { fromBase64, required, toJSON } from "./encoding.js";
-import { isTemporary } from "./errors.js";
+import { type WithData, required, toJSON, toTime, withData } from "./encoding.js";
+import { type GopushError, isTemporary } from "./errors.js";
 import { type TokenOptions, signToken } from "./jwt.js";
 import { BatchError, type BatchMessage, type PushOptions, type Pushed, pushAll } from "./push.js";
+import type { ScheduleOptions, Scheduled, ScheduledMessage } from "./push.js";
 import type { Schemas } from "./schemas.js";
 import { type CallOptions, Transport, type TransportOptions } from "./transport.js";
-import { fillPath, jsonBody } from "./transport.js";
+import { fillPath, jsonBody, parseAnswer } from "./transport.js";
 import { StreamWriter, contentTypes } from "./writer.js";
 
 export interface GopushOptions extends TransportOptions {
@@ -36,10 +37,35 @@ export interface StreamOptions extends CallOptions {
 }
 
 /** A stored message. Its data is a Uint8Array if the payload is not UTF-8. */
-export type StoredMessage<T> = { data: T } & Omit<
-  Schemas["Message"],
-  "type" | "payload" | "text" | "base64"
->;
+export type StoredMessage<T> = WithData<Schemas["Message"], T>;
+
+type Unscheduled = { at?: undefined; delay?: undefined };
+
+export interface InboxOptions extends CallOptions {
+  /** The default is "inbox", which leaves out archived messages. With ids, it is "all". */
+  view?: "inbox" | "unread" | "archived" | "all" | undefined;
+  /** The value of next in the previous page. */
+  before?: string | undefined;
+  /** The size of a page, up to 100, which is the default. With 0, only the counts are returned. */
+  limit?: number | undefined;
+  /** Selects up to 100 messages. */
+  ids?: readonly string[] | undefined;
+}
+
+export interface InboxPage<T> extends Omit<Schemas["InboxPage"], "messages"> {
+  messages: WithData<Schemas["InboxMessage"], T>[];
+}
+
+export interface StreamPage<T> {
+  /** The values of a JSON stream, or one piece of a text stream. */
+  chunks: T[];
+  /** The offset of the next page. */
+  next: string;
+  /** Whether the stream has no further data now. */
+  isUpToDate: boolean;
+  /** It is "closed", "stopped" or "abandoned" if this is the last page of a closed stream. */
+  end?: string | undefined;
+}
 
 /**
  * Gopush is a backend's client for a node or a cluster. Its methods repeat a request that fails
@@ -56,11 +82,28 @@ export class Gopush {
   }
 
   /** Pushes a JSON value, or the bytes of a Uint8Array. A string arrives as that string. */
-  async push<T>(
+  push<T>(
     key: string,
     data: Exclude<T, undefined>,
+    options?: PushOptions & CallOptions & Unscheduled,
+  ): Promise<Pushed>;
+  /** Schedules a push. */
+  push<T>(
+    key: string,
+    data: Exclude<T, undefined>,
+    options: ScheduleOptions & CallOptions,
+  ): Promise<Scheduled>;
+  // ReturnType and Parameters use the last signature, so it is that of version 0.4.0.
+  push<T>(
+    key: string,
+    data: Exclude<T, undefined>,
+    options?: PushOptions & CallOptions,
+  ): Promise<Pushed>;
+  async push(
+    key: string,
+    data: unknown,
     options: PushOptions & CallOptions = {},
-  ): Promise<Pushed> {
+  ): Promise<Pushed | Scheduled> {
     const [result] = await pushAll(this.#transport, [{ ...options, key, data }], options.signal);
     if ("error" in result!) throw result.error;
     return result!;
@@ -70,10 +113,17 @@ export class Gopush {
    * Pushes any number of messages, and keeps the order of those with the same key. If a message
    * fails, it throws a BatchError that has the result of each message.
    */
+  pushBatch(messages: readonly (BatchMessage & Unscheduled)[], options?: CallOptions): Promise<Pushed[]>;
+  pushBatch(
+    messages: readonly (BatchMessage | ScheduledMessage)[],
+    options?: CallOptions,
+  ): Promise<(Pushed | Scheduled)[]>;
+  // ReturnType and Parameters use the last signature, so it is that of version 0.4.0.
+  pushBatch(messages: readonly BatchMessage[], options?: CallOptions): Promise<Pushed[]>;
   async pushBatch(
     messages: readonly BatchMessage[],
     { signal }: CallOptions = {},
-  ): Promise<Pushed[]> {
+  ): Promise<(Pushed | Scheduled)[]> {
     const results = await pushAll(this.#transport, messages, signal);
     const failed = results.find((result) => "error" in result);
     if (failed) throw new BatchError(results, failed.error);
@@ -88,11 +138,32 @@ export class Gopush {
     const { after, before, limit, reverse, signal } = options;
     const request = { path: { key }, query: { after, before, limit, reverse }, signal };
     const page = await this.#transport.call("get", "/v1/keys/{key}/messages", request);
-    const messages = page.messages.map(({ type, payload, text, base64 = "", ...rest }) => {
-      const data = type === "json" ? payload : type === "text" ? text : fromBase64(base64);
-      return { ...rest, data: data as T };
-    });
-    return { ...page, messages };
+    return { ...page, messages: page.messages.map(withData<Schemas["Message"], T>) };
+  }
+
+  /** Returns a page of the scheduled pushes of a key, in the order of their names. */
+  async scheduled<T = unknown>(
+    key: string,
+    { after, limit, signal }: PageOptions = {},
+  ): Promise<{ scheduled: WithData<Schemas["ScheduledPush"], T>[]; next?: string }> {
+    const request = { path: { key }, query: { after, limit }, signal };
+    const page = await this.#transport.call("get", "/v1/keys/{key}/scheduled", request);
+    return { ...page, scheduled: page.scheduled.map(withData<Schemas["ScheduledPush"], T>) };
+  }
+
+  /** Cancels a scheduled push. If the result counts it, the message will never be stored. */
+  async cancelSchedule(
+    key: string,
+    name: string,
+    { reason, signal }: AuditOptions = {},
+  ): Promise<Schemas["Cancelled"]> {
+    const request = { path: { key }, query: { name: required("name", name), reason }, signal };
+    return this.#transport.call("delete", "/v1/keys/{key}/scheduled", request);
+  }
+
+  /** Cancels all scheduled pushes of a key. */
+  async cancelAllSchedules(key: string, options: AuditOptions = {}): Promise<Schemas["Cancelled"]> {
+    return this.#transport.call("delete", "/v1/keys/{key}/scheduled", audited({ key }, options));
   }
 
   /** Deletes the messages with the given IDs. An empty list deletes nothing. */
@@ -124,6 +195,11 @@ export class Gopush {
     const { after, limit, signal } = options;
     const request = { path: { key }, query: { after, limit }, signal };
     return this.#transport.call("get", "/v1/keys/{key}/presence", request);
+  }
+
+  /** Disconnects the subscribers of a key. They may reconnect. */
+  async disconnectKey(key: string, options: AuditOptions = {}): Promise<Schemas["Closed"]> {
+    return this.#transport.call("delete", "/v1/keys/{key}/connections", audited({ key }, options));
   }
 
   /** Returns a JWT with which a client connects as a user. It sends no request. */
@@ -240,6 +316,112 @@ export class Gopush {
     return counts;
   }
 
+  /** Returns a page of messages, newest first, with the marks and counts of a user. */
+  async inbox<T = unknown>(
+    key: string,
+    user: string,
+    { view, before, limit, ids, signal }: InboxOptions = {},
+  ): Promise<InboxPage<T>> {
+    // An empty list would vanish from the query, which would then select all messages.
+    const id = ids && inGroups("ID", ids).flat();
+    const selection = { view, before, id, limit: id?.length === 0 ? 0 : limit };
+    const query = { user: required("user", user), ...selection };
+    const request = { path: { key }, query, signal };
+    const page = await this.#transport.call("get", "/v1/keys/{key}/inbox", request);
+    return { ...page, messages: page.messages.map(withData<Schemas["InboxMessage"], T>) };
+  }
+
+  /** Marks up to 100 messages, moves the seen position, or mutes the key, for a user. */
+  async changeInbox(
+    key: string,
+    user: string,
+    change: Omit<Schemas["InboxChange"], "mute"> & { mute?: Date | string | boolean },
+    { signal }: CallOptions = {},
+  ): Promise<Schemas["InboxState"]> {
+    const mute = typeof change.mute === "object" ? toTime("mute", change.mute) : change.mute;
+    const query = { user: required("user", user) };
+    const request = { path: { key }, query, body: { ...change, mute }, signal };
+    return this.#transport.call("post", "/v1/keys/{key}/inbox", request);
+  }
+
+  /** Returns the phones of a user, and the browsers that are registered without a key. */
+  async phones(user: string, { signal }: CallOptions = {}): Promise<Schemas["PhoneList"]> {
+    return this.#transport.call("get", "/v1/users/{user}/phones", { path: { user }, signal });
+  }
+
+  /** Registers or renews a phone. Its token no longer belongs to any other user. */
+  async registerPhone(
+    user: string,
+    phone: Schemas["PhoneAddress"],
+    { signal }: CallOptions = {},
+  ): Promise<Schemas["RegisteredPhone"]> {
+    const request = { path: { user }, body: phone, signal };
+    return this.#transport.call("post", "/v1/users/{user}/phones", request);
+  }
+
+  /** Removes one phone of a user. */
+  async removePhone(
+    user: string,
+    phone: { id: string } | { app: string; token: string },
+    { reason, signal }: AuditOptions = {},
+  ): Promise<Schemas["Removed"]> {
+    const selection =
+      "id" in phone
+        ? { query: { id: required("ID", phone.id), reason } }
+        : { query: { reason }, body: { app: phone.app, token: required("token", phone.token) } };
+    const request = { path: { user }, ...selection, signal };
+    return this.#transport.call("delete", "/v1/users/{user}/phones", request);
+  }
+
+  /** Removes all phones of a user. */
+  async removeAllPhones(user: string, options: AuditOptions = {}): Promise<Schemas["Removed"]> {
+    return this.#transport.call("delete", "/v1/users/{user}/phones", audited({ user }, options));
+  }
+
+  /** Registers any number of phones, except those whose tokens are registered already. */
+  async importPhones(
+    phones: readonly Schemas["PhoneOfUser"][],
+    { signal }: CallOptions = {},
+  ): Promise<Schemas["ImportedPhones"]> {
+    const all = phones.map(({ user, app, token }) => ({ user: required("user", user), app, token }));
+    const total: Schemas["ImportedPhones"] = { imported: 0, skipped: 0, refused: [] };
+    for (let start = 0; start < all.length; start += maxImportedPhones) {
+      const body = { phones: all.slice(start, start + maxImportedPhones) };
+      const part = await this.#transport.call("post", "/v1/phones/import", { body, signal });
+      total.imported += part.imported;
+      total.skipped += part.skipped;
+      total.refused.push(...part.refused.map((phone) => ({ ...phone, index: start + phone.index })));
+    }
+    return total;
+  }
+
+  /** Sends a test notification to each phone of a user, and returns the services' answers. */
+  async testPhones(user: string, { signal }: CallOptions = {}): Promise<Schemas["PhoneTest"]> {
+    const request = { path: { user }, signal };
+    return this.#transport.call("post", "/v1/users/{user}/phones/test", request, hadNoEffect);
+  }
+
+  /** Returns a page of the Web Push subscriptions for one key. */
+  async webPush(
+    key: string,
+    { user, after, limit, signal }: PageOptions & { user?: string } = {},
+  ): Promise<Schemas["WebPushPage"]> {
+    const request = { path: { key }, query: { user, after, limit }, signal };
+    return this.#transport.call("get", "/v1/keys/{key}/webpush", request);
+  }
+
+  /** Removes the Web Push subscriptions of a user in a key, or the subscription with an ID. */
+  async removeWebPush(
+    key: string,
+    which: { user: string } | { id: string },
+    { reason, signal }: AuditOptions = {},
+  ): Promise<Schemas["Removed"]> {
+    const selection =
+      "id" in which ? { id: required("ID", which.id) } : { user: required("user", which.user) };
+    const request = { path: { key }, query: { ...selection, reason }, signal };
+    return this.#transport.call("delete", "/v1/keys/{key}/webpush", request);
+  }
+
   /** Creates a stream, or continues an open one with the same settings, and returns its writer. */
   createStream(
     key: string,
@@ -268,7 +450,26 @@ export class Gopush {
   async appendToStream(key: string, value: unknown, { signal }: CallOptions = {}): Promise<void> {
     const body = jsonBody(`[${toJSON(value)}]`);
     const call = { method: "POST", path: streamPath(key), ...body, signal };
-    await this.#transport.send(call, (error) => isTemporary(error) && error.code !== "unknown");
+    await this.#transport.send(call, hadNoEffect);
+  }
+
+  /** Returns a page of a JSON or text stream. The default offset is the start of the stream. */
+  async readStream<T = unknown>(
+    key: string,
+    { offset = "-1", signal }: CallOptions & { offset?: string | undefined } = {},
+  ): Promise<StreamPage<T>> {
+    const query = `?offset=${encodeURIComponent(offset)}`;
+    const call = { method: "GET", path: streamPath(key) + query, signal };
+    const answer = await this.#transport.send(call);
+    const { headers, text } = answer;
+    const isJSON = headers.get("Content-Type")?.split(";")[0] === contentTypes.json;
+    const reason = headers.get("Stream-Closed-Reason") ?? "closed";
+    return {
+      chunks: isJSON ? parseAnswer(answer) : text ? [text as T] : [],
+      next: headers.get("Stream-Next-Offset") ?? offset,
+      isUpToDate: headers.has("Stream-Up-To-Date"),
+      end: headers.has("Stream-Closed") ? reason : undefined,
+    };
   }
 
   /** Stops a stream. Its readers see the end, and its writer is notified. */
@@ -286,6 +487,14 @@ export class Gopush {
       if (!["stream_not_found", "stream_deleted"].includes(Object(error).code)) throw error;
     }
   }
+}
+
+/** The number of phones that the node imports in one request. */
+const maxImportedPhones = 1000;
+
+/** Reports whether a request that must not be applied twice may be repeated after the error. */
+function hadNoEffect(error: GopushError): boolean {
+  return isTemporary(error) && error.code !== "unknown";
 }
 
 function streamPath(key: string): string {

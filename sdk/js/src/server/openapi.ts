@@ -68,6 +68,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/keys/{key}/scheduled": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        /** List the scheduled pushes of a key, in the order of their names */
+        get: operations["listScheduled"];
+        put?: never;
+        post?: never;
+        /** Cancel one scheduled push, or all scheduled pushes of the key */
+        delete: operations["cancelScheduled"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/keys/{key}": {
         parameters: {
             query?: never;
@@ -144,6 +165,27 @@ export interface paths {
         get: operations["listMembers"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/keys/{key}/inbox": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        /** List messages with the marks and counts of a user, newest first */
+        get: operations["getInbox"];
+        put?: never;
+        /** Mark messages, or mute the key, for a user */
+        post: operations["changeInbox"];
         delete?: never;
         options?: never;
         head?: never;
@@ -245,6 +287,65 @@ export interface paths {
         put?: never;
         /** Count the unread messages of a user in up to 100 keys */
         post: operations["getUnread"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/users/{user}/phones": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        /** List the phones of a user, and the browsers that are registered without a key */
+        get: operations["listPhones"];
+        put?: never;
+        /** Register or renew a phone for a user */
+        post: operations["addPhone"];
+        /** Remove the user's phone with an ID, the one in the body, or all */
+        delete: operations["removePhones"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/users/{user}/phones/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Send a test notification to each phone of a user, and wait for the answers */
+        post: operations["testPhones"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/phones/import": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Register up to 1,000 phones, except those that are registered already */
+        post: operations["importPhones"];
         delete?: never;
         options?: never;
         head?: never;
@@ -630,6 +731,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/inbox/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        /** List messages with the marks and counts of the client, newest first */
+        get: operations["getOwnInbox"];
+        put?: never;
+        /** Mark messages, or mute the key, for the client */
+        post: operations["changeOwnInbox"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/unread": {
         parameters: {
             query?: never;
@@ -662,6 +784,24 @@ export interface paths {
         put?: never;
         post?: never;
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/phones": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Register or renew a phone or a browser for all keys of the client's user */
+        post: operations["registerPhone"];
+        /** Remove a phone or a browser */
+        delete: operations["unregisterPhone"];
         options?: never;
         head?: never;
         patch?: never;
@@ -731,12 +871,59 @@ export interface components {
             /** @description Says what is wrong and what to do */
             message: string;
         };
+        /** @description A name that the backend chooses, of up to 255 bytes */
+        Name: string;
+        /** @description Each service's own options for the notification, of up to 2 KiB in total */
+        PhoneOptions: {
+            apns?: {
+                [key: string]: unknown;
+            };
+            fcm?: {
+                [key: string]: unknown;
+            };
+            expo?: {
+                [key: string]: unknown;
+            };
+        };
+        ScheduledPage: {
+            scheduled: components["schemas"]["ScheduledPush"][];
+            next?: components["schemas"]["Next"];
+        };
+        ScheduledPush: {
+            schedule: components["schemas"]["Name"];
+            /** Format: date-time */
+            at: string;
+            /**
+             * @description Says whether the data is in payload, text or base64
+             * @enum {string}
+             */
+            type: "json" | "text" | "bytes";
+            payload?: unknown;
+            text?: string;
+            /** Format: byte */
+            base64?: string;
+            /** Format: int64 */
+            expire: number;
+            /** Format: int64 */
+            wake_after?: number;
+            tags?: components["schemas"]["Tags"];
+            replace?: components["schemas"]["Name"];
+            phone?: components["schemas"]["PhoneOptions"];
+        };
+        Cancelled: {
+            /** @description The number of pushes that will not be stored. It is 0 if it is too late. */
+            cancelled: number;
+        };
+        /** @description A scheduled push has schedule and at. Any other has id, stored and subscribers. */
         Pushed: {
-            id: components["schemas"]["MessageID"];
+            schedule?: components["schemas"]["Name"];
+            /** Format: date-time */
+            at?: string;
+            id?: components["schemas"]["MessageID"];
             /** @description The message is stored durably. */
-            stored: boolean;
+            stored?: boolean;
             /** @description The number of connections to which the message was sent */
-            subscribers: number;
+            subscribers?: number;
             /** @description A message with this idempotency key was stored before, and id is its ID. */
             duplicate?: boolean;
             warning?: string;
@@ -769,14 +956,31 @@ export interface components {
             wake_after?: number;
             idempotency_key?: string;
             tags?: components["schemas"]["Tags"];
+            replace?: components["schemas"]["Name"];
+            edit?: components["schemas"]["MessageID"];
+            /**
+             * Format: date-time
+             * @description Schedules the push for this time, which needs an offset such as Z
+             */
+            at?: string;
+            /**
+             * Format: int64
+             * @description Schedules the push for so many seconds from now
+             */
+            delay?: number;
+            schedule?: components["schemas"]["Name"];
+            phone?: components["schemas"]["PhoneOptions"];
         };
         BatchResults: {
             /** @description One result for each message and key, in order */
             results: components["schemas"]["BatchResult"][];
         };
-        /** @description It has either error, or id, stored and subscribers. */
+        /** @description It has either error, or id, stored and subscribers, or schedule and at. */
         BatchResult: {
             key: string;
+            schedule?: components["schemas"]["Name"];
+            /** Format: date-time */
+            at?: string;
             id?: components["schemas"]["MessageID"];
             stored?: boolean;
             subscribers?: number;
@@ -806,6 +1010,8 @@ export interface components {
             expires?: string;
             sender?: components["schemas"]["ClientInfo"];
             tags?: components["schemas"]["Tags"];
+            name?: components["schemas"]["Name"];
+            first_id?: components["schemas"]["MessageID"];
         };
         /** @description A connection that has published a message, or that is a member of a key */
         ClientInfo: {
@@ -878,6 +1084,67 @@ export interface components {
             /** @description The node has stopped counting, so there are more unread messages. */
             more_unread?: boolean;
         };
+        InboxChange: {
+            /** @enum {string} */
+            mark?: "read" | "unread" | "archived" | "unarchived";
+            /** @description The messages that get the mark. Messages that are not stored are ignored. */
+            ids?: string[];
+            /** @description Marks all messages up to this ID as seen */
+            seen?: string;
+            /** @description The time at which the mute ends, true for ever, or false to unmute */
+            mute?: boolean | string;
+        };
+        InboxState: {
+            /** @description The read marker, or 0-0 if there is none */
+            acknowledged: string;
+            /** @description The ID of the last message that was seen, or 0-0 if there is none */
+            seen: string;
+            unread: number;
+            unseen: number;
+            /** @description The node has stopped counting, so there may be more unread messages. */
+            more_unread?: boolean;
+            /**
+             * Format: date-time
+             * @description It is absent unless the key is muted. The year 9999 means for ever.
+             */
+            muted_until?: string;
+        };
+        InboxPage: {
+            messages: components["schemas"]["InboxMessage"][];
+            /** @description The parameter before for the next page. Even an empty page may have it. */
+            next?: string;
+            /** @description The read marker, or 0-0 if there is none */
+            acknowledged: string;
+            /** @description The ID of the last message that was seen, or 0-0 if there is none */
+            seen: string;
+            unread: number;
+            unseen: number;
+            /** @description The node has stopped counting, so there may be more unread messages. */
+            more_unread?: boolean;
+            /**
+             * Format: date-time
+             * @description It is absent unless the key is muted. The year 9999 means for ever.
+             */
+            muted_until?: string;
+        };
+        /** @description A Message with the marks of one user */
+        InboxMessage: {
+            id: components["schemas"]["MessageID"];
+            /** @enum {string} */
+            type: "json" | "text" | "bytes";
+            payload?: unknown;
+            text?: string;
+            /** Format: byte */
+            base64?: string;
+            /** Format: date-time */
+            expires?: string;
+            sender?: components["schemas"]["ClientInfo"];
+            tags?: components["schemas"]["Tags"];
+            name?: string;
+            first_id?: components["schemas"]["MessageID"];
+            read: boolean;
+            archived: boolean;
+        };
         KeyList: {
             keys: string[];
         };
@@ -946,6 +1213,88 @@ export interface components {
             renewed: string;
             /** Format: date-time */
             expires: string;
+        };
+        /** @description It has app and token, or is the JSON of a browser's PushSubscription. */
+        PhoneAddress: {
+            /** @description The name of a phone_app */
+            app?: string;
+            /** @description The token that APNs, FCM or Expo has given to the app */
+            token?: string;
+            endpoint?: string;
+            /** Format: double */
+            expirationTime?: number | null;
+            keys?: components["schemas"]["PushSubscriptionKeys"];
+        };
+        /** @description It has a secret, or app and token, or an endpoint. A secret needs no credential. */
+        PhoneRemoval: {
+            secret?: string;
+            app?: string;
+            token?: string;
+            endpoint?: string;
+        };
+        RegisteredPhone: {
+            id: string;
+            /** @description Removes this registration. A renewal keeps it. */
+            secret: string;
+            /** Format: date-time */
+            expires: string;
+        };
+        PhoneList: {
+            phones: components["schemas"]["Phone"][];
+        };
+        Phone: {
+            /** @description The SHA-256 hash of the token or endpoint, in hexadecimal */
+            id: string;
+            /** @description It is absent for a browser. */
+            app?: string;
+            /** @description It is apns, fcm, expo or webpush, or empty if the app is no longer configured. */
+            service: string;
+            /** @description A short part of the token, or the host of a browser's push service */
+            token: string;
+            /** Format: date-time */
+            renewed: string;
+            /** Format: date-time */
+            expires: string;
+        };
+        PhoneImport: {
+            phones: components["schemas"]["PhoneOfUser"][];
+        };
+        PhoneOfUser: {
+            user: string;
+            app: string;
+            token: string;
+        };
+        ImportedPhones: {
+            imported: number;
+            /** @description The number of tokens that were registered already */
+            skipped: number;
+            refused: components["schemas"]["RefusedPhone"][];
+        };
+        RefusedPhone: {
+            /** @description The place of the phone in the request, counted from 0 */
+            index: number;
+            message: string;
+        };
+        PhoneTest: {
+            results: components["schemas"]["PhoneTestResult"][];
+        };
+        PhoneTestResult: {
+            /** @description The SHA-256 hash of the token or endpoint, in hexadecimal */
+            id: string;
+            /** @description It is absent for a browser. */
+            app?: string;
+            /** @description It is apns, fcm, expo or webpush, or empty if the app is no longer configured. */
+            service: string;
+            /** @description A short part of the token, or the host of a browser's push service */
+            token: string;
+            /** @description It is accepted, gone (the token is dead), refused or failed. */
+            outcome: string;
+            /** @description The HTTP status of the service, if it has answered */
+            status?: number;
+            /** @description The service's own word for the failure, such as BadDeviceToken */
+            reason?: string;
+            error?: string;
+            remedy?: string;
         };
         WebPushKey: {
             public_key: string;
@@ -1297,6 +1646,8 @@ export interface components {
             unused?: boolean;
             stream?: string;
             refusals?: components["schemas"]["Step"][];
+            scheduled?: components["schemas"]["Step"][];
+            more_scheduled?: boolean;
             missing: components["schemas"]["Missing"];
         };
         Outcome: {
@@ -1452,6 +1803,14 @@ export interface components {
         device: string;
         /** @description The client's token, if it is not in the header Authorization */
         token: string;
+        /** @description The default is inbox, which leaves out archived messages. With id, it is all. */
+        inboxView: "inbox" | "unread" | "archived" | "all";
+        /** @description The value of next in the previous page */
+        inboxBefore: string;
+        /** @description The size of a page. The default is 100, and 0 returns only the counts. */
+        inboxLimit: number;
+        /** @description Only the messages with these IDs */
+        inboxID: string[];
         /** @description Makes the push safe to repeat. Use a different value for each request. */
         idempotencyKey: string;
     };
@@ -1479,6 +1838,18 @@ export interface operations {
                 wake_after?: number;
                 /** @description Labels that subscribers see, each as NAME:VALUE */
                 tag?: string[];
+                /** @description A name. The message replaces the key's earlier messages of that name. */
+                replace?: components["schemas"]["Name"];
+                /** @description The ID of a message that this push corrects. It needs the right admin. */
+                edit?: string;
+                /** @description Schedules the push for this time, which needs an offset such as Z */
+                at?: string;
+                /** @description Schedules the push for so many seconds from now */
+                delay?: number;
+                /** @description Names a scheduled push, which replaces the key's scheduled push of that name */
+                schedule?: components["schemas"]["Name"];
+                /** @description PhoneOptions as JSON */
+                phone?: string;
             };
             header?: {
                 /** @description Makes the push safe to repeat. Use a different value for each request. */
@@ -1598,6 +1969,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Deleted"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    listScheduled: {
+        parameters: {
+            query?: {
+                /** @description The size of a page. The default is 100. */
+                limit?: components["parameters"]["limit"];
+                /** @description The value of next in the previous page */
+                after?: components["parameters"]["after"];
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScheduledPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    cancelScheduled: {
+        parameters: {
+            query?: {
+                /** @description Without it, all scheduled pushes are cancelled, which needs the right admin. */
+                name?: components["schemas"]["Name"];
+                /** @description A text of up to 1,000 bytes for the audit log */
+                reason?: components["parameters"]["reason"];
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Cancelled"];
                 };
             };
             "4XX": components["responses"]["Refused"];
@@ -1772,6 +2203,72 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MemberPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    getInbox: {
+        parameters: {
+            query: {
+                user: string;
+                /** @description The default is inbox, which leaves out archived messages. With id, it is all. */
+                view?: components["parameters"]["inboxView"];
+                /** @description The value of next in the previous page */
+                before?: components["parameters"]["inboxBefore"];
+                /** @description The size of a page. The default is 100, and 0 returns only the counts. */
+                limit?: components["parameters"]["inboxLimit"];
+                /** @description Only the messages with these IDs */
+                id?: components["parameters"]["inboxID"];
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InboxPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    changeInbox: {
+        parameters: {
+            query: {
+                user: string;
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InboxChange"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InboxState"];
                 };
             };
             "4XX": components["responses"]["Refused"];
@@ -2035,6 +2532,145 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UnreadCounts"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    listPhones: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PhoneList"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    addPhone: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PhoneAddress"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RegisteredPhone"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    removePhones: {
+        parameters: {
+            query?: {
+                /** @description The ID of a phone */
+                id?: string;
+                /** @description A text of up to 1,000 bytes for the audit log */
+                reason?: components["parameters"]["reason"];
+            };
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["PhoneAddress"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Removed"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    testPhones: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PhoneTest"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    importPhones: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PhoneImport"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ImportedPhones"];
                 };
             };
             "4XX": components["responses"]["Refused"];
@@ -2889,6 +3525,74 @@ export interface operations {
             "5XX": components["responses"]["Failed"];
         };
     };
+    getOwnInbox: {
+        parameters: {
+            query?: {
+                /** @description The client's token, if it is not in the header Authorization */
+                token?: components["parameters"]["token"];
+                /** @description The default is inbox, which leaves out archived messages. With id, it is all. */
+                view?: components["parameters"]["inboxView"];
+                /** @description The value of next in the previous page */
+                before?: components["parameters"]["inboxBefore"];
+                /** @description The size of a page. The default is 100, and 0 returns only the counts. */
+                limit?: components["parameters"]["inboxLimit"];
+                /** @description Only the messages with these IDs */
+                id?: components["parameters"]["inboxID"];
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InboxPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    changeOwnInbox: {
+        parameters: {
+            query?: {
+                /** @description The client's token, if it is not in the header Authorization */
+                token?: components["parameters"]["token"];
+            };
+            header?: never;
+            path: {
+                /** @description The key that clients subscribe to */
+                key: components["parameters"]["key"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InboxChange"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InboxState"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
     getOwnUnread: {
         parameters: {
             query?: {
@@ -2944,6 +3648,64 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MemberPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    registerPhone: {
+        parameters: {
+            query?: {
+                /** @description The client's token, if it is not in the header Authorization */
+                token?: components["parameters"]["token"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PhoneAddress"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RegisteredPhone"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    unregisterPhone: {
+        parameters: {
+            query?: {
+                /** @description The client's token, if it is not in the header Authorization */
+                token?: components["parameters"]["token"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PhoneRemoval"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Removed"];
                 };
             };
             "4XX": components["responses"]["Refused"];

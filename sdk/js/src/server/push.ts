@@ -1,4 +1,4 @@
-import { required, toBase64, toJSON } from "./encoding.js";
+import { required, toBase64, toJSON, toTime } from "./encoding.js";
 import { type ErrorCode, GopushError, combine, isTemporary } from "./errors.js";
 import type { Schemas } from "./schemas.js";
 import { type Transport, jsonBody, parseAnswer } from "./transport.js";
@@ -18,7 +18,30 @@ export interface PushOptions {
    * ID of an order, to cover repeated calls too.
    */
   idempotencyKey?: string | undefined;
+  /** A name. The message replaces the key's earlier messages that were pushed with this name. */
+  replace?: string | undefined;
+  /** The ID of a message that this push corrects. It needs the right admin. */
+  edit?: string | undefined;
+  /** Each service's own options for the notification on phones. */
+  phone?: Schemas["PhoneOptions"] | undefined;
 }
+
+/** The options of a scheduled push. It needs either at or delay. */
+export type ScheduleOptions = Omit<PushOptions, "edit"> & {
+  /** A name. The push replaces the key's scheduled push of this name, and can be cancelled by it. */
+  schedule?: string | undefined;
+} & (
+    | {
+        /** The time of the push. A string needs an offset, such as Z. */
+        at: Date | string;
+      }
+    | {
+        /** The seconds until the push. */
+        delay: number;
+      }
+  );
+
+export type ScheduledMessage = ScheduleOptions & Pick<BatchMessage, "key" | "data">;
 
 export interface BatchMessage extends PushOptions {
   key: string;
@@ -27,7 +50,11 @@ export interface BatchMessage extends PushOptions {
 }
 
 export type Pushed = { key: string } & Omit<Schemas["Pushed"], "warning">;
+export type Scheduled = { key: string } & Schemas["Scheduled"];
 export type BatchResult = Pushed | { key: string; error: GopushError };
+
+/** A message with any of the options. */
+type AnyMessage = BatchMessage & { at?: Date | string; delay?: number; schedule?: string };
 
 /** BatchError reports that messages of a batch have failed. It has the code of the first one. */
 export class BatchError extends GopushError {
@@ -59,7 +86,7 @@ const maxCharacters = 2 << 20;
 /** Pushes messages in order, with as few requests as possible, and returns their results. */
 export async function pushAll(
   transport: Transport,
-  messages: readonly BatchMessage[],
+  messages: readonly AnyMessage[],
   signal: AbortSignal | undefined,
 ): Promise<BatchResult[]> {
   const items = messages.map(toItem);
@@ -72,10 +99,12 @@ export async function pushAll(
   return items.map(({ key, pushed, error }) => pushed ?? { key, error: error ?? skipped() });
 }
 
-function toItem({ key, data, expire, wakeAfter, tags, idempotencyKey }: BatchMessage): Item {
+function toItem(message: AnyMessage): Item {
+  const { key, data, expire, wakeAfter, tags, idempotencyKey } = message;
+  const { replace, edit, phone, at, delay, schedule } = message;
   // JSON would turn NaN into null, which the node takes for the default.
-  if ([expire, wakeAfter].some((seconds) => !Number.isInteger(seconds ?? 0))) {
-    throw new TypeError("gopush: expire and wakeAfter must be whole numbers of seconds");
+  if ([expire, wakeAfter, delay].some((seconds) => !Number.isInteger(seconds ?? 0))) {
+    throw new TypeError("gopush: expire, wakeAfter and delay must be whole numbers of seconds");
   }
   // Only a stored message can have an idempotency key.
   const isIdempotent = expire !== 0;
@@ -84,6 +113,12 @@ function toItem({ key, data, expire, wakeAfter, tags, idempotencyKey }: BatchMes
     expire,
     wake_after: wakeAfter,
     tags,
+    replace,
+    edit,
+    phone,
+    at: at === undefined ? undefined : toTime("at", at),
+    delay,
+    schedule,
     idempotency_key: idempotencyKey ?? (isIdempotent ? crypto.randomUUID() : undefined),
   } satisfies Schemas["BatchMessage"];
   // A string goes into payload as JSON. In the member text, " 42" would arrive as a number.

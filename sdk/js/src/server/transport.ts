@@ -5,8 +5,8 @@ import { Backoff } from "./wait.js";
 
 export interface TransportOptions {
   /**
-   * The URL of an admin listener, or those of several nodes of a cluster. The default is
-   * http://127.0.0.1:6970.
+   * The URL of an admin listener, or those of several nodes of a cluster. With the node's setting
+   * public_api, it can be https://DOMAIN/backend. The default is http://127.0.0.1:6970.
    */
   url?: string | readonly string[] | undefined;
   /** The secret of an API key. Programs on the node's machine need none by default. */
@@ -74,19 +74,20 @@ export class Transport {
     }
   }
 
-  /** Calls an operation that is safe to repeat, and returns its JSON response. */
+  /** Calls an operation, repeats it as send does, and returns its JSON response. */
   async call<P extends keyof paths, M extends Method>(
     method: M,
     pattern: P,
     { path, query, body, signal }: ArgumentsOf<paths[P][M]> & Arguments,
+    mayRepeat = isTemporary,
   ): Promise<ResultOf<paths[P][M]>> {
-    const answer = await this.send({
+    const call = {
       method: method.toUpperCase(),
       path: fillPath(pattern, path) + toQuery(query),
       ...(body === undefined ? {} : jsonBody(JSON.stringify(body))),
       signal,
-    });
-    return parseAnswer(answer);
+    };
+    return parseAnswer(await this.send(call, mayRepeat));
   }
 
   /** Sends a request until it succeeds, fails with an error that mayRepeat rejects, or is late. */
@@ -215,7 +216,7 @@ export function parseAnswer<T>({ status, text }: Answer): T {
   try {
     return JSON.parse(text);
   } catch {
-    const message = "the response is not JSON; check that url names an admin listener of gopush";
+    const message = "the response is not JSON; url must name an admin listener, or end in /backend";
     throw new GopushError("bad_response", message, { status });
   }
 }

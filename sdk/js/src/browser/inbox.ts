@@ -1,0 +1,212 @@
+import type { Connection } from "./connection.js";
+import { FeedFollower, type FeedData, type FeedOptions, type ListConfig } from "./feed.js";
+import type { Notice } from "./key.js";
+import { addLive, covers, isBefore, merge, placedMessages, placeOf } from "./list.js";
+import type { Live, State } from "./live.js";
+import { isRead, maxIDs, predict, sendChange } from "./marks.js";
+import type { Change, Counts, InboxList, Mark, Outcome } from "./marks.js";
+import { fromWire, type Message, type WirePublication } from "./message.js";
+
+/** The view "inbox" has the messages that are not archived, and "unread" the unread ones of those. */
+export type InboxView = "inbox" | "unread" | "archived";
+
+export interface InboxOptions extends FeedOptions {
+  /** The default is "inbox". With this option, `markRead` too changes the state at once. */
+  view?: InboxView;
+}
+
+export interface InboxMessage<T = unknown, Info = unknown> extends Message<T, Info> {
+  isRead: boolean;
+  isArchived: boolean;
+}
+
+export interface InboxData<T = unknown, Info = unknown> extends FeedData<T, Info> {
+  /** The newest messages of the view, newest first. */
+  messages: InboxMessage<T, Info>[];
+  /** The number of unread messages that are not archived, including those that are not loaded. */
+  unread: number;
+  /** How many of the unread messages have arrived since `markSeen`. */
+  unseen: number;
+  /** The end of the mute, if the key is muted. The year 9999 means for ever. */
+  mutedUntil?: Date;
+}
+
+interface InboxActions {
+  /** Marks all messages up to the ID as read. The default is the newest message of the state. */
+  markRead: (id?: string) => Promise<void>;
+  /** Marks all messages up to the ID as seen. The default is the newest message of the state. */
+  markSeen: (id?: string) => Promise<void>;
+  /** Marks single messages. */
+  mark: (ids: readonly string[], mark: Mark) => Promise<void>;
+  /** Stops the user's wake-ups in this key until a time, or for ever with true. False unmutes. */
+  mute: (until: Date | boolean) => Promise<void>;
+}
+
+export interface Inbox<T = unknown, Info = unknown> extends Live<State<InboxData<T, Info>>>, InboxActions {
+  /** Adds a page of older messages to the state. */
+  loadMore: () => void;
+}
+
+/** The answer of the RPC `gopush.inbox`. */
+interface Page extends Counts {
+  messages: Array<WirePublication & { read: boolean; archived: boolean }>;
+  next?: string;
+}
+
+export const views: Record<InboxView, (message: InboxMessage) => boolean> = {
+  inbox: ({ isArchived }) => !isArchived,
+  unread: ({ isRead, isArchived }) => !isRead && !isArchived,
+  archived: ({ isArchived }) => isArchived,
+};
+
+export function createActions(key: string, inbox: Live<State<InboxData>>, open: () => Connection): InboxActions {
+  const send = (change: Omit<Change, "key">) => sendChange(open(), { key, ...change });
+  const findPlace = (id: string) => inbox.state.messages?.find((message) => message.id === id)?.firstId ?? id;
+  async function move(position: "id" | "seen", upTo: unknown) {
+    // As an event handler, a method gets an event instead of an ID.
+    const id = typeof upTo === "string" ? upTo : inbox.state.messages?.[0]?.id;
+    if (id) await send({ [position]: findPlace(id) });
+  }
+  return {
+    markRead: (id) => move("id", id),
+    async markSeen(id) {
+      if (typeof id === "string" || inbox.state.unseen) await move("seen", id);
+    },
+    async mark(ids, mark) {
+      if (!Array.isArray(ids)) throw new TypeError("mark takes an array of IDs");
+      if (ids.length > 0) await send({ mark, ids: ids.map(findPlace) });
+    },
+    async mute(until) {
+      if (typeof until !== "boolean" && !until?.toJSON?.()) throw new TypeError("mute takes a valid Date, true or false");
+      await send({ mute: typeof until === "boolean" ? until : until.toJSON() });
+    },
+  };
+}
+
+/**
+ * An InboxFollower adds the user's marks and counts to a feed. Its replica has only what the node
+ * has confirmed. Pending changes are applied to each reported state, so a refusal needs no undoing.
+ */
+export class InboxFollower extends FeedFollower {
+  readonly #view: InboxView;
+  /**
+   * An app for version 0.4.0 may call `markRead` whenever the count changes. It would do so without
+   * end if each refusal changed the count.
+   */
+  readonly #predictsMarker: boolean;
+  /** The places of the messages whose marks must be loaded. */
+  readonly #outdated = new Set<string>();
+  #muteTimer?: ReturnType<typeof setTimeout>;
+
+  constructor(config: ListConfig, view?: InboxView) {
+    super(config);
+    this.#view = view ?? "inbox";
+    this.#predictsMarker = !!view;
+    config.signal.addEventListener("abort", () => clearTimeout(this.#muteTimer));
+  }
+
+  override onMessage(message: Message): void {
+    const place = placeOf(message);
+    // An edited or a missed message may have marks that exclude it from the view.
+    const mayHaveMarks = this.config.connection.isCurrent && (message.firstId || this.replica.isStale);
+    this.replica.apply((list) => (mayHaveMarks && !list.messages.some((other) => placeOf(other) === place) ? list : addLive(list, message)));
+    this.#refresh([place]);
+  }
+
+  override onNotice(notice: Notice): void {
+    super.onNotice(notice);
+    if (notice.read) this.#refresh(notice.read.ids);
+  }
+
+  onChange(change: Change, outcome: Outcome): void {
+    if (this.#isPredicted(change)) this.replica.apply((list) => (outcome === "applied" ? this.#predict(list, change) : list));
+    if (outcome === "applied") this.#refresh(change.ids); // The node notifies only the other connections.
+    // A failed call may have taken effect. Its IDs are not loaded, because they may be invalid.
+    if (outcome === "failed" && this.#isPredicted(change)) this.replica.refresh(!!change.ids);
+  }
+
+  protected override toData(confirmed: InboxList): Omit<InboxData, "hasMore" | "hasGap"> {
+    const list = this.#pendingChanges().reduce((list, change) => this.#predict(list, change), confirmed);
+    const { unread, unseen = unread, muted_until } = list.counts!;
+    const messages = placedMessages(list).map((message) => ({ isArchived: false, ...message, isRead: isRead(message, list.counts!) }));
+    return { messages: messages.filter(views[this.#view]), unread, unseen, mutedUntil: muted_until ? new Date(muted_until) : undefined };
+  }
+
+  protected override async addPage(list: InboxList): Promise<InboxList> {
+    if (!this.config.connection.isCurrent) return super.addPage(list);
+    let missing = this.config.pageSize;
+    do {
+      const { messages, next, counts } = await this.#ask({ view: this.#view, before: list.next, limit: Math.min(missing, maxIDs) });
+      list = merge({ ...list, next, counts }, messages);
+      missing -= messages.length;
+    } while (list.next && missing > 0);
+    return list;
+  }
+
+  protected override async update(list: InboxList, isFresh: boolean): Promise<InboxList> {
+    // A prediction is right only if the marks of its messages are as new as the counts.
+    const pending = new Set(this.#pendingChanges().flatMap(({ ids = [] }) => ids));
+    const ids = [...this.#outdated, ...list.messages.map(placeOf).filter((id) => pending.has(id))].filter((id) => covers(list, id));
+    this.#outdated.clear();
+    if (!this.config.connection.isCurrent) return this.#loadMarker(list);
+    if (ids.length > 0) list = await this.#loadMarks(list, ids);
+    else if (!isFresh) list = { ...list, counts: (await this.#ask({ limit: 0 })).counts };
+    if (isFresh) return list;
+    // Only the node knows which messages below the read marker are still marked as unread.
+    const unread = list.messages.filter((message) => message.isRead === false).map(placeOf);
+    return this.#loadMarks(list, unread.filter((id) => !isBefore(list.counts!.acknowledged, id) && !ids.includes(id)));
+  }
+
+  /** Loads the counts from a node of version 0.4.0, where the read marker decides alone. */
+  async #loadMarker(list: InboxList): Promise<InboxList> {
+    const counts = await this.config.connection.rpc<Counts>("gopush.ack", { key: this.config.key }, "load");
+    const isComplete = this.#view === "archived" || (this.#view === "unread" && covers(list, counts.acknowledged));
+    return { ...list, counts, next: isComplete ? undefined : list.next };
+  }
+
+  async #loadMarks(list: InboxList, ids: string[]): Promise<InboxList> {
+    // The read marker decides for the messages that the node leaves out because they have expired.
+    const asked = new Set(ids);
+    const isCovered = (id: string) => asked.has(id) && !isBefore(list.counts!.acknowledged, id);
+    list = { ...list, messages: list.messages.map((message) => (isCovered(placeOf(message)) ? { ...message, isRead: true } : message)) };
+    for (const rest = [...asked]; rest.length > 0; ) {
+      const group = rest.splice(0, maxIDs);
+      let page: InboxList | undefined;
+      do {
+        page = await this.#ask({ ids: group, before: page?.next });
+        list = merge({ ...list, counts: page.counts }, page.messages);
+      } while (page.next);
+    }
+    return list;
+  }
+
+  async #ask(query: object): Promise<InboxList> {
+    const { connection, key, signal } = this.config;
+    const { messages, next, ...counts } = await connection.rpc<Page>("gopush.inbox", { key, ...query }, "load");
+    clearTimeout(this.#muteTimer);
+    if (counts.muted_until && !signal.aborted) {
+      // The node does not announce the end of a mute. This device's clock may be ahead of its own.
+      const delay = Math.abs(Date.parse(counts.muted_until) - Date.now());
+      this.#muteTimer = setTimeout(() => this.#refresh(), Math.min(delay, 2 ** 30));
+    }
+    return { messages: messages.map((wire) => ({ ...fromWire(key, wire), isRead: wire.read, isArchived: wire.archived })), next, counts };
+  }
+
+  /** Loads the counts again, and the marks of the given messages. */
+  #refresh(ids: string[] = []): void {
+    ids.forEach((id) => this.#outdated.add(id));
+    this.replica.refresh(false);
+  }
+
+  #pendingChanges(): Change[] {
+    return [...this.config.connection.changes.keys()].filter((change) => this.#isPredicted(change));
+  }
+
+  #isPredicted({ key, id }: Change): boolean {
+    return key === this.config.key && (!id || this.#predictsMarker);
+  }
+
+  #predict(list: InboxList, change: Change): InboxList {
+    return predict(list, change, this.#view !== "archived");
+  }
+}

@@ -1,0 +1,104 @@
+import type { Connection } from "./connection.js";
+import { GopushError } from "./error.js";
+import { covers, isBefore, placeOf, type Entry, type List } from "./list.js";
+
+/** The number of messages that the node marks or lists in one request. */
+export const maxIDs = 100;
+
+/** The end of a mute that lasts for ever, as the node reports it. */
+const forEver = "9999-12-31T23:59:59Z";
+
+const flags = {
+  read: { isRead: true },
+  unread: { isRead: false },
+  archived: { isArchived: true },
+  unarchived: { isArchived: false },
+};
+
+export type Mark = keyof typeof flags;
+
+/** A user's state in a key. A node of version 0.4.0 reports only the required members. */
+export interface Counts {
+  acknowledged: string;
+  unread: number;
+  seen?: string;
+  unseen?: number;
+  muted_until?: string;
+}
+
+export interface InboxList extends List {
+  counts?: Counts;
+}
+
+/** The data of a call of `gopush.mark`, or of `gopush.ack` if it has the new read marker in `id`. */
+export interface Change {
+  key: string;
+  id?: string;
+  mark?: Mark;
+  ids?: string[];
+  seen?: string;
+  mute?: boolean | string;
+}
+
+export function isRead(message: Entry, { acknowledged }: Counts): boolean {
+  return message.isRead ?? !isBefore(acknowledged, placeOf(message));
+}
+
+/**
+ * Returns the list as it will be after a change. Applying a change twice has no further effect.
+ * `hasAllUnread` says whether the loaded pages include all their unread messages.
+ */
+export function predict(list: InboxList, { id, mark, ids, seen, mute }: Change, hasAllUnread: boolean): InboxList {
+  const counts = { seen: "0-0", unseen: list.counts!.unread, ...list.counts! };
+  const messages = list.messages.map((message) => {
+    if (id && !isBefore(id, placeOf(message))) return { ...message, ...flags.read };
+    return ids?.includes(placeOf(message)) ? { ...message, ...flags[mark!] } : message;
+  });
+  const countAbove = (bound: string, entries = messages) =>
+    entries.filter((message) => !message.isArchived && !isRead(message, counts) && isBefore(bound, placeOf(message))).length;
+  const adjust = (count: number, bound: string, clearedUpTo?: string) => {
+    if (clearedUpTo && hasAllUnread && covers(list, clearedUpTo)) return Math.min(count, countAbove(clearedUpTo));
+    return Math.max(0, count + countAbove(bound) - countAbove(bound, list.messages));
+  };
+  if (seen && isBefore(counts.seen, seen)) counts.seen = seen;
+  counts.unread = adjust(counts.unread, "0-0", id);
+  counts.unseen = adjust(counts.unseen, isBefore(counts.seen, counts.acknowledged) ? counts.acknowledged : counts.seen, id ?? seen);
+  if (mute !== undefined) counts.muted_until = mute === true ? forEver : mute || undefined;
+  return { ...list, messages, counts };
+}
+
+/** Reports whether the result of two changes depends on their order. */
+function conflicts(a: Change, b: Change): boolean {
+  const sharesMessages = a.ids ? b.id || b.ids?.some((id) => a.ids!.includes(id)) : a.id && b.ids;
+  return a.key === b.key && (!!sharesMessages || ("mute" in a && "mute" in b));
+}
+
+/** Sends a change. Until the node has answered, all inboxes of the key show its prediction. */
+export async function sendChange(connection: Connection, change: Change): Promise<void> {
+  const { changes } = connection;
+  // The node handles the calls of a connection concurrently.
+  const earlier = [...changes].filter(([other]) => conflicts(change, other)).map(([, sent]) => sent.catch(() => {}));
+  const sent = earlier.length > 0 ? Promise.all(earlier).then(() => call(connection, change)) : call(connection, change);
+  changes.set(change, sent);
+  connection.emit(change.key, (listener) => listener.onChange?.(change, "pending"));
+  let outcome: Outcome = "failed";
+  try {
+    await sent;
+    outcome = "applied";
+  } finally {
+    changes.delete(change);
+    connection.emit(change.key, (listener) => listener.onChange?.(change, outcome));
+  }
+}
+
+export type Outcome = "pending" | "applied" | "failed";
+
+async function call(connection: Connection, change: Change): Promise<void> {
+  if (change.id) return connection.rpc("gopush.ack", change);
+  // An older node would pass the call to the app's RPC hook.
+  await connection.call("gopush.mark", (centrifuge) => centrifuge.ready(connection.options.centrifuge?.timeout ?? 5000));
+  if (!connection.isCurrent) throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
+  const ids = change.ids && [...change.ids];
+  do await connection.rpc("gopush.mark", { ...change, ids: ids?.splice(0, maxIDs) });
+  while (ids?.length);
+}

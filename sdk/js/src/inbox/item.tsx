@@ -1,0 +1,69 @@
+import { useId, useState, type MouseEvent, type ReactElement } from "react";
+import type { InboxMessage, Mark } from "../browser/index.js";
+import { readContent, type Content } from "./content.js";
+import { IconButton } from "./icon.js";
+import type { InboxProps } from "./props.js";
+import type { InboxTexts } from "./texts.js";
+import type { TimeFormat } from "./time.js";
+
+interface ItemProps<T> extends Pick<InboxProps<T>, "renderItem" | "onItemClick"> {
+  message: InboxMessage<T>;
+  texts: InboxTexts;
+  format: TimeFormat;
+  onMark(mark: Mark): void;
+  onLeave(): void;
+}
+
+export function Item<T>({ message, texts, format, renderItem, onItemClick, onMark, onLeave }: ItemProps<T>): ReactElement {
+  const { isRead, isArchived, time } = message;
+  const content = readContent(message.data, !!message.sender);
+  const id = useId();
+
+  function open(event: MouseEvent) {
+    if (!isRead) onMark("read");
+    onItemClick?.(message, event);
+    if (content.url && !event.ctrlKey && !event.metaKey) onLeave();
+  }
+
+  // The link covers the content instead of containing it, so the app's content may have buttons.
+  const link = { className: "gopush-link", "aria-labelledby": id, onClick: open };
+  return (
+    <li className="gopush-item" data-unread={!isRead || undefined}>
+      {content.url
+        ? <a {...link} href={content.url} rel="noreferrer" onAuxClick={({ button }) => button === 1 && !isRead && onMark("read")} />
+        : <button {...link} type="button" />}
+      {!renderItem && content.icon && <Avatar key={content.icon} url={content.icon} />}
+      <div className="gopush-content" id={id}>
+        {!isRead && <span className="gopush-hidden">{texts.unread}</span>}
+        {renderItem ? renderItem(message) : <Text {...content} fallback={texts.untitled} />}
+        <div className="gopush-time">
+          <time dateTime={time.toISOString()}>{format.relative(time)}</time>
+          {message.firstId && ` · ${texts.edited}`}
+        </div>
+      </div>
+      <div className="gopush-actions">
+        {isRead
+          ? <IconButton icon="unread" label={texts.markUnread} aria-describedby={id} onClick={() => onMark("unread")} />
+          : <IconButton icon="read" label={texts.markRead} aria-describedby={id} onClick={() => onMark("read")} />}
+        {isArchived
+          ? <IconButton icon="unarchive" label={texts.unarchive} aria-describedby={id} onClick={() => onMark("unarchived")} />
+          : <IconButton icon="archive" label={texts.archive} aria-describedby={id} onClick={() => onMark("archived")} />}
+      </div>
+    </li>
+  );
+}
+
+function Text({ title, text, fallback }: Content & { fallback: string }): ReactElement {
+  return (
+    <>
+      <div className="gopush-title" dir="auto">{title ?? text ?? fallback}</div>
+      {title && text && <div className="gopush-text" dir="auto">{text}</div>}
+    </>
+  );
+}
+
+function Avatar({ url }: { url: string }): ReactElement {
+  const [isBroken, setBroken] = useState(false);
+  if (isBroken) return <span className="gopush-avatar" />;
+  return <img className="gopush-avatar" src={url} alt="" loading="lazy" referrerPolicy="no-referrer" onError={() => setBroken(true)} />;
+}

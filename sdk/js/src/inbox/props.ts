@@ -1,0 +1,29 @@
+import type { CSSProperties, MouseEvent, ReactNode } from "react";
+import type { InboxMessage } from "../browser/index.js";
+import type { InboxTexts } from "./texts.js";
+
+export interface InboxProps<T = unknown> {
+  /** The key of the messages. The default is "inbox:#" followed by the ID of the user. */
+  inboxKey?: string;
+  /** Shows the list in the page, without a bell. */
+  inline?: boolean;
+  /** Whether the list is open at first. */
+  defaultOpen?: boolean;
+  /** What the badge counts. The default is "unseen", which opening the list sets to zero. */
+  badge?: "unseen" | "unread";
+  /** The number of messages that are loaded at a time. The default is 20. */
+  pageSize?: number;
+  /** Returns the content of an item. The component adds the link, the time and the actions. */
+  renderItem?: (message: InboxMessage<T>) => ReactNode;
+  /** Is called for a click on an item. Call `event.preventDefault()` to navigate by yourself. */
+  onItemClick?: (message: InboxMessage<T>, event: MouseEvent) => void;
+  texts?: Partial<InboxTexts>;
+  /** The locale of the times. The default is the language of the page. */
+  locale?: string;
+  /** The default is the CSS property `color-scheme` of the page. */
+  theme?: "light" | "dark" | "system";
+  className?: string;
+  style?: CSSProperties;
+  /** The nonce of the component's style element, for a Content Security Policy. */
+  nonce?: string;
+}

@@ -1,0 +1,101 @@
+// The styles are a string, so that an app needs no import and no bundler plugin for them. The public
+// variables are only read here, so an app can set them on any ancestor.
+export const styles: string = `
+:where(.gopush-inbox) {
+  --_accent: var(--gopush-accent, light-dark(#0b7468, #4fcbb6));
+  --_background: var(--gopush-background, light-dark(#fff, #1a2022));
+  --_text: var(--gopush-text, light-dark(#141d1f, #e9eeee));
+  --_muted: var(--gopush-muted, light-dark(#566365, #a3b0b2));
+  --_border: var(--gopush-border, light-dark(#e4e8e8, #2f393c));
+  --_hover: color-mix(in srgb, var(--_text) 5%, var(--_background));
+  --_radius: var(--gopush-radius, 14px);
+  position: relative; display: inline-flex; vertical-align: middle;
+}
+:where(.gopush-inbox[data-inline]) { display: block; }
+[data-gopush-theme=light] { color-scheme: light; }
+[data-gopush-theme=dark] { color-scheme: dark; }
+[data-gopush-theme=system] { color-scheme: light dark; }
+
+.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-link, .gopush-heading, .gopush-list, .gopush-item { all: unset; box-sizing: border-box; }
+.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-link { cursor: pointer; }
+.gopush-inbox :is(a, button):focus-visible { outline: 2px solid var(--_accent); outline-offset: -2px; }
+.gopush-hidden { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); white-space: nowrap; }
+.gopush-icon { width: 19px; height: 19px; fill: none; stroke: currentColor; stroke-width: 1.7; stroke-linecap: round; stroke-linejoin: round; }
+
+.gopush-bell { position: relative; display: grid; place-items: center; width: 40px; height: 40px; border-radius: 50%; }
+.gopush-bell:is(:hover, [aria-expanded=true]) { background: color-mix(in srgb, currentColor 8%, transparent); }
+.gopush-bell .gopush-icon { width: 24px; height: 24px; }
+.gopush-badge, .gopush-count { box-sizing: border-box; min-width: 18px; padding: 0 5px; border-radius: 9px; font-size: 11px; font-weight: 600; line-height: 18px; text-align: center; }
+.gopush-badge { position: absolute; top: 0; inset-inline-end: -1px; background: var(--gopush-badge, #d92d20); color: #fff; }
+.gopush-count { background: var(--_accent); color: var(--_background); }
+
+.gopush-panel {
+  box-sizing: border-box; height: var(--gopush-height, 540px); padding: 0; overflow: hidden; outline: 0;
+  border: 1px solid var(--_border); border-radius: var(--_radius); background: var(--_background); color: var(--_text);
+  font-size: var(--gopush-font-size, 14px); font-weight: 400; line-height: 1.43; text-align: start; white-space: normal;
+}
+.gopush-popover {
+  position: fixed; inset: auto; z-index: 1000; width: min(var(--gopush-width, 400px), 100% - 16px); margin: 0; visibility: hidden;
+  box-shadow: 0 16px 40px -8px light-dark(#141d1f30, #000a), 0 2px 6px #141d1f10;
+}
+.gopush-layout { display: flex; flex-direction: column; height: 100%; }
+.gopush-header { display: flex; gap: 2px; align-items: center; padding-block: 12px 2px; padding-inline: 18px 10px; }
+.gopush-heading { flex: 1; font-size: 1.14em; font-weight: 600; }
+.gopush-action { display: grid; place-items: center; width: 32px; height: 32px; border-radius: calc(var(--_radius) / 2); color: var(--_muted); }
+.gopush-action:is(:hover, [aria-expanded=true]) { background: var(--_hover); color: var(--_text); }
+.gopush-action[aria-disabled=true] { background: none; opacity: .4; cursor: default; }
+.gopush-button { flex: none; padding: 4px 10px; border: 1px solid var(--_border); border-radius: calc(var(--_radius) / 2); background: var(--_background); color: var(--_text); font-weight: 500; }
+.gopush-button:hover { background: var(--_hover); }
+.gopush-choices { display: flex; flex-wrap: wrap; gap: 6px; padding: 6px 18px; font-size: .93em; }
+
+.gopush-tabs { display: flex; flex: none; padding: 0 8px; overflow-x: auto; box-shadow: inset 0 -1px var(--_border); }
+.gopush-tab { position: relative; display: flex; gap: 6px; align-items: center; padding: 10px; border-radius: 6px; color: var(--_muted); font-weight: 500; white-space: nowrap; }
+.gopush-tab:is(:hover, [aria-selected=true]) { color: var(--_text); }
+.gopush-tab[aria-selected=true]::after { content: ""; position: absolute; inset: auto 10px 0; border-top: 2px solid var(--_accent); }
+
+.gopush-notice { display: flex; gap: 12px; align-items: center; justify-content: space-between; padding: 8px 18px; border-bottom: 1px solid var(--_border); background: var(--_hover); font-size: .93em; }
+.gopush-notice[data-kind=warning] { background: light-dark(#fff6e0, #362b13); color: light-dark(#6e4700, #f5d08a); }
+.gopush-notice[data-kind=error] { background: light-dark(#fef0ee, #3d1f1c); color: light-dark(#a1231a, #ffb4ab); }
+
+.gopush-scroll { position: relative; flex: 1; overflow-y: auto; scrollbar-width: thin; }
+.gopush-popover .gopush-scroll { overscroll-behavior: contain; }
+.gopush-list { display: block; }
+.gopush-item { position: relative; display: flex; gap: 12px; padding-block: 12px; padding-inline: 18px 36px; border-bottom: 1px solid var(--_border); }
+.gopush-item[data-unread] { background: color-mix(in srgb, var(--_accent) 5%, var(--_background)); }
+.gopush-item[data-unread]::after { content: ""; position: absolute; top: 18px; inset-inline-end: 20px; border: 4px solid var(--_accent); border-radius: 50%; pointer-events: none; }
+.gopush-link { position: absolute; inset: 0; }
+.gopush-item > .gopush-link { background: none; }
+.gopush-avatar { flex: none; width: 36px; height: 36px; margin-top: 2px; border-radius: 50%; background: var(--_border); object-fit: cover; }
+.gopush-content { flex: 1; min-width: 0; overflow-wrap: anywhere; }
+.gopush-content :where(a, button, input, select, textarea, label, summary) { position: relative; }
+.gopush-title, .gopush-text { display: -webkit-box; overflow: hidden; -webkit-box-orient: vertical; -webkit-line-clamp: 4; white-space: pre-line; }
+.gopush-link:focus ~ .gopush-content > * { -webkit-line-clamp: unset; }
+.gopush-item[data-unread] .gopush-title { font-weight: 600; }
+.gopush-text { margin-top: 1px; color: var(--_muted); }
+.gopush-time { margin-top: 4px; color: var(--_muted); font-size: .86em; }
+.gopush-actions { position: absolute; bottom: 2px; inset-inline-end: 8px; display: flex; }
+.gopush-more { display: block; margin: 12px auto; font-size: .93em; }
+@media (hover: hover) {
+  .gopush-item:hover { background: var(--_hover); }
+  .gopush-actions { opacity: 0; }
+  .gopush-actions .gopush-action:hover { background: var(--_border); }
+  .gopush-item:is(:hover, :focus-within) .gopush-actions { opacity: 1; }
+}
+@media (pointer: coarse) {
+  .gopush-action { width: 40px; height: 36px; }
+}
+
+.gopush-empty { box-sizing: border-box; display: grid; gap: 14px; place-content: center; justify-items: center; min-height: 90%; padding: 24px; color: var(--_muted); text-align: center; }
+.gopush-empty .gopush-icon { box-sizing: content-box; width: 28px; height: 28px; padding: 16px; border-radius: 50%; background: var(--_hover); }
+.gopush-skeleton { padding: 12px 18px; border-bottom: 1px solid var(--_border); }
+.gopush-skeleton::before, .gopush-skeleton::after { content: ""; display: block; width: 85%; height: 10px; margin: 10px 0; border-radius: 5px; background: var(--_border); }
+.gopush-skeleton::before { width: 50%; }
+
+@media (prefers-reduced-motion: no-preference) {
+  .gopush-popover, .gopush-badge, .gopush-notice, .gopush-item { animation: gopush-appear .16s ease-out; }
+  .gopush-skeleton { animation: gopush-pulse .9s infinite alternate; }
+  .gopush-item, .gopush-actions { transition: background-color .12s, opacity .12s; }
+}
+@keyframes gopush-appear { from { opacity: 0; translate: 0 -4px; } }
+@keyframes gopush-pulse { to { opacity: .45; } }
+`;
