@@ -12,9 +12,13 @@ const webhookSecret = `whsec_${randomBytes(32).toString("base64")}`;
 
 /** @type {Map<string, {text: string, time: string}>} the fallbacks that were sent, by event ID */
 const fallbacks = new Map();
+let likes = 0;
+let cups = 2;
+
+const comment = () => ({ title: "Ben answered your question", text: `“The teapot holds ${cups} cups.”`, icon: "/comment.svg" });
 
 /**
- * Reaches the user in another way. A real application calls APNs or FCM here, or sends an email.
+ * Reaches the user in another way. A real application sends an email or a text message here.
  * An event can arrive more than once, and then has the same ID.
  * @param {{id: string, message: string, time: string}} event
  */
@@ -30,14 +34,32 @@ async function sendFallback(event) {
 const routes = {
   ...loginRoutes,
 
-  "GET /api/session": async () => ({ key, url: publicUrl, user: findUser(), token: findUser() && (await gopush.signToken(user)) }),
+  "GET /api/session": async () => ({ url: publicUrl, user: findUser(), token: findUser() && (await gopush.signToken(user)) }),
 
   "POST /api/notify": async (request) => {
     const { text } = await readJSON(request);
     if (typeof text !== "string" || text.trim() === "" || text.length > 200) {
       throw new HttpError(400, "Write a text of 1 to 200 characters.");
     }
-    await gopush.push(key, { text });
+    await gopush.push(key, { title: "Order 1182", text, icon: "/parcel.svg" });
+  },
+
+  "POST /api/like": async (request) => {
+    await readJSON(request);
+    const title = ++likes === 1 ? "Cleo likes your review" : `${likes} people like your review`;
+    await gopush.push(key, { title, text: "“The best kettle I have owned.”", icon: "/like.svg" }, { replace: "review:7" });
+  },
+
+  "POST /api/correct": async (request) => {
+    await readJSON(request);
+    cups++;
+    await gopush.push(key, comment(), { edit: commentID });
+  },
+
+  "POST /api/remind": async (request) => {
+    await readJSON(request);
+    const reminder = { title: "Your tea tasting starts soon", text: "Join us at the counter.", icon: "/reminder.svg" };
+    await gopush.push(key, reminder, { delay: 3, schedule: "tasting" });
   },
 
   "POST /webhook": async (request) => {
@@ -62,5 +84,7 @@ const { gopush, publicUrl, adminUrl } = await startGopush(new URL("gopush.toml",
   GOPUSH_WEBHOOK_URL: `http://127.0.0.1:${port}/webhook`,
   GOPUSH_WEBHOOK_SECRET: webhookSecret,
 });
+const { id: commentID } = await gopush.push(key, comment());
+await gopush.markRead(key, user, commentID);
 console.log(`The inbox is at http://127.0.0.1:${port}`);
 console.log(`The console of its node is at ${adminUrl}`);

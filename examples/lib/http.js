@@ -51,7 +51,7 @@ export async function readJSON(request) {
 }
 
 /** @type {Record<string, string>} */
-const contentTypes = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml" };
+const contentTypes = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".jsx": "text/javascript", ".svg": "image/svg+xml" };
 
 /**
  * Returns a script or a stylesheet together with everything that it imports.
@@ -73,7 +73,7 @@ async function sendFile(directory, path, response) {
   if (!name || !existsSync(new URL(name, directory))) {
     throw new HttpError(404, "There is no such page.");
   }
-  const content = await (/\.(js|css)$/.test(name) ? bundle : readFile)(new URL(name, directory));
+  const content = await (/\.(jsx?|css)$/.test(name) ? bundle : readFile)(new URL(name, directory));
   response.writeHead(200, { "Content-Type": `${contentTypes[extname(name)]}; charset=utf-8` }).end(content);
 }
 

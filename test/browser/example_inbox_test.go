@@ -13,7 +13,7 @@ import (
 // awaitInbox waits until the frame of a device shows the given badge and newest notification.
 func (p *tab) awaitInbox(device, badge, newest string) {
 	p.t.Helper()
-	p.await(fmt.Sprintf(`(d => d.querySelector("#badge").textContent === %s && d.querySelector("li span").textContent === %s)(%s)`,
+	p.await(fmt.Sprintf(`(d => (d.querySelector(".gopush-badge")?.textContent ?? "0") === %s && d.querySelector(".gopush-text").textContent === %s)(%s)`,
 		quoteJS(badge), quoteJS(newest), inboxFrame(device)))
 }
 
@@ -57,13 +57,16 @@ func TestInboxExample(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		url := startExample(t, "inbox")
 		p := b.newTab(t)
-		p.resize(1180, 720)
+		p.resize(1280, 690)
+		if *screenshots {
+			p.call("browsingContext.setViewport", jsonObject{"devicePixelRatio": 2}, nil)
+		}
 		p.navigate(url)
 
 		p.notify("Your order has been confirmed")
 		p.awaitInbox("laptop", "1", "Your order has been confirmed")
 		p.awaitInbox("phone", "1", "Your order has been confirmed")
-		p.evaluate(inboxFrame("laptop") + `.querySelector("#mark-read").click()`)
+		p.evaluate(inboxFrame("laptop") + `.querySelector("[aria-label='Mark all as read']").click()`)
 		p.awaitInbox("phone", "0", "Your order has been confirmed")
 		p.awaitList("#receipts small", "has read everything", "has everything", "has everything")
 
@@ -79,13 +82,28 @@ func TestInboxExample(t *testing.T) {
 		p.awaitInbox("laptop", "2", "Your parcel arrives today")
 		p.awaitInbox("phone", "2", "Your parcel arrives today")
 		p.awaitList("#receipts small", "has not read 2", "has everything", "has everything")
+
+		const review = "“The best kettle I have owned.”"
+		p.click("Remind her in 3 s")
+		p.awaitInbox("phone", "3", "Join us at the counter.")
+		for _, want := range []string{"Cleo likes", "2 people", "3 people"} {
+			p.click("Like her review")
+			p.await(inboxFrame("phone") + ".body.innerText.includes(" + quoteJS(want) + ")")
+		}
+		p.click("Correct a comment")
+		p.await(inboxFrame("phone") + `.querySelector("li:last-child").innerText.includes("3 cups")`)
+		p.awaitInbox("laptop", "4", review)
+		p.evaluate(`[...` + inboxFrame("laptop") + `.querySelectorAll("[aria-label=Archive]")].slice(3, 5).forEach((button) => button.click())`)
+		p.await(inboxFrame("phone") + `.querySelectorAll("li").length === 4`)
+		p.awaitInbox("phone", "3", review)
+		p.awaitList("#receipts small", "has not read 3", "has everything", "has everything")
 		p.saveScreenshot("examples/inbox/screenshot.png")
 
 		p.evaluate(inboxFrame("laptop") + `.querySelector("#login").click()`)
 		p.await("!" + inboxFrame("phone") + `.querySelector("li")`)
 		p.await(`fetch("/api/session").then((response) => response.json()).then(({user}) => window.user = user) && window.user === null`)
 		p.evaluate(inboxFrame("phone") + `.querySelector("#login").click()`)
-		p.awaitInbox("laptop", "2", "Your parcel arrives today")
+		p.awaitInbox("laptop", "3", review)
 
 		if b.name != "chromium" {
 			return // Firefox keeps running some scripts during a synchronous request.
@@ -93,12 +111,12 @@ func TestInboxExample(t *testing.T) {
 		p.click("Close app on the laptop")
 		p.click("Close app on the phone")
 		phone := b.browse(t, url+"/device.html?device=phone")
-		phone.awaitText("#badge", "2")
+		phone.awaitText(".gopush-badge", "3")
 		thaw := phone.freeze()
 		p.notify("Your parcel has been delivered")
 		p.awaitText("#fallbacks", "Your parcel has been delivered")
 		thaw()
-		phone.awaitText("#notifications", "Your parcel has been delivered")
-		p.awaitList("#receipts small", "has not read 3", "has not received 1", "has everything")
+		phone.awaitText(".gopush-list", "Your parcel has been delivered")
+		p.awaitList("#receipts small", "has not read 4", "has not received 1", "has everything")
 	})
 }

@@ -2,12 +2,15 @@
 // them, and opens and closes the two apps.
 
 import { byID, callBackend, showProblem } from "../../lib/public/page.js";
-import { listItem } from "./list.js";
 
 byID("notify").onsubmit = (event) => {
   event.preventDefault();
   callBackend("/api/notify", { text: /** @type {HTMLInputElement} */ (byID("text")).value }).then(() => showProblem(null), showProblem);
 };
+
+for (const action of ["like", "correct", "remind"]) {
+  byID(action).onclick = () => callBackend(`/api/${action}`, {}).then(() => showProblem(null), showProblem);
+}
 
 /**
  * Opens the app of a device in a frame, or closes it.
@@ -24,6 +27,20 @@ function toggleApp(section) {
     ariaLabel: `${opens ? "Close" : "Open"} app on the ${device}`,
     onclick: () => toggleApp(section),
   });
+}
+
+/**
+ * Returns a list item with a text and a smaller detail.
+ * @param {string} text
+ * @param {string} detail
+ */
+function listItem(text, detail) {
+  const item = document.createElement("li");
+  item.append(
+    Object.assign(document.createElement("span"), { textContent: text }),
+    Object.assign(document.createElement("small"), { textContent: detail }),
+  );
+  return item;
 }
 
 /** @param {{device?: string, unread: number}} receipt a receipt without a device is the read marker */

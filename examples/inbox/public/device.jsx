@@ -1,0 +1,23 @@
+// The app on one of the user's devices. It saves nothing: gopush keeps the messages and their marks.
+
+import { connect } from "gopush";
+import { Inbox } from "gopush/inbox";
+import { GopushProvider } from "gopush/react";
+import { createRoot } from "react-dom/client";
+import { manageLogin } from "../../lib/public/login.js";
+import { byID, callBackend } from "../../lib/public/page.js";
+
+const { url, user } = await callBackend("/api/session");
+
+// A client with a device name acknowledges the messages that it receives, which a closed or frozen
+// tab cannot do. A real app sets "device: true", and the package then creates and keeps a name.
+const device = new URLSearchParams(location.search).get("device") ?? "laptop";
+const gopush = connect({ url, device, token: async () => (await callBackend("/api/session")).token });
+document.documentElement.dataset.device = device;
+
+createRoot(byID("inbox")).render(
+  <GopushProvider client={gopush} user={user}>
+    <Inbox defaultOpen badge="unread" />
+  </GopushProvider>,
+);
+manageLogin(gopush);
