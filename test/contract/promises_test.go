@@ -110,12 +110,14 @@ func promises() []promise {
 		},
 		{
 			name: "Deletion", page: "#how-long-messages-are-kept",
-			text:      "No later read returns or counts a deleted or expired message.",
+			text:      "No later read returns or counts a deleted, expired or replaced message.",
 			untested:  "Web Push notifications that wait to be sent",
 			elsewhere: "Wake-ups <!-- `TestDeletedMessageWakesNobody` `TestDeletedTextsAndErasedUsersLeaveTheEvents` -->",
 			scenarios: []scenario{
 				{name: "one-message", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(false)},
 				{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)},
+				{name: "replaced", applies: onOrdinaryKeys(readsStoredMessages), run: replacing().readOldVersion},
+				{name: "edited", applies: onOrdinaryKeys(readsStoredMessages), run: editing().readOldVersion},
 				{name: "expired-message", applies: onOrdinaryKeys(readsStoredMessages), run: letMessageExpire},
 				{name: "stream", applies: readsStoredMessages, run: endStream(false, false)},
 				{name: "forked-stream", applies: readsStoredMessages, run: endStream(false, true)},
@@ -129,6 +131,8 @@ func promises() []promise {
 			elsewhere: "Losses in Redis and PostgreSQL <!-- `TestCentrifugeResumesAfterRedisWasEmptied` `TestAsynchronousFailoverCausesGapNotices` -->",
 			scenarios: []scenario{
 				{name: "trimmed", applies: onOrdinaryKeys(resumes), run: resumeAcrossTrimmedMessages},
+				{name: "replaced", applies: onOrdinaryKeys(resumes), run: replacing().resumeAcrossOldVersions},
+				{name: "edited", applies: onOrdinaryKeys(resumes), run: editing().resumeAcrossOldVersions},
 				{name: "restored", applies: resumes, run: resumeAcrossRestore, settings: settings{store: onDisk}, events: []func(*site){(*site).backUp, (*site).restore}},
 				{name: "fork", applies: func(p *contract.Path) bool { return p.Start == contract.AfterPosition }, run: readFork},
 			},
