@@ -158,7 +158,7 @@ const (
 	keyOperations = `.Range .RangeBatch .Backlog .ReadGroup .ReadGroupBatch .ReadPending .AutoClaim .Infos .CountSubscribers
 		.Streams.Read .streams.Read .Streams.State .Streams.Stop .Presence.Members .Presence.Stats .Presence.Find`
 	// withoutClients is the code that uses keys only for backends, or for the node itself.
-	withoutClients = `feature/events feature/streams feature/wake feature/webhook web/messages.go
+	withoutClients = `feature/events feature/streams feature/versions feature/wake feature/webhook web/messages.go
 		protocol/centrifuge/serverapi protocol/gopushcluster/legacyrpc protocol/pusher/api_channels.go
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.

@@ -1,0 +1,113 @@
+package versions_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+)
+
+// interruptedStore calls a function once, before the next Range or Append.
+type interruptedStore struct {
+	store.Backend
+	beforeRange, beforeAppend func()
+}
+
+func callOnce(f *func()) {
+	if call := *f; call != nil {
+		*f = nil
+		call()
+	}
+}
+
+func (s *interruptedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	callOnce(&s.beforeRange)
+	return s.Backend.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func (s *interruptedStore) Append(ctx context.Context, entries []store.Entry) []error {
+	callOnce(&s.beforeAppend)
+	return s.Backend.Append(ctx, entries)
+}
+
+func newInterruptedFixture(t *testing.T) (*fixture, *interruptedStore) {
+	s := &interruptedStore{Backend: memory.New(memory.Config{})}
+	return newFixture(t, s, new(clock)), s
+}
+
+func TestReplacingDuringAResumeCausesNoGap(t *testing.T) {
+	t.Parallel()
+	f, s := newInterruptedFixture(t)
+	after, current := f.push(nil), f.push(&message.Meta{Name: "a"})
+	s.beforeRange = func() { current = f.push(&message.Meta{Name: "a"}) }
+	page, err := f.hub.Resume(t.Context(), f.key, after, true)
+	if f.must(err); page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
+		t.Errorf("the page is %+v, want only the message %d, directly after %d", page, current, after)
+	}
+}
+
+func TestEditDoesNotRestoreAMessageThatIsDeletedMeanwhile(t *testing.T) {
+	t.Parallel()
+	for _, meta := range []*message.Meta{nil, {Name: "a"}} {
+		f, s := newInterruptedFixture(t)
+		id := f.push(meta)
+		var err error
+		s.beforeAppend = func() { _, err = f.Delete(t.Context(), f.hub, f.key, id) }
+		f.push(&message.Meta{First: id})
+		if f.must(err); len(f.stored()) > 0 {
+			t.Errorf("the store has %v, want nothing", f.stored())
+		}
+	}
+}
+
+func TestLeaderWaitsForALateMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, s := newInterruptedFixture(t)
+		go f.Run(t.Context())
+		f.push(&message.Meta{Name: "a"})
+		s.beforeAppend = func() { time.Sleep(5 * time.Minute) }
+		r := f.hub.Publish(t.Context(), []message.Push{f.newPush(&message.Meta{Name: "a"})})[0]
+		time.Sleep(2 * time.Minute)
+		if got := f.stored(); len(got) != 1 || got[0].ID != r.ID {
+			t.Errorf("the store has %v, want only the message of %+v", got, r)
+		}
+	})
+}
+
+func TestBatchIsAppliedInOrder(t *testing.T) {
+	t.Parallel()
+	f, _ := newInterruptedFixture(t)
+	id := f.push(&message.Meta{Name: "a"})
+	r := f.publish(f.newPush(&message.Meta{Name: "a"}), f.newPush(&message.Meta{First: id}), f.newPush(&message.Meta{First: 2}), f.newPush(nil))
+	if got := f.stored(); len(got) != 1 || got[0].ID != r[1].ID || got[0].FirstID() != r[0].ID {
+		t.Errorf("the store has %v, want only the edit of the replacement: %+v", got, r)
+	}
+	if !errors.Is(r[2].Err, message.ErrNoMessage) || !errors.Is(r[3].Err, message.ErrSkipped) {
+		t.Errorf("the receipts are %+v, want ErrNoMessage and ErrSkipped at the end", r)
+	}
+}
+
+func TestResumeSkipsManyVersionsInFewReads(t *testing.T) {
+	t.Parallel()
+	f, _ := newInterruptedFixture(t)
+	var pushes []message.Push
+	for i := range 12_000 {
+		pushes = append(pushes, f.newPush(&message.Meta{Name: fmt.Sprint(i % 3)}))
+	}
+	for batch := range slices.Chunk(pushes, 100) {
+		f.publish(batch...)
+	}
+	calls := f.store.calls
+	page, err := f.hub.Resume(t.Context(), f.key, 0, true)
+	if f.must(err); page.Gap || len(page.Messages) != 3 || f.store.calls-calls > 1 {
+		t.Errorf("the page is %+v after %d reads of tombstones, want three messages after one read", page, f.store.calls-calls)
+	}
+}
