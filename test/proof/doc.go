@@ -25,6 +25,8 @@
 //     gets a higher ID.
 //   - A client gets a gap notice for every message that it missed, and no gap notice without a
 //     cause.
+//   - Of the messages that replace each other, only the newest stays in the store. A client may miss
+//     the others, and that is no cause for a gap notice.
 //   - After the last fault, each client receives new messages over its existing connection.
 //   - No client gets a reply that would make it stop reconnecting.
 //   - Every acknowledged push with wake_after is covered by an event that names the user who did

@@ -56,6 +56,7 @@ type push struct {
 	stored          bool // false for an unstored message
 	expire          int  // lifetime in seconds; 0 means unstored
 	idempotencyKey  string
+	name            string        // the name under which the push replaces others, or ""
 	startedAt       time.Duration // time just before the first attempt
 	ackedAt         time.Duration // time just after the first acknowledgement
 	attempts        int

@@ -25,6 +25,8 @@ type Config struct {
 	WakeUps bool
 	// Pusher adds a Pusher app with resume, and clients and pushers for its channels.
 	Pusher bool
+	// Replaces adds pushers whose messages replace earlier ones. The faults must lose no data.
+	Replaces bool
 	// Streams adds writers and readers of Durable Streams.
 	Streams bool
 	// LosesData must be set with Pusher or Streams if the faults lose stored data.

@@ -137,6 +137,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	if cfg.Access == nil && (cfg.LosesData || cfg.Topology.LossReason == "") && isAtLeast(t, cfg.Topology, 4) {
 		cfg.Pusher, cfg.Streams = true, true
 	}
+	cfg.Replaces = cfg.Streams && !cfg.LosesData && isAtLeast(t, cfg.Topology, 5)
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
 	if cfg.Access == nil {
 		cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))

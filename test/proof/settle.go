@@ -30,6 +30,8 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 			return nil, err
 		}
 		switch behind := r.findSubscriberBehind(histories); {
+		case r.hasOldVersions(histories) && r.ledger.now() <= deadline:
+			continue
 		case behind == nil:
 			r.logf("settled")
 		case r.ledger.now() > deadline:

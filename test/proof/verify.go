@@ -88,6 +88,9 @@ type keyChecker struct {
 	observed      map[int64]*observation
 	ids           []int64 // sorted IDs of all observed messages
 	storedPushIDs []int64 // sorted IDs of the observed messages that were pushed as stored messages
+
+	replaced    map[int64]bool // see findReplaced; these IDs are not in storedPushIDs
+	hasVersions bool           // some pushes to the key replace others
 }
 
 // observation holds what is known about the message with one ID.
@@ -100,6 +103,7 @@ type observation struct {
 func newKeyChecker(r *run, report *Report, key *keyLog, history []storedMessage) *keyChecker {
 	c := &keyChecker{r: r, report: report, key: key, history: history, storedIDs: map[int64]bool{}, observed: map[int64]*observation{}}
 	report.Stored += len(history)
+	c.hasVersions = slices.ContainsFunc(key.pushes, func(p *push) bool { return p.name != "" })
 	for _, k := range history {
 		c.storedIDs[k.id] = true
 		c.observe(k.id, k.number, -1, "the store")
@@ -120,8 +124,9 @@ func newKeyChecker(r *run, report *Report, key *keyLog, history []storedMessage)
 		}
 	}
 	c.ids = slices.Sorted(maps.Keys(c.observed))
+	c.replaced = c.findReplaced()
 	for _, id := range c.ids {
-		if n := c.observed[id].number; n >= 0 && key.pushes[n].stored {
+		if n := c.observed[id].number; n >= 0 && key.pushes[n].stored && !c.replaced[id] {
 			c.storedPushIDs = append(c.storedPushIDs, id)
 		}
 	}
@@ -167,10 +172,11 @@ func (c *keyChecker) observe(id int64, number int, prev int64, observer string) 
 	if w.number != number {
 		c.addFinding(Corrupted, "ID %d is %s for %s, and %s for %s", id, c.describePush(w.number), w.observer, c.describePush(number), observer)
 	}
-	if w.prev < 0 {
+	// Clients that resume later skip more replaced messages. The lowest value could hide a loss.
+	if w.prev < 0 || c.hasVersions && prev >= 0 && prev < w.prev {
 		w.prev = prev
 	}
-	if prev >= 0 && w.prev != prev {
+	if prev >= 0 && w.prev != prev && !c.hasVersions {
 		c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s, and %d for %s", id, c.describePush(number), w.prev, w.observer, prev, observer)
 	}
 }

@@ -22,6 +22,9 @@ func (c *keyChecker) checkStore() {
 		}
 		last = k.id
 	}
+	if p := c.key.findOldVersion(c.history); p != nil {
+		c.addFinding(Duplicated, "%s is still stored beside its replacement", c.describePush(p.number))
+	}
 	inStore := map[int]bool{}
 	for _, k := range c.history {
 		inStore[k.number] = true
@@ -35,7 +38,7 @@ func (c *keyChecker) checkStore() {
 // store at the end of the run.
 func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	c.report.Checks["pushes against the store"]++
-	isLost := p.acked && p.stored && !c.key.removesMessages && (!stored || p.id > 0 && !c.storedIDs[p.id])
+	isLost := p.acked && p.stored && !c.key.removesMessages && !c.replaced[p.id] && (!stored || p.id > 0 && !c.storedIDs[p.id])
 	if c.r.ledger.mayBeRolledBack(p) {
 		if isLost {
 			c.countAllowed(Lost)
@@ -82,7 +85,7 @@ func (c *keyChecker) checkPrevIDs() {
 		case w.prev < before:
 			c.addFinding(UnreportedGap, "ID %d (%s) has prev %d for %s, but %d is stored between: %s, known to %s",
 				id, c.describePush(w.number), w.prev, w.observer, before, c.describePush(c.observed[before].number), c.observed[before].observer)
-		case w.prev > before && !c.key.removesMessages:
+		case w.prev > before && !c.key.removesMessages && !c.replaced[w.prev]:
 			c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s, which is not a known ID; the previous stored ID is %d", id, c.describePush(w.number), w.prev, w.observer, before)
 		}
 	}

@@ -145,7 +145,7 @@ func (c *keyChecker) checkConsecutive(sub *subscriber, onConn []event) {
 		c.report.Checks["deliveries against emitted messages"]++
 		for ; i < len(c.ids) && c.ids[i] < e.id; i++ {
 			missed := c.observed[c.ids[i]]
-			if c.mayMiss(missed.number) {
+			if c.mayMiss(missed.number) || sub.protocol.resumes && c.replaced[c.ids[i]] {
 				continue
 			}
 			c.addFinding(UnreportedGap, "%v: ID %d did not arrive on connection %d, but %d did: %s, known to %s; %s",
@@ -220,6 +220,9 @@ func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, n
 	c.report.Checks["gaps between deliveries"]++
 	missed := c.lastAckedBetween(last, e.id)
 	if missed == 0 {
+		if e.prev > last && c.replaced[e.prev] && !c.key.removesMessages {
+			c.addFinding(FalseGap, "%v: ID %d after %d has prev %d, which was only replaced; %s", sub, e.id, last, e.prev, c.describeContext(sub, e))
+		}
 		return
 	}
 	switch {
