@@ -3,9 +3,11 @@ package apps
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -105,6 +107,40 @@ func TestReplacingOnANodeThatRelaysTheKey(t *testing.T) {
 	})
 }
 
+func TestResumingDuringConstantReplacing(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.FaultFreeConfig().Flags})
+	key := c.KeyOf(c.Members[0])
+	var writers sync.WaitGroup
+	t.Cleanup(writers.Wait)
+	for i, query := range []string{"?replace=a", "?replace=a", "?replace=a", "?expire=0"} {
+		writers.Go(func() {
+			for t.Context().Err() == nil {
+				if err := c.Members[i%2].TryPush(key, "1", query); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for i := range 200 {
+		conn := c.Members[i%2].Subscribe(key, "", "1", "0")
+		for last, n := int64(0), 0; n < 4; n++ {
+			// A relay that has missed a version disconnects its subscribers.
+			if next, err := conn.Reader.Peek(1); i%2 == 1 && (err == io.EOF || err == nil && next[0] == '-') {
+				break
+			}
+			m := conn.Next()
+			if m.Prev == nil || *m.Prev > last {
+				t.Fatalf("subscriber %d got %+v after the message %d, want no gap", i, m, last)
+			}
+			last = m.ID
+		}
+		conn.Close()
+	}
+}
+
 func TestWhyKnowsReplacedMessages(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
@@ -137,12 +173,18 @@ func TestWaitingWakeUpLosesOnlyTheReplacedText(t *testing.T) {
 	has := func(text string) bool {
 		return strings.Contains(getBody(t, "GET", n.AdminURL("/v1/keys/$gopush:events/messages")), text)
 	}
-	n.Push("k", `"old text"`, "?replace=a&wake_after=1")
-	testkit.Eventually(t, "the event", func() bool { return has("old text") })
-	n.Push("k", `"new text"`, "?replace=a")
-	testkit.Eventually(t, "the removal of the text", func() bool { return !has("old text") })
-	if !has("message.unacknowledged") {
-		t.Error("the wake-up was withdrawn together with the text")
+	pushEdited := func(key string) (id string) {
+		return n.PushID(key, `"old text"`, "?edit="+n.PushID(key, `"old text"`, "?wake_after=1"))
+	}
+	n.Push("replaced", `"old text"`, "?replace=a&wake_after=1")
+	edited, deleted := pushEdited("edited"), pushEdited("deleted")
+	testkit.Eventually(t, "the events", func() bool { return has(`"replaced"`) && has(`"edited"`) && has(`"deleted"`) })
+	n.Push("replaced", `"new text"`, "?replace=a")
+	n.Push("edited", `"new text"`, "?edit="+edited)
+	getBody(t, "DELETE", n.AdminURL("/v1/keys/deleted/messages?id="+deleted))
+	testkit.Eventually(t, "the removal of the texts", func() bool { return !has("old text") })
+	if !has(`"replaced"`) || !has(`"edited"`) {
+		t.Error("a wake-up was withdrawn together with its text")
 	}
 }
 

@@ -31,7 +31,11 @@ func (s *Service) Delete(ctx context.Context, keys Keys, key string, ids ...int6
 	} else if w, err = s.load(ctx, key, records); err != nil {
 		return deleted, err
 	}
-	removed, err := w.settle(ctx)
+	var p plan
+	for _, r := range records {
+		p.remove = append(p.remove, r.first)
+	}
+	removed, err := w.settle(ctx, p)
 	return deleted + removed, err
 }
 

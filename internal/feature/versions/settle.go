@@ -18,7 +18,7 @@ func (s *Service) settleAll(ctx context.Context, jobs map[string][]record) error
 	_ = parallel.Each(len(keys), maxParallel, func(i int) error {
 		w, err := s.load(ctx, keys[i], jobs[keys[i]])
 		if err == nil {
-			_, err = w.settle(ctx)
+			_, err = w.settle(ctx, plan{})
 		}
 		failures[i] = err
 		return nil
@@ -64,27 +64,27 @@ func (s *Service) load(ctx context.Context, key string, jobs []record) (*settlem
 // A plan lists the changes of a settlement.
 type plan struct {
 	records  []record     // tombstones, and corrected records
-	remove   []int64      // the messages to remove
+	remove   []int64      // messages, and their first IDs, under which events quote them
 	deleted  []int64      // the IDs that clients must be told of
 	obsolete []store.Item // index entries and jobs
 	newest   int64        // the highest ID of a current version
 }
 
-// settle returns the number of messages that it has removed. It is safe to repeat after a failure.
-func (w *settlement) settle(ctx context.Context) (removed int, err error) {
+// settle completes and applies the plan p, and returns the number of messages that it has removed.
+// It is safe to repeat after a failure.
+func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error) {
 	stored, err := w.readVersions(ctx)
 	if err != nil || len(w.jobs) == 0 {
 		return 0, err
 	}
-	var p plan
 	for _, x := range w.indexes {
 		p.add(w.key, x, stored)
 	}
 	if err := w.saveRecords(ctx, &p); err != nil {
 		return 0, err
 	}
-	if len(p.remove) > 0 {
-		removed, err = w.cfg.Remove(ctx, w.key, p.remove...)
+	if slices.Sort(p.remove); len(p.remove) > 0 {
+		removed, err = w.cfg.Remove(ctx, w.key, slices.Compact(p.remove)...)
 	}
 	if len(p.deleted) > 0 {
 		w.cfg.OnDelete(w.key, p.deleted...)
@@ -135,13 +135,13 @@ func (p *plan) add(key string, x *index, stored map[int64]record) {
 		case r.series != x.series: // The push has failed, and another message has got its ID.
 			p.records = append(p.records, r)
 		case r.first <= x.fence:
-			p.remove, p.deleted = append(p.remove, id), append(p.deleted, id, r.first)
+			p.remove, p.deleted = append(p.remove, id, r.first), append(p.deleted, id, r.first)
 		case current.id == 0:
 			current, p.newest = r, max(p.newest, id)
 			continue
 		default:
 			r.isReplaced, r.expires = true, later(r.expires, current.expires)
-			p.remove, p.records = append(p.remove, id), append(p.records, r)
+			p.remove, p.records = append(p.remove, id, r.first), append(p.records, r)
 		}
 		p.obsolete = append(p.obsolete, record{id: id, series: x.series}.indexEntry(key))
 	}
