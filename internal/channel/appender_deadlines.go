@@ -33,7 +33,7 @@ func (a *appender) setDelay(p *pendingPush) (err error) {
 	return err
 }
 
-// store stores the entries, their deadlines and the items of versions, and returns a result for each
+// store stores the entries, their deadlines and the items of versions, and returns one result per
 // entry. The messages are stored last or in the same write, so no crash leaves a message without
 // the rest. A deadline or an item without a message is harmless.
 func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, deadlines []message.Deadline) []error {

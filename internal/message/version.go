@@ -17,7 +17,7 @@ const MaxNameBytes = 255
 var (
 	// ErrVersion means that a push cannot replace or edit a message in the way that it asks for.
 	ErrVersion = errors.New("cannot replace or edit")
-	// ErrNoMessage means that the message that a push edits has expired, was deleted or never existed.
+	// ErrNoMessage means that the message to edit has expired, was deleted or never existed.
 	ErrNoMessage = errors.New("the message to edit is not stored")
 )
 

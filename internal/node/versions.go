@@ -11,7 +11,7 @@ import (
 	"gopush/internal/message"
 )
 
-// openVersions creates n.versions and n.deletions. openDeletions later puts both in front of n.keys.
+// openVersions creates n.versions and n.deletions. openDeletions puts both in front of n.keys.
 func (n *Node) openVersions(cfg *config.Config) {
 	n.deletions = deletions.New(n.peers(), n.hub.NotifyDeleted)
 	n.versions = versions.New(versions.Config{

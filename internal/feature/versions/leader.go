@@ -13,7 +13,7 @@ import (
 const (
 	pollInterval = time.Second
 	// A job waits for its message, which a slow store may still write, but usually the push has
-	// failed or was a duplicate. So jobs older than recentAge are visited only once in that time, and
+	// failed or was a duplicate. So jobs older than recentAge are visited once in that time, and
 	// are dropped at maxJobAge.
 	recentAge = time.Minute
 	maxJobAge = 15 * time.Minute

@@ -57,7 +57,7 @@ func countIndependent(pushes []message.Push) int {
 	return len(pushes)
 }
 
-// publishPart writes a receipt for each push. It skips the keys in the set "failed", and adds to it.
+// publishPart writes a receipt for each push. It skips the keys in "failed", and adds to it.
 func (s *Service) publishPart(ctx context.Context, keys Keys, pushes []message.Push, receipts []message.Receipt, failed map[string]bool) {
 	_ = parallel.Each(len(pushes), maxParallel, func(i int) error {
 		if pushes[i].Meta.IsEdit() {

@@ -89,7 +89,7 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 	if len(p.deleted) > 0 {
 		w.cfg.OnDelete(w.key, p.deleted...)
 	}
-	// The hub appends versions without a limit, so that they push no other message out of a full key.
+	// The hub appends versions without a limit, so that they evict nothing from a full key.
 	// A version that has replaced nothing must make room now.
 	if limit := w.cfg.MaxStored(w.key); err == nil && p.newest > 0 && removed < len(w.jobs) && limit > 0 && w.info.Length-removed > limit {
 		_, err = w.cfg.Store.Trim(ctx, w.key, limit, 0)
