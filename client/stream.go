@@ -66,6 +66,8 @@ func (p *Publisher) DeleteStream(ctx context.Context, key string) error {
 // ReadStream reads a stream from its start, and waits for more data until the stream is closed. It
 // yields pieces of the data. In a JSON stream, each piece is an array of values. If the stream was
 // stopped or abandoned, the last element is an error that matches ErrStreamClosed.
+//
+// Only admin listeners serve this call. It does not work with "https://DOMAIN/backend".
 func (p *Publisher) ReadStream(ctx context.Context, key string) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		op := streamOperation("read", http.MethodGet, key)

@@ -1,7 +1,10 @@
 package docs
 
 import (
+	"net"
+	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,5 +69,44 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 	slices.Sort(modules)
 	if got := slices.Compact(modules); !slices.Equal(got, []string{"example.com/app", "gopush"}) {
 		t.Errorf("the program is built from the modules %q, want its own and gopush", got)
+	}
+	for name := range strings.FieldsSeq(app.Run("go", "list", "-deps", ".")) {
+		if below, ok := strings.CutPrefix(name, "gopush/internal/"); ok && !slices.Contains([]string{"base/pace", "base/sleep", "message", "wire/resp", "wire/ws"}, below) {
+			t.Errorf("the program imports %s, which belongs to the server", name)
+		}
+	}
+	checkGoBackend(t, &app)
+}
+
+// checkGoBackend runs the backend of the manual in the module of app.
+func checkGoBackend(t *testing.T, app *testkit.Terminal) {
+	if lines := strings.Count(testkit.DocsBlock(t, goPage, "go routes.go"), "\n"); lines > 30 {
+		t.Errorf("routes.go has %d lines, want at most 30", lines)
+	}
+	addr := testenv.FreeAddress(t)
+	saveBlock(t, app.Dir, goPage, "go routes.go")
+	testkit.WriteFile(t, filepath.Join(app.Dir, "main.go"), []byte(strings.Replace(testkit.DocsBlock(t, goPage, "go main.go"), "127.0.0.1:3000", addr, 1)))
+	app.Run("go", "build", "-ldflags", "-s -w", "-o", "shop")
+
+	const secret, apiKey = "the secret of the shop's tokens", "an-api-key-that-has-at-least-32-bytes"
+	n := testkit.StartNode(t, "--config", saveBlock(t, app.Dir, goPage, "toml gopush.toml"), "--jwt.hmac-secret", secret, "--public-api", "--api-keys", "shop:"+apiKey)
+	shop := exec.Command(filepath.Join(app.Dir, "shop"))
+	shop.Env = []string{"GOPUSH_URL=" + n.PublicURL("/backend"), "GOPUSH_API_KEY=" + apiKey, "GOPUSH_JWT_HMAC_SECRET=" + secret}
+	testkit.SetProcessGroup(shop)
+	testkit.StartProcess(t, shop)
+	testkit.Eventually(t, "the backend listens", func() bool {
+		conn, err := net.Dial("tcp", addr)
+		return err == nil && conn.Close() == nil
+	})
+
+	token := testkit.ParseJSON[string](t, testkit.DoHTTP(t, "GET", "http://"+addr+"/token", ""))
+	testkit.DoHTTP(t, "POST", "http://"+addr+"/order", "")
+	if got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/ack/inbox:%2342?token="+token), ""); !strings.Contains(got.Body, `"unread":1`) {
+		t.Errorf("after an order, the user has %s, want one unread message", got.Body)
+	}
+	key := testkit.ParseJSON[string](t, testkit.DoHTTP(t, "POST", "http://"+addr+"/answer?question=why", ""))
+	got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/stream/"+url.PathEscape(key)+"?offset=-1&live=sse&token="+token), "").Body
+	if !strings.Contains(got, "You asked: why") || !strings.Contains(got, `"streamClosed":true`) || strings.Contains(got, "stopped") {
+		t.Errorf("the user has read %q, want a complete answer", got)
 	}
 }

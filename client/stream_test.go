@@ -1,0 +1,149 @@
+package client_test
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"gopush/client"
+	"gopush/gopushtest"
+)
+
+// wantStream reads the stream "s" to its end.
+func wantStream(t *testing.T, p *client.Publisher, want string, wantEnd error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var got []byte
+	var end error
+	for data, err := range p.ReadStream(ctx, "s") {
+		got, end = append(got, data...), err
+	}
+	equal(t, "data of the stream", string(got), want)
+	wantError(t, "end of the stream", end, wantEnd)
+}
+
+// losingEveryOther returns a Publisher that loses the response to every other POST, beginning with
+// the first. It counts these requests, and checks that they split no character.
+func losingEveryOther(t *testing.T, n *gopushtest.Node) (*client.Publisher, *atomic.Int32) {
+	posts := new(atomic.Int32)
+	return observe(t, n, func(r *http.Request, _ *http.Response) error {
+		equal(t, "the body is UTF-8", utf8.Valid(must(io.ReadAll(must(r.GetBody())))), true)
+		if r.Method == http.MethodPost && posts.Add(1)%2 == 1 {
+			return io.ErrUnexpectedEOF
+		}
+		return nil
+	}), posts
+}
+
+func TestWriterJoinsWritesAndStoresEachByteOnce(t *testing.T) {
+	t.Parallel()
+	p, posts := losingEveryOther(t, start(t))
+	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{AppendInterval: time.Hour}))
+	text := strings.Repeat("ä€😀😀", 8000)
+	for piece := range slices.Chunk([]byte(text), 7) {
+		must(w.Write(piece))
+	}
+	must(io.WriteString(w, text))
+	wantError(t, "Close", w.Close(), nil)
+	wantError(t, "Stop after Close", w.Stop(), nil)
+	_, err := io.WriteString(w, "late")
+	wantError(t, "Write after Close", err, client.ErrStreamClosed)
+	wantStream(t, p, text+text, nil)
+	if posts.Load() > 30 {
+		t.Errorf("the writer has sent %d requests, want at most 30", posts.Load())
+	}
+}
+
+func TestWriterKeepsJSONValuesWhole(t *testing.T) {
+	t.Parallel()
+	p, _ := losingEveryOther(t, start(t))
+	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{ContentType: "Application/JSON; charset=utf-8"}))
+	values := append(slices.Repeat([]any{[]int{1, 2}, "a\nb", nil, []int{}}, 2000), strings.Repeat("x", 50_000), 7)
+	for _, value := range values {
+		must(w.Write(must(json.MarshalIndent(value, "", " "))))
+	}
+	for _, invalid := range []string{`{"a":`, "1,2", ""} {
+		_, err := io.WriteString(w, invalid)
+		equal(t, invalid+" is refused", err != nil, true)
+	}
+	wantError(t, "Close", w.Close(), nil)
+	wantStream(t, p, string(must(json.Marshal(values))), nil)
+}
+
+func TestWriterServesSeveralGoroutines(t *testing.T) {
+	t.Parallel()
+	p := start(t).Backend
+	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{AppendInterval: -1}))
+	line := strings.Repeat("x", 999) + "\n"
+	var writers sync.WaitGroup
+	for range 8 {
+		writers.Go(func() {
+			for range 50 {
+				must(io.WriteString(w, line))
+			}
+		})
+	}
+	writers.Wait()
+	must(w.Write([]byte{0xe2})) // The end of the stream also sends an incomplete character.
+	wantError(t, "Stop", w.Stop(), nil)
+	wantStream(t, p, strings.Repeat(line, 400)+"\xe2", client.ErrStreamStopped)
+}
+
+func TestWriterReportsTheEndOfItsStream(t *testing.T) {
+	t.Parallel()
+	n := start(t, `max_message_bytes = 100`, `namespace = [{prefix = "s", stream_stop = true}]`)
+	p, _ := losingEveryOther(t, n)
+	// begin returns a writer whose first data has reached a reader without a call of Flush.
+	begin := func(ctx context.Context) *client.StreamWriter {
+		wantError(t, "DeleteStream", p.DeleteStream(ctx, "s"), nil)
+		w := must(p.CreateStream(ctx, "s", client.StreamConfig{}))
+		must(io.WriteString(w, "a"))
+		for data, err := range p.ReadStream(ctx, "s") {
+			equal(t, "first data", string(must(data, err)), "a")
+			break
+		}
+		wantError(t, "Flush", w.Flush(), nil)
+		return w
+	}
+	for _, more := range []string{"", "b"} {
+		w := begin(t.Context())
+		stop := must(http.NewRequest(http.MethodPost, n.PublicURL+"/v1/stream/s", nil))
+		stop.Header.Set("Stream-Stop", "true")
+		must(http.DefaultClient.Do(stop)).Body.Close()
+		io.WriteString(w, more)
+		wantError(t, "Close after a reader's stop", w.Close(), client.ErrStreamStopped)
+	}
+
+	w := begin(t.Context())
+	must(w.Write(make([]byte, 101)))
+	wantError(t, "Close after a refused append", w.Close(), client.ErrTooLarge)
+	wantStream(t, p, "a", client.ErrStreamStopped)
+
+	ctx, cancel := context.WithCancelCause(t.Context())
+	w = begin(ctx)
+	cancel(client.ErrStreamClosed) // The context of another writer ends with such a cause.
+	wantStream(t, p, "a", client.ErrStreamStopped)
+	wantError(t, "Close after the context has ended", w.Close(), client.ErrStreamClosed)
+
+	w = begin(t.Context())
+	wantError(t, "DeleteStream", p.DeleteStream(t.Context(), "s"), nil)
+	await(t, "the writer to notice the deletion", w.Context().Done())
+	wantError(t, "Close after a deletion", w.Close(), client.ErrStreamNotFound)
+}
+
+func TestAppendToStreamIsNotRepeatedAfterAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	server := newFakeServer(t, respondInOrder(respondError(http.StatusServiceUnavailable, "unavailable"), dropConnection, respondStored))
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: server.URL})
+	equal(t, "the append has failed", p.AppendToStream(t.Context(), "s", 1) != nil, true)
+	equal(t, "requests", len(server.requests()), 2)
+}

@@ -1,0 +1,53 @@
+package docs
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
+)
+
+const (
+	goPage      = "docs/start/go.md"
+	testingPage = "docs/start/testing.md"
+)
+
+// saveBlock saves a code block in dir, under the name in its fence, and returns the file's path.
+func saveBlock(t *testing.T, dir, page, fence string) string {
+	t.Helper()
+	path := filepath.Join(dir, strings.Fields(fence)[1])
+	testkit.WriteFile(t, path, []byte(testkit.DocsBlock(t, page, fence)))
+	return path
+}
+
+// The test is built as a part of this module, because another module would compile the server again.
+func TestDocsTestingInGo(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	dir := t.TempDir()
+	printed := (&testkit.Terminal{T: t}).Run("go", "test", "-trimpath", "-vet=off", "-v", saveBlock(t, dir, goPage, "go routes.go"),
+		saveBlock(t, dir, goPage, "go main.go"), saveBlock(t, dir, testingPage, "go routes_test.go"))
+	if !strings.Contains(printed, "--- PASS: TestOrder") {
+		t.Errorf("go test printed\n%s", printed)
+	}
+}
+
+func TestDocsTestingInJavaScript(t *testing.T) {
+	t.Parallel()
+	node, dir := testenv.Program(t, "node"), t.TempDir()
+	testenv.File(t, "the JavaScript package", "../../sdk/js/dist/server/index.js")
+	sdk, err := filepath.Abs("../../sdk/js")
+	err = errors.Join(err, os.Mkdir(dir+"/node_modules", 0o700), os.Symlink(sdk, dir+"/node_modules/gopush"), os.Symlink(testkit.BinaryPath(), dir+"/gopush"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	saveBlock(t, dir, testingPage, "js order.test.mjs")
+	app := testkit.Terminal{T: t, Dir: dir, Env: []string{"PATH=" + dir}}
+	if printed := app.Run(node, "--test", "--test-reporter=tap"); !strings.Contains(printed, "# pass 1\n") {
+		t.Errorf("node --test printed\n%s", printed)
+	}
+}
