@@ -31,7 +31,7 @@ func (h *AdminHandler) handleV1() {
 	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Backend: true, Right: auth.Read, JSON: l.serveKeyInfo})
 	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", Backend: true, JSON: l.serveMessages})
 	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Backend: true, Audit: "delete messages", JSON: l.serveDeleteMessages})
-	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Audit: "disconnect clients", JSON: l.serveDisconnect})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Backend: true, Audit: "disconnect clients", JSON: l.serveDisconnect})
 	l.handle("/v1/keys/{key}/tokens", apiKeyAccess, methodHandlers{
 		http.MethodPost:   l.jsonHandler(l.serveRegisterToken),
 		http.MethodDelete: l.jsonHandler(l.withAudit("revoke tokens", l.serveRevokeTokens)),
