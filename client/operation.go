@@ -72,7 +72,8 @@ func (op operation) encode() (body []byte, err error) {
 type reasonKey struct{}
 
 // WithReason returns a context whose calls give the server a reason for its audit log. It applies
-// to the methods of Publisher that delete, remove, revoke, erase, cancel or disconnect something.
+// to the methods of Publisher that delete, remove, revoke, erase, cancel or disconnect something,
+// except for DeleteStream.
 func WithReason(ctx context.Context, reason string) context.Context {
 	return context.WithValue(ctx, reasonKey{}, reason)
 }

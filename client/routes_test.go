@@ -149,7 +149,7 @@ func (c calls) receipts() {
 	equal(t, "Receipts", must(c.Receipts(ctx, "news", "42"))[0].Position, want)
 	equal(t, "RemoveReceipts", must(c.RemoveReceipts(ctx, "news", "42")).Deleted, 1)
 	equal(t, "WebPush", all(c.WebPush(ctx, "news", "42")), nil)
-	equal(t, "RemoveWebPush", must(c.RemoveWebPush(ctx, "news", strings.Repeat("0", 16))), false)
+	equal(t, "RemoveWebPush", must(c.RemoveWebPush(ctx, "news", strings.Repeat("0", 48))), false)
 }
 
 func (c calls) streams() {

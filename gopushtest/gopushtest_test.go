@@ -167,12 +167,14 @@ func TestMistakesAreExplained(t *testing.T) {
 	}
 }
 
-func BenchmarkOpenAndClose(b *testing.B) {
+func BenchmarkOpen(b *testing.B) {
 	for b.Loop() {
 		n, err := gopushtest.Open(io.Discard)
 		if err != nil {
 			b.Fatal(err)
 		}
+		b.StopTimer()
 		n.Close()
+		b.StartTimer()
 	}
 }
