@@ -33,6 +33,7 @@ type scanner struct {
 	cutAt     int64 // the ID of the newest message that the limit has kept the last scan from, or 0
 	isDone    bool  // visit wants no more messages
 	newest    int64 // the highest ID that was read
+	prev      int64 // the Prev of the message that was scanned last
 	last      int64 // the first ID of the message that was emitted last
 	names     map[string]bool
 	edits     []*message.Message // sorted by first ID, and then by ID
@@ -59,11 +60,11 @@ func (sc *scanner) scan(ctx context.Context, after, to int64) error {
 				sc.emitEditsAfter(m.ID)
 				return nil
 			}
-			count, size, to = count+1, size+m.Size(), m.ID-1
+			count, size, to, sc.prev = count+1, size+m.Size(), m.ID-1, m.Prev
 			sc.emitEditsAfter(to)
 			sc.take(m)
 		}
-		if len(page) == 0 || page[len(page)-1].Prev <= after {
+		if len(page) == 0 || sc.prev <= after {
 			break
 		}
 	}
@@ -86,10 +87,10 @@ func (sc *scanner) readPage(ctx context.Context, after, to int64) ([]message.Mes
 		return nil, ctx.Err()
 	}
 	page, err := sc.store.Range(ctx, sc.key, after+1, to, true, laterPage, laterPageBytes)
-	if err != nil {
-		return nil, err
+	if err != nil || !hasHole(page, sc.prev) {
+		return page, err
 	}
-	// A message is missing from this page if it has been edited since the first page was read.
+	// A missing message may have been edited since the first page was read.
 	added, err := sc.store.Range(ctx, sc.key, sc.newest+1, math.MaxInt64, false, laterPage, laterPageBytes)
 	for _, m := range slices.Backward(added) {
 		if sc.newest = max(sc.newest, m.ID); m.FirstID() <= to {
@@ -97,6 +98,17 @@ func (sc *scanner) readPage(ctx context.Context, after, to int64) ([]message.Mes
 		}
 	}
 	return page, err
+}
+
+// hasHole reports whether a message is missing from a page that should begin with the given ID.
+func hasHole(descending []message.Message, id int64) bool {
+	for i := range descending {
+		if descending[i].ID != id {
+			return true
+		}
+		id = descending[i].Prev
+	}
+	return len(descending) == 0
 }
 
 // take emits m or holds it back, unless a newer message has replaced it.
