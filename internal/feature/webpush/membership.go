@@ -1,10 +1,10 @@
 package webpush
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -92,7 +92,7 @@ func (s *Service) Join(ctx context.Context, g grant.Grant, user string) error {
 		return m, err
 	})
 	tokenHash := s.neededToken(g)
-	if err != nil || m.returned >= m.lastRemoval() && bytes.Equal(m.tokenHash, tokenHash) {
+	if err != nil || m.returned >= m.lastRemoval() && subtle.ConstantTimeCompare(m.tokenHash, tokenHash) == 1 {
 		return err
 	}
 	it, payer := s.memberItem(memberName(userID(user), "j", g.Key()), max(m.returned, m.lastRemoval())), quota.Owner{User: user}
