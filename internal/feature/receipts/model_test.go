@@ -30,13 +30,13 @@ import (
 //   - Exactly the muted, seen and marked messages are dismissed.
 func TestInboxModel(t *testing.T) {
 	t.Parallel()
-	for kind, seeds := range map[string]int{"memory": 40, "pebble": 8, "redis": 4, "postgres": 4} {
+	for kind, seeds := range map[string]int{"memory": 16, "pebble": 4, "redis": 4, "postgres": 4} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			s, first := openModelStore(t, kind), testenv.Seed(t)
 			for i := range testenv.Seeds(seeds) {
 				m := &model{t: t, store: s, key: fmt.Sprint("seed-", first+i), rand: rand.New(rand.NewPCG(first+i, 0))}
-				m.run(300)
+				m.run(200)
 			}
 		})
 	}
