@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,16 @@ const (
 
 type httpConnKey struct{}
 
+// http2Conn is a connection that a loop has handed over to the HTTP/2 server.
+type http2Conn struct{ *httpConn }
+
+// Write yields after writing. Meanwhile the other streams that got the same message queue their
+// frames, which net/http then sends with one system call.
+func (c http2Conn) Write(p []byte) (int, error) {
+	defer runtime.Gosched()
+	return c.Conn.Write(p)
+}
+
 // ServeHTTP2 makes ln accept HTTP/2, and configures s for that protocol. s must have a Handler and
 // a ConnContext. The caller must run s on the returned listener, which has no other use.
 func (ln *Listener) ServeHTTP2(s *http.Server) *Listener {
@@ -45,10 +56,10 @@ func (ln *Listener) ServeHTTP2(s *http.Server) *Listener {
 	}
 	next, connContext := s.Handler, s.ConnContext
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(connContext(ctx, c), httpConnKey{}, c)
+		return context.WithValue(connContext(ctx, c.(http2Conn).httpConn), httpConnKey{}, c)
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Context().Value(httpConnKey{}).(*httpConn).serveStream(next, w, r)
+		r.Context().Value(httpConnKey{}).(http2Conn).serveStream(next, w, r)
 	})
 	queue := &Listener{addr: ln.addr}
 	queue.nonEmpty.L = &queue.mu

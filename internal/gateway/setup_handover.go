@@ -75,7 +75,8 @@ func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
 		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, origin: o, isCounted: o.counted, caller: from, socket: tlsconn.Socket(nc)}
 		h.addUnproven()
 		if ln.isHTTP2(unread) {
-			ln = ln.http2.Load()
+			ln.http2.Load().enqueue(http2Conn{h})
+			return
 		}
 		ln.enqueue(h)
 	}

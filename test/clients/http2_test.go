@@ -140,3 +140,39 @@ func TestHTTP2SlowSubscriberDoesNotDelayItsNeighbor(t *testing.T) {
 	}
 	n.ExpectClosed("slow", 1)
 }
+
+func TestHTTP2SubscriberGetsNoticeAtShutdown(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, testkit.HTTP2Flags(t)...)
+	s := dialHTTP2(n).Subscribe("k")
+	n.Push("k", "1", "")
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if s.Expect("k", "1"); s.Next().End == "" {
+		t.Error("the subscriber gets no disconnect notice")
+	}
+}
+
+func TestHTTP2AccessEndsWithTheClientCA(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	cert, key, _ := testkit.SelfSigned(t, dir)
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := testkit.StartNode(t, "--http2", "--public", testkit.TLSListener("127.0.0.1:0", cert, key, cert))
+	transport := testkit.HTTP2Transport()
+	transport.TLSClientConfig.Certificates = []tls.Certificate{pair}
+	c := testkit.DialHTTP2(t, transport, n.Public[1])
+	s := c.Subscribe("k")
+	testkit.SelfSigned(t, dir)
+	n.Reload("configuration reloaded")
+	if m := s.Next(); m.End != "kicked" {
+		t.Errorf("the subscriber gets %+v, want a disconnect notice", m)
+	}
+	if resp := c.Do("GET", "/v1/sub/k", ""); resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("a further request gets %s, want 401", resp.Status)
+	}
+}
