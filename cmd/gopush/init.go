@@ -124,29 +124,29 @@ func awaitCertificate(ctx context.Context, plan *setup.Plan) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("the CA has not answered in three minutes"))
 	defer cancel()
 	for tick := time.Tick(time.Second / 2); ; <-tick {
-		problems, err := fetchProblems(ctx, &node)
+		status, err := fetchStatus(ctx, &node)
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		find := func(code string) int {
-			return slices.IndexFunc(problems, func(p admin.Problem) bool { return p.Code == code })
+			return slices.IndexFunc(status.Problems, func(p admin.Problem) bool { return p.Code == code })
 		}
 		if i := find("acme_fails"); i >= 0 {
-			return fmt.Errorf("%s\n%s", problems[i].Text, problems[i].Advice)
+			return fmt.Errorf("%s\n%s", status.Problems[i].Text, status.Problems[i].Advice)
 		}
-		if find("certificate_missing") < 0 {
+		// The status is empty until the node has made its first report.
+		if len(status.Nodes) > 0 && find("certificate_missing") < 0 {
 			return nil
 		}
 	}
 }
 
-func fetchProblems(ctx context.Context, node *adminFlags) ([]admin.Problem, error) {
+func fetchStatus(ctx context.Context, node *adminFlags) (status admin.Status, err error) {
 	body, err := node.get(ctx, "/v1/status")
 	if err != nil {
-		return nil, err
+		return status, err
 	}
 	defer body.Close()
-	var status struct{ Problems []admin.Problem }
 	err = json.NewDecoder(body).Decode(&status)
-	return status.Problems, err
+	return status, err
 }
