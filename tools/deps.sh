@@ -60,6 +60,7 @@ needTestTools() {
 	need "store of a cluster" postgresql /usr/lib/postgresql/*/bin/postgres postgres
 	need "connection pooler for PostgreSQL" pgbouncer pgbouncer
 	need "proxy in front of a node" haproxy haproxy
+	need "proxy in front of a node" caddy caddy
 	need "registry ZooKeeper" zookeeper /usr/share/java/zookeeper.jar
 	need "registry ZooKeeper" default-jre-headless java
 	need "registry etcd" etcd-server etcd

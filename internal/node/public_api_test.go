@@ -14,7 +14,7 @@ import (
 // backendPaths are the paths of adminRights that the public API has too.
 const backendPaths = `
 /api /api/{method} /v1/me /v1/push /v1/push/{key} /v1/stream/{key}
-/v1/keys/{key} /v1/keys/{key}/inbox /v1/keys/{key}/messages /v1/keys/{key}/presence
+/v1/keys/{key} /v1/keys/{key}/connections /v1/keys/{key}/inbox /v1/keys/{key}/messages /v1/keys/{key}/presence
 /v1/keys/{key}/receipts /v1/keys/{key}/scheduled /v1/keys/{key}/tokens
 /v1/users/online /v1/users/{user} /v1/users/{user}/connections /v1/users/{user}/phones
 /v1/users/{user}/phones/test /v1/users/{user}/tokens /v1/users/{user}/unread /v1/phones/import
@@ -47,8 +47,11 @@ func TestPublicAPIHasOnlyRoutesForBackends(t *testing.T) {
 	wildcard := regexp.MustCompile(`\{\w+\}`)
 	for pattern, cells := range parseRights(adminRights + strings.TrimSpace(opsRights)) {
 		path := "/backend" + wildcard.ReplaceAllString(pattern, "x") + "?seconds=1"
-		if pattern == "/v1/stream/{key}" {
-			cells[0] = "(admin)" // Only clients read streams at a public listener.
+		switch pattern {
+		case "/v1/stream/{key}": // Only clients read streams at a public listener.
+			cells[0] = "(admin)"
+		case "/v1/keys/{key}/connections": // The records of connections are for operators.
+			cells[0], cells[1] = "(admin)", "(admin)"
 		}
 		sendHeaders(t, n, http.MethodOptions, path, "Origin: http://localhost:3000")
 		for i, method := range methodColumns {

@@ -64,7 +64,7 @@ func consoleNames(t *testing.T, b *browser) {
 // With tokens, every code sample fits into its panel, and the sample for Node.js runs.
 func consoleSamplesWithTokens(t *testing.T, b *browser) {
 	node := testenv.Program(t, "node")
-	testenv.File(t, "centrifuge-js", "../clients/centrifuge/node_modules/centrifuge")
+	project := newSampleProject(t)
 	n := testkit.StartNode(t, "--auth", "token")
 	const key = "a-key-with-a-rather-long-name"
 	p := b.openConsoleTab(t, n.AdminURL("/#/try?key="+url.QueryEscape(key)))
@@ -79,12 +79,14 @@ func consoleSamplesWithTokens(t *testing.T, b *browser) {
 	code := strings.Replace(p.codeSample("Listen in an app", "Node.js"), `"TOKEN"`, quoteJS(n.RegisterToken(key, "")), 1)
 	p.codeSample("Push from your backend", "Node.js")
 	cmd := exec.Command(node, "--input-type=module", "-e", code)
-	cmd.Dir = "../clients/centrifuge"
+	cmd.Dir = project
 	testkit.SetProcessGroup(cmd)
 	app := testkit.StartProcess(t, cmd)
 	testkit.Eventually(t, "the page and the app listen", func() bool {
 		return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+key), "").Body, `"subscribers":2`)
 	})
-	testkit.RunToEnd(t, exec.Command(node, "--input-type=module", "-e", p.codeSample("Push from your backend", "Node.js")))
+	push := exec.Command(node, "--input-type=module", "-e", p.codeSample("Push from your backend", "Node.js"))
+	push.Dir = project
+	testkit.RunToEnd(t, push)
 	app.AwaitSubstring("Hello")
 }

@@ -21,10 +21,22 @@ func (p *tab) codeSample(panel, language string) string {
 	return p.evaluate(section + `.querySelector("pre").textContent`)
 }
 
+// newSampleProject returns a folder with the packages that the samples for JavaScript import.
+func newSampleProject(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	testenv.File(t, "the compiled JavaScript package", "../../sdk/js/dist")
+	testenv.File(t, "ws", "../clients/centrifuge/node_modules/ws")
+	testkit.RunToEnd(t, exec.Command("sh", "-ec", `mkdir "$1"
+		ln -s "$PWD/../../sdk/js" "$1/gopush"
+		ln -s "$PWD/../clients/centrifuge/node_modules/ws" "$1/ws"`, "sh", filepath.Join(dir, "node_modules")))
+	return dir
+}
+
 // The code samples of "Try it" run as shown, even if the key and the payload need quoting.
 func consoleSamples(t *testing.T, b *browser) {
 	node := testenv.Program(t, "node")
-	testenv.File(t, "centrifuge-js", "../clients/centrifuge/node_modules/centrifuge")
+	project := newSampleProject(t)
 	n := testkit.StartNode(t)
 	p := b.openConsoleTab(t, n.AdminURL("/#/try"))
 	p.awaitText(".inbox", "Listening")
@@ -57,7 +69,7 @@ func consoleSamples(t *testing.T, b *browser) {
 	}
 	run("", "sh", "-c", listen["curl"])
 	run("", build("listen", listen["Go"]))
-	run("../clients/centrifuge", node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
+	run(project, node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
 	all := fmt.Sprintf(`"subscribers":%d`, 1+len(apps))
 	testkit.Eventually(t, "the page and the apps listen", func() bool {
 		return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+url.PathEscape(key)), "").Body, all)

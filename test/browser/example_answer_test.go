@@ -167,7 +167,7 @@ func TestAnswerExampleSaysThatItsTextIsFixed(t *testing.T) {
 func TestAnswerRecipe(t *testing.T) {
 	const page = "docs/recipes/answer.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s, model := newRecipeShop(t), newMockModel(t)
+		s, model := newShop(t), newMockModel(t)
 		s.env = append(s.env, model.variables()...)
 		s.save(page, "toml gopush.toml", "js answer.mjs", "js public/answer.js", "html public/ask.html", "html public/answer.html")
 		s.startNode(tutorialPage)
@@ -196,7 +196,7 @@ func TestAnswerRecipe(t *testing.T) {
 		request.expectCancelled()
 
 		name := p.evaluate(`location.search.slice("?key=".length)`)
-		token := s.signIn(b, "ben").evaluate(`fetch("/token").then(r => r.json()).then(r => r.token)`)
+		token := s.signIn(b, "ben").evaluate(`fetch("/token", { method: "POST" }).then(r => r.json()).then(r => r.token)`)
 		if got := testkit.DoHTTP(t, "GET", s.node.PublicURL("/v1/stream/"+name+"?token="+token), ""); got.Status != http.StatusForbidden {
 			t.Errorf("another user who reads the answer gets %v, want the status 403", got)
 		}

@@ -33,7 +33,7 @@ func (s *shop) holdResponses(path string, held *atomic.Int32) (proxyURL string, 
 func TestLiveRowsRecipe(t *testing.T) {
 	const page = "docs/recipes/live-rows.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newRecipeShop(t)
+		s := newShop(t)
 		db := server.SharedPostgres(t).NewDatabase()
 		// commit returns when the node has pushed the messages of the statements.
 		commit := func(sql string) {
@@ -100,57 +100,65 @@ func TestInboxRecipe(t *testing.T) {
 	const page = "docs/recipes/inbox.md"
 	const confirmed, onItsWay, today = "Thank you for your order.", "Your parcel is on its way.", "Your parcel arrives today."
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newRecipeShop(t)
+		s := newShop(t)
 		s.save(page, "jsx inbox.jsx", "html public/inbox.html")
 		s.run(page, "sh build")
 		s.startNode(tutorialPage)
 		s.startBackend(tutorialPage)
 		laptop, phone := s.signIn(b, "ada"), s.signIn(b, "ada")
-		expect := func(badge string, unread, read []string) {
+		expect := func(unread, read []string) {
 			t.Helper()
 			for _, p := range []*tab{laptop, phone} {
-				p.awaitList("#badge", badge)
-				p.awaitList("li.unread", unread...)
-				p.awaitList("li:not(.unread)", read...)
+				p.awaitList("li[data-unread] .gopush-title", unread...)
+				p.awaitList("li:not([data-unread]) .gopush-title", read...)
 			}
 		}
-		reload := func() {
-			laptop.navigate(s.url + "/inbox.html")
-			phone.navigate(s.url + "/inbox.html")
+		// reload loads both pages, expects a badge, and opens the lists.
+		reload := func(badge string) {
+			t.Helper()
+			for _, p := range []*tab{laptop, phone} {
+				p.navigate(s.url + "/inbox.html")
+				p.await(`document.querySelector(".gopush-bell") !== null`)
+				p.awaitList(".gopush-badge", badge)
+			}
+			for _, p := range []*tab{laptop, phone} {
+				p.evaluate(`document.querySelector(".gopush-bell").click()`)
+				phone.awaitList(".gopush-badge", "")
+			}
 		}
 
-		s.pushText("personal:#ada", confirmed)
-		reload()
-		expect("1", []string{confirmed}, nil)
+		s.pushText("inbox:#ada", confirmed)
+		reload("1")
+		expect([]string{confirmed}, nil)
 		phone.click("Mark all as read")
-		expect("", nil, []string{confirmed})
+		expect(nil, []string{confirmed})
 
+		laptop.navigate(s.url)
+		phone.navigate(s.url)
 		s.run(page, "sh push")
-		expect("2", []string{today, onItsWay}, []string{confirmed})
-		reload()
-		expect("2", []string{today, onItsWay}, []string{confirmed})
-		laptop.resize(580, 290)
+		laptop.resize(580, 420)
+		reload("2")
+		expect([]string{today, onItsWay}, []string{confirmed})
 		laptop.saveScreenshot("docs/recipes/inbox.png")
 
-		s.whileOffline(laptop, func() { s.pushText("personal:#ada", "missed") })
-		expect("3", []string{"missed", today, onItsWay}, []string{confirmed})
-		laptop.awaitList("#state", "live")
+		s.network.Cut()
+		s.pushText("inbox:#ada", "missed")
+		s.network.Release()
+		expect([]string{"missed", today, onItsWay}, []string{confirmed})
 		laptop.click("Mark all as read")
-		expect("", nil, []string{"missed", today, onItsWay, confirmed})
-		reload()
-		expect("", nil, []string{"missed", today, onItsWay, confirmed})
+		expect(nil, []string{"missed", today, onItsWay, confirmed})
+		reload("")
+		expect(nil, []string{"missed", today, onItsWay, confirmed})
 
-		s.pushText("personal:#ada", "withdrawn")
-		expect("1", []string{"withdrawn"}, []string{"missed", today, onItsWay, confirmed})
-		testkit.DoHTTP(t, "DELETE", s.node.AdminURL("/v1/keys/personal:%23ada/messages"), "")
-		expect("", nil, nil)
+		testkit.DoHTTP(t, "DELETE", s.node.AdminURL("/v1/keys/inbox:%23ada/messages"), "")
+		expect(nil, nil)
 	})
 }
 
 func TestChatRecipe(t *testing.T) {
 	const page = "docs/recipes/chat.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		s := newRecipeShop(t)
+		s := newShop(t)
 		s.save(page, "toml gopush.toml", "html public/chat.html")
 		s.startNode(tutorialPage)
 		s.startBackend(tutorialPage)

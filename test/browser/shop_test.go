@@ -2,6 +2,8 @@ package browser
 
 import (
 	"net"
+	"net/http"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -13,19 +15,20 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-const (
-	tutorialPage = "docs/start/tutorial.md"
-	recipesPage  = "docs/recipes/README.md"
-)
+const tutorialPage = "docs/start/tutorial.md"
 
 // shellFunctions precedes the commands of a page. Its npm needs no network: it links the packages
-// that the command names, so a package that the page forgets to install is missing.
+// that the command names, so a package that the page forgets to install is missing. Its git and
+// make provide the binary under test.
 const shellFunctions = `
 gopush() { "$SHOP_BINARY" "$@"; }
+git() { mkdir "$3"; }
+make() { mkdir "$2/bin" && ln -s "$SHOP_BINARY" "$2/bin/gopush"; }
 npm() {
 	[ "$1" = install ] || return 0
 	shift
 	for name; do
+		case $name in ./gopush/bin/gopush-*.tgz) name=gopush ;; esac
 		name=${name%@[0-9]*}
 		ls -d "$SHOP_MODULES/$name" >/dev/null
 		mkdir -p "$(dirname "node_modules/$name")"
@@ -51,8 +54,6 @@ type shop struct {
 func newShop(t *testing.T) *shop {
 	t.Helper()
 	testenv.Program(t, "node")
-	testenv.Program(t, "openssl")
-	testenv.Program(t, "curl")
 	modules, err := filepath.Abs("../clients/tutorial/node_modules")
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func newShop(t *testing.T) *shop {
 	_, port, _ := net.SplitHostPort(backend)
 	s := &shop{
 		t: t, dir: t.TempDir(), url: "http://" + backend,
-		node:    &testkit.Node{T: t, Public: []string{public}, Admin: []string{admin}},
+		node:    &testkit.Node{T: t, Public: []string{public}},
 		network: testkit.NewFaultProxy(t, public),
 	}
 	// A busy machine can exceed the default timeouts of the node and of the SDK.
@@ -71,23 +72,41 @@ func newShop(t *testing.T) *shop {
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+admin, "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0",
 		"GOPUSH_STORE_TIMEOUT="+testkit.WaitTimeout.String(), "GOPUSH_FIRST_PACKET_TIMEOUT="+browserTimeout.String())
 	s.adapt = strings.NewReplacer("127.0.0.1:6969", s.network.Addr(), "127.0.0.1:6970", admin, "3000", port,
-		`/websocket", {`, `/websocket", { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500,`,
 		"connect({ url:", "connect({ centrifuge: { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500 }, url:")
 
 	s.run(tutorialPage, "sh setup")
-	s.dir = filepath.Join(s.dir, "shop")
-	s.save(tutorialPage, "toml gopush.toml", "js token.mjs", "js server.mjs", "js public/client.js", "html public/index.html", "css public/style.css")
+	testkit.WriteFile(t, filepath.Join(s.dir, "backend.env"), []byte(strings.Replace(s.read("backend.env"), "127.0.0.1:6970", admin, 1)))
+	s.node.Admin = []string{s.startProxyWithAPIKey(admin)}
+	s.save(tutorialPage, firstMessageFiles...)
+	s.save(tutorialPage, "toml gopush.toml", "html public/index.html continued", "css public/style.css")
 	return s
 }
 
-// newRecipeShop is like newShop, and also adds the JavaScript package, as all recipes ask.
-func newRecipeShop(t *testing.T) *shop {
-	t.Helper()
-	s := newShop(t)
-	s.env = append(s.env, "PACKAGE=gopush")
-	s.save(recipesPage, "js gopush.mjs")
-	s.run(recipesPage, "sh package")
-	return s
+// firstMessageFiles are the code blocks that the reader saves before the first message appears.
+var firstMessageFiles = []string{"js server.mjs", "js gopush.mjs", "html public/index.html"}
+
+// read returns the content of a file of the app.
+func (s *shop) read(name string) string {
+	s.t.Helper()
+	text, err := os.ReadFile(filepath.Join(s.dir, name))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return string(text)
+}
+
+// startProxyWithAPIKey returns an address at which the test reaches the admin listener without an
+// API key. The commands of the manual do not use that address.
+func (s *shop) startProxyWithAPIKey(admin string) string {
+	_, secret, _ := strings.Cut(strings.TrimSpace(s.read("api-keys")), ":")
+	proxy := &httputil.ReverseProxy{
+		Transport: &http.Transport{DisableKeepAlives: true}, // Some tests restart the node.
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: admin})
+			r.Out.Header.Set("X-API-Key", secret)
+		},
+	}
+	return strings.TrimPrefix(serveHandler(s.t, proxy), "http://")
 }
 
 // block returns a code block of a page, adapted to the test's ports.
@@ -101,6 +120,9 @@ func (s *shop) save(page string, fences ...string) {
 	s.t.Helper()
 	for _, fence := range fences {
 		path := filepath.Join(s.dir, strings.Fields(fence)[1])
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			s.t.Fatal(err)
+		}
 		text, err := os.ReadFile(path)
 		if err != nil && !os.IsNotExist(err) {
 			s.t.Fatal(err)
@@ -127,8 +149,8 @@ func (s *shop) run(page, fence string) {
 func (s *shop) startNode(page string) *testkit.Process {
 	s.t.Helper()
 	// With exec, Kill waits for the node itself, so that the next node finds the store unlocked.
-	script := strings.Replace(s.block(page, "sh serve"), "gopush ", `exec "$SHOP_BINARY" `, 1)
-	node := testkit.StartProcess(s.t, s.command(script))
+	_, arguments, _ := strings.Cut(s.block(page, "sh serve"), " ")
+	node := testkit.StartProcess(s.t, s.command(`exec "$SHOP_BINARY" `+arguments))
 	node.Await("Try in another terminal:")
 	return node
 }
@@ -143,11 +165,10 @@ func (s *shop) startBackend(page string) {
 func (s *shop) signIn(b *browser, user string) *tab {
 	s.t.Helper()
 	p := b.newTab(s.t)
-	// The page redirects to the form, which can interrupt a navigation command.
-	p.evaluate("void setTimeout(() => location.assign(" + quoteJS(s.url) + "))")
+	p.navigate(s.url)
 	p.fill("[name=user]", user)
 	p.click("Sign in")
-	p.awaitList("#state", "connected")
+	p.awaitList("#state", "live")
 	return p
 }
 
@@ -155,7 +176,7 @@ func (s *shop) signIn(b *browser, user string) *tab {
 func (s *shop) whileOffline(p *tab, f func()) {
 	s.t.Helper()
 	s.network.Cut()
-	p.awaitText("#state", "connecting") // The pages of the recipes say "reconnecting".
+	p.awaitText("#state", "reconnecting")
 	f()
 	s.network.Release()
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -42,29 +41,46 @@ func TestTutorial(t *testing.T) {
 
 		// The page misses more messages than it loads from the history, and the node crashes.
 		s.whileOffline(ada, func() {
-			for i := range 25 {
+			for i := range 55 {
 				personal = slices.Insert(personal, 0, fmt.Sprint("missed ", i))
-				s.pushText("personal:#ada", personal[0])
+				s.pushText("inbox:#ada", personal[0])
 			}
 			s.pushText("news:shop", "missed")
 			node.Kill()
 			s.startNode(tutorialPage)
 		})
 		ada.awaitList("#personal li", personal...)
-		ada.awaitList("#news li", "missed", "Shipping is free today.")
+		ada.awaitList("#news li", "Shipping is free today.", "missed")
 
 		ada.navigate(s.url)
-		ada.awaitList("#personal li", personal[:20]...)
-		ada.awaitList("#news li", "missed", "Shipping is free today.")
+		ada.awaitList("#personal li", personal[:50]...)
+		ada.awaitList("#news li", "Shipping is free today.", "missed")
 
 		other := ada.newSibling()
 		other.navigate(s.url)
-		other.awaitList("#personal li", personal[:20]...)
+		other.awaitList("#personal li", personal[:50]...)
 		other.click("Sign out")
-		other.await(`location.pathname === "/login"`)
-		ada.await(`location.pathname === "/login"`)
-		ada.expectValue(`fetch("/token").then(({status}) => status)`, "401")
+		other.await(`document.querySelector("[name=user]") !== null`)
+		ada.awaitList("#personal li")
+		ada.expectValue(`fetch("/token", { method: "POST" }).then(({status}) => status)`, "401")
 	})
+}
+
+func TestTutorialReachesFirstMessageQuickly(t *testing.T) {
+	t.Parallel()
+	countLines := func(fences ...string) (count int) {
+		for _, fence := range fences {
+			for line := range strings.Lines(testkit.DocsBlock(t, tutorialPage, fence)) {
+				if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
+					count++
+				}
+			}
+		}
+		return count
+	}
+	if commands, code := countLines("sh setup", "sh serve", "sh backend"), countLines(firstMessageFiles...); commands > 6 || code > 40 {
+		t.Errorf("the first message takes %d commands and %d lines of code, want at most 6 and 40", commands, code)
+	}
 }
 
 // expectSubscribeStatus checks the HTTP status with which the node answers a subscription.
@@ -84,9 +100,6 @@ func TestTutorialSignsTokensInEveryLanguage(t *testing.T) {
 	t.Parallel()
 	// Each function returns a script that prints a token for the user ada.
 	for language, prepare := range map[string]func(*testing.T, *shop) string{
-		"js": func(*testing.T, *shop) string {
-			return `node --input-type=module -e 'import { signToken } from "./token.mjs"; console.log(await signToken("ada"))'`
-		},
 		"python": func(t *testing.T, s *shop) string {
 			python := testenv.Program(t, "/usr/bin/python3")
 			testenv.Need(t, "PyJWT", exec.Command(python, "-c", "import jwt").Run)
@@ -98,14 +111,6 @@ func TestTutorialSignsTokensInEveryLanguage(t *testing.T) {
 			s.save(tutorialPage, "php token.php")
 			return `php -r 'require "token.php"; echo signToken("ada");'`
 		},
-		"go": func(t *testing.T, s *shop) string {
-			s.save(tutorialPage, "go token.go")
-			main := filepath.Join(s.dir, "main.go")
-			testkit.WriteFile(t, main, []byte(`package main; func main() { token, err := signToken("ada"); if err != nil { panic(err) }; print(token) }`))
-			// Build within this module, which requires the library.
-			(&testkit.Terminal{T: t}).Run("go", "build", "-o", filepath.Join(s.dir, "sign"), main, filepath.Join(s.dir, "token.go"))
-			return "./sign"
-		},
 	} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
@@ -114,9 +119,9 @@ func TestTutorialSignsTokensInEveryLanguage(t *testing.T) {
 			s.startNode(tutorialPage)
 			before := time.Now().Unix()
 			token := strings.TrimSpace(testkit.RunToEnd(t, s.command(script)))
-			s.expectSubscribeStatus("personal:#ada", token, http.StatusOK)
+			s.expectSubscribeStatus("inbox:#ada", token, http.StatusOK)
 			s.expectSubscribeStatus("news:shop", token, http.StatusOK)
-			s.expectSubscribeStatus("personal:#ben", token, http.StatusForbidden)
+			s.expectSubscribeStatus("inbox:#ben", token, http.StatusForbidden)
 			s.expectSubscribeStatus("other", token, http.StatusForbidden)
 
 			// A program may read the clock once for each claim, so the lifetime can exceed 600 seconds.
@@ -148,11 +153,7 @@ func (s *shop) signClaims(fence string) string {
 		s.t.Fatal(err)
 	}
 	claims["iat"], claims["exp"] = time.Now().Unix(), time.Now().Add(time.Hour).Unix()
-	secret, err := os.ReadFile(filepath.Join(s.dir, "jwt-secret"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(strings.TrimSpace(string(secret))))
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(strings.TrimSpace(s.read("jwt-secret"))))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -164,10 +165,10 @@ func TestDocsAccessTable(t *testing.T) {
 	s := newAccessShop(t)
 	for token, open := range map[string][]string{
 		"":                                {"scores:final"},
-		s.signClaims("json connection"):   {"scores:final", "news:shop", "personal:#ada", "orders:#ada", "orders:#ada,ben"},
+		s.signClaims("json connection"):   {"scores:final", "news:shop", "inbox:#ada", "orders:#ada", "orders:#ada,ben"},
 		s.node.RegisterToken("other", ""): {"scores:final", "other"},
 	} {
-		for _, key := range []string{"scores:final", "news:shop", "personal:#ada", "personal:#ben", "orders:#ada", "orders:#ben", "orders:#ada,ben", "team:7", "other"} {
+		for _, key := range []string{"scores:final", "news:shop", "inbox:#ada", "inbox:#ben", "orders:#ada", "orders:#ben", "orders:#ada,ben", "team:7", "other"} {
 			want := http.StatusForbidden
 			if slices.Contains(open, key) {
 				want = http.StatusOK
@@ -179,9 +180,13 @@ func TestDocsAccessTable(t *testing.T) {
 
 // pasteWithClient runs a script of the manual that uses the variable "client". The script gets a
 // connection of its own, because the tutorial's page has already subscribed with the shared one.
-func (p *tab) pasteWithClient(script string) {
+func (p *tab) pasteWithClient(s *shop, script string) {
 	p.t.Helper()
-	p.evaluate(`import("/client.js?own").then(({ client }) => { window.client = client; })`)
+	p.evaluate(`import("/gopush.js").then(({ gopush }) => {
+		window.Centrifuge = gopush.centrifuge.constructor;
+		const getToken = async () => (await (await fetch("/token", { method: "POST" })).json()).token;
+		window.client = new Centrifuge("ws://` + s.network.Addr() + `/connection/websocket", { getToken, timeout: 60000 });
+	})`)
 	p.paste(script + "client.connect();")
 }
 
@@ -192,7 +197,7 @@ func TestDocsSubscriptionToken(t *testing.T) {
 		// The backend serves this file in place of the route that the reader writes.
 		testkit.WriteFile(t, filepath.Join(s.dir, "public/subscription-token"), []byte(`{"token":"`+s.signClaims("json subscription")+`"}`))
 		p := s.signIn(b, "ada")
-		p.pasteWithClient(s.block(accessPage, "js team"))
+		p.pasteWithClient(s, s.block(accessPage, "js team"))
 		p.evaluate(`team.publish({ text: "hello" })`)
 		p.expectPrinted(`{"text":"hello"}`)
 	})
@@ -206,7 +211,7 @@ func TestDocsDeviceGetsOnlyUnacknowledgedMessages(t *testing.T) {
 		script := s.block("docs/features/receipts.md", "js device")
 		s.pushText("news:shop", "first")
 		p := s.signIn(b, "ada")
-		p.pasteWithClient(script)
+		p.pasteWithClient(s, script)
 		p.expectPrinted("first")
 		testkit.Eventually(t, "the device has acknowledged the message", func() bool {
 			return strings.Contains(testkit.DoHTTP(t, "GET", s.node.AdminURL("/v1/keys/news:shop/receipts"), "").Body, `"unread":0`)
@@ -214,7 +219,7 @@ func TestDocsDeviceGetsOnlyUnacknowledgedMessages(t *testing.T) {
 
 		p.navigate(s.url)
 		s.pushText("news:shop", "second")
-		p.pasteWithClient(script)
+		p.pasteWithClient(s, script)
 		p.expectPrinted("second")
 	})
 }

@@ -8,6 +8,18 @@ const string = text => JSON.stringify(text); // a literal of JavaScript, Python 
 const template = text => string(text).replaceAll("$", "\\$"); // of Dart and Kotlin, where $ begins a variable
 const goBytes = text => text.includes("`") || text.includes("\r") ? `[]byte(${string(text)})` : `[]byte(\`${text}\`)`;
 
+const install = '// npm install the file that "make sdk" prints';
+
+// value returns JavaScript for a payload, which is either JSON or plain text.
+function value(payload) {
+  try {
+    JSON.parse(payload);
+    return payload.trim();
+  } catch {
+    return string(payload);
+  }
+}
+
 const secured = location.protocol === "https:";
 const port = location.port || (secured ? "443" : "80");
 
@@ -17,13 +29,15 @@ export function pushing({key, payload, expire}) {
   const needsKey = Boolean(apiKey());
   return {
     curl: `curl ${needsKey ? `-H "Authorization: Bearer $GOPUSH_API_KEY" \\\n  ` : ""}${payload.startsWith("@") ? "--data-raw" : "-d"} ${quoted(payload)} \\\n  ${quoted(url)}`,
-    "Node.js": `// Save as push.mjs
-const response = await fetch(${string(url)}, {
-  method: "POST",${needsKey ? `\n  headers: { "X-API-Key": process.env.GOPUSH_API_KEY },` : ""}
-  body: ${string(payload)},
+    "Node.js": `${install}
+// Save as push.mjs
+import { Gopush } from "gopush/server";
+
+const gopush = new Gopush({
+  url: ${string(base)},${needsKey ? "\n  apiKey: process.env.GOPUSH_API_KEY," : ""}
 });
-if (!response.ok) throw new Error(await response.text());
-console.log(await response.json());`,
+const data = ${value(payload)};
+console.log(await gopush.push(${string(key)}, data${expire === "" ? "" : `, { expire: ${expire} }`}));`,
     Go: `package main
 
 import (
@@ -68,24 +82,23 @@ export function listening({key}) {
   const socket = `${tls ? "wss" : "ws"}://${host}/connection/websocket`, token = node.needsToken;
   const note = sign => token ? `${sign} TOKEN comes from your backend:\n${sign} curl -X POST ${apiKey() ? `-H "X-API-Key: $GOPUSH_API_KEY" ` : ""}${quoted(base + keyPath(key, "/tokens"))}\n` : "";
   const emulator = /^(127\.|localhost|\[::1\])/.test(host) ? "// The Android emulator reaches this machine at 10.0.2.2.\n" : "";
-  const subscribe = `const messages = client.newSubscription(${string(key)}${token ? `, {\n  token: "TOKEN",\n}` : ""});
-messages.on("publication", ({ data }) => console.log(data));
-messages.subscribe();
-client.connect();`;
+  const subscribe = options => `const gopush = connect({
+  url: ${string(`${tls ? "https" : "http"}://${host}`)},${token ? `\n  keyToken: async () => "TOKEN",` : ""}${options}
+});
+gopush.subscribe(${string(key)}, {
+  onMessage: ({ data }) => console.log(data),
+});`;
   return {
-    Browser: `// npm install centrifuge
-${note("//")}import { Centrifuge } from "centrifuge";
+    Browser: `${install}
+${note("//")}import { connect } from "gopush";
 
-const client = new Centrifuge(${string(socket)});
-${subscribe}`,
-    "Node.js": `// npm install centrifuge ws, and save as listen.mjs
-${note("//")}import { Centrifuge } from "centrifuge";
+${subscribe("")}`,
+    "Node.js": `${install}, and ws
+// Save as listen.mjs
+${note("//")}import { connect } from "gopush";
 import WebSocket from "ws";
 
-const client = new Centrifuge(${string(socket)}, {
-  websocket: WebSocket,
-});
-${subscribe}`,
+${subscribe("\n  centrifuge: { websocket: WebSocket },")}`,
     Flutter: `// flutter pub add centrifuge
 ${emulator}${note("//")}final client = createClient(${template(socket)}, ClientConfig());
 final messages = client.newSubscription(${template(key)}${token ? `, SubscriptionConfig(token: "TOKEN")` : ""});
