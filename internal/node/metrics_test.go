@@ -85,15 +85,31 @@ func metricsReference(t *testing.T, nodes []*Node) string {
 <!-- Written by "go test ./internal/node -update" from what a node registers. -->
 
 ` + "`/metrics`" + ` on an ops listener returns these metrics in the format of Prometheus, and those of the Go runtime and the process (` + "`go_…`, `process_…`" + `).
-Some exist only on nodes that use the feature: a cluster, Redis, PostgreSQL, the embedded store, TLS, tokens or ` + "`legacy_rpc`" + `. Counters begin at 0 when the node starts.
+Some exist only on nodes that use the feature: a cluster, Redis, PostgreSQL, the embedded store, TLS, tokens or ` + "`legacy_rpc`" + `.
+A metric whose name ends in ` + "`_total`" + ` is a counter, which begins at 0 when the node starts. The others are gauges, unless their row says otherwise.
 
-| Metric | Type | Labels | Description |
-| --- | --- | --- | --- |
+| Metric | Description |
+| --- | --- |
 `)
 	for _, m := range describeAllMetrics(t, nodes) {
-		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", m.name, m.kind, m.formatLabels(), m.help)
+		fmt.Fprintf(&page, "| `%s` | %s |\n", m.name, m.describe())
 	}
 	return page.String()
+}
+
+// describe returns the help text and the labels, and the type unless the name implies it.
+func (m *metric) describe() string {
+	text, implied := m.help, "gauge"
+	if strings.HasSuffix(m.name, "_total") {
+		implied = "counter"
+	}
+	if m.kind != implied {
+		text += " This is a " + m.kind + "."
+	}
+	if len(m.labels) > 0 {
+		text += " Labels: " + m.formatLabels() + "."
+	}
+	return text
 }
 
 // formatLabels lists the labels, with their values if there are only a few.
@@ -103,7 +119,7 @@ func (m *metric) formatLabels() string {
 	for name, values := range m.labels {
 		text := "`" + name + "`"
 		if len(values) > 1 && len(values) <= limit {
-			text += ": " + strings.Join(values, ", ")
+			text += " (" + strings.Join(values, ", ") + ")"
 		}
 		labels = append(labels, text)
 	}
