@@ -268,7 +268,7 @@ bench-release: build bin/gopush-release bin/peers ## Compare the main loads with
 	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
 
-bench-render: bin/peers ## Write the tables and plots of docs/internals/benchmarks.md from bench/results
+bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
 	bin/peers render
 
 peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node

@@ -51,6 +51,7 @@ contents:
   # Folders that are named here are removed with the rpm. dpkg removes every empty one.
   - {dst: /usr/share/gopush, type: dir}
   - {dst: /usr/share/doc/gopush, type: dir}
+  - {dst: /usr/share/doc/gopush/bench, type: dir}
   - {dst: /usr/share/doc/gopush/docs, type: dir}
   - {dst: /usr/share/doc/gopush/docs/start, type: dir}
   - {dst: /usr/share/doc/gopush/docs/start/receive, type: dir}
@@ -69,6 +70,9 @@ contents:
   # The manual, where alerts name its pages.
   - src: docs/
     dst: /usr/share/doc/gopush/docs
+    file_info: {mode: 0644}
+  - src: bench/README.md
+    dst: /usr/share/doc/gopush/bench/README.md
     file_info: {mode: 0644}
   - src: ${STAGE}/changelog.gz
     dst: /usr/share/doc/gopush/changelog.gz

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// TestInboxSpeed logs the figures of docs/internals/benchmarks.md. It checks only the answers. The
+// TestInboxSpeed logs the figures of bench/README.md. It checks only the answers. The
 // loads take turns, so that other work on the machine slows them down equally.
 func TestInboxSpeed(t *testing.T) {
 	testenv.Repetition(t)

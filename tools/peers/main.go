@@ -1,5 +1,5 @@
 // Command peers measures gopush and other servers under the same loads on one machine, and writes
-// the tables of docs/internals/benchmarks.md and the plots in docs/internals/plots.
+// the tables of bench/README.md, and the summary and the plots of docs/internals/benchmarks.md.
 //
 //	plan.go ──> run ── gopush bench --json ──> bench/results/*.json ──> render ──> tables, plots
 //
@@ -37,7 +37,7 @@ import (
 const usage = `usage: peers [flags] run|render|release FILE
 
   run      measure each load, save it in bench/results, and render (about 45 minutes)
-  render   write the tables of docs/internals/benchmarks.md and docs/internals/plots from bench/results
+  render   write the tables and plots of bench/README.md and docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
 `

@@ -18,8 +18,9 @@ func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	page := "before\n" + beginMark("summary") + "stale\n" + endMark + "\nafter\n" + beginMark("machine") + endMark
+	tables := ""
 	for _, s := range sections() {
-		page += beginMark(s.id) + endMark
+		tables += beginMark(s.id) + endMark
 	}
 	script := `#!/bin/sh
 case "$*" in
@@ -39,7 +40,8 @@ case "$*" in
 *) echo '{"runs":[{"cpu_us_per_delivery":3,"latency":{"p99_us":2000}}],"tally":{"received":20}}' ;;
 esac
 `
-	writeFile(t, filepath.Join(root, "docs", "internals", "benchmarks.md"), page)
+	writeFile(t, filepath.Join(root, summaryPage), page)
+	writeFile(t, filepath.Join(root, resultsPage), tables)
 	writeFile(t, filepath.Join(root, "bin", "gopush"), script)
 	return root
 }
@@ -59,6 +61,19 @@ func writeFile(t *testing.T, file, text string) {
 	}
 }
 
+// readPages returns the concatenated text of the pages that render writes.
+func readPages(t *testing.T, root string) (all []byte) {
+	t.Helper()
+	for _, page := range []string{summaryPage, resultsPage} {
+		text, err := os.ReadFile(filepath.Join(root, page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, text...)
+	}
+	return all
+}
+
 func TestRunAndRender(t *testing.T) {
 	t.Parallel()
 	root := newRepository(t)
@@ -72,10 +87,7 @@ func TestRunAndRender(t *testing.T) {
 	if err := render(root, results); err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs", "internals", "benchmarks.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readPages(t, root)
 	for _, want := range []string{
 		"before\n" + beginMark("summary") + "\n",
 		"    gopush bench " + broadcastOneInFlight + "  # broadcast-1\n",
@@ -175,17 +187,12 @@ func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 func TestRenderTwiceChangesNothing(t *testing.T) {
 	t.Parallel()
 	root := newRepository(t)
-	page := filepath.Join(root, "docs", "internals", "benchmarks.md")
 	var texts [2]string
 	for i := range texts {
 		if err := render(root, filepath.Join(root, "none")); err != nil {
 			t.Fatal(err)
 		}
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		texts[i] = string(text)
+		texts[i] = string(readPages(t, root))
 	}
 	if texts[0] != texts[1] {
 		t.Errorf("rendered first %q, then %q", texts[0], texts[1])

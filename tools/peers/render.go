@@ -8,21 +8,28 @@ import (
 	"strings"
 )
 
-// endMark ends a generated part of the page. All text outside these parts is written by hand.
+// The pages with generated parts, relative to the root of the repository.
+const (
+	summaryPage = "docs/internals/benchmarks.md"
+	resultsPage = "bench/README.md"
+)
+
+// endMark ends a generated part of a page. All text outside these parts is written by hand.
 const endMark = "<!-- end -->"
 
 // beginMark returns the line that begins the generated part with the given name.
 func beginMark(name string) string { return "<!-- generated: " + name + " -->\n" }
 
-// render writes the tables into docs/internals/benchmarks.md and the plots into docs/internals/plots.
+// render writes the summary and the plots into the manual, and the table of each load into
+// resultsPage.
 func render(root, results string) error {
 	outcomes, err := loadAll(results)
 	if err != nil {
 		return err
 	}
-	parts := map[string]string{"summary": summary(outcomes), "machine": describeMachines(outcomes)}
+	tables := map[string]string{}
 	for _, s := range sections() {
-		parts[s.id] = s.table(outcomes) + "\n" + s.commands(outcomes)
+		tables[s.id] = s.table(outcomes) + "\n" + s.commands(outcomes)
 		if s.plot == "" {
 			continue
 		}
@@ -30,7 +37,15 @@ func render(root, results string) error {
 			return err
 		}
 	}
-	file := filepath.Join(root, "docs", "internals", "benchmarks.md")
+	if err := updatePage(filepath.Join(root, resultsPage), tables); err != nil {
+		return err
+	}
+	parts := map[string]string{"summary": summary(outcomes), "machine": describeMachines(outcomes)}
+	return updatePage(filepath.Join(root, summaryPage), parts)
+}
+
+// updatePage replaces the generated parts of file, which are given by their names.
+func updatePage(file string, parts map[string]string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
