@@ -66,7 +66,7 @@ func (c *content) applePayload(aps object) object {
 		aps["badge"] = *c.badge
 	}
 	payload := merge(object{"aps": aps}, c.options["apns"])
-	delete(payload, "headers")
+	merge(payload, object{"headers": nil, "key": nil, "id": nil})
 	// Apple would silently ignore these members outside "aps".
 	for _, name := range []string{"alert", "badge", "sound", "category", "thread-id", "mutable-content", "content-available", "interruption-level"} {
 		if value, ok := payload[name]; ok {
