@@ -2,6 +2,7 @@ package provider
 
 import (
 	"context"
+	"crypto/subtle"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -41,7 +42,8 @@ func (b *bearer) get(ctx context.Context) (string, error) {
 		return "", ctx.Err()
 	}
 	now := time.Now().Round(0) // The monotonic clock stops while the machine is suspended.
-	if b.rejected.Load() == b.token && now.Sub(b.lastForced) >= b.minInterval {
+	rejected, _ := b.rejected.Load().(string)
+	if subtle.ConstantTimeCompare([]byte(rejected), []byte(b.token)) == 1 && b.token != "" && now.Sub(b.lastForced) >= b.minInterval {
 		b.lastForced, b.renewAt = now, now
 	}
 	if now.Before(b.renewAt) {

@@ -71,7 +71,7 @@ func (p *expo) Send(ctx context.Context, n *Notification, r *http.Request) Answe
 // ready is missing from the result. The context must have a deadline.
 func (a *App) Receipts(ctx context.Context, tickets []string) (map[string]Answer, error) {
 	p, ok := a.Provider.(*expo)
-	if !ok {
+	if !ok || len(tickets) == 0 {
 		return nil, nil
 	}
 	r, err := p.cfg.newPost(ctx, p.cfg.URL+"/--/api/v2/push/getReceipts", p.cfg.AccessToken, encode(object{"ids": tickets}))

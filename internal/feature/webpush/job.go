@@ -35,6 +35,8 @@ type job struct {
 	OmitsMsg bool `json:"omits_msg,omitempty"`
 	// IsBadge means that the job only updates the badge. First then orders such jobs.
 	IsBadge bool `json:"is_badge,omitempty"`
+	// IsReopened means that the job was done, but its receipt has reported a failure.
+	IsReopened bool `json:"is_reopened,omitempty"`
 
 	// The following fields describe the attempt in progress.
 	fingerprint string // see Service.providerOf
@@ -96,7 +98,7 @@ func (j *job) pauseItem(until time.Time) store.Item {
 // readState reports whether j is already done, or was replaced by a newer job. It also returns the
 // time until which the push service has asked to get no requests for this device, if any.
 func (j *job) readState(ctx context.Context, items store.Items) (isObsolete bool, pausedUntil time.Time, err error) {
-	queued := j.progressItem(false)
+	queued := j.progressItem(j.IsReopened)
 	found, err := items.GetItems(ctx, j.stateSet(), []string{queued.Name, j.pauseItem(time.Time{}).Name})
 	if err != nil {
 		return false, time.Time{}, err

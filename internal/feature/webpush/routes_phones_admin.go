@@ -74,7 +74,7 @@ func (s *Service) serveListPhones(r *http.Request, user string) (any, error) {
 
 func (s *Service) serveTestPhones(r *http.Request, user string) (any, error) {
 	rows, err := s.describePhones(r.Context(), user, func(p *subscription, row *phoneJSON) {
-		a := s.sendTest(r.Context(), p)
+		a := s.awaitReceipt(r.Context(), p, s.sendTest(r.Context(), p))
 		if row.Outcome, row.Status, row.Reason, row.Remedy = a.Outcome, a.Status, a.Reason, a.Remedy; a.Err != nil {
 			row.Error = a.Err.Error()
 		}

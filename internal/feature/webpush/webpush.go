@@ -153,6 +153,7 @@ func (s *Service) Run(ctx context.Context) {
 			if !isStarted[q] {
 				isStarted[q] = true
 				tasks.Go(func() { s.runQueue(ctx, q) })
+				tasks.Go(func() { s.runTickets(ctx, q) })
 			}
 		}
 		select {

@@ -175,7 +175,7 @@ func (s *Service) handleAnswer(ctx context.Context, q *queue, j *job, sub *subsc
 		return j.planRetry(q, a.RetryAfter)
 	case provider.Accepted, provider.Refused:
 		// If this write fails, a notification may be repeated, but none is lost.
-		s.noteError(ctx, s.cfg.Store.PutItems(writeCtx, []store.Item{j.progressItem(true)}))
+		s.noteError(ctx, s.cfg.Store.PutItems(writeCtx, append(s.ticketItems(j, sub, a), j.progressItem(true))))
 	}
 	return nil
 }
