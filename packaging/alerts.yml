@@ -204,6 +204,16 @@ groups:
             "gopush top" names the cause. If the push service is down, wait: the node keeps the notifications and tries again. Otherwise check the firewall, the clock, webpush.contact and the VAPID key.
           manual: docs/features/webpush.md#failures
 
+      - alert: GopushPhoneFails
+        expr: gopush_phone_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The push service of an app does not accept the notifications of {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the cause. The node keeps the notifications and tries again. If the service is up, run "gopush phone test USER", correct the phone_app, and reload.
+          manual: docs/features/phones.md#failures
+
       - alert: GopushWebhookFails
         expr: gopush_webhook_failing == 1
         for: 5m

@@ -35,6 +35,7 @@ type cli struct {
 	Audit       auditCmd         `cmd:"" help:"List the actions of administrators: deletions, disconnects, token revocations and drains."`
 	Token       tokenCmd         `cmd:"" help:"Create a token with which a client may subscribe to a key, or revoke tokens."`
 	User        userCmd          `cmd:"" help:"Show whether users are online, disconnect a user, or revoke a user's tokens."`
+	Phone       phoneCmd         `cmd:"" help:"Send a test notification to the phones of a user."`
 	WebPushKey  webPushKeyCmd    `cmd:"" name:"webpush-key" help:"Print a new VAPID key for Web Push."`
 	Backup      backupCmd        `cmd:"" help:"Write the stored data of a running node to a backup file."`
 	Restore     restoreCmd       `cmd:"" help:"Create a data directory from a backup file."`

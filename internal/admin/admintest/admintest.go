@@ -39,6 +39,7 @@ func TroubledCluster() http.Handler {
 			{Pattern: "GET /v1/stats/live", Serve: streamActivity},
 			{Pattern: "GET /v1/connections", JSON: s.connections},
 			{Pattern: "GET /v1/users/{user}", JSON: s.user},
+			{Pattern: "GET /v1/users/{user}/phones", JSON: s.phones},
 			{Pattern: "GET /v1/keys/{key}/presence", JSON: s.presence},
 			{Pattern: "GET /v1/keys/{key}/receipts", JSON: s.receipts},
 			{Pattern: "GET /v1/keys/{key}/webpush", JSON: s.webPush},

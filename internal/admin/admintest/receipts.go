@@ -27,6 +27,12 @@ func (s fakeCluster) webPush(*http.Request) (any, error) {
 	}}, nil
 }
 
+func (s fakeCluster) phones(*http.Request) (any, error) {
+	return row{"phones": []row{
+		{"id": "1", "app": "ios", "service": "apns", "token": "…b07d52", "renewed": s.ago(time.Hour), "expires": s.ago(-269 * 24 * time.Hour)},
+	}}, nil
+}
+
 // states returns the states of one message for users and their devices.
 func (s fakeCluster) states() []admin.Receipt {
 	return []admin.Receipt{
