@@ -62,7 +62,7 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 			add("key_events has no effect while events are off; set events = true or webhook.url")
 		}
 		if valueOrZero(n.WakeAfter) > 0 && !c.HasEvents() && c.WebPushContact == "" && len(c.PhoneApps) == 0 {
-			add("wake_after has nothing to notify; set webhook.url or events = true, or webpush.contact")
+			add("wake_after has nothing to notify; set webhook.url or events = true, or webpush.contact, or add a phone_app")
 		}
 		if p.WakeAfter > 0 && p.WakeAfter >= p.Expire && (n.WakeAfter != nil || valueOrZero(n.Expire) > 0) {
 			add("messages expire before wake_after has passed, so only pushes with their own, longer expire wake anybody")

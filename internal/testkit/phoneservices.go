@@ -3,7 +3,6 @@ package testkit
 import (
 	"crypto/tls"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -46,11 +45,6 @@ func StartPhoneServices(t *testing.T) *PhoneServices {
 // Flags returns the flags that give a node the apps of s.Apps.
 func (s *PhoneServices) Flags(members ...string) []string {
 	return []string{"--phone-app", s.Apps(members...), "--webpush.tls-ca", s.CAFile}
-}
-
-// For returns the notifications for a token so far, whatever the service has answered.
-func (s *PhoneServices) For(token string) []PhoneNotification {
-	return slices.DeleteFunc(s.Received(), func(n PhoneNotification) bool { return n.Token != token })
 }
 
 // Await waits until a token has at least count notifications, and returns them all.

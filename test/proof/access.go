@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,9 @@ type Access struct {
 	Endings     []Ending             // the ways to end access; nil means all
 	// AllRooms adds three rooms that need version 0.4.0: two Pusher channels and a stream.
 	AllRooms bool
+	// Phones gives each member of an ordinary room a phone of every service, which needs version
+	// 0.5.0. It may be nil, and must otherwise share its certificate authority with PushService.
+	Phones *testkit.PhoneServices
 }
 
 // lingerTime is how long a member keeps trying after the access has ended. It is longer than every
@@ -58,6 +62,9 @@ func newAccessLoad(r *run) *accessLoad {
 	for _, n := range r.cfg.Topology.Nodes {
 		a.rooms = append(a.rooms, r.addRoom(n, keyRoom))
 		n.addFlags(a.PushService.Flags()...)
+		if a.Phones != nil {
+			n.addFlags("--phone-app", a.Phones.Apps())
+		}
 		n.addFlags("--events", "--hooks.subscribe", a.backend.server.URL, "--hooks.timeout", "5s", "--namespace", roomNamespace)
 	}
 	if nodes := r.cfg.Topology.Nodes; a.AllRooms {
@@ -66,6 +73,15 @@ func newAccessLoad(r *run) *accessLoad {
 		}
 	}
 	return a
+}
+
+// exposeServers makes the backend and the mocks reachable for nodes in another network.
+func (a *accessLoad) exposeServers(expose func(address string) error) error {
+	err := errors.Join(expose(a.backend.server.Listener.Addr().String()), expose(a.PushService.Host))
+	if a.Phones != nil {
+		err = errors.Join(err, expose(strings.TrimPrefix(a.Phones.URL, "https://")))
+	}
+	return err
 }
 
 // runDuring plays rounds while load runs. It calls load only when the members of the first round

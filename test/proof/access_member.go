@@ -2,6 +2,7 @@ package proof
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -30,6 +31,7 @@ type member struct {
 	// keyToken is a JWT that also names the room, so that the subscribe hook is not asked.
 	keyToken string
 	browser  *testkit.PushBrowser
+	phones   []phone
 	clients  []*subscriber
 	after    int64 // the member counts as served after getting a message with a higher ID
 
@@ -65,6 +67,7 @@ func (a *accessLoad) startMember(ctx context.Context, m *member) {
 	m.token = signJWT(jwt.MapClaims{"sub": m.user, "iat": now})
 	m.keyToken = signJWT(jwt.MapClaims{"sub": m.user, "iat": now, "channels": []string{m.room.name}})
 	m.browser, m.after = a.PushService.NewBrowser(), m.room.lastID.Load()
+	m.phones = a.newPhones(m.user)
 	ctx, m.leave = context.WithCancel(ctx)
 	m.calm, m.endCalm = context.WithCancel(ctx)
 	a.backend.setAdmitted(m.user, true)
@@ -116,15 +119,14 @@ func (m *member) keepListening(ctx context.Context, sub *subscriber) {
 	}
 }
 
-// keepRegistering gives the member a position and a Web Push subscription through one node. Once
-// the member has been disturbed, it repeats that until ctx ends.
+// keepRegistering gives the member a position, a Web Push subscription and phones through one node.
+// Once the member has been disturbed, it repeats that until ctx ends.
 func (a *accessLoad) keepRegistering(ctx context.Context, m *member, n *Node, rng *rand.Rand) {
 	key := url.PathEscape(m.room.name)
 	for ; ctx.Err() == nil; sleep.For(ctx, m.retryPause(rng)) {
 		ack := request{http.MethodPost, n.Public + "/v1/ack/" + key + "?device=watch&id=0-0", m.token, ""}
 		subscribe := request{http.MethodPost, n.Public + "/v1/webpush/" + key, m.token, m.browser.JSON()}
-		ackErr, subscribeErr := a.send(ctx, ack, nil), a.send(ctx, subscribe, nil)
-		if ackErr == nil && subscribeErr == nil {
+		if errors.Join(a.send(ctx, ack, nil), a.send(ctx, subscribe, nil), a.registerPhones(ctx, m, n)) == nil {
 			<-m.calm.Done()
 		}
 	}
@@ -149,7 +151,7 @@ func (m *member) retryPause(rng *rand.Rand) time.Duration {
 // isLosingAccess reports whether a node may refuse the member. The member may be nil.
 func (m *member) isLosingAccess() bool { return m != nil && m.disturbedAt.Load() != nil }
 
-// checkServed returns nil if each client of an online member, or the browser of an offline member,
+// checkServed returns nil if each client of an online member, or each device of an offline member,
 // has got a message with an ID above m.after.
 func (m *member) checkServed() error {
 	for _, sub := range m.clients {
@@ -157,7 +159,13 @@ func (m *member) checkServed() error {
 			return fmt.Errorf("%v gets no messages; %s", sub, sub.describeRecentEvents())
 		}
 	}
-	if !m.isOnline && !slices.ContainsFunc(m.notifiedIDs(), func(id int64) bool { return id > m.after }) {
+	isNew := func(id int64) bool { return id > m.after }
+	for _, p := range m.phones {
+		if !m.isOnline && !slices.ContainsFunc(p.notifiedIDs(), isNew) {
+			return fmt.Errorf("the user %q gets no notifications for %q in the app %s", m.user, m.room.name, p.app)
+		}
+	}
+	if !m.isOnline && !slices.ContainsFunc(m.notifiedIDs(), isNew) {
 		return fmt.Errorf("the user %q gets no Web Push notifications for %q", m.user, m.room.name)
 	}
 	return nil

@@ -32,7 +32,11 @@ func endAccess(start startFunc, endings ...proof.Ending) startFunc {
 			return cfg, err
 		}
 		cfg.Topology.Name += ", end of access"
-		cfg.Access = &proof.Access{PushService: testkit.StartPushService(t, nil), Endings: endings, AllRooms: isAtLeast(t, cfg.Topology, 4)}
+		phones := testkit.StartPhoneServices(t)
+		cfg.Access = &proof.Access{PushService: testkit.StartPushService(t, phones.CA), Endings: endings, AllRooms: isAtLeast(t, cfg.Topology, 4)}
+		if isAtLeast(t, cfg.Topology, 5) {
+			cfg.Access.Phones = phones
+		}
 		cfg.Load = proof.Load{Keys: 4, Subscribers: 2, Pushers: 1, MaxPushInterval: 200 * time.Millisecond}
 		cfg.WakeUps = false
 		return cfg, nil
@@ -118,6 +122,7 @@ func TestBuildWithBrokenBansIsCaught(t *testing.T) {
 		{Violation: proof.LateDelivery, Text: `\(stream sse of`},
 		{Violation: proof.LateWakeUp},
 		{Violation: proof.LateWebPush},
+		{Violation: proof.LatePhone},
 	}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, endAccess(startSingleNode, proof.Ban, proof.Erasure), binaryUnderTest(t, true))

@@ -209,7 +209,8 @@
 // The runs named "end of access" use the embedded store, Redis with the store or etcd as the
 // registry, or PostgreSQL with a synchronous standby. Each node owns one room, which gets messages
 // with wake_after all the time. A subscribe hook admits the members of the rooms, and takes up to
-// 100 ms to answer. A mock push service receives the Web Push notifications.
+// 100 ms to answer. Each member has a browser, and a phone for each of APNs, FCM and Expo. Mocks of
+// the four services receive their notifications.
 //
 // A run has many rounds. In each round, six users join: an online and an offline user for each of
 // these endings:
@@ -231,16 +232,16 @@
 //     clients to every node: Centrifuge with JSON and with protobuf, Server-Sent Events, JSON
 //     lines, the subscriber protocol over TCP and WebSocket, SUBSCRIBE, XREAD and XREADGROUP.
 //  2. The round waits until every client has received a message, and every offline user a
-//     notification.
+//     notification on each device.
 //  3. Then the next fault begins, and the backend ends the users' access. It begins at once, or
 //     when the fault has lasted for two session timeouts. A third of the clients reconnect at the
 //     same moment. The backend repeats each request until the answer has the status 200, and
 //     neither "missing" nor "error".
 //  4. For another 25 seconds, or until the run ends, the users keep their connections open. With
-//     their old tokens, they also reconnect, read, acknowledge, and register for Web Push.
+//     their old tokens, they also reconnect, read, acknowledge, and register their devices.
 //
 // A message counts as later if its push began after the backend had the successful answer. Any
-// delivery of such a message to the user is a violation. So is a Web Push notification for it, and
+// delivery of such a message to the user is a violation. So is a notification for it, and
 // an event that has it as its "message" and names the user.
 //
 // Each room also has two residents, who never lose their access. A run fails unless it has

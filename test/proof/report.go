@@ -36,6 +36,8 @@ const (
 	LateWakeUp Violation = "wake-up without access"
 	// the same for a Web Push notification
 	LateWebPush Violation = "Web Push without access"
+	// the same for a notification on a phone
+	LatePhone Violation = "phone notification without access"
 	// a running node neither sends acknowledged messages to a client nor disconnects the client
 	Withheld Violation = "withheld"
 	// a request to a stream got another final answer than the protocol prescribes

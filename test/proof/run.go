@@ -71,7 +71,7 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 		r.access = newAccessLoad(r)
 		defer r.access.backend.server.Close()
 		if expose := r.cfg.Topology.Expose; expose != nil {
-			if err := errors.Join(expose(r.access.backend.server.Listener.Addr().String()), expose(r.access.PushService.Host)); err != nil {
+			if err := r.access.exposeServers(expose); err != nil {
 				return nil, err
 			}
 		}

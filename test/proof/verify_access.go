@@ -27,6 +27,9 @@ func (a *accessLoad) checkAccess(report *Report, histories [][]storedMessage) {
 		c.history = histories[m.room.index]
 		c.checkIDs(LateWakeUp, "is woken for", m.wokenIDs(a.events[m.room.name]))
 		c.checkIDs(LateWebPush, "gets a Web Push notification for", m.notifiedIDs())
+		for _, p := range m.phones {
+			c.checkIDs(LatePhone, "gets a notification in the app "+p.app+" for", p.notifiedIDs())
+		}
 	}
 }
 

@@ -82,6 +82,7 @@ type Services struct {
 
 	mu           sync.Mutex
 	received     []Notification
+	byToken      map[string][]Notification
 	violations   []error
 	failures     map[string]failure   // by token
 	appleJWTs    map[string]time.Time // when each verified JWT was issued
@@ -101,7 +102,7 @@ var googleKey = sync.OnceValues(func() (*rsa.PrivateKey, error) { return rsa.Gen
 func Start(dir string, certificate ...tls.Certificate) (s *Services, err error) {
 	s = &Services{
 		CAFile: filepath.Join(dir, "phones.pem"), AppleKeyFile: filepath.Join(dir, "AuthKey_"+KeyID+".p8"), GoogleKeyFile: filepath.Join(dir, "service-account.json"),
-		failures: map[string]failure{}, appleJWTs: map[string]time.Time{}, connJWTs: map[string]string{},
+		byToken: map[string][]Notification{}, failures: map[string]failure{}, appleJWTs: map[string]time.Time{}, connJWTs: map[string]string{},
 		accessTokens: map[string]bool{}, receipts: map[string]object{}, beforeAnswer: func(Notification) {},
 	}
 	if s.AppleKey, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
@@ -166,6 +167,13 @@ func (s *Services) Received() []Notification {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.received)
+}
+
+// For is like Received, but returns only the notifications for one token.
+func (s *Services) For(token string) []Notification {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.byToken[token])
 }
 
 // Fail makes the service answer requests for a token with an error in its own format. For Expo, the
@@ -237,7 +245,7 @@ func (s *Services) handle(serve func(r *http.Request, body []byte) (status int, 
 func (s *Services) record(n Notification, r *http.Request, body []byte) failure {
 	f := s.failures[n.Token]
 	n.Header, n.JSON, n.Time, n.IsAccepted = r.Header, string(body), time.Now(), f.status == 0
-	s.received = append(s.received, n)
+	s.received, s.byToken[n.Token] = append(s.received, n), append(s.byToken[n.Token], n)
 	return f
 }
 

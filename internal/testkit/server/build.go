@@ -68,6 +68,12 @@ func CentrifugeTool(t testing.TB) string {
 	return mustBuildTool(t, centrifugeBinary)
 }
 
+// PhoneLibraries builds test/clients/phones, always without the race detector, and returns its path.
+func PhoneLibraries(t testing.TB) string {
+	t.Helper()
+	return mustBuildTool(t, func() (string, error) { return buildPackage("", "test/clients/phones", "gopush/test/clients/phones") })
+}
+
 // PackagesTool builds tools/packages and returns its path.
 func PackagesTool(t testing.TB) string {
 	t.Helper()
