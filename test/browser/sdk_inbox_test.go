@@ -98,6 +98,17 @@ func TestSDKListsKeepOneVersionOfEachMessage(t *testing.T) {
 	})
 }
 
+func TestSDKInboxExceedsLimitsOfOneRequest(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s := startSDKSite(t)
+		s.ask("POST", "/v1/push", `{"messages":[`+strings.Repeat(`,{"key":"news:1","payload":1}`, 160)[1:]+`]}`)
+		p := s.open(b.newTab(t), "ada", "", `(inbox = gopush.inbox("news:1", {view: "unread", pageSize: 150})).watch(() => {})`)
+		p.await("inbox.state.messages.length === 150")
+		p.evaluate(`inbox.mark(inbox.state.messages.map(({id}) => id), "read")`)
+		p.await("inbox.state.messages.length === 10 && inbox.state.unread === 10 && !inbox.state.hasMore")
+	})
+}
+
 func TestSDKInboxWorksWithReleasedNode(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startSDKSite(t)

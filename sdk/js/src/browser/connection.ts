@@ -26,8 +26,8 @@ export class Connection {
    * before it confirms the connection.
    */
   isCurrent = false;
-  /** The changes of inboxes that the node has not answered yet, in order, with their calls. */
-  readonly changes = new Map<Change, Promise<void>>();
+  /** The changes of inboxes that the node has not answered yet, in order. */
+  readonly changes = new Set<Change>();
   readonly centrifuge: Centrifuge;
   readonly options: Options;
   /** The keys to which the node has subscribed the client, such as the user's personal key. */

@@ -199,7 +199,7 @@ export class InboxFollower extends FeedFollower {
   }
 
   #pendingChanges(): Change[] {
-    return [...this.config.connection.changes.keys()].filter((change) => this.#isPredicted(change));
+    return [...this.config.connection.changes].filter((change) => this.#isPredicted(change));
   }
 
   #isPredicted({ key, id }: Change): boolean {

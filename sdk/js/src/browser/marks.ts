@@ -67,19 +67,11 @@ export function predict(list: InboxList, { id, mark, ids, seen, mute }: Change, 
   return { ...list, messages, counts };
 }
 
-/** Reports whether the result of two changes depends on their order. */
-function conflicts(a: Change, b: Change): boolean {
-  const sharesMessages = a.ids ? b.id || b.ids?.some((id) => a.ids!.includes(id)) : a.id && b.ids;
-  return a.key === b.key && (!!sharesMessages || ("mute" in a && "mute" in b));
-}
-
 /** Sends a change. Until the node has answered, all inboxes of the key show its prediction. */
 export async function sendChange(connection: Connection, change: Change): Promise<void> {
   const { changes } = connection;
-  // The node handles the calls of a connection concurrently.
-  const earlier = [...changes].filter(([other]) => conflicts(change, other)).map(([, sent]) => sent.catch(() => {}));
-  const sent = earlier.length > 0 ? Promise.all(earlier).then(() => call(connection, change)) : call(connection, change);
-  changes.set(change, sent);
+  const sent = call(connection, change);
+  changes.add(change);
   connection.emit(change.key, (listener) => listener.onChange?.(change, "pending"));
   let outcome: Outcome = "failed";
   try {
@@ -93,12 +85,16 @@ export async function sendChange(connection: Connection, change: Change): Promis
 
 export type Outcome = "pending" | "applied" | "failed";
 
+/** Makes the calls for a change. The node applies the calls of a connection in order. */
 async function call(connection: Connection, change: Change): Promise<void> {
-  if (change.id) return connection.rpc("gopush.ack", change);
+  const method = change.id ? "gopush.ack" : "gopush.mark";
+  const timeout = connection.options.centrifuge?.timeout ?? 5000;
+  if (connection.state.status !== "live") await connection.call(method, (centrifuge) => centrifuge.ready(timeout));
   // An older node would pass the call to the app's RPC hook.
-  await connection.call("gopush.mark", (centrifuge) => centrifuge.ready(connection.options.centrifuge?.timeout ?? 5000));
-  if (!connection.isCurrent) throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
+  if (!change.id && !connection.isCurrent) throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
   const ids = change.ids && [...change.ids];
-  do await connection.rpc("gopush.mark", { ...change, ids: ids?.splice(0, maxIDs) });
+  const calls = [];
+  do calls.push(connection.rpc(method, { ...change, ids: ids?.splice(0, maxIDs) }));
   while (ids?.length);
+  await Promise.all(calls);
 }
