@@ -2,6 +2,11 @@ import { useEffect, useRef, type FocusEvent, type KeyboardEvent } from "react";
 
 const findLinks = (parent: Element) => [...parent.querySelectorAll<HTMLElement>(".gopush-link")];
 
+/** Unlike the selector :focus, this also works while the window is not the active one. */
+export function hasFocus(element: Element): boolean {
+  return (element.getRootNode() as Document | ShadowRoot).activeElement === element;
+}
+
 /** Moves the focus among the tabs, and selects the tab that gets it. */
 export function moveAmongTabs(event: KeyboardEvent<HTMLElement>): void {
   const tabs = [...event.currentTarget.querySelectorAll("button")];
@@ -34,7 +39,7 @@ export function moveAmongItems(event: KeyboardEvent<HTMLElement>): void {
 export function useFocusRescue(): (event: FocusEvent<HTMLElement>) => void {
   const last = useRef<{ target: Element; panel: HTMLElement; index: number }>(undefined);
   // The effect runs after the element has disappeared, so this must be read during the render.
-  const hadFocus = last.current?.target.matches(":focus");
+  const hadFocus = last.current && hasFocus(last.current.target);
   useEffect(() => {
     if (!hadFocus || !last.current || last.current.target.isConnected) return;
     const { panel, index } = last.current;

@@ -1,4 +1,5 @@
 import { useEffect, useRef, type ReactElement, type ReactNode } from "react";
+import { hasFocus } from "./focus.js";
 
 /** The pixels between the popover and its anchor, and between the popover and the window's edge. */
 const margin = 8;
@@ -21,7 +22,7 @@ export function Popover({ anchor, label, setOpen, children }: PopoverProps): Rea
     popover.togglePopover?.(true);
     const update = () => place(popover, button.getBoundingClientRect());
     update();
-    if (button.matches(":focus")) popover.focus({ preventScroll: true });
+    if (hasFocus(button)) popover.focus({ preventScroll: true });
 
     const closeIfOutside = (event: Event) => event.composedPath().includes(popover.parentElement!) || setOpen(false);
     const listeners = new AbortController();
