@@ -2252,6 +2252,7 @@ components:
         - $ref: "#/components/schemas/KeyEvent"
         - $ref: "#/components/schemas/UnacknowledgedEvent"
         - $ref: "#/components/schemas/AbandonedEvent"
+        - $ref: "#/components/schemas/PhoneEvent"
         - $ref: "#/components/schemas/LostEvent"
       discriminator:
         propertyName: type
@@ -2262,6 +2263,8 @@ components:
           key.vacated: "#/components/schemas/KeyEvent"
           message.unacknowledged: "#/components/schemas/UnacknowledgedEvent"
           stream.abandoned: "#/components/schemas/AbandonedEvent"
+          phone.moved: "#/components/schemas/PhoneEvent"
+          phone.removed: "#/components/schemas/PhoneEvent"
           events.lost: "#/components/schemas/LostEvent"
     UserEvent:
       description: A user's first connection has opened, or the last one has closed.
@@ -2323,6 +2326,24 @@ components:
           type: integer
           format: int64
         last_write: {type: string, format: date-time}
+    PhoneEvent:
+      description: Another user has registered a phone, or its push service has reported it as dead.
+      type: object
+      required: [id, type, time, phone, token, user]
+      properties:
+        id: {type: string}
+        type: {type: string, enum: [phone.moved, phone.removed]}
+        time: {type: string, format: date-time}
+        phone:
+          description: The ID of the phone
+          type: string
+        app: {type: string}
+        token:
+          description: A short part of the token, or the host of a browser's push service
+          type: string
+        user: {type: string}
+        previous_user: {type: string}
+        reason: {type: string}
     LostEvent:
       description: The backend has missed events.
       type: object

@@ -1359,7 +1359,7 @@ export interface components {
             events: components["schemas"]["Event"][];
         };
         /** @description Later versions may add types, so ignore an event whose type you do not know. */
-        Event: components["schemas"]["UserEvent"] | components["schemas"]["KeyEvent"] | components["schemas"]["UnacknowledgedEvent"] | components["schemas"]["AbandonedEvent"] | components["schemas"]["LostEvent"];
+        Event: components["schemas"]["UserEvent"] | components["schemas"]["KeyEvent"] | components["schemas"]["UnacknowledgedEvent"] | components["schemas"]["AbandonedEvent"] | components["schemas"]["PhoneEvent"] | components["schemas"]["LostEvent"];
         /** @description A user's first connection has opened, or the last one has closed. */
         UserEvent: {
             id: string;
@@ -1427,6 +1427,25 @@ export interface components {
             size: number;
             /** Format: date-time */
             last_write: string;
+        };
+        /** @description Another user has registered a phone, or its push service has reported it as dead. */
+        PhoneEvent: {
+            id: string;
+            /**
+             * @description discriminator enum property added by openapi-typescript
+             * @enum {string}
+             */
+            type: "phone.moved" | "phone.removed";
+            /** Format: date-time */
+            time: string;
+            /** @description The ID of the phone */
+            phone: string;
+            app?: string;
+            /** @description A short part of the token, or the host of a browser's push service */
+            token: string;
+            user: string;
+            previous_user?: string;
+            reason?: string;
         };
         /** @description The backend has missed events. */
         LostEvent: {
