@@ -7,30 +7,32 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
 )
 
 var (
 	burstPushes = flag.Int("burst.pushes", 2000, "the number of pushes in TestScheduleBurst, a multiple of 1000")
-	burstLead   = flag.Duration("burst.lead", 2*time.Second, "the time in which TestScheduleBurst must schedule its pushes")
 	burstIdle   = flag.Duration("burst.idle", 0, "for how long TestScheduleBurst measures an idle node")
 )
 
 // TestScheduleBurst checks pushes that are due at the same time. With -v and larger flags, it is also
 // the benchmark of bench/README.md.
 func TestScheduleBurst(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Repetition(t)
 	testkit.ForEachStore(t, []string{"pebble", "postgres"}, func(t *testing.T, store []string) {
 		n := testkit.StartNode(t, store...)
+		began := time.Now()
 		pushBurst(n, "plain", "")
-		due := time.Now().Add(*burstLead)
+		due := time.Now().Add(8 * time.Since(began)) // Scheduling takes about four times as long.
 		pushBurst(n, "due", fmt.Sprintf(`,"at":%q`, due.Format(time.RFC3339Nano)))
+		t.Logf("%v are left until the pushes are due; if this is negative, the next figures are invalid", time.Until(due))
+		sleep.For(t.Context(), time.Until(due))
 		cpu, memory, peak := nodeCPUTime(n), n.ResidentMemory(), 0
-		t.Logf("%v are left until the pushes are due", time.Until(due))
-		testkit.WaitOut(t, time.Until(due))
 		last := fmt.Sprint("due", *burstPushes-1)
 		testkit.PollFor(testkit.WaitTimeout+time.Duration(*burstPushes)*time.Millisecond, func() bool {
+			sleep.For(t.Context(), 50*time.Millisecond) // Frequent polls would count as CPU time.
 			peak = max(peak, n.ResidentMemory())
 			return len(n.StoredMessages(last)) > 0
 		})
@@ -64,9 +66,9 @@ func measureIdleNode(n *testkit.Node, store []string) *testkit.Node {
 		n.T.Fatal(err)
 	}
 	n = testkit.StartNodeIn(n.T, n.Dir, store...)
-	testkit.WaitOut(n.T, *burstIdle)
+	sleep.For(n.T.Context(), *burstIdle)
 	cpu := nodeCPUTime(n)
-	testkit.WaitOut(n.T, *burstIdle)
+	sleep.For(n.T.Context(), *burstIdle)
 	n.T.Logf("idle for %v: %v of CPU time, %d MiB", *burstIdle, nodeCPUTime(n)-cpu, n.ResidentMemory()>>20)
 	return n
 }
