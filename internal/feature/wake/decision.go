@@ -292,6 +292,10 @@ func (s *Service) readMessage(ctx context.Context, d message.Deadline) (m *messa
 	if last = d.ID; len(found) > 0 {
 		last = found[0].ID
 	}
+	if m != nil {
+		// The versions before m are deleted, but each would still cause a wake-up unless it is covered.
+		last = max(last, min(m.FirstID(), coverBound(d)))
+	}
 	return m, last, err
 }
 

@@ -1,0 +1,78 @@
+package wake_test
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/feature/versions"
+	"gopush/internal/feature/wake"
+	"gopush/internal/message"
+	"gopush/internal/peers"
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+	"gopush/internal/testkit/testenv"
+)
+
+// Messages that replace each other wake a user as plain messages do: the first one when its deadline
+// passes, and then the first one that this wake-up does not cover. That also holds after an outage.
+func TestReplacingNeitherLosesNorPostponesNorAddsWakeUps(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(testenv.Seed(t), 0))
+	for _, outage := range []time.Duration{0, 2 * delay, 10 * delay} {
+		synctest.Test(t, func(t *testing.T) {
+			f, v := newFixtureWithVersions(t)
+			back := time.Now().Add(outage)
+			time.AfterFunc(outage, func() { f.Run(t.Context()) })
+			var want []time.Time // the deadlines that cause wake-ups
+			for range 50 {
+				if len(want) == 0 || time.Now().After(want[len(want)-1]) {
+					want = append(want, time.Now().Add(delay))
+				}
+				f.replace(v)
+				time.Sleep(time.Duration(1+rng.IntN(8)) * 700 * time.Millisecond)
+			}
+			time.Sleep(outage + 2*delay)
+			got, err := f.Reports(t.Context(), key, 0, slices.Max(f.ids))
+			if f.must(err); len(got) != len(want) {
+				t.Fatalf("with an outage of %v, there are %d wake-ups, want %d", outage, len(got), len(want))
+			}
+			for i, r := range got {
+				if late := min(r.Time.Sub(want[i]), r.Time.Sub(back)); late < 0 || late > time.Second {
+					t.Errorf("with an outage of %v, wake-up %d is %v late", outage, i, late)
+				}
+			}
+		})
+	}
+}
+
+// newFixtureWithVersions returns a fixture with one user, whose Service does not run yet.
+func newFixtureWithVersions(t *testing.T) (*fixture, *versions.Service) {
+	f := &fixture{t: t, store: memory.New(memory.Config{}), positions: map[string]int64{"a": 0}}
+	t.Cleanup(func() { f.store.Close() })
+	v := versions.New(versions.Config{
+		Store: f.store, Remove: f.store.Delete, MaxStored: func(string) int { return 0 }, Timeout: time.Second, Now: time.Now,
+	})
+	f.Service = wake.New(wake.Config{
+		Store: f.store, StoreTimeout: time.Second, Readers: 1, Positions: f.highest, AppendEvents: f.append, Now: time.Now,
+		Current: v.Current, HasWebhook: func() bool { return false }, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler),
+	})
+	return f, v
+}
+
+// replace stores a message with a deadline in place of the previous one.
+func (f *fixture) replace(v *versions.Service) {
+	ctx, m := f.t.Context(), message.Message{Key: key, Expires: time.Now().Add(time.Hour), Meta: &message.Meta{Name: "likes"}}
+	if len(f.ids) > 0 {
+		m.Prev = f.ids[len(f.ids)-1]
+	}
+	m.ID = message.NextID(time.Now(), m.Prev)
+	f.ids = append(f.ids, m.ID)
+	f.must(f.SaveDeadlines(ctx, []message.Deadline{{Key: key, ID: m.ID, Delay: delay}}))
+	f.must(f.store.PutItems(ctx, v.AppendItems(nil, &m)))
+	f.must(f.store.Append(ctx, []store.Entry{{Message: m}})[0])
+	f.must(v.DoJobs(ctx, 0))
+}
