@@ -18,6 +18,8 @@ const (
 	recentAge = time.Minute
 	maxJobAge = 15 * time.Minute
 	pageJobs  = 256
+
+	failuresBeforeWarning = 10
 )
 
 // Run does the jobs that pushes have left, while this node is the leader. It returns when ctx ends.
@@ -31,8 +33,11 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		if err := s.DoJobs(ctx, from); err == nil || ctx.Err() != nil {
 			failures = 0
-		} else if completed, failures = (time.Time{}), failures+1; failures == 10 {
-			s.cfg.Log.Warn("replaced messages may be removed late", "err", err)
+		} else {
+			completed = time.Time{}
+			if failures++; failures == failuresBeforeWarning {
+				s.cfg.Log.Warn("replaced messages may be removed late", "err", err)
+			}
 		}
 		return pollInterval
 	}

@@ -27,9 +27,15 @@ func (s *Service) Publish(ctx context.Context, keys Keys, pushes []message.Push)
 	pushes = slices.Clone(pushes)
 	receipts, failed := make([]message.Receipt, len(pushes)), map[string]bool{}
 	for from, to := 0, 0; from < len(pushes); from = to {
-		to += countIndependent(pushes[from:])
+		to += s.countIndependent(pushes[from:])
 		s.publishPart(ctx, keys, pushes[from:to], receipts[from:to], failed)
+		s.settlePushes(ctx, pushes[from:to], receipts[from:to])
 	}
+	return receipts
+}
+
+// settlePushes removes the versions that the successful pushes have replaced.
+func (s *Service) settlePushes(ctx context.Context, pushes []message.Push, receipts []message.Receipt) {
 	jobs := map[string][]record{}
 	for i, p := range pushes {
 		if p.Meta.IsVersion() && receipts[i].Err == nil {
@@ -39,15 +45,21 @@ func (s *Service) Publish(ctx context.Context, keys Keys, pushes []message.Push)
 	if err := s.settleAll(context.WithoutCancel(ctx), jobs); err != nil {
 		s.cfg.Log.Debug("replaced messages are left to the leader", "err", err)
 	}
-	return receipts
 }
 
-// countIndependent returns the number of pushes before the first edit that may depend on the
-// outcome of an earlier push.
-func countIndependent(pushes []message.Push) int {
-	changed := map[string]bool{}
+// countIndependent returns the number of pushes before the first one that must wait until the
+// earlier ones are settled. That is an edit that may depend on their outcome, or a plain push after
+// many versions. A plain push trims its key, and the replaced messages would still count. A few are
+// tolerated, so that a mixed batch does not need a commit for each push.
+func (s *Service) countIndependent(pushes []message.Push) int {
+	changed, unsettled := map[string]bool{}, map[string]int{}
 	for i, p := range pushes {
 		if p.Meta.IsEdit() && changed[p.Key] {
+			return i
+		}
+		if p.Meta.IsVersion() {
+			unsettled[p.Key]++
+		} else if n := unsettled[p.Key]; n > 0 && p.Expire > 0 && n > s.cfg.MaxStored(p.Key)/32 {
 			return i
 		}
 		if m := p.Meta; m.IsVersion() && (m.Name != "" || m.Phone != "" || len(m.Tags) > 0) {

@@ -111,3 +111,28 @@ func TestResumeSkipsManyVersionsInFewReads(t *testing.T) {
 		t.Errorf("the page is %+v after %d reads of tombstones, want three messages after one read", page, f.store.calls-calls)
 	}
 }
+
+func TestReplacedMessagesOfABatchEvictNothing(t *testing.T) {
+	t.Parallel()
+	f, _ := newInterruptedFixture(t)
+	oldest := f.push(nil)
+	likes := slices.Repeat([]message.Push{f.newPush(&message.Meta{Name: "a"})}, maxStored)
+	f.publish(append(likes, f.newPush(nil))...)
+	if got := f.stored(); len(got) != 3 || got[0].ID != oldest {
+		t.Errorf("the store has %d messages, want both plain messages and one version", len(got))
+	}
+}
+
+func TestTombstonesExpireWhileTheirNameStaysInUse(t *testing.T) {
+	t.Parallel()
+	c := new(clock)
+	f := newFixture(t, memory.New(memory.Config{Now: c.now}), c)
+	p := f.newPush(&message.Meta{Name: "a"})
+	for range 100 {
+		c.ahead.Add(int64(p.Expire/4 + time.Second))
+		f.must(f.publish(p)[0].Err)
+	}
+	if n := f.countItems("versions:key:" + f.key); n != 6 {
+		t.Errorf("the key has %d items, want four tombstones, a record and an index entry", n)
+	}
+}

@@ -89,10 +89,8 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 	if len(p.deleted) > 0 {
 		w.cfg.OnDelete(w.key, p.deleted...)
 	}
-	// The hub appends versions without a limit, so that they evict nothing from a full key.
-	// A version that has replaced nothing must make room now.
-	if limit := w.cfg.MaxStored(w.key); err == nil && p.newest > 0 && removed < len(w.jobs) && limit > 0 && w.info.Length-removed > limit {
-		_, err = w.cfg.Store.Trim(ctx, w.key, limit, 0)
+	if err == nil && p.newest > 0 {
+		err = w.trim(ctx, removed)
 	}
 	if err != nil {
 		return removed, err
@@ -101,6 +99,18 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 		p.obsolete = append(p.obsolete, j.job(w.key))
 	}
 	return removed, w.cfg.Store.DeleteItems(ctx, p.obsolete)
+}
+
+// trim applies the key's limit after the given number of messages was removed. The hub appends
+// versions without a limit, so that they evict nothing from a full key. A version that has replaced
+// nothing must make room now.
+func (w *settlement) trim(ctx context.Context, removed int) error {
+	limit := w.cfg.MaxStored(w.key)
+	if removed >= len(w.jobs) || limit <= 0 || w.info.Length-removed <= limit {
+		return nil
+	}
+	_, err := w.cfg.Store.Trim(ctx, w.key, limit, 0)
+	return err
 }
 
 // readVersions describes the stored messages that the indexes list, and possibly their neighbours.
