@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"gopush/internal/message"
 )
@@ -43,21 +44,24 @@ func (c *counter) count(ctx context.Context, key string, receipts []Receipt, lim
 	if len(receipts) == 0 {
 		return nil
 	}
-	lowest := int64(math.MaxInt64 - 1)
+	floors := make([]int64, len(receipts))
 	for i := range receipts {
-		lowest = min(lowest, receipts[i].floor())
+		floors[i] = receipts[i].floor()
 	}
 	sc := c.newScanner(key, limit, func(m *message.Message) bool {
-		for i := range receipts {
-			receipts[i].tally(m, receipts[i].flagsOf(m))
+		id := m.FirstID()
+		for i, floor := range floors {
+			if id > floor { // In a large room, most members have read most messages.
+				receipts[i].tally(m, receipts[i].flagsOf(m))
+			}
 		}
 		return true
 	})
-	if err := sc.scan(ctx, lowest, math.MaxInt64); err != nil {
+	if err := sc.scan(ctx, slices.Min(floors), math.MaxInt64); err != nil {
 		return fmt.Errorf("count unread messages: %w", err)
 	}
 	for i := range receipts {
-		receipts[i].MoreUnread = sc.cutAt > receipts[i].floor()
+		receipts[i].MoreUnread = sc.cutAt > floors[i]
 	}
 	return nil
 }
