@@ -64,13 +64,12 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (Receipt, error) {
 		return Receipt{}, fmt.Errorf("save a position: %w", err)
 	}
 	s.stats.acknowledged.Add(1)
-	covered := marks.filter(func(name markName, _ mark) bool { return name.kind == readMark && name.id <= id })
-	if err := s.registry.dropMarks(ctx, at, marks, covered); err != nil {
-		return Receipt{}, fmt.Errorf("delete marks: %w", err)
+	wereUnread, err := s.registry.clearMarks(ctx, at, marks, id)
+	if err != nil {
+		return Receipt{}, fmt.Errorf("clear marks: %w", err)
 	}
 	s.registry.renewMarks(ctx, at, current, marks)
 	receipt, err := s.describe(ctx, a.Grant, newReceipt(a.Holder, current, marks), fullCount)
-	wereUnread := covered.filter(func(_ markName, m mark) bool { return m.value == 0 })
 	if err == nil && (current.id > old.id || len(wereUnread) > 0) {
 		s.announce(ctx, key, &receipt, notice{a.Client, "read", wereUnread})
 	}

@@ -147,3 +147,16 @@ func FuzzInboxRequests(f *testing.F) {
 		}
 	})
 }
+
+func TestRenewalDoesNotUndoMarkingAllAsRead(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", 10*testKeep, "")
+	f.expectChange("k", Change{Mark: "unread", IDs: []ID{1}}, nil)
+	f.advance(testKeep / 2)
+	cfg, ann := f.service.cfg, device("ann", "")
+	cfg.Store = &pausingStore{Store: f, beforeWrite: func() { f.expectAck(ann, 1, 1, 0) }}
+	if _, err := New(cfg).Status(t.Context(), grant.ForBackend("k"), ann); err != nil {
+		t.Fatal(err)
+	}
+	f.expectInbox(InboxQuery{View: "unread"})
+}

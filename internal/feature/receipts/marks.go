@@ -182,6 +182,25 @@ func (r *registry) renewMarks(ctx context.Context, at slot, marker position, mar
 	}
 }
 
+// clearMarks makes the messages up to id read, in "all" and in the store, after the read marker has
+// reached id. It returns the marks that said unread. These marks are overwritten, and only the next
+// call deletes them, because a concurrent renewal would restore a deleted mark.
+func (r *registry) clearMarks(ctx context.Context, at slot, all Marks, id int64) (wereUnread Marks, err error) {
+	covered := func(value int64) Marks {
+		return all.filter(func(name markName, m mark) bool { return name.kind == readMark && name.id <= id && m.value == value })
+	}
+	wereUnread = covered(0)
+	if err := r.dropMarks(ctx, at, all, covered(1)); err != nil || len(wereUnread) == 0 {
+		return nil, err
+	}
+	now := r.cfg.Now()
+	for name, m := range wereUnread {
+		m.value, m.version = 1, max(now.UnixMicro(), m.version+1)
+		all[name], wereUnread[name] = m, m
+	}
+	return wereUnread, r.cfg.Store.PutItems(ctx, wereUnread.items(at, now.Add(r.cfg.Limits().Keep)))
+}
+
 // dropMarks deletes the given marks from "all", and from the store unless they have changed there.
 func (r *registry) dropMarks(ctx context.Context, at slot, all, dropped Marks) error {
 	if len(dropped) == 0 {

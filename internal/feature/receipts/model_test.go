@@ -63,7 +63,7 @@ type model struct {
 type modelItem struct {
 	message.Message
 	flags, onDevice [modelUsers]Flags
-	isMarkedRead    [modelUsers]bool
+	readMark        [modelUsers]string // "read", "unread" or empty
 }
 
 type modelUser struct {
@@ -186,7 +186,7 @@ func (m *model) push() {
 
 func (it *modelItem) reset(user int) {
 	flags := Flags{IsRead: it.Meta.Sender != nil && it.Meta.Sender.User == holderOfModel(user).User}
-	it.flags[user], it.onDevice[user], it.isMarkedRead[user] = flags, flags, false
+	it.flags[user], it.onDevice[user], it.readMark[user] = flags, flags, ""
 }
 
 func (m *model) edit() {
@@ -242,8 +242,8 @@ func (m *model) change(user int, c Change) {
 	m.must(nil, err)
 }
 
-// deliverLateWrites must precede each deletion of marks. A deleted item leaves no version behind,
-// so a write with an unknown outcome would take effect after the deletion.
+// deliverLateWrites applies the writes that had an unknown outcome. A deleted item leaves no version
+// behind, so such a write can restore a mark that was deleted meanwhile.
 func (m *model) deliverLateWrites() {
 	m.must(nil, m.store.PutItems(m.t.Context(), m.store.late))
 	m.store.late = nil
@@ -255,7 +255,9 @@ func (m *model) plan(user int, mark string, items ...*modelItem) Change {
 	for _, it := range items {
 		c.IDs = append(c.IDs, ID(pick(m, it.ID, it.FirstID())))
 		setFlag(&it.flags[user], mark)
-		it.isMarkedRead[user] = mark == "read" || it.isMarkedRead[user] && mark != "unread"
+		if mark == "read" || mark == "unread" {
+			it.readMark[user] = mark
+		}
 	}
 	return c
 }
@@ -288,7 +290,7 @@ func (m *model) acknowledge() {
 	m.users[user].marker = max(m.users[user].marker, id)
 	for _, it := range m.items {
 		if it.FirstID() <= id {
-			it.flags[user].IsRead, it.isMarkedRead[user] = true, false
+			it.flags[user].IsRead, it.readMark[user] = true, map[string]string{"unread": "read"}[it.readMark[user]]
 		}
 	}
 }
@@ -305,19 +307,26 @@ func (m *model) mute() {
 	m.users[user].mutedUntil = time.UnixMilli(int64(end)).UTC()
 }
 
+// remove removes one user or all. Late writes can restore marks, but repeating the removal must then
+// find them all.
 func (m *model) remove() {
-	m.deliverLateWrites()
 	m.restart() // The nodes have no link over which they could discard each other's queued positions.
 	ctx, removed := m.t.Context(), []int{m.rand.IntN(modelUsers)}
-	switch user := holderOfModel(removed[0]).User; m.rand.IntN(3) {
-	case 0:
-		_, _, err := m.node().Erase(ctx, user)
-		m.must(nil, err)
-	case 1:
-		m.must(m.node().Forget(ctx, m.key, user))
-	default:
-		m.must(m.node().Forget(ctx, m.key, ""))
-		removed = []int{0, 1, 2}
+	user := holderOfModel(removed[0]).User
+	remove := pick(m,
+		func() {
+			_, _, err := m.node().Erase(ctx, user)
+			m.must(nil, err)
+		},
+		func() { m.must(m.node().Forget(ctx, m.key, user)) },
+		func() {
+			m.must(m.node().Forget(ctx, m.key, ""))
+			removed = []int{0, 1, 2}
+		},
+	)
+	if remove(); len(m.store.late) > 0 {
+		m.deliverLateWrites()
+		remove()
 	}
 	for _, user := range removed {
 		from, to := ownerRange(holderOfModel(user))
@@ -360,7 +369,7 @@ func (m *model) check(user int) {
 	found, err := m.node().Dismissals(m.t.Context(), &it.Message, []message.Holder{holderOfModel(0), holderOfModel(1), holderOfModel(2)})
 	m.must(nil, err)
 	isMuted := message.IDTime(it.FirstID()).Before(u.mutedUntil)
-	m.expect("dismissed", found[user].IsDismissed, isMuted || it.FirstID() <= u.seen || it.isMarkedRead[user] || it.flags[user].IsArchived)
+	m.expect("dismissed", found[user].IsDismissed, isMuted || it.FirstID() <= u.seen || it.readMark[user] == "read" || it.flags[user].IsArchived)
 }
 
 // checkPages reads all pages of q. Sometimes a message is edited in the middle of a request.
