@@ -21,6 +21,14 @@ interface Registration {
   isEnded?: boolean;
 }
 
+/** A registration that the node may have stored, although its secret has not arrived. */
+interface Unanswered {
+  registration: Registration;
+  address: object;
+  /** Sends a request with the credential of the registration. */
+  request: typeof fetch;
+}
+
 /** Returns a function that runs its tasks one after another. */
 function createQueue(): <T>(task: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
@@ -52,6 +60,8 @@ export class Phones {
   readonly #queueUpdate = createQueue();
   /** The registrations that are not in the storage yet. */
   readonly #starting = new Set<Registration>();
+  /** These registrations are kept only in memory, because they contain a credential. */
+  #unanswered: Unanswered[] = [];
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(options: Options) {
@@ -67,9 +77,18 @@ export class Phones {
     this.#starting.add(added);
     try {
       await this.#queueRequest(async () => {
-        const request = await authorize(session);
+        // A copy of the session does not end, so its credential can still undo this registration.
+        const request = await authorize({ ...session });
+        const { end } = session;
+        if (end) throw end;
         added.owner ||= request.user;
-        added.secret = await this.#send(request, "POST", address, "secret");
+        const hasOtherAddress = (other: Unanswered) => JSON.stringify(other.address) !== JSON.stringify(address);
+        added.secret = await this.#send(request, "POST", address, "secret").catch((error: GopushError) => {
+          const others = this.#unanswered.filter((other) => hasOtherAddress(other) || other.registration.owner !== added.owner);
+          if (error.temporary) this.#unanswered = [...others, { registration: added, address, request }];
+          throw error;
+        });
+        this.#unanswered = this.#unanswered.filter(hasOtherAddress);
         added.isEnded ||= session.end?.code === "unauthorized"; // Another tab may have signed out.
         // Another secret for the same app belongs to a previous token or user.
         await this.#update((all) => [
@@ -88,6 +107,7 @@ export class Phones {
     if (!this.#storage) return;
     const mark = (registration: Registration) => Object.assign(registration, isSelected(registration.owner) && { isEnded: true });
     this.#starting.forEach(mark);
+    this.#unanswered.forEach(({ registration }) => mark(registration));
     await this.#update((all) => all.map(mark));
     this.#removeEnded();
   }
@@ -99,6 +119,12 @@ export class Phones {
         if (!isEnded) continue;
         await this.#send(await authorize({ url: this.#options.url }), "DELETE", { secret }, "removed");
         await this.#update((all) => all.filter((other) => other.secret !== secret));
+      }
+      for (const ended of this.#unanswered.filter(({ registration }) => registration.isEnded)) {
+        await this.#send(ended.request, "DELETE", ended.address, "removed").catch((error: GopushError) => {
+          if (error.temporary) throw error; // Otherwise the credential has expired.
+        });
+        this.#unanswered = this.#unanswered.filter((other) => other !== ended);
       }
     }).catch(() => {
       clearTimeout(this.#timer);

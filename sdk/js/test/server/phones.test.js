@@ -54,6 +54,16 @@ test("a sign-out during the registration removes the phone", async (t) => {
   await until(async () => (await countPhones(user)) === 0);
 });
 
+test("a sign-out removes a phone whose secret has not arrived", async (t) => {
+  const user = uniqueKey("user");
+  const app = startApp(t, user);
+  t.mock.method(globalThis, "fetch", (...request) => realFetch(...request).then(() => Promise.reject(new Error("lost"))), { times: 1 });
+  await assert.rejects(app.registerPhone(newPhone()), { code: "offline" });
+  assert.equal(await countPhones(user), 1);
+  await app.signOut();
+  await until(async () => (await countPhones(user)) === 0);
+});
+
 test("a new sign-in cancels the waiting removal", async (t) => {
   const [user, phone] = [uniqueKey("user"), newPhone()];
   const app = startApp(t, user);
