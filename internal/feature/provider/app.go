@@ -7,6 +7,7 @@ import (
 	"crypto"
 	"crypto/sha256"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -116,6 +117,19 @@ func (a *App) NormalizeToken(token string) (string, error) {
 		return "", fmt.Errorf("a token of the app %q must be %s, and have at most %d bytes", a.Name, want, maxTokenBytes)
 	}
 	return token, nil
+}
+
+const serviceRemedy = "Check the app's setting service, and that the app registers the token of that service."
+
+// NewRequest implements Provider. It holds back a token that was registered while the app had
+// another service, because the present service could report it as dead.
+func (a *App) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
+	if _, err := a.NormalizeToken(n.Token); err != nil {
+		answer := Unsent(errors.New("the token belongs to another service"))
+		answer.setMismatch(mismatchWait, serviceRemedy)
+		return nil, unsentError{answer}
+	}
+	return a.Provider.NewRequest(ctx, n)
 }
 
 // newPost returns a request with a JSON body. The bearer token may be empty.

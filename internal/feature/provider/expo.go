@@ -86,7 +86,9 @@ func (a *App) Receipts(ctx context.Context, tickets []string) (map[string]Answer
 			return classifyExpoFailure(response, body)
 		}
 		for ticket, receipt := range said.Data {
-			answers[ticket] = receipt.classify(response)
+			final := receipt.classify(response)
+			final.IsReceipt = true
+			answers[ticket] = final
 		}
 		return Answer{}
 	}).Err

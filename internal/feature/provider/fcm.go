@@ -133,6 +133,8 @@ func (p *fcm) classify(n *Notification, response *http.Response, body []byte) An
 		a.RetryAfter = max(a.RetryAfter, fcmMinWait)
 	case a.Status == http.StatusTooManyRequests:
 		a.RetryAfter = cmp.Or(a.RetryAfter, time.Minute)
+	case reason == "INVALID_ARGUMENT" && apnsToken.MatchString(n.Token):
+		a.setMismatch(mismatchWait, serviceRemedy)
 	case reason == "UNREGISTERED":
 		a.setGone()
 	case reason == "INVALID_ARGUMENT":

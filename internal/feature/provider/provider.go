@@ -67,4 +67,6 @@ type Answer struct {
 	GoneSince time.Time
 	// Ticket identifies an accepted notification whose final answer App.Receipts returns later.
 	Ticket string
+	// IsReceipt means that the answer comes from App.Receipts.
+	IsReceipt bool
 }

@@ -28,14 +28,18 @@ func (s *Service) RootCAs() *x509.CertPool { return s.cfg.RootCAs }
 
 // SetApps replaces the apps, and closes those that are no longer among them.
 func (s *Service) SetApps(apps []*provider.App) {
-	for _, old := range *s.apps.current.Swap(&apps) {
+	previous := *s.apps.current.Swap(&apps)
+	for _, old := range previous {
 		if !slices.Contains(apps, old) {
 			old.Close()
-			s.appQueue(old.Name).health.reset()
 		}
 	}
 	for _, app := range apps {
+		if !slices.Contains(previous, app) {
+			s.appQueue(app.Name).health.reset()
+		}
 		s.phoneStats.addService(app.Name)
+		s.hadPhones.Store(true)
 	}
 	sleep.Signal(s.apps.changed)
 }

@@ -65,17 +65,26 @@ func (s *Service) runBadges(ctx context.Context) {
 // readBadge returns the number of unread messages in the personal key of the phone's user, or nil if
 // the phone gets no badge.
 func (s *Service) readBadge(ctx context.Context, p *subscription) (*int, error) {
-	c := p.Credential
-	if c.TokenHash = nil; !hasBadge(s.findApp(p.App)) || s.personalKey(c.User) == "" {
+	if !hasBadge(s.findApp(p.App)) || s.personalKey(p.Credential.User) == "" {
 		return nil, nil
 	}
-	g, maySeePayload, err := s.renewGrant(ctx, s.personalKey(c.User), &c, true)
-	unread := 0
-	if err == nil && maySeePayload {
-		unread, err = s.cfg.Unread(ctx, g, c.User)
-	}
-	if errors.Is(err, message.ErrToken) || err == nil && !maySeePayload {
+	unread, err := s.countUnread(ctx, s.personalKey(p.Credential.User), p)
+	if errors.Is(err, message.ErrToken) {
 		return nil, nil
 	}
+	return unread, err
+}
+
+// countUnread counts the unread messages of key, or returns nil if p may not show their content.
+func (s *Service) countUnread(ctx context.Context, key string, p *subscription) (*int, error) {
+	p, err := s.findPhoneFor(ctx, key, p)
+	if err != nil || p == nil {
+		return nil, err
+	}
+	g, maySeePayload, err := s.renewGrant(ctx, key, &p.Credential, true)
+	if err != nil || !maySeePayload {
+		return nil, err
+	}
+	unread, err := s.cfg.Unread(ctx, g, p.Credential.User)
 	return &unread, err
 }

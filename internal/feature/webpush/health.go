@@ -24,6 +24,9 @@ type health struct {
 	failures int // number of consecutive requests that have failed or were refused
 	cause    error
 	until    time.Time // when the failure is forgotten
+	// isReceipt means that the last failure came in a receipt. Expo accepts requests that it cannot
+	// forward, so only another receipt ends such a failure.
+	isReceipt bool
 }
 
 const (
@@ -52,7 +55,9 @@ func (h *health) note(a provider.Answer, backoff time.Duration) {
 	}
 	switch a.Outcome {
 	case provider.Accepted, provider.Gone:
-		h.failures, h.cause = 0, nil
+		if a.IsReceipt == h.isReceipt {
+			h.failures, h.cause = 0, nil
+		}
 	case provider.Failed:
 		h.failures++
 		h.failFor(a.Err, min(max(2*backoff, a.RetryAfter), 4*maxBackoff)+retryMargin)
@@ -62,11 +67,14 @@ func (h *health) note(a provider.Answer, backoff time.Duration) {
 		}
 	}
 	failures := h.failures
+	if failures > before {
+		h.isReceipt = a.IsReceipt
+	}
 	h.mu.Unlock()
 	switch {
 	case failures == 0 && before > 0:
 		h.log.Info("a push service accepts notifications again", "failures", before)
-	case failures > 0 && failures&(failures-1) == 0: // Log only when the count is a power of two.
+	case failures > before && failures&(failures-1) == 0: // Log only when the count is a power of two.
 		h.log.Warn("a push service has not accepted a notification", "err", a.Err, "failures", failures)
 	}
 }

@@ -23,6 +23,9 @@ import (
 type job struct {
 	Key          string         `json:"key"`
 	Subscription subscriptionID `json:"subscription"`
+	// PhoneSince is subscription.Since. It keeps a later registration of the same token from reviving
+	// the jobs that a ban, an erasure or a sign-out has ended.
+	PhoneSince int64 `json:"phone_since,omitempty"`
 	// The job is about the messages with IDs from First to Last. First is the message that was not
 	// acknowledged in time.
 	First    int64         `json:"first"`
@@ -179,10 +182,12 @@ func (s *Service) enqueue(ctx context.Context, jobs map[string]*job, subscriptio
 			continue
 		}
 		if p, _ := s.providerOf(q); p == nil {
+			// This only logs. The status ignores the app, which may have been removed on purpose.
+			q.health.note(provider.Answer{Outcome: provider.Refused, Err: errUnknownApp}, 0)
 			refused[template] = s.appendResult(refused[template], template, sub, provider.Unsent(errUnknownApp))
 		}
 		j := *template
-		j.Subscription, queues[q] = sub.id, true
+		j.Subscription, j.PhoneSince, queues[q] = sub.id, sub.Since, true
 		item, progress := j.item(q, j.firstDue()), j.progressItem(false)
 		s.cfg.Quota.Charge(sub.Credential.payer(), quota.Item(quota.WebPush, j.Key, &item), quota.Item(quota.WebPush, j.Key, &progress))
 		items = append(items, item, progress)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
+	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/store"
@@ -32,8 +33,9 @@ import (
 
 // A membership holds the versions of these items for one user in one key. They are 0 if absent.
 type membership struct {
-	removed, removedBroadly, returned int64
-	tokenHash                         []byte
+	removed, removedWithAll, removedEverywhere, returned int64
+
+	tokenHash []byte
 }
 
 func memberName(owner, kind, key string) string {
@@ -41,7 +43,23 @@ func memberName(owner, kind, key string) string {
 	return "m" + owner + kind + hex.EncodeToString(hash[:16])
 }
 
-func (m membership) lastRemoval() int64 { return max(m.removed, m.removedBroadly) }
+func (m membership) lastRemoval() int64 { return max(m.removed, m.removedWithAll, m.removedEverywhere) }
+
+// tracksMembers reports whether removals and returns are recorded. That continues while the apps
+// are missing from the configuration, because their phones and jobs remain.
+func (s *Service) tracksMembers() bool { return s.IsOn() || s.hadPhones.Load() }
+
+// detectPhones sets s.hadPhones if the store has a phone. It waits until the store answers.
+func (s *Service) detectPhones(ctx context.Context) {
+	for ; !s.tracksMembers() && ctx.Err() == nil; sleep.For(ctx, pollInterval) {
+		readCtx, cancel := s.withStoreTimeout(ctx)
+		index, err := s.registry.listPhoneItems(readCtx, "i", 1)
+		if cancel(); err == nil {
+			s.hadPhones.CompareAndSwap(false, len(index) > 0)
+			return
+		}
+	}
+}
 
 // readMembership reads the membership of the user with the given ownerID, together with the further
 // items of phoneSet that "more" names.
@@ -52,7 +70,7 @@ func (s *Service) readMembership(ctx context.Context, key, owner string, more ..
 		return m, nil, err
 	}
 	at := func(i int) *store.Item { return cmp.Or(found[i], &store.Item{}) }
-	return membership{at(0).Version, max(at(1).Version, at(2).Version), at(3).Version, at(3).Value}, found[len(names):], nil
+	return membership{at(0).Version, at(1).Version, at(2).Version, at(3).Version, at(3).Value}, found[len(names):], nil
 }
 
 // memberItem returns an item that outlasts the present phones and positions.
@@ -63,7 +81,7 @@ func (s *Service) memberItem(name string, version int64) store.Item {
 // endMembership ends the notifications of key for the phones of user. One of the two may be empty,
 // and then stands for all.
 func (s *Service) endMembership(ctx context.Context, key, user string) error {
-	if !s.IsOn() {
+	if !s.tracksMembers() {
 		return nil
 	}
 	m, _, err := s.readMembership(ctx, key, userID(user))
@@ -74,8 +92,8 @@ func (s *Service) endMembership(ctx context.Context, key, user string) error {
 	err = s.cfg.Store.PutItems(ctx, []store.Item{s.memberItem(memberName(userID(user), "e", key), version)})
 	if errors.Is(err, message.ErrUnavailable) {
 		// A full store must still allow the removals that concern no phone, because they make room.
-		if index, err := s.registry.listPhoneItems(ctx, "i"+prefixOf(user), 1); len(index) == 0 {
-			return err
+		if index, listErr := s.registry.listPhoneItems(ctx, "i"+prefixOf(user), 1); len(index) == 0 {
+			return listErr
 		}
 	}
 	return err
@@ -83,7 +101,7 @@ func (s *Service) endMembership(ctx context.Context, key, user string) error {
 
 // Join notes that user uses the key of g, which undoes an earlier removal. It usually only reads.
 func (s *Service) Join(ctx context.Context, g grant.Grant, user string) error {
-	if !s.IsOn() || user == "" {
+	if !s.tracksMembers() || user == "" {
 		return nil
 	}
 	// The grant is checked after the read, so it cannot undo a removal that is newer than itself.
@@ -116,19 +134,26 @@ func (s *Service) findPhone(ctx context.Context, j *job) (*subscription, error) 
 		return nil, err
 	}
 	p := s.registry.decodePhone(found[0])
-	if p == nil || p.id != j.Subscription {
+	if p == nil || p.id != j.Subscription || p.Since != j.PhoneSince {
 		return nil, nil
 	}
 	p.Credential.TokenHash = m.tokenHash
 	removal := m.lastRemoval()
-	// A user who was signed out everywhere, or erased, gets the user's own keys back by registering.
-	if p.renewed*1000 > m.removedBroadly && !p.IsImported && slices.Contains(s.cfg.Authority.Access().ReservedFor(j.Key), p.Credential.User) {
+	// Registering restores the keys that the user owns. After a removal from all keys, a renewal is
+	// enough. After the removal of all users, which is part of an erasure, the phone must be new.
+	isRegisteredAgain := p.renewed*1000 > m.removedEverywhere && max(p.Since*1000, m.returned) >= m.removedWithAll && !p.IsImported
+	if isRegisteredAgain && slices.Contains(s.cfg.Authority.Access().ReservedFor(j.Key), p.Credential.User) {
 		removal = m.removed
 	}
 	if m.returned < removal || j.Created.UnixMicro() < m.lastRemoval() {
 		return p, errRemovedFromKey
 	}
 	return p, nil
+}
+
+// findPhoneFor is like findPhone, for a new notification of key to p.
+func (s *Service) findPhoneFor(ctx context.Context, key string, p *subscription) (*subscription, error) {
+	return s.findPhone(ctx, &job{Key: key, Subscription: p.id, PhoneSince: p.Since, Created: time.Now()})
 }
 
 // ownersWithPhones returns the users for whom key is reserved, if they have a phone for it.
@@ -144,7 +169,7 @@ func (s *Service) ownersWithPhones(ctx context.Context, key string) (users []str
 		if slices.Contains(users, p.Credential.User) {
 			continue
 		}
-		if _, err := s.findPhone(ctx, &job{Key: key, Subscription: p.id, Created: time.Now()}); err == nil {
+		if _, err := s.findPhoneFor(ctx, key, p); err == nil {
 			users = append(users, p.Credential.User)
 		} else if !errors.Is(err, errRemovedFromKey) {
 			return nil, err

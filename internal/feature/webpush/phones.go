@@ -123,9 +123,10 @@ func (r registry) putPhone(ctx context.Context, p, old *subscription) (rival *su
 	p.renewed, p.expires, p.Secret = now.UnixMilli(), now.Add(phoneKeep).Truncate(time.Millisecond), rand.Text()
 	if old != nil {
 		p.renewed = max(p.renewed, old.renewed+1) // Another node's clock may be ahead.
-		if old.id == p.id {
-			p.Secret = old.Secret // The answer to this request may get lost.
-		}
+	}
+	if p.Since = p.renewed; old != nil && old.id == p.id {
+		// A renewal keeps the secret, because the answer to this request may get lost.
+		p.Since, p.Secret = old.Since, old.Secret
 	}
 	item, index := p.phoneItem(p.id.tokenName()), p.phoneItem(p.id.indexName())
 	item.Value, _ = json.Marshal(p) // A subscription can always be encoded.

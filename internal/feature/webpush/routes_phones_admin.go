@@ -91,7 +91,7 @@ func (s *Service) sendTest(ctx context.Context, p *subscription) provider.Answer
 	if err != nil {
 		return provider.Unsent(err)
 	}
-	return s.send(ctx, q, s.newNotification(p, provider.TestMessage()), func() error { return nil })
+	return s.send(ctx, q, s.newNotification(p, provider.TestMessage()), func() error { return s.checkCredential(ctx, "", &p.Credential) })
 }
 
 // vouchedFor returns the credential of a phone that a backend registers for user.

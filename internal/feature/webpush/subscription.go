@@ -24,10 +24,11 @@ type subscription struct {
 	Keys       browserKeys `json:"keys,omitzero"`
 	Credential credential  `json:"grant"`
 
-	// Only phones have the following three fields.
+	// Only phones have the following four fields.
 	App        string `json:"app,omitempty"` // empty for a browser
 	Secret     string `json:"secret,omitempty"`
 	IsImported bool   `json:"is_imported,omitempty"`
+	Since      int64  `json:"since,omitempty"` // like the field "renewed", but a renewal keeps it
 
 	// The following fields are not in the JSON. They come from the set, name, version and expiry of
 	// the store's item.

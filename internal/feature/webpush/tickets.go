@@ -93,7 +93,9 @@ func (s *Service) checkTickets(ctx context.Context, q *queue, app *provider.App)
 	for _, t := range tickets {
 		if a, isReady := answers[t.ID]; !isReady {
 			next = append(next, t.item(app))
-		} else if a.Outcome != provider.Accepted {
+		} else if a.Outcome == provider.Accepted {
+			q.health.note(a, 0)
+		} else {
 			next = append(next, s.handleFailedReceipt(ctx, q, app, &t, a)...)
 		}
 	}

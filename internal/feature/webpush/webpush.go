@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/access/authority"
@@ -98,6 +99,8 @@ type Service struct {
 	apps        appTable
 	phoneStats  stats
 	staleBadges chan string // the users who have read messages
+	// hadPhones is set once the node has had an app, or has found a phone in the store.
+	hadPhones atomic.Bool
 }
 
 // maxReaders limits how many messages are read at once. They can be much larger than their
@@ -148,6 +151,7 @@ func (s *Service) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { s.syncKey(ctx) })
 	tasks.Go(func() { s.runBadges(ctx) })
+	tasks.Go(func() { s.detectPhones(ctx) })
 	for isStarted := map[*queue]bool{}; ctx.Err() == nil; {
 		for _, q := range append(s.appQueues(), s.queues...) {
 			if !isStarted[q] {
@@ -216,10 +220,10 @@ func (s *Service) RemoveFromKey(ctx context.Context, key, user string) (int, err
 	return count, wrapRemoval(err, s.endMembership(ctx, key, user))
 }
 
-// Unsubscribe is like RemoveFromKey for one user, and applies to all keys if key is empty. Unless the
-// service is on, it does nothing, and so works without the store.
+// Unsubscribe is like RemoveFromKey for one user, and applies to all keys if key is empty. On a node
+// without Web Push and phones, it does nothing, and so works without the store.
 func (s *Service) Unsubscribe(ctx context.Context, key, user string) error {
-	if !s.IsOn() {
+	if !s.tracksMembers() {
 		return nil
 	}
 	if key == "" {
