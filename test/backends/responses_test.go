@@ -124,7 +124,7 @@ func (c *checker) callClients(token, id, subscription string) {
 	c.call("registerWebPush", request{name: room, body: subscription, header: bearer})
 	c.call("listWebPush", request{name: room})
 	c.call("registerPhone", request{body: subscription, header: bearer})
-	c.call("unregisterPhone", request{body: subscription, header: bearer})
+	c.call("unregisterPhone", request{body: `{"app":"ios","token":"0a"}`, header: bearer})
 	c.call("addPhone", request{name: "bob", body: subscription})
 	c.call("listPhones", request{name: "bob"})
 	c.call("removePhones", request{name: "bob"})
