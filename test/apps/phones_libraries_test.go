@@ -86,7 +86,8 @@ func describePhoneRequest(n testkit.PhoneNotification) map[string]any {
 	return parts
 }
 
-// This benchmark is described in docs/internals/benchmarks.md.
+// Both senders have 128 requests in flight, and the mock answers after 30 ms. A rate counts the time
+// from the first request to the last.
 func TestAPNsRate(t *testing.T) {
 	if !*measureAPNs {
 		t.Skip("this benchmark needs the flag -apns")
@@ -107,10 +108,12 @@ func TestAPNsRate(t *testing.T) {
 		return float64(count) / all[len(all)-1].Time.Sub(all[len(all)-count].Time).Seconds()
 	}
 	for range 3 {
+		cpu := -s.n.MetricValue("process_cpu_seconds_total")
 		id := pushAndWake(s.n, "room:1", `{"title":"Ann","body":"Hello"}`)
 		ours := awaitRate(count)
+		cpu += s.n.MetricValue("process_cpu_seconds_total")
 		s.sendWithLibrary(library, map[string]any{"Tokens": []string{s.ios}, "Title": "Ann", "Body": "Hello", "Key": "room:1", "ID": id, "Rounds": rounds})
 		theirs := awaitRate(count + 1)
-		t.Logf("notifications a second: gopush %.0f, apns2 %.0f, ratio %.2f", ours, theirs, ours/theirs)
+		t.Logf("notifications a second: gopush %.0f, apns2 %.0f, ratio %.2f; the node's CPU time: %.0f µs each", ours, theirs, ours/theirs, cpu*1e6/count)
 	}
 }
