@@ -191,11 +191,13 @@ lint-vet:
 		$(GO) vet $$($(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit 1; \
 	done # where something differs there; what they import is compiled
 	$(GO) -C tools vet ./...
+	$(GO) -C test/clients/phones vet .
 
 lint-staticcheck:
 	$(TOOL) staticcheck ./...
 	$(TOOL) staticcheck -tags proof $(PROOF)
 	$(GO) -C tools tool staticcheck ./...
+	program=$$($(TOOL) -n staticcheck) && cd test/clients/phones && "$$program" .
 
 # This compiles the JavaScript package, and thereby checks its types.
 lint-deps:

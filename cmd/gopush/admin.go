@@ -51,7 +51,7 @@ func (f adminFlag) addAdvice(ctx context.Context, err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w; start a node with %s serve, or name one with %s", err, programName(), f.name)
 	case isServerErr && serverErr.Code == "api_key_missing":
-		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to the secret", err)
+		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to the secret, or name the node's configuration with --config", err)
 	case isServerErr && serverErr.Code == "api_key_wrong":
 		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to it, without quotation marks", err)
 	case suggestsWrongServer(err) && ctx.Err() == nil:

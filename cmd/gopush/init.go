@@ -31,7 +31,7 @@ type initCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*initCmd) Help() string {
-	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. If one of them exists, it writes nothing.
+	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. If one of them exists, it writes nothing. To correct a mistake, edit gopush.toml, or delete all four files and run the command again.
 
     gopush init
     gopush init --domain push.example.com --service
@@ -81,6 +81,7 @@ func (c *initCmd) Run(ctx context.Context, app *kong.Kong) error {
 		return fmt.Errorf("%w\nThe files are in place. Correct the cause, and run: systemctl restart gopush", err)
 	}
 	fmt.Fprintf(app.Stdout, "Push a message to the user 42:\n  %s push %s 'inbox:#42' '{\"text\":\"Hello\"}'\n", programName(), withConfig)
+	fmt.Fprintln(app.Stdout, "Commands such as top and backup also need --config. curl and the console need the API key.")
 	return nil
 }
 
@@ -132,7 +133,7 @@ func awaitCertificate(ctx context.Context, plan *setup.Plan) error {
 			return slices.IndexFunc(status.Problems, func(p admin.Problem) bool { return p.Code == code })
 		}
 		if i := find("acme_fails"); i >= 0 {
-			return fmt.Errorf("%s\n%s", status.Problems[i].Text, status.Problems[i].Advice)
+			return errors.New(status.Problems[i].Text)
 		}
 		// The status is empty until the node has made its first report.
 		if len(status.Nodes) > 0 && find("certificate_missing") < 0 {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 
@@ -111,6 +112,11 @@ func (n *Node) clientURL() string {
 	addrs := n.sockets.clientAddresses(cfg.AdvertiseWS)
 	if len(addrs) == 0 {
 		return ""
+	}
+	if len(cfg.AdvertiseWS) == 0 && cfg.Public[0].ACME != "" {
+		// The certificate is valid only for the domain.
+		_, port, _ := net.SplitHostPort(addrs[0])
+		return "https://" + net.JoinHostPort(cfg.Public[0].ACME, port)
 	}
 	if len(cfg.Public) > 0 && cfg.Public[0].TLS() {
 		return "https://" + addrs[0]

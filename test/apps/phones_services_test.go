@@ -58,7 +58,9 @@ func (s *serviceTest) register(app, user string) (token string) {
 	return token
 }
 
-func (s *serviceTest) push() (id string) { return pushAndWake(s.n, "inbox:%2342", `{"title":"Shipped"}`) }
+func (s *serviceTest) push() (id string) {
+	return pushAndWake(s.n, "inbox:%2342", `{"title":"Shipped"}`)
+}
 
 // awaitAccepted waits until each phone has been notified of a message.
 func (s *serviceTest) awaitAccepted(id string, tokens ...string) {

@@ -114,6 +114,8 @@ func TestDocsFromNewServerToMessageOverHTTPS(t *testing.T) {
 		t.Errorf("a client without a token gets the status %d, want 403", response.StatusCode)
 	}
 
+	s.run(`curl "http://$GOPUSH_ADMIN/" | grep https://` + testkit.CADomain) // The console's samples use this URL.
+
 	_, backup, _ := strings.Cut(s.block("cron backup"), " root ")
 	s.run("touch -d '9 days ago' var/backups/gopush-old.backup\n" + backup +
 		"test ! -e var/backups/gopush-old.backup; gopush restore var/backups/* --data restored")

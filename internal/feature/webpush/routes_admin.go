@@ -14,8 +14,8 @@ import (
 // Routes returns the routes of the admin listeners. They also work while Web Push is off.
 func (s *Service) Routes() []web.Route {
 	return []web.Route{
-		{Pattern: "GET /v1/keys/{key}/webpush", Right: auth.Read, JSON: s.serveList},
-		{Pattern: "DELETE /v1/keys/{key}/webpush", Audit: "remove Web Push subscriptions", JSON: s.serveRemove},
+		{Pattern: "GET /v1/keys/{key}/webpush", Backend: true, Right: auth.Read, JSON: s.serveList},
+		{Pattern: "DELETE /v1/keys/{key}/webpush", Backend: true, Audit: "remove Web Push subscriptions", JSON: s.serveRemove},
 		{Pattern: "GET /v1/users/{user}/phones", Backend: true, Right: auth.Read, JSON: forUser(s.serveListPhones)},
 		{Pattern: "POST /v1/users/{user}/phones", Backend: true, JSON: forUser(s.serveAddPhone)},
 		{Pattern: "DELETE /v1/users/{user}/phones", Backend: true, Audit: "remove phones", JSON: forUser(s.serveRemovePhones, "id")},

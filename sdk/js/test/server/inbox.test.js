@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { connect, node, startProxy, storedData, uniqueKey, until } from "./support.js";
 
 const gopush = connect();
-const local = connect({ url: node.listener }); // The public API lacks two of the routes.
+const local = connect({ url: node.listener }); // The public API cannot read streams.
 
 test("a backend replaces, edits, marks and mutes", async () => {
   const key = uniqueKey("room:");
@@ -56,7 +56,7 @@ test("a backend reads a stream in pages", async () => {
 });
 
 test("the calls for the subscribers of a key reach the node", async () => {
-  assert.equal((await local.disconnectKey("room:1")).closed, 0);
+  assert.equal((await gopush.disconnectKey("room:1")).closed, 0);
   assert.deepEqual((await gopush.webPush("room:1")).subscriptions, []);
   assert.deepEqual(await gopush.removeWebPush("room:1", { user: "ada" }), { removed: 0 });
   await assert.rejects(gopush.removeWebPush("room:1", {}), TypeError);
