@@ -79,8 +79,8 @@ func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key
 		if maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			return found, nil
 		}
-		if found == nil {
-			found = make([]message.Message, 0, min(limit, initialRangeCapacity))
+		if len(found) == cap(found) {
+			found = growRange(found, limit, bytes, maxBytes)
 		}
 		m.Key, m.Payload = key, payloads.clone(m.Payload)
 		if found = append(found, m); len(found) == limit {
@@ -91,6 +91,22 @@ func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key
 		return nil, err
 	}
 	return found, iter.Error()
+}
+
+// growRange returns a copy of found with room for more messages, but not for more than the limits
+// are likely to allow. The argument "bytes" is the size of found and of the next message.
+//
+// The built-in append grows a long slice by only a quarter, so it would allocate about four times
+// the size of the result.
+func growRange(found []message.Message, limit, bytes, maxBytes int) []message.Message {
+	n := len(found)
+	capacity := 4 * n
+	if average := bytes / (n + 1); average > 0 && maxBytes > 0 {
+		// The lower bound avoids frequent copies if the messages become smaller.
+		capacity = max(min(capacity, maxBytes/average), n+n/4)
+	}
+	capacity = min(max(capacity, initialRangeCapacity), limit)
+	return append(make([]message.Message, 0, capacity), found...)
 }
 
 // arena copies payloads into a few shared buffers, each twice as large as the previous one.
