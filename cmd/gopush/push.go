@@ -21,7 +21,7 @@ type pushCmd struct {
 	Key            leadingArg       `arg:"" help:"Key to push to."`
 	Message        *string          `arg:"" optional:"" help:"Message to push. If it is omitted or is -, each line of standard input is pushed as a message."`
 	Expire         *config.Duration `placeholder:"TIME" help:"How long the node stores the message for clients that are offline, such as 90s, 12h or 7d. With 0, the message is not stored, and only connected clients receive it. Default: the expire of the key's namespace, or the node's default_expire."`
-	WakeAfter      *config.Duration `placeholder:"TIME" help:"Wake the users who have not acknowledged the message after this time, such as 30s, by webhook or Web Push. With 0, nobody is woken. Default: the wake_after of the key's namespace."`
+	WakeAfter      *config.Duration `placeholder:"TIME" help:"Wake the users who have not acknowledged the message after this time, such as 30s, on their phones, by Web Push or by webhook. With 0, nobody is woken. Default: the wake_after of the key's namespace."`
 	IdempotencyKey string           `name:"idempotency-key" placeholder:"KEY" help:"Idempotency key. If you repeat the command with the same value, the message is stored only once (see idempotency_window). Line N of standard input uses KEY#N. Cannot be combined with --expire 0."`
 	Bytes          bool             `help:"Push the lines as raw bytes. Without this flag, the input must be text: UTF-8, or UTF-16 with a byte-order mark."`
 	Retry          config.Duration  `default:"0s" placeholder:"TIME" help:"How long to retry a failed push, such as 30s (${default}). The message is stored only once."`

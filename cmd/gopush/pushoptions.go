@@ -20,7 +20,7 @@ type pushOptionFlags struct {
 	Replace  *string          `xor:"version" placeholder:"NAME" help:"Replace the key's earlier messages that were pushed with this name."`
 	Edit     *string          `xor:"version,action" placeholder:"ID" help:"Correct the message with this ID. It needs the right admin."`
 	Phone    *string          `placeholder:"JSON" help:"Options for notifications on phones: an object with the optional objects apns, fcm and expo."`
-	At       *string          `xor:"action" placeholder:"TIME" help:"Schedule the push for a time with an offset, such as 2030-01-31T09:00:00+02:00."`
+	At       *string          `xor:"action" placeholder:"TIME" help:"Schedule the push for a time with an offset, such as 2027-01-31T09:00:00+02:00."`
 	Delay    *config.Duration `xor:"action" placeholder:"TIME" help:"Schedule the push for this long from now, such as 90s or 2h."`
 	Schedule *string          `placeholder:"NAME" help:"Name the scheduled push. It replaces the key's scheduled push of that name."`
 

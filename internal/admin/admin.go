@@ -57,7 +57,8 @@ type Config struct {
 
 	Cluster Cluster // nil on a single node
 
-	Schedules *schedule.Service
+	Schedules    *schedule.Service
+	HasPhoneApps func() bool // may be nil
 
 	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
 	// key are stored, or "" if another setting does.

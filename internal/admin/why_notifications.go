@@ -41,6 +41,7 @@ func convertNotifications(source []why.Notification) (all []Notification) {
 
 // addNotifications adds to f the deadlines and notifications of the messages in a range of IDs.
 func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, from, to int64) (err error) {
+	f.HasPhoneApps = e.cfg.HasPhoneApps != nil && e.cfg.HasPhoneApps()
 	// Read the deadlines before the wake-ups. A deadline is removed only after its wake-up is
 	// recorded, so in this order at least one of the two is found.
 	if f.Deadlines, err = e.cfg.Wake.Due(ctx, f.Key, from, to); err != nil {

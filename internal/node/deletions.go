@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"gopush/internal/feature/deletions"
 	"gopush/internal/message"
 )
 
@@ -14,14 +13,17 @@ func (n *Node) openDeletions() {
 	s := n.deletions
 	s.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, s.Run)
-	n.keys = reportingKeys{keysWithVersions{n.keys, n.versions}, s}
+	n.keys = reportingKeys{keysWithVersions{n.keys, n.versions}, func(key string, ids ...int64) {
+		s.Report(key, ids...)
+		n.webPush.UpdateBadges(key)
+	}}
 	n.streams.OnDelete(s.Report)
 }
 
-// reportingKeys is a keyService that reports deletions to the subscribers of their keys.
+// reportingKeys is a keyService that reports deletions to the subscribers and phones of their keys.
 type reportingKeys struct {
 	keyService
-	deletions *deletions.Service
+	onDelete func(key string, ids ...int64)
 }
 
 // Delete implements keyService.
@@ -51,10 +53,10 @@ func (k reportingKeys) DeleteKeys(ctx context.Context, keys []string) (int, erro
 func (k reportingKeys) report(key string, ids []int64, deleted int, err error) {
 	switch {
 	case err == nil && deleted > 0:
-		k.deletions.Report(key, ids...)
+		k.onDelete(key, ids...)
 	// The messages may be gone although the call has failed, and a repeated call would then delete
 	// nothing. A notice without IDs makes the clients find out.
 	case err != nil && !errors.Is(err, message.ErrStream):
-		k.deletions.Report(key)
+		k.onDelete(key)
 	}
 }

@@ -96,7 +96,7 @@ func TestPhoneGetsTheCurrentVersionOfAMessage(t *testing.T) {
 	}, func(n phoneNode, c change) {
 		p := n.newPhone("expo", "ann", "room")
 		n.services.Fail(p.token, 503, "Unavailable")
-		id := n.wake("room", "old", "&replace=likes")
+		id := n.wake("room", "old", "&replace=likes&phone="+url.QueryEscape(`{"expo":{"body":"old"}}`))
 		if c.isWaiting {
 			n.services.Await(n.T, p.token, 1)
 		}

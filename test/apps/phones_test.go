@@ -223,13 +223,20 @@ func TestBadgeFollowsThePersonalKey(t *testing.T) {
 	n := phoneNode{testkit.StartNode(t, userNodeFlags(append(s.Flags(`"badge":true`), "--personal-key-prefix", "me:#")...)...), s}
 	p := n.newPhone("ios", "ann", "room")
 	n.Push("me:%23ann", "1", "?expire=60")
-	n.Push("me:%23ann", "2", "?expire=60")
+	second := n.PushID("me:%23ann", "2", "?expire=60")
 	n.wake("room", "hello")
 	if got := s.Await(t, p.token, 1)[0]; got.Badge == nil || *got.Badge != 2 {
 		t.Errorf("the notification is %s, want the badge 2", got.JSON)
 	}
+	if text := n.Why("me:#ann", second).Text; !strings.Contains(text, "No phone was notified") {
+		t.Errorf("for a message without a deadline, why says %q", text)
+	}
+	n.admin("DELETE", "/v1/keys/me:%23ann/messages?id="+second, "", `"deleted":1`)
+	if got := s.Await(t, p.token, 2)[1]; got.Badge == nil || *got.Badge != 1 {
+		t.Errorf("after a deletion, the phone gets %s, want the badge 1", got.JSON)
+	}
 	n.admin("POST", "/v1/keys/me:%23ann/receipts?user=ann", "", `"unread":0`)
-	if got := s.Await(t, p.token, 2)[1]; got.Badge == nil || *got.Badge != 0 || got.Body != "" {
+	if got := s.Await(t, p.token, 3)[2]; got.Badge == nil || *got.Badge != 0 || got.Body != "" {
 		t.Errorf("after reading, the phone gets %s, want only the badge 0", got.JSON)
 	}
 }

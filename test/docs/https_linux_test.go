@@ -116,7 +116,7 @@ func TestDocsFromNewServerToMessageOverHTTPS(t *testing.T) {
 
 	s.run(`curl "http://$GOPUSH_ADMIN/" | grep https://` + testkit.CADomain) // The console's samples use this URL.
 
-	_, backup, _ := strings.Cut(s.block("cron backup"), " root ")
+	_, backup, _ := strings.Cut(s.block("text cron"), " root ")
 	s.run("touch -d '9 days ago' var/backups/gopush-old.backup\n" + backup +
 		"test ! -e var/backups/gopush-old.backup; gopush restore var/backups/* --data restored")
 }

@@ -154,7 +154,7 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 }
 
 // addNotifications adds the notifications about the message to the answer. The answer's text
-// mentions only the first notification for each value of Notification.Via.
+// and advice concern only the first notification for each value of Notification.Via.
 func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer {
 	all := f.findNotifications(m, found)
 	a.Notifications, a.MoreNotifications = all[:min(len(all), maxNotifications)], len(all) > maxNotifications
@@ -163,14 +163,19 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 		n := &a.Notifications[i]
 		text := f.describeNotification(m, n) + n.describeSequel()
 		a.Events = append(a.Events, Event{n.Time, "", "a " + text})
-		if !isNamed[n.Via] {
-			isNamed[n.Via], a.Text = true, a.Text+" A "+text+"."
+		if isNamed[n.Via] {
+			continue
 		}
+		isNamed[n.Via], a.Text = true, a.Text+" A "+text+"."
 		if n.State == Failed && n.Via == ViaWebhook {
 			a.Advice = "Check the backend at webhook.url. The node repeats the request until the backend accepts it."
 		} else if n.State == Failed && n.Remedy != "" {
 			a.Advice = n.Remedy
 		}
+	}
+	concernsPhones := func(n Notification) bool { return n.Via == ViaPhone || n.State == Due }
+	if f.HasPhoneApps && m.stored != nil && !slices.ContainsFunc(all, concernsPhones) {
+		a.Text += " No phone was notified so far. That needs wake_after, and a user with a phone who has neither acknowledged the message nor been banned or removed from the key."
 	}
 	a.Text += f.describeMutes(m)
 	slices.SortStableFunc(a.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })

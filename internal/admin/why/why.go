@@ -63,6 +63,7 @@ type Facts struct {
 	// Deadlines says for message IDs when users are woken unless they have acknowledged the message.
 	Deadlines     map[int64]time.Time
 	Notifications []Notification
+	HasPhoneApps  bool // the node can notify phones
 	// User restricts the answers to one user, given as in records.Record. It may be empty.
 	User string
 	// OldNodes names the nodes whose version does not record users.

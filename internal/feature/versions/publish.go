@@ -62,7 +62,7 @@ func (s *Service) countIndependent(pushes []message.Push) int {
 		} else if n := unsettled[p.Key]; n > 0 && p.Expire > 0 && n > s.cfg.MaxStored(p.Key)/32 {
 			return i
 		}
-		if m := p.Meta; m.IsVersion() && (m.Name != "" || m.Phone != "" || len(m.Tags) > 0) {
+		if m := p.Meta; m.IsVersion() && (m.Name != "" || len(m.Tags) > 0) {
 			changed[p.Key] = true
 		}
 	}
@@ -111,8 +111,9 @@ func (s *Service) completeEdit(ctx context.Context, p *message.Push) error {
 	case m.Meta.StreamKind() != message.NoStream:
 		return message.ErrStream
 	}
+	// The options for phones are not inherited, because they can contain the old text.
 	old := cmp.Or(m.Meta, new(message.Meta))
-	meta := &message.Meta{Sender: old.Sender, Tags: old.Tags, Name: old.Name, First: m.FirstID(), Expires: m.Expires.UnixMilli(), Phone: cmp.Or(p.Meta.Phone, old.Phone)}
+	meta := &message.Meta{Sender: old.Sender, Tags: old.Tags, Name: old.Name, First: m.FirstID(), Expires: m.Expires.UnixMilli(), Phone: p.Meta.Phone}
 	if len(p.Meta.Tags) > 0 {
 		meta.Tags = p.Meta.Tags
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -24,7 +25,16 @@ const (
 // NoteRead updates the badges on the phones of user, if key is the user's personal key. Call it on
 // every node. It does not block.
 func (s *Service) NoteRead(key, user string) {
-	if key == s.personalKey(user) && slices.ContainsFunc(s.Apps(), hasBadge) && s.cfg.Nodes.Leads(events.Key) {
+	if key == s.personalKey(user) && s.cfg.Nodes.Leads(events.Key) {
+		s.UpdateBadges(key)
+	}
+}
+
+// UpdateBadges updates the badges of the user whose personal key is key, if there is such a user.
+// Call it on one node. It does not block.
+func (s *Service) UpdateBadges(key string) {
+	prefix := s.personalKey("")
+	if user, ok := strings.CutPrefix(key, prefix); ok && prefix != "" && user != "" && slices.ContainsFunc(s.Apps(), hasBadge) {
 		select {
 		case s.staleBadges <- user:
 		default:
@@ -42,7 +52,7 @@ func (s *Service) personalKey(user string) string {
 	return ""
 }
 
-// runBadges queues jobs for the users of NoteRead, until ctx ends.
+// runBadges queues jobs for the users of UpdateBadges, until ctx ends.
 func (s *Service) runBadges(ctx context.Context) {
 	for {
 		select {

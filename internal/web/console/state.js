@@ -13,7 +13,7 @@ export function link(screen, name, query) {
 export function onHere(command) {
   if (command.startsWith("gopush sub ")) {
     const url = node.clients;
-    return !url || url.host === "127.0.0.1:6969" ? command : `${command} --addr ${url.protocol === "https:" ? "tls://" : ""}${url.host}`;
+    return !url || url.host === "127.0.0.1:6969" ? command : `${command} --addr ${url.protocol === "https:" ? "tls://" : ""}${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`;
   }
   return base === "http://127.0.0.1:6970" ? command : `${command} --admin ${base === `http://${location.host}` ? location.host : base}`;
 }
