@@ -62,11 +62,12 @@ func (m *model) run(keys []string) {
 				break
 			}
 		}
-		if m.now = m.now.Add(time.Duration(m.rand.IntN(1000)) * time.Millisecond); m.rand.IntN(50) == 0 {
-			m.now = m.now.Add(writeGrace)
+		if m.advance(time.Duration(m.rand.IntN(1000)) * time.Millisecond); m.rand.IntN(50) == 0 {
+			m.advance(writeGrace)
 		}
 		m.late = slices.DeleteFunc(m.late, func(write func() error) bool { return m.rand.IntN(10) == 0 && must(true, write()) })
-		if turn == 200 {
+		// The order of parallel calls varies, and with it the length of a run.
+		if m.move != nil && (turn == 200 || m.backends == 1) {
 			m.move()
 			m.move = nil
 		}
@@ -90,7 +91,7 @@ func (m *model) lead(a *actor, skew time.Duration) {
 }
 
 func (m *model) checkPromises(keys []string) {
-	m.now = m.now.Add(time.Hour)
+	m.advance(time.Hour)
 	must(m.newService(m.store, 0, m.append).fireDue(m.t.Context()))
 	if n := must(m.store.CountItems(m.t.Context(), entrySet)); n != 0 {
 		m.t.Errorf("%d entries remain in the queue", n)

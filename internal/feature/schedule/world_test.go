@@ -30,6 +30,9 @@ type world struct {
 	t     *testing.T
 	store storetest.Store
 	now   time.Time
+	// nowMu guards now while actors run. One goroutine of an actor may read the clock after another
+	// one has stopped at a call.
+	nowMu sync.Mutex
 	// move replaces the store by a restored backup or a copy.
 	move func()
 
@@ -75,11 +78,23 @@ func newWorld(t *testing.T, kind string) *world {
 	return w
 }
 
+func (w *world) readClock() time.Time {
+	w.nowMu.Lock()
+	defer w.nowMu.Unlock()
+	return w.now
+}
+
+func (w *world) advance(d time.Duration) {
+	w.nowMu.Lock()
+	defer w.nowMu.Unlock()
+	w.now = w.now.Add(d)
+}
+
 // newService returns a service whose clock is ahead by skew, and that stores messages with push.
 func (w *world) newService(items store.Items, skew time.Duration, push func(message.Push) error) *Service {
 	return New(Config{
 		Items: items, Nodes: peers.Single{}, Log: slog.New(slog.DiscardHandler),
-		Now:               func() time.Time { return w.now.Add(skew) },
+		Now:               func() time.Time { return w.readClock().Add(skew) },
 		Check:             func(*message.Push) error { return nil },
 		IdempotencyWindow: func() time.Duration { return 24 * time.Hour },
 		Publish: func(_ context.Context, pushes []message.Push) (receipts []message.Receipt) {
