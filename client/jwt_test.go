@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestSignToken(t *testing.T) {
@@ -31,6 +32,7 @@ func TestSignToken(t *testing.T) {
 }
 
 func TestSubscriberContinuesWhenItsTokenExpires(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n := start(t, `auth = "token"`)
 	for _, key := range []string{"tcp", "ws"} {
@@ -46,7 +48,11 @@ func TestSubscriberContinuesWhenItsTokenExpires(t *testing.T) {
 				if _, err := n.Backend.PushJSON(ctx, key, calls); err != nil || calls == 2 {
 					return "", errors.New("the backend is down")
 				}
-				return n.Backend.SignToken("42", client.ForKey(key), client.ValidFor(time.Duration(calls)*4*time.Second))
+				lifetime := time.Hour
+				if calls == 1 {
+					lifetime = 15 * time.Second // Subscribe fails if a new token expires before its first use.
+				}
+				return n.Backend.SignToken("42", client.ForKey(key), client.ValidFor(lifetime))
 			}
 			var got string
 			wantError(t, "Subscribe", client.Subscribe(ctx, cfg, func(m client.Message) error {

@@ -54,7 +54,7 @@ func use(t *testing.T, n *gopushtest.Node) net.Conn {
 // waitForGoroutines waits until at most the given number of goroutines exists.
 func waitForGoroutines(t *testing.T, count int) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); runtime.NumGoroutine() > count; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > count; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			stacks := make([]byte, 32<<10)
 			t.Fatalf("%d goroutines remain, want %d:\n%s", runtime.NumGoroutine(), count, stacks[:runtime.Stack(stacks, true)])

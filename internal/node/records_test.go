@@ -24,7 +24,7 @@ import (
 // function is called.
 func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 	t.Helper()
-	cfg, err := config.Load(append([]string{"--public=127.0.0.1:0", "--admin=127.0.0.1:0", "--ops=127.0.0.1:0", "--store-timeout=1m"}, flags...), nil)
+	cfg, err := config.Load(append([]string{"--public=127.0.0.1:0", "--admin=127.0.0.1:0", "--ops=127.0.0.1:0", "--store-timeout=1m", "--first-packet-timeout=1m"}, flags...), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

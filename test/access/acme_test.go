@@ -109,7 +109,7 @@ func TestACMECertificateOutlastsRestartsBackupsAndCopies(t *testing.T) {
 	testkit.WriteFile(t, from, fmt.Appendf(nil, "data = %q", data))
 	testkit.WriteFile(t, to, fmt.Appendf(nil, "store = \"redis\"\nredis.address = %q", redis.Addr))
 	run("copy-store", "--from", from, "--to", to)
-	expectCertificate("copy-store", testkit.StartNodeWith(t, t.TempDir(), ca.Program(), acmeFlags(ca, addr, "--config", to)...))
+	expectCertificate("copy-store", testkit.StartNodeWith(t, t.TempDir(), ca.Program(), acmeFlags(ca, addr, "--config", to, "--store-timeout", "1m", "--first-packet-timeout", "1m")...))
 	expectOrders(t, ca, 1)
 }
 
@@ -121,7 +121,9 @@ func TestACMERenewalDisconnectsNobody(t *testing.T) {
 	awaitCertificate(n, ca)
 	subscriber := testkit.DialHTTP2(t, testkit.HTTP2Transport(), addr).Subscribe("k")
 	first := awaitCertificate(n, ca)
-	testkit.Eventually(t, "the certificate is renewed", func() bool { return awaitCertificate(n, ca) != first })
+	if !testkit.PollFor(3*testkit.WaitTimeout, func() bool { return awaitCertificate(n, ca) != first }) {
+		t.Fatalf("the certificate was not renewed:\n%s", n.Stderr)
+	}
 	n.Push("k", "1", "")
 	subscriber.Expect("k", "1")
 }
@@ -143,8 +145,8 @@ func TestACMEFailureIsExplainedAndRetriedAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = testkit.StartNodeWith(t, n.Dir, ca.Program(), acmeFlags(ca, addr)...)
-	n.ExpectProblems()
 	awaitCertificate(n, ca)
+	n.ExpectProblems()
 	expectOrders(t, ca, 2)
 }
 

@@ -78,7 +78,7 @@ func TestWaitingPhoneNotificationIsCancelled(t *testing.T) {
 			return
 		}
 		// An attempt may come between the revocation and the removal of the phone.
-		testkit.Eventually(n.T, "the notification is dropped", func() bool {
+		awaitRetry(n.T, "the notification is dropped", func() bool {
 			return n.MetricValue(`gopush_phone_dropped_total{reason="unsubscribed"}`)+n.MetricValue(`gopush_phone_dropped_total{reason="forbidden"}`) == 1
 		})
 		n.admin("GET", "/v1/users/ann/phones", "", `"phones":[]`)
@@ -101,7 +101,7 @@ func TestPhoneGetsTheCurrentVersionOfAMessage(t *testing.T) {
 			n.services.Await(n.T, p.token, 1)
 		}
 		n.Push("room", `{"text":"new"}`, strings.ReplaceAll(c.query, "ID", id))
-		testkit.Eventually(n.T, "an attempt has the new text", func() bool {
+		awaitRetry(n.T, "an attempt has the new text", func() bool {
 			return slices.ContainsFunc(n.services.For(p.token), func(sent testkit.PhoneNotification) bool { return sent.Body == "new" })
 		})
 	})

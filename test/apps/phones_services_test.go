@@ -28,6 +28,7 @@ func startServiceTest(t *testing.T) *serviceTest {
 	s := &serviceTest{PhoneServices: testkit.StartPhoneServices(t), t: t, file: filepath.Join(t.TempDir(), "gopush.toml")}
 	s.flags = []string{
 		"--config", s.file, "--webpush.tls-ca", s.CAFile, "--webpush.timeout", "5m", "--webpush.ttl", "1m", "--jwt.hmac-secret", testkit.JWTSecret,
+		"--store-timeout", "1m", "--first-packet-timeout", "1m",
 		"--namespace", `[{"prefix":"inbox:","subscribe":"users"},{"prefix":"room:","subscribe":"users"}]`,
 	}
 	s.writeApps(s.Apps())
@@ -66,7 +67,7 @@ func (s *serviceTest) push() (id string) {
 func (s *serviceTest) awaitAccepted(id string, tokens ...string) {
 	s.t.Helper()
 	for _, token := range tokens {
-		testkit.Eventually(s.t, token+" is notified of "+id, func() bool {
+		awaitRetry(s.t, token+" is notified of "+id, func() bool {
 			return slices.ContainsFunc(s.For(token), func(n testkit.PhoneNotification) bool { return n.IsAccepted && n.ID == id })
 		})
 	}
@@ -192,8 +193,9 @@ func TestServicesDoNotDelayEachOther(t *testing.T) {
 		}
 	})
 	s.fillRoom(150)
+	before := len(s.Received())
 	pushAndWake(s.n, "room:1", "text")
-	testkit.Eventually(t, "all workers for APNs are waiting", func() bool { return len(s.Received()) >= 128 })
+	testkit.Eventually(t, "all workers for APNs are waiting", func() bool { return len(s.Received()) >= before+128 })
 	s.awaitAccepted(s.push(), s.android, s.expo)
 }
 

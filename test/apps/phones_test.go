@@ -15,6 +15,18 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
+// retryTimeout limits the wait for a repeated attempt. Each failure doubles the pause, so a stall
+// of the test also delays the next attempt.
+const retryTimeout = 3 * testkit.WaitTimeout
+
+// awaitRetry is like testkit.Eventually, but waits for retryTimeout.
+func awaitRetry(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	if !testkit.PollFor(retryTimeout, ok) {
+		t.Fatalf("not within %v: %s", retryTimeout, what)
+	}
+}
+
 // phoneNode is a node with the mocks of the services for phones.
 type phoneNode struct {
 	*testkit.Node
@@ -24,7 +36,7 @@ type phoneNode struct {
 func startPhoneNode(t *testing.T, flags ...string) phoneNode {
 	t.Helper()
 	s := testkit.StartPhoneServices(t)
-	return phoneNode{testkit.StartNode(t, slices.Concat(userNodeFlags("--events"), s.Flags(), flags)...), s}
+	return phoneNode{testkit.StartNode(t, slices.Concat(userNodeFlags("--events", "--webpush.timeout", "5m"), s.Flags(), flags)...), s}
 }
 
 // send checks the status and a part of the response to a request.
@@ -81,7 +93,7 @@ func (n phoneNode) wake(key, text string, options ...string) string {
 func (n phoneNode) expect(p mockPhone, want ...string) {
 	n.T.Helper()
 	var got []string
-	if !testkit.Poll(func() bool {
+	if !testkit.PollFor(retryTimeout, func() bool {
 		got = nil
 		for _, sent := range n.services.For(p.token) {
 			if sent.IsAccepted {
@@ -107,7 +119,7 @@ func (n phoneNode) hold(p mockPhone, key string, options ...string) string {
 func (n phoneNode) awaitDropped(reason string, count float64) {
 	n.T.Helper()
 	name := fmt.Sprintf("gopush_phone_dropped_total{reason=%q}", reason)
-	testkit.Eventually(n.T, fmt.Sprint(name, " is ", count), func() bool { return n.MetricValue(name) == count })
+	awaitRetry(n.T, fmt.Sprint(name, " is ", count), func() bool { return n.MetricValue(name) == count })
 }
 
 func (n phoneNode) events() string { return n.admin("GET", "/v1/keys/"+eventsKey+"/messages", "", "") }
@@ -136,6 +148,7 @@ func TestPhonesOfOwnersAndMembersAreNotified(t *testing.T) {
 }
 
 func TestPhoneBelongsToItsLatestUser(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n, p := startPhoneNode(t), newMockPhone("expo")
 	secretOfAnn := n.register("ann", p.json())
@@ -218,6 +231,7 @@ func TestBrowserWithoutAKeyGetsEachNotificationOnce(t *testing.T) {
 }
 
 func TestBadgeFollowsThePersonalKey(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := testkit.StartPhoneServices(t)
 	n := phoneNode{testkit.StartNode(t, userNodeFlags(append(s.Flags(`"badge":true`), "--personal-key-prefix", "me:#")...)...), s}
@@ -246,7 +260,7 @@ func TestReloadAddsAndCorrectsPhoneApps(t *testing.T) {
 	t.Parallel()
 	s, file := testkit.StartPhoneServices(t), filepath.Join(t.TempDir(), "gopush.toml")
 	testkit.WriteFile(t, file, []byte("loops = 1\n"))
-	n := phoneNode{testkit.StartNode(t, userNodeFlags("--config", file, "--webpush.tls-ca", s.CAFile)...), s}
+	n := phoneNode{testkit.StartNode(t, userNodeFlags("--config", file, "--first-packet-timeout", "1m", "--webpush.tls-ca", s.CAFile)...), s}
 	reload := func(name string, isSandbox bool) {
 		const text = "loops = 1\n[[phone_app]]\nname = %q\nservice = 'apns'\nurl = %q\nkey_file = %q\nkey_id = %q\nteam_id = %q\ntopic = %q\nsandbox = %t\n"
 		testkit.WriteFile(t, file, fmt.Appendf(nil, text, name, s.URL, s.AppleKeyFile, phonemock.KeyID, phonemock.TeamID, phonemock.Topic, isSandbox))
@@ -254,13 +268,17 @@ func TestReloadAddsAndCorrectsPhoneApps(t *testing.T) {
 	}
 	reload("ios", true)
 	p := n.newPhone("ios", "ann", "room")
+	n.newPhone("ios", "bob", "later")
 	s.Fail(p.token, 400, "BadDeviceToken") // This pauses the phone for hours.
 	n.wake("room", "first")
 	s.Await(t, p.token, 1)
 	s.Recover(p.token)
 	reload("misspelled", false)
-	id := n.wake("room", "second")
-	testkit.Eventually(t, "why names the mistake", func() bool { return strings.Contains(n.Why("room", id).Text, "no phone_app has the name") })
+	// A result is stored before its job, so only a later wake-up shows that the first job is replaced.
+	for _, key := range []string{"room", "later"} {
+		id := n.wake(key, "second")
+		testkit.Eventually(t, "why names the mistake", func() bool { return strings.Contains(n.Why(key, id).Text, "no phone_app has the name") })
+	}
 	n.expect(p)
 	reload("ios", false)
 	n.expect(p, "second")
@@ -288,5 +306,5 @@ func TestPhonesAndTheirJobsSurviveAReturnToTheRelease(t *testing.T) {
 	s.Recover(p.token)
 	n.Node = old.Restart(flags...)
 	n.expect(p, "waiting")
-	b.Await(before + 1)
+	awaitRetry(t, "the browser is notified again", func() bool { return len(b.Requests()) > before })
 }

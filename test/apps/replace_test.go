@@ -87,7 +87,7 @@ func TestEditKeepsSenderAndExpiry(t *testing.T) {
 
 func TestReplacingOnANodeThatRelaysTheKey(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		cfg.Nodes, cfg.Flags = 2, testkit.FaultFreeConfig().Flags
+		cfg.Nodes, cfg.Flags = 2, testkit.PatientFlags()
 		c := testkit.NewCluster(t, cfg)
 		key, relay := c.KeyOf(c.Members[0]), c.Members[1].Node
 		first := relay.PushID(key, "1", "?replace=a")
@@ -110,7 +110,7 @@ func TestReplacingOnANodeThatRelaysTheKey(t *testing.T) {
 func TestResumingDuringConstantReplacing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.FaultFreeConfig().Flags})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags()})
 	key := c.KeyOf(c.Members[0])
 	var writers sync.WaitGroup
 	t.Cleanup(writers.Wait)
@@ -179,6 +179,9 @@ func TestWaitingWakeUpLosesOnlyTheReplacedText(t *testing.T) {
 	n.Push("replaced", `"old text"`, "?replace=a&wake_after=1")
 	edited, deleted := pushEdited("edited"), pushEdited("deleted")
 	testkit.Eventually(t, "the events", func() bool { return has(`"replaced"`) && has(`"edited"`) && has(`"deleted"`) })
+	if !has("old text") {
+		t.Fatal("the events have no text that could be removed")
+	}
 	n.Push("replaced", `"new text"`, "?replace=a")
 	n.Push("edited", `"new text"`, "?edit="+edited)
 	getBody(t, "DELETE", n.AdminURL("/v1/keys/deleted/messages?id="+deleted))
@@ -213,7 +216,7 @@ func TestVersionsSurviveAReturnToTheReleasedVersion(t *testing.T) {
 
 func TestReplacingWaitsForTheUpgradeOfAllNodes(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.FaultFreeConfig().Flags})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
 	c.Members[1].Binary = server.Released(t)
 	c.StartAll()
 	n := c.Members[0].Node

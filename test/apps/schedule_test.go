@@ -28,7 +28,7 @@ func expectAnswerWith(n *testkit.Node, request, body, want string, header ...str
 // expectFired waits until key has no scheduled pushes, and checks its messages in any order.
 func expectFired(n *testkit.Node, key string, want ...string) {
 	n.T.Helper()
-	testkit.Eventually(n.T, "the scheduled pushes of "+key+" fire", func() bool {
+	awaitRetry(n.T, "the scheduled pushes of "+key+" fire", func() bool {
 		return testkit.DoHTTP(n.T, "GET", n.AdminURL("/v1/keys/"+key+"/scheduled?limit=1"), "").Body == `{"scheduled":[]}`
 	})
 	var got []string
@@ -130,7 +130,9 @@ func TestErasureCancelsSchedulesOfOwnKeys(t *testing.T) {
 func TestSchedulesSurviveKilledLeader(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Direct: true, Flags: testkit.FaultFreeConfig().Flags, Registry: func(*testkit.Cluster) string { return "store" }})
+	// The test waits for the end of the leader's session, but a stall must not end it earlier.
+	flags := append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", "10s")
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" }})
 	leader, other := c.Members[0], c.Members[1]
 	if testkit.RingOf(c.Members).Owner("$gopush:events") != leader.Name {
 		leader, other = other, leader

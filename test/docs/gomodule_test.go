@@ -89,7 +89,8 @@ func checkGoBackend(t *testing.T, app *testkit.Terminal) {
 	app.Run("go", "build", "-ldflags", "-s -w", "-o", "shop")
 
 	const secret, apiKey = "the secret of the shop's tokens", "an-api-key-that-has-at-least-32-bytes"
-	n := testkit.StartNode(t, "--config", saveBlock(t, app.Dir, goPage, "toml gopush.toml"), "--jwt.hmac-secret", secret, "--public-api", "--api-keys", "shop:"+apiKey)
+	n := testkit.StartNode(t, "--config", saveBlock(t, app.Dir, goPage, "toml gopush.toml"), "--jwt.hmac-secret", secret, "--public-api", "--api-keys", "shop:"+apiKey,
+		"--store-timeout", "1m", "--first-packet-timeout", "1m")
 	shop := exec.Command(filepath.Join(app.Dir, "shop"))
 	shop.Env = []string{"GOPUSH_URL=" + n.PublicURL("/backend"), "GOPUSH_API_KEY=" + apiKey, "GOPUSH_JWT_HMAC_SECRET=" + secret}
 	testkit.SetProcessGroup(shop)

@@ -42,7 +42,7 @@ func prepareServer(t *testing.T, public, flags string) *freshServer {
 	testenv.Program(t, "curl")
 	s := &freshServer{t: t, root: t.TempDir(), public: public}
 	s.env = append(os.Environ(), "ROOT="+s.root, "PATH="+s.root+"/bin:"+os.Getenv("PATH"), "NO_PROXY=*", "no_proxy=*",
-		"GOPUSH_ADMIN="+testenv.FreeAddress(t), "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0", "GOPUSH_STORE_TIMEOUT=1m")
+		"GOPUSH_ADMIN="+testenv.FreeAddress(t), "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0", "GOPUSH_STORE_TIMEOUT=1m", "GOPUSH_FIRST_PACKET_TIMEOUT=1m")
 	s.adapt = strings.NewReplacer(" /etc/", " "+s.root+"/etc/", " /var/", " "+s.root+"/var/", "=/usr/", "="+s.root+"/usr/",
 		"push.example.com", testkit.CADomain, "curl ", "curl --connect-to ::"+public+" ", `\%`, "%",
 		"--service", "--service --root "+s.root+" --listen "+public+" "+flags)
