@@ -122,6 +122,8 @@ export class Account {
     if (session.end) throw session.end;
     // The SDK stops for null. For an empty string, it would connect anonymously.
     const user = token ? readUser(session, token) : undefined;
+    // The phone may still be registered for a user whose login expired before the app started.
+    if (user && !this.#tokenUser) this.phones.end((owner) => !!owner && owner !== user).catch(() => {});
     const previous = (this.#tokenUser ??= user);
     if (user === previous) return (token || null) as string;
     if (token && previous) void this.#endPush((owner) => owner === previous);

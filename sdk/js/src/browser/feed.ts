@@ -71,7 +71,7 @@ export class FeedFollower implements KeyListener {
     return { messages: placedMessages(list).reverse() };
   }
 
-  /** Loads the parts of the list that new messages and notices do not tell. */
+  /** Loads the parts of the list that cannot be derived from new messages and notices. */
   protected update?(list: List, isFresh: boolean): Promise<List>;
 
   protected async addPage(list: List): Promise<List> {

@@ -11,7 +11,7 @@ import { fromWire, type Message, type WirePublication } from "./message.js";
 export type InboxView = "inbox" | "unread" | "archived";
 
 export interface InboxOptions extends FeedOptions {
-  /** The default is "inbox". With this option, `markRead` too changes the state at once. */
+  /** The default is "inbox". If a view is given, `markRead` shows its result before the node answers. */
   view?: InboxView;
 }
 

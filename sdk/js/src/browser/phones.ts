@@ -54,7 +54,7 @@ function findLocalStorage(): AppStorage | undefined {
 export class Phones {
   readonly #options: Options;
   readonly #storage?: AppStorage;
-  /** A renewal keeps the secret, so a removal must not overtake the next registration. */
+  /** Requests keep their order. A renewal keeps the secret, so a late removal would undo it. */
   readonly #queueRequest = createQueue();
   /** The storage has a queue of its own, so that a sign-out never waits for the network. */
   readonly #queueUpdate = createQueue();
@@ -62,6 +62,8 @@ export class Phones {
   readonly #starting = new Set<Registration>();
   /** These registrations are kept only in memory, because they contain a credential. */
   #unanswered: Unanswered[] = [];
+  /** The JSON that the storage has refused. It lets a sign-out work until the app restarts. */
+  #unsaved = "";
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(options: Options) {
@@ -108,8 +110,7 @@ export class Phones {
     const mark = (registration: Registration) => Object.assign(registration, isSelected(registration.owner) && { isEnded: true });
     this.#starting.forEach(mark);
     this.#unanswered.forEach(({ registration }) => mark(registration));
-    await this.#update((all) => all.map(mark));
-    this.#removeEnded();
+    await this.#update((all) => all.map(mark)).finally(() => this.#removeEnded());
   }
 
   /** Removes the ended registrations from the node, and tries again until that has succeeded. */
@@ -154,9 +155,11 @@ export class Phones {
     // Expo's secure store allows only these characters in a name.
     const name = `gopush.phones.${this.#options.url.replace(/[^\w.-]/g, "_")}`;
     return this.#queueUpdate(async () => {
-      const saved = (await this.#storage!.getItem(name)) || "[]";
+      const saved = this.#unsaved || (await this.#storage!.getItem(name)) || "[]";
       const all = change(parseRegistrations(saved));
-      if (JSON.stringify(all) !== saved) await this.#storage!.setItem(name, JSON.stringify(all));
+      if (JSON.stringify(all) === saved) return all;
+      await this.#storage!.setItem(name, (this.#unsaved = JSON.stringify(all)));
+      this.#unsaved = "";
       return all;
     }).catch((error) => {
       throw wrapError("push_failed", error);

@@ -453,7 +453,7 @@ export class Gopush {
     await this.#transport.send(call, hadNoEffect);
   }
 
-  /** Returns a page of a JSON or text stream. The default offset is the start of the stream. */
+  /** Returns a page of a JSON or text stream, by default the first. It needs an admin listener. */
   async readStream<T = unknown>(
     key: string,
     { offset = "-1", signal }: CallOptions & { offset?: string | undefined } = {},

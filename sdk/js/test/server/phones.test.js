@@ -11,7 +11,8 @@ const countPhones = async (user) => (await backend.phones(user)).phones.length;
 /** Starts an app whose storage has the given items. Without a user, it has no token. */
 function startApp(t, user, items = new Map()) {
   const storage = { getItem: async (name) => items.get(name), setItem: async (name, value) => items.set(name, value) };
-  const app = connectApp({ url: node.public, storage, token: async () => user && backend.signToken(user), centrifuge: { timeout: 60000 } });
+  const websocket = class { close() {} }; // These tests need no connection.
+  const app = connectApp({ url: node.public, storage, token: async () => user && backend.signToken(user), centrifuge: { timeout: 60000, websocket } });
   t.after(() => app.close());
   return app;
 }
@@ -85,6 +86,22 @@ test("a new token or another user ends the previous registration", async (t) => 
   await app.registerPhone(newPhone());
   await until(async () => (await countPhones(user)) === 1);
   startApp(t, "ben", items).setUser("ben");
+  await until(async () => (await countPhones(user)) === 0);
+});
+
+test("the first token of another user ends the previous registration", async (t) => {
+  const [user, items] = [uniqueKey("user"), new Map()];
+  await startApp(t, user, items).registerPhone(newPhone());
+  startApp(t, "ben", items).connection.watch(() => {});
+  await until(async () => (await countPhones(user)) === 0);
+});
+
+test("a sign-out removes the phone although the storage is full", async (t) => {
+  const user = uniqueKey("user");
+  const app = startApp(t, user, { get() {}, set: () => Promise.reject(new Error("full")) });
+  await assert.rejects(app.registerPhone(newPhone()), { code: "push_failed" });
+  assert.equal(await countPhones(user), 1);
+  await assert.rejects(app.signOut(), { code: "push_failed" });
   await until(async () => (await countPhones(user)) === 0);
 });
 
