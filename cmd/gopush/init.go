@@ -78,7 +78,7 @@ func (c *initCmd) Run(ctx context.Context, app *kong.Kong) error {
 	if !c.Service {
 		fmt.Fprintf(app.Stdout, "\nStart the node:\n  %s serve %s\n", programName(), withConfig)
 	} else if err := startService(ctx, app.Stdout, plan); err != nil {
-		return fmt.Errorf("%w\nThe files are in place. Correct the cause, and run: systemctl restart gopush", err)
+		return err
 	}
 	fmt.Fprintf(app.Stdout, "Push a message to the user 42:\n  %s push %s 'inbox:#42' '{\"text\":\"Hello\"}'\n", programName(), withConfig)
 	fmt.Fprintln(app.Stdout, "Commands such as top and backup also need --config. curl and the console need the API key.")
@@ -106,7 +106,7 @@ func startService(ctx context.Context, w io.Writer, plan *setup.Plan) error {
 		return nil
 	}
 	if err := awaitCertificate(ctx, plan); err != nil {
-		return fmt.Errorf("the node has no certificate yet: %w", err)
+		return fmt.Errorf("the node has no certificate yet: %w\nCorrect the cause, and run: systemctl restart gopush", err)
 	}
 	fmt.Fprintln(w, "The node has its certificate.")
 	return nil

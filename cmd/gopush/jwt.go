@@ -38,9 +38,10 @@ func (f *jwtFlags) check() error {
 const jwtLifetime = config.Duration(time.Hour)
 
 // sign returns a subscription JWT for key, or a connection JWT if key is empty. It reads the
-// settings for JWTs from the secret file and the environment in the same way as a node.
-func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
-	var variables, args []string
+// settings for JWTs from the files and the environment in the same way as a node.
+func (f *jwtFlags) sign(configFile, key string, lifetime config.Duration) (string, error) {
+	var variables []string
+	args := []string{"--config", configFile}
 	for _, variable := range os.Environ() {
 		if strings.HasPrefix(variable, "GOPUSH_JWT_") || strings.HasPrefix(variable, "GOPUSH_SUBSCRIPTION_JWT_") ||
 			strings.HasPrefix(variable, "GOPUSH_ALLOW_SHORT_SECRETS=") {
@@ -48,7 +49,7 @@ func (f *jwtFlags) sign(key string, lifetime config.Duration) (string, error) {
 		}
 	}
 	if f.SecretFile != "" {
-		args = []string{"--jwt.hmac-secret-file", f.SecretFile}
+		args = append(args, "--jwt.hmac-secret-file", f.SecretFile)
 	}
 	settings, err := config.Load(args, variables)
 	if err != nil {
@@ -82,7 +83,7 @@ func (t *tokenCmd) printJWT(app *kong.Kong) error {
 		}
 	}
 	lifetime := cmp.Or(t.Lifetime, jwtLifetime)
-	token, err := t.sign(t.Key, lifetime)
+	token, err := t.sign(string(t.NodeConfig), t.Key, lifetime)
 	if err != nil {
 		return err
 	}

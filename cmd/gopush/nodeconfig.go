@@ -16,7 +16,7 @@ type nodeConfigFlags struct {
 	NodeConfig nodeConfigFlag `name:"config" placeholder:"FILE" help:"Configuration file of a node on this machine, from which the command takes the address and the secrets."`
 }
 
-// nodeConfigFlag supplies the address and the secrets that the command line does not have.
+// nodeConfigFlag supplies the address and the API key, unless the command line has them.
 type nodeConfigFlag string
 
 // BeforeResolve is a kong hook that runs if the flag is present.
@@ -25,7 +25,6 @@ func (nodeConfigFlag) BeforeResolve(ctx *kong.Context, path *kong.Path) error {
 	if err != nil {
 		return err
 	}
-	signsJWT := slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "jwt" })
 	keys := slices.Concat(c.APIKeys, c.APIKeysPush, c.APIKeysRead)
 	ctx.AddResolver(kong.ResolverFunc(func(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 		switch {
@@ -33,8 +32,6 @@ func (nodeConfigFlag) BeforeResolve(ctx *kong.Context, path *kong.Path) error {
 			return localURL("admin", c.Admin[0])
 		case flag.Name == "api-key" && len(keys) > 0:
 			return cmp.Or(os.Getenv("GOPUSH_API_KEY"), keys[0].Secret), nil
-		case flag.Name == "hmac-secret-file" && signsJWT:
-			return c.JWTSecretFile, nil
 		}
 		return nil, nil
 	}))

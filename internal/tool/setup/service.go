@@ -12,7 +12,7 @@ import (
 	"gopush/packaging"
 )
 
-// secretsGroup is the group as whose member the service reads its files.
+// secretsGroup is the group through which the service may read its files.
 const secretsGroup = "gopush-secrets"
 
 // lowPorts is a drop-in for the unit, so that it survives upgrades of a package.
@@ -52,16 +52,21 @@ func (p *Plan) serviceFiles() (files []file, err error) {
 // StartService lets the service read the files that Write has created, and starts it. It returns
 // when the node is ready, which may be before the node has its certificate.
 func (p *Plan) StartService(ctx context.Context) error {
-	for _, command := range [][]string{
+	commands := [][]string{
 		{"groupadd", "--system", "--force", secretsGroup},
 		{"chgrp", secretsGroup, p.Dir, p.ConfigFile, p.JWTSecretFile, p.APIKeysFile},
 		{"chmod", "g=rX,o=", p.Dir, p.ConfigFile, p.JWTSecretFile, p.APIKeysFile},
 		{"systemctl", "daemon-reload"},
 		{"systemctl", "enable", "gopush"},
 		{"systemctl", "restart", "gopush"}, // A package has already started the service.
-	} {
+	}
+	for i, command := range commands {
 		if output, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, bytes.TrimSpace(output))
+			var remaining strings.Builder
+			for _, next := range commands[i:] {
+				remaining.WriteString("\n  " + strings.Join(next, " "))
+			}
+			return fmt.Errorf("%s: %w: %s\nCorrect the cause, and run:%s", command[0], err, bytes.TrimSpace(output), &remaining)
 		}
 	}
 	return nil
