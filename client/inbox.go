@@ -58,7 +58,7 @@ type InboxState struct {
 type InboxQuery struct {
 	View   View
 	Before string   // only messages with a lower ID
-	IDs    []string // only these messages, up to 100
+	IDs    []string // if not empty, only these messages, up to 100
 }
 
 // Messages lists messages of the inbox, newest first.

@@ -87,10 +87,10 @@ func Tags(tags map[string]string) PushOption { return func(p *Push) { p.Tags = t
 // Replace replaces the key's earlier messages of the same name, see Push.Replace.
 func Replace(name string) PushOption { return func(p *Push) { p.Replace = name } }
 
-// Edit corrects the message with the given ID, see Push.Edit.
+// Edit corrects the message with the given ID, see Push.Edit. An empty ID pushes a new message.
 func Edit(id string) PushOption { return func(p *Push) { p.Edit = id } }
 
-// At schedules a push for a time, see Push.At.
+// At schedules a push for a time, see Push.At. With the zero time, the push is not scheduled.
 func At(t time.Time) PushOption { return func(p *Push) { p.At = t } }
 
 // Delay schedules a push, see Push.Delay. If d is not positive, the push is due immediately.

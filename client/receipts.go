@@ -70,7 +70,8 @@ func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []Devic
 }
 
 // MarkRead marks the messages of key up to the given ID as read for user, and returns the read
-// marker. If id is empty, it marks all messages. The user is woken for later messages of the key.
+// marker. If id is empty, it marks all messages. The marker also makes the user a member of the
+// key, whom later messages can wake.
 func (p *Publisher) MarkRead(ctx context.Context, key, user, id string) (Position, error) {
 	op := newOperation("mark messages as read in", "POST /v1/keys/{key}/receipts", key)
 	return do[Position](ctx, p, op.withQuery(optional("user", user, "id", id)))

@@ -35,7 +35,8 @@ func (s *tokenSource) use(ctx context.Context, send func(token string) error) er
 	}
 }
 
-// get returns the current token. It first fetches a new one if there is none, or only the refused.
+// get returns the current token. It first fetches a new one if there is none, or if the current
+// token is the one that the server has refused.
 func (s *tokenSource) get(ctx context.Context, refused string) (token string, isNew bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

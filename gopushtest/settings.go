@@ -16,6 +16,8 @@ const defaults = `
 engine = "net"
 loops = 1
 min_free_bytes = 0
+store_timeout = "1m"
+first_packet_timeout = "1m"
 drain_timeout = "0s"
 shutdown_timeout = "1s"`
 

@@ -211,7 +211,7 @@ groups:
         annotations:
           summary: 'The push service of an app does not accept the notifications of {{ $labels.instance }}'
           description: >-
-            "gopush top" names the cause. The node keeps the notifications and tries again. If the service is up, run "gopush phone test USER", correct the phone_app, and reload.
+            "gopush top" names the cause. The node keeps the notifications and tries again. If the service is up, run `gopush phone test USER`, correct the phone_app, and reload.
           manual: docs/features/phones.md#failures
 
       - alert: GopushWebhookFails

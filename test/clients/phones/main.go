@@ -89,6 +89,7 @@ func (t *task) newGoogleSender(client *http.Client) func(device string) string {
 	fcm := must(messaging.NewClient(ctx, config))
 	return func(device string) string {
 		name, err := fcm.Send(ctx, &messaging.Message{
+			//lint:ignore SA1019 Apps register tokens, which the node sends in this field too.
 			Token: device, Data: map[string]string{"key": t.Key, "id": t.ID},
 			Notification: &messaging.Notification{Title: t.Title, Body: t.Body},
 			Android: &messaging.AndroidConfig{
