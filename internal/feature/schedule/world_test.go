@@ -191,17 +191,28 @@ func (a *actor) DeleteItems(ctx context.Context, items []store.Item) error {
 	return a.write(ctx, items, store.Items.DeleteItems)
 }
 
-func (a *actor) CreateItem(ctx context.Context, it store.Item) (stored store.Item, created bool, err error) {
-	err = a.call(func(bool) (err error) { stored, created, err = a.store.CreateItem(ctx, it); return err })
-	return stored, created, err
+// CreateItem does not read the results after an error, because a late call may still write them.
+func (a *actor) CreateItem(ctx context.Context, it store.Item) (store.Item, bool, error) {
+	var stored store.Item
+	var created bool
+	if err := a.call(func(bool) (err error) { stored, created, err = a.store.CreateItem(ctx, it); return err }); err != nil {
+		return store.Item{}, false, err
+	}
+	return stored, created, nil
 }
 
-func (a *actor) GetItems(ctx context.Context, set string, names []string) (found []*store.Item, err error) {
-	err = a.call(func(bool) (err error) { found, err = a.store.GetItems(ctx, set, names); return err })
-	return found, err
+func (a *actor) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
+	var found []*store.Item
+	if err := a.call(func(bool) (err error) { found, err = a.store.GetItems(ctx, set, names); return err }); err != nil {
+		return nil, err
+	}
+	return found, nil
 }
 
-func (a *actor) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
-	err = a.call(func(bool) (err error) { found, err = a.store.ListItems(ctx, set, from, to, limit); return err })
-	return found, err
+func (a *actor) ListItems(ctx context.Context, set, from, to string, limit int) ([]store.Item, error) {
+	var found []store.Item
+	if err := a.call(func(bool) (err error) { found, err = a.store.ListItems(ctx, set, from, to, limit); return err }); err != nil {
+		return nil, err
+	}
+	return found, nil
 }
