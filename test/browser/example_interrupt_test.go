@@ -21,8 +21,9 @@ func TestInterruptEndsExampleCleanly(t *testing.T) {
 	testenv.File(t, "the libraries of the examples", "../../examples/node_modules")
 	dir := t.TempDir()
 	killedBySignal := filepath.Join(dir, "gopush")
-	const script = `#!/bin/sh
-echo '{"msg":"ready","public":["none"],"admin":["none"]}' >&2
+	// The inbox pushes a message when it starts, so the script names a real admin listener.
+	script := `#!/bin/sh
+echo '{"msg":"ready","public":["none"],"admin":["` + testkit.StartNode(t).Admin[0] + `"]}' >&2
 exec sleep 600
 `
 	// Another process writes the script, because a child that a parallel test starts could inherit
