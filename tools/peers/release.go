@@ -26,11 +26,14 @@ func releaseLoads() []releaseLoad {
 	return []releaseLoad{
 		{"broadcast", "broadcast -n 4000 -m 60", cpuPerDelivery},
 		{"unicast-http", "unicast -n 2000 -m 30000", cpuPerMessage},
+		{"unicast-ws", "unicast -n 2000 -m 30000 --protocol ws", cpuPerMessage},
+		{"unicast-ws-rate", "unicast -n 2000 -m 15000 --rate 5000 --protocol ws", cpuPerMessage},
 		{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined", cpuPerMessage},
 		{"unicast-stored", "unicast -n 2000 -m 30000 -p 64 --expire 3600", cpuPerMessage},
 		{"xadd-memory", "store --protocol streams --store memory -p 8 --batch 64 -m 400000", cpuPerPush},
 		{"keys-redis", "keys -k 1000000 --duration 2s", cpuPerPush},
 		{"connect", "connect -n 10000", cpuPerConnection},
+		{"connect-ws", "connect -n 10000 --protocol ws", cpuPerConnection},
 	}
 }
 
