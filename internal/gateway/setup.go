@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"net"
@@ -24,7 +25,8 @@ import (
 // and from net/http. It owns the queue of connections that wait for admission.
 type setup struct {
 	waiting  fair.Queue[id]
-	admitted int // number of connections admitted in the current turn
+	admitted int          // number of connections admitted in the current turn
+	headers  bufio.Reader // reused by parseHeaders
 }
 
 // Match says whether a protocol is the one that a client speaks.

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bufio"
 	"bytes"
 	"net/http"
 	"slices"
@@ -85,12 +84,19 @@ func headersSize(b []byte) int {
 // mentionsWebSocket reports whether the request headers contain the word "websocket". It is a quick
 // test that avoids parsing requests which cannot be WebSocket handshakes.
 func mentionsWebSocket(head []byte) bool {
-	return bytes.Contains(bytes.ToLower(head), []byte("websocket"))
+	word := []byte("websocket")
+	return bytes.Contains(head, word) || bytes.Contains(bytes.ToLower(head), word)
+}
+
+// parseHeaders parses complete HTTP request headers. The caller must not read the request's body.
+func (st *setup) parseHeaders(head []byte) (*http.Request, error) {
+	st.headers.Reset(bytes.NewReader(head))
+	return http.ReadRequest(&st.headers)
 }
 
 // serveWebSocketHandshake serves a WebSocket handshake; other requests go to net/http.
 func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) int {
-	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(b[:size]), size))
+	r, err := st.parseHeaders(b[:size])
 	if err != nil || r.Method != http.MethodGet || r.Header.Get("Upgrade") == "" {
 		st.HandOver(l, c, b)
 		return 0

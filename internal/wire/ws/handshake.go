@@ -27,8 +27,10 @@ func Accept(r *http.Request, subprotocol string) (reply []byte, deflate bool, er
 	if err != nil {
 		return nil, false, err
 	}
+	const fixedSize = 183 // the reply with all header names, but no extension or subprotocol
+	reply = make([]byte, 0, fixedSize+len(extension)+len(subprotocol))
 	reply = append(reply, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "...)
-	reply = append(reply, AcceptKey(key)...)
+	reply = appendAcceptKey(reply, key)
 	if extension != "" {
 		reply = append(reply, "\r\nSec-WebSocket-Extensions: "...)
 		reply = append(reply, extension...)
@@ -42,9 +44,12 @@ func Accept(r *http.Request, subprotocol string) (reply []byte, deflate bool, er
 
 // AcceptKey returns the Sec-WebSocket-Accept that answers a Sec-WebSocket-Key, RFC 6455
 // section 4.2.2, point 5.4.
-func AcceptKey(key string) string {
-	sum := sha1.Sum([]byte(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
-	return base64.StdEncoding.EncodeToString(sum[:])
+func AcceptKey(key string) string { return string(appendAcceptKey(nil, key)) }
+
+func appendAcceptKey(dst []byte, key string) []byte {
+	text := append(make([]byte, 0, sha1.BlockSize), key...)
+	sum := sha1.Sum(append(text, "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"...))
+	return base64.StdEncoding.AppendEncode(dst, sum[:])
 }
 
 // checkUpgrade checks that r is a valid HTTP request to upgrade to WebSocket.
