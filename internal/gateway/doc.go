@@ -113,6 +113,9 @@
 // take the processor from a loop whose call is about to return, and wake another thread. That costs
 // 15 % of a push to one subscriber.
 //
+// Blocking in epoll_wait only while the loop has traffic does not pay either. It saves less than a
+// tenth on unstored pushes at a moderate rate, and makes stored pushes 3 to 7 % more expensive.
+//
 // A publishing goroutine puts the message into the loop's inbox and then tries to take the loop's
 // lock. If it gets the lock, it delivers the messages itself, so that a single push wakes no
 // thread. That saves 30 % of CPU time and latency. If it fails, the holder of the lock checks the
