@@ -155,7 +155,7 @@ func TestOnlyTheAuthorityGrantsAccess(t *testing.T) {
 const (
 	// keyOperations return or change the data of a key, and take no grant. Subscriptions and
 	// positions are not listed, because their functions require one.
-	keyOperations = `.Range .RangeBatch .Backlog .ReadGroup .ReadGroupBatch .ReadPending .AutoClaim .Infos .CountSubscribers
+	keyOperations = `.Range .ScanStream .RangeBatch .Backlog .ReadGroup .ReadGroupBatch .ReadPending .AutoClaim .Infos .CountSubscribers
 		.Streams.Read .streams.Read .Streams.State .Streams.Stop .Presence.Members .Presence.Stats .Presence.Find`
 	// withoutClients is the code that uses keys only for backends, or for the node itself.
 	withoutClients = `feature/events feature/streams feature/versions feature/wake feature/webhook web/messages.go

@@ -43,6 +43,7 @@
 //	Health            can tell that appends would fail             it is assumed to be healthy
 //	DurableReader     may read messages that it can still lose     Range is used
 //	Replicated        may lose such messages in a failover         resumes do not wait
+//	StreamScanner     decodes its messages from a local disk       Range is used
 //	RecordBatcher     needs a round trip for each call             one call for each key
 //	BacklogBatcher    needs a round trip for each call             two or more calls for each resume
 //	MessageBatcher    needs a round trip for each call             one call for each key

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -13,6 +14,9 @@ import (
 
 // replicatedAfter is the age at which a message is assumed to have reached the store's replicas.
 const replicatedAfter = time.Minute
+
+// maxReservedChunks limits the number of chunks for which a page allocates memory in advance.
+const maxReservedChunks = 4096
 
 // State returns the state of a stream, without renewing its TTL. It fails with ErrNotFound or
 // ErrDeleted if the stream has expired or was deleted.
@@ -90,6 +94,10 @@ func (s *Service) readPage(ctx context.Context, key string, r *record, offset in
 		return Page{State: *st}, cmp.Or(err, fmt.Errorf("%w: it is beyond the end", ErrOffset))
 	}
 	p := pageReader{Page: Page{State: *st, Next: offset}, service: s, budget: max(maxBytes, 1)}
+	if offset == 0 && st.Appends > 0 {
+		// The state says how many chunks to expect, so the slice need not be copied as it grows.
+		p.Chunks = make([]Chunk, 0, min(st.Appends, maxReservedChunks))
+	}
 	if err := p.read(ctx, key, st, st.Tail); err != nil {
 		return Page{State: *st}, err
 	}
@@ -113,19 +121,41 @@ func (p *pageReader) read(ctx context.Context, key string, st *State, upTo int64
 		}
 	}
 	for from := max(p.Next+1, st.ID); p.Next < upTo && p.budget > 0; {
-		found, err := p.service.cfg.Store.Range(ctx, key, from, upTo, false, 0, p.budget)
+		last, err := p.readRange(ctx, key, from, upTo)
 		if err != nil {
 			return err
 		}
-		if len(found) == 0 {
+		if last == 0 {
 			return cmp.Or(store.ConfirmMissing(ctx, p.service.cfg.Store, key, upTo), errBroken)
 		}
-		if err := p.add(found); err != nil {
-			return err
-		}
-		from = found[len(found)-1].ID + 1
+		from = last + 1
 	}
 	return nil
+}
+
+// readRange adds messages with from <= ID <= to, with one call of the store. It returns the ID of
+// the last message that it has read, or 0 if the range is empty.
+func (p *pageReader) readRange(ctx context.Context, key string, from, to int64) (last int64, err error) {
+	var addErr error
+	visit := func(e message.StreamEntry) bool {
+		last, addErr = e.ID, p.add(&e)
+		return addErr == nil && p.budget > 0
+	}
+	if s, ok := p.service.cfg.Store.(store.StreamScanner); ok {
+		err = s.ScanStream(ctx, key, from, to, visit)
+		return last, cmp.Or(err, addErr)
+	}
+	found, err := p.service.cfg.Store.Range(ctx, key, from, to, false, 0, p.budget)
+	if err != nil {
+		return 0, err
+	}
+	p.Chunks = slices.Grow(p.Chunks, len(found))
+	for i := range found {
+		if !visit(found[i].StreamEntry()) {
+			break
+		}
+	}
+	return last, addErr
 }
 
 func (p *pageReader) readSource(ctx context.Context, o *Origin, upTo int64) error {
@@ -140,23 +170,17 @@ func (p *pageReader) readSource(ctx context.Context, o *Origin, upTo int64) erro
 	return p.read(ctx, o.Key, &source.State, upTo)
 }
 
-// add adds the payloads of consecutive messages, as far as they fit.
-func (p *pageReader) add(found []message.Message) error {
-	if p.Chunks == nil {
-		p.Chunks = make([]Chunk, 0, len(found))
-	}
-	for i := range found {
-		switch m := &found[i]; {
-		case m.Meta.StreamKind() == message.NoStream || m.VisiblePrev() != p.Next:
-			return errBroken
-		case m.IsControl():
-		case m.Size() > p.budget && len(p.Chunks) > 0:
-			p.budget = 0
-			return nil
-		default:
-			p.Chunks, p.Next = append(p.Chunks, Chunk{m.ID, m.Payload}), m.ID
-			p.budget -= m.Size()
-		}
+// add adds the payload of the next message, or ends the page if the message does not fit.
+func (p *pageReader) add(e *message.StreamEntry) error {
+	switch {
+	case e.Kind == message.NoStream || e.Before != p.Next:
+		return errBroken
+	case len(e.Payload) == 0: // A control message has no data.
+	case e.Size > p.budget && len(p.Chunks) > 0:
+		p.budget = 0
+	default:
+		p.Chunks, p.Next = append(p.Chunks, Chunk{e.ID, e.Payload}), e.ID
+		p.budget -= e.Size
 	}
 	return nil
 }

@@ -214,26 +214,36 @@ func appendHeader(b []byte, m *message.Message) []byte {
 
 // decodeMessage decodes a stored message. Its payload aliases b.
 func decodeMessage(id int64, b []byte) (message.Message, error) {
-	var expires, prev, gid, form int64
-	payload, err := readVarints(b, &expires, &prev, &gid, &form)
-	var meta *message.Meta
-	if err == nil && form&hasMetaFlag != 0 {
-		meta, payload, err = cutMeta(payload)
+	var v messageValue
+	if err := v.decode(b); err != nil {
+		return message.Message{}, err
 	}
+	meta, err := message.DecodeMeta(v.meta)
 	return message.Message{
-		ID: id, Prev: prev, GID: int(gid), Form: message.Form(form &^ hasMetaFlag),
-		Expires: time.UnixMilli(expires), Payload: payload, Meta: meta,
+		ID: id, Prev: v.prev, GID: int(v.gid), Form: message.Form(v.form &^ hasMetaFlag),
+		Expires: time.UnixMilli(v.expires), Payload: v.payload, Meta: meta,
 	}, err
 }
 
-// cutMeta decodes the Meta at the beginning of b, and returns it with the rest of b.
-func cutMeta(b []byte) (meta *message.Meta, rest []byte, err error) {
-	var size int64
-	if b, err = readVarints(b, &size); err != nil || size < 0 || size > int64(len(b)) {
-		return nil, nil, errCorrupt
+// messageValue is the value of a message's entry. Its Meta is still encoded.
+type messageValue struct {
+	expires, prev, gid, form int64
+	meta, payload            []byte
+}
+
+// decode fills an empty messageValue from b. Afterwards, v.meta and v.payload alias b.
+func (v *messageValue) decode(b []byte) (err error) {
+	if b, err = readVarints(b, &v.expires, &v.prev, &v.gid, &v.form); err != nil {
+		return err
 	}
-	meta, err = message.DecodeMeta(b[:size])
-	return meta, b[size:], err
+	var size int64
+	if v.form&hasMetaFlag != 0 {
+		if b, err = readVarints(b, &size); err != nil || size < 0 || size > int64(len(b)) {
+			return errCorrupt
+		}
+	}
+	v.meta, v.payload = b[:size], b[size:]
+	return nil
 }
 
 // decodeExpires returns the expiry time, in Unix ms, of an encoded message or token.

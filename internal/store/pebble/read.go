@@ -13,34 +13,46 @@ import (
 )
 
 // Range implements store.Store.
-func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	in, err := s.db.acquireInstance(ctx)
+func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (found []message.Message, err error) {
+	err = s.readMessages(ctx, key, from, to, func(iter *pebbledb.Iterator, count int) error {
+		if limit <= 0 || limit > count {
+			limit = count
+		}
+		found, err = s.collect(ctx, iter, key, reverse, limit, maxBytes)
+		return err
+	})
 	if err != nil {
 		return nil, err
+	}
+	return found, nil
+}
+
+// readMessages calls read with an iterator over the key's messages with from <= ID <= to, and with
+// the number of all messages of the key. It does not call read if the range is known to be empty.
+func (s *messageStore) readMessages(ctx context.Context, key string, from, to int64, read func(iter *pebbledb.Iterator, count int) error) error {
+	in, err := s.db.acquireInstance(ctx)
+	if err != nil {
+		return err
 	}
 	defer in.inUse.RUnlock()
 	r, found, err := in.record(key)
 	if err != nil || !found || r.count == 0 || max(from, r.first) > to {
-		return nil, err
+		return err
 	}
 	if err := in.backlog.drain(ctx); err != nil {
-		return nil, unavailable(err)
+		return unavailable(err)
 	}
 	// Start no lower than r.first, the oldest stored message, because skipping deleted messages is
 	// slow.
 	iter, err := newMessageIter(in.db, key, max(from, r.first), to)
 	if err != nil {
-		return nil, unavailable(err)
+		return unavailable(err)
 	}
 	defer iter.Close()
-	if limit <= 0 || int64(limit) > r.count {
-		limit = int(r.count)
+	if err := read(iter, int(r.count)); err != nil {
+		return unavailable(err)
 	}
-	got, err := s.collect(ctx, iter, key, reverse, limit, maxBytes)
-	if err != nil {
-		return nil, unavailable(err)
-	}
-	return got, nil
+	return nil
 }
 
 // RangeDurable implements store.DurableReader. It refuses to read after a disk failure, because the
