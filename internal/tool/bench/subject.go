@@ -154,7 +154,7 @@ func (c *Config) allSubjects() []subject {
 	for _, p := range []Protocol{TCP, WebSocket, TLS, WSS, Events, Lines, Centrifuge, Presence, PresenceTLS, Joins, Devices, Deltas, Filters, Pusher, Redis, Streams} {
 		all = append(all, &gopush{binary: c.Binary, protocol: p})
 	}
-	for _, p := range []Protocol{TCP, WebSocket, WSS, Centrifuge, Redis, Streams} {
+	for _, p := range []Protocol{TCP, WebSocket, WSS, Centrifuge, Devices, Redis, Streams} {
 		all = append(all, &gopush{binary: c.Other, protocol: p, other: true})
 	}
 	for _, p := range []Protocol{TCP, WebSocket, Redis} {
