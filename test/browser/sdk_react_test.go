@@ -77,6 +77,7 @@ func installPackage(t *testing.T, dir string) {
 // runBuildTool is like testkit.RunToEnd, but has no timeout, which a busy machine could exceed.
 func runBuildTool(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
+	cmd.Env = append(cmd.Environ(), "NODE_EXTRA_CA_CERTS="+extraCertificates)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, output)
 	}
