@@ -60,6 +60,12 @@ const browserTimeout = 6 * testkit.WaitTimeout
 // browser count as repetitions.
 func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 	t.Parallel()
+	runInBrowsers(t, test)
+}
+
+// runInBrowsers is like forEachBrowser, but does not make t parallel. A test that needs the active
+// window calls it directly, because other tests would open their windows in front of that one.
+func runInBrowsers(t *testing.T, test func(t *testing.T, b *browser)) {
 	for _, b := range browsers {
 		t.Run(b.name, func(t *testing.T) {
 			if b != browsers[0] {

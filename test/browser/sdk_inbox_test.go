@@ -136,6 +136,13 @@ func (p *tab) awaitItems(titles ...string) {
 		quoteJS(strings.Join(titles, ",")))
 }
 
+// focusPage activates the window, and makes the Tab key start at the top of the page.
+func (p *tab) focusPage() {
+	p.t.Helper()
+	p.call("browsingContext.activate", nil, nil)
+	p.evaluate("document.body.tabIndex = -1; document.body.focus()")
+}
+
 func (p *tab) awaitFocus(selector string) {
 	p.t.Helper()
 	p.await("document.activeElement.matches(" + quoteJS(selector) + ")")
@@ -158,7 +165,7 @@ func (p *tab) expectAccessible() {
 }
 
 func TestInboxComponentWorksWithKeyboard(t *testing.T) {
-	forEachBrowser(t, func(t *testing.T, b *browser) {
+	runInBrowsers(t, func(t *testing.T, b *browser) {
 		s := startSDKSite(t)
 		s.push("inbox:#ada", "a", "b", "c")
 		p := s.open(b.newTab(t), "ada", "", "renderInbox({pageSize: 2})")
@@ -168,6 +175,7 @@ func TestInboxComponentWorksWithKeyboard(t *testing.T) {
 			}
 		}
 		p.awaitText(".gopush-badge", "3")
+		p.focusPage()
 		press("Tab", "Enter")
 		p.awaitFocus("[role=dialog]")
 		p.awaitItems("*c", "*b", "*a") // The end of the first page is in view, so the second one loads.
