@@ -116,6 +116,9 @@ func withUnknownOutcome(err error, maybeStored bool) error {
 	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() || isStreamOver(err) {
 		return err
 	}
+	if serverErr.Code == "producer_gap" {
+		return err // The stream lacks an earlier append, so it cannot contain this one.
+	}
 	return &Error{
 		Status: serverErr.Status, Code: CodeUnknown, RetryAfter: serverErr.RetryAfter,
 		Message: "an earlier try may have been taken; the last one: " + serverErr.Error(),

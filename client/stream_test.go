@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -60,6 +61,32 @@ func TestWriterJoinsWritesAndStoresEachByteOnce(t *testing.T) {
 	wantStream(t, p, text+text, nil)
 	if posts.Load() > 30 {
 		t.Errorf("the writer has sent %d requests, want at most 30", posts.Load())
+	}
+}
+
+// A restore interrupts the writer's requests, so the writer learns of the loss in a retry.
+func TestWriterReportsLostAppendsAfterRetry(t *testing.T) {
+	t.Parallel()
+	// Only the first POST has an unknown outcome. The second one gets the answer of a restored node.
+	var posts atomic.Int32
+	p := observe(t, start(t), func(r *http.Request, resp *http.Response) error {
+		if r.Method != http.MethodPost {
+			return nil
+		}
+		switch posts.Add(1) {
+		case 1:
+			return io.ErrUnexpectedEOF
+		case 2:
+			resp.StatusCode = http.StatusConflict
+			resp.Body = io.NopCloser(strings.NewReader(`{"error":{"code":"producer_gap","message":"an append is missing"}}`))
+		}
+		return nil
+	})
+	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{}))
+	must(io.WriteString(w, "a"))
+	err := w.Close()
+	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "producer_gap" {
+		t.Errorf("Close() = %v, want the code producer_gap", err)
 	}
 }
 
