@@ -159,8 +159,18 @@ func newWebSettings(cfg *config.Config) *web.Settings {
 		APIKeys:         newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
 		Pages:           trust.OriginPolicy{Allowed: cfg.AllowedOrigins, BlockRemoteSites: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
 		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
-		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
+		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins, Domains: certificateDomains(cfg),
 	}
+}
+
+// certificateDomains returns the domains for which the public listeners obtain certificates.
+func certificateDomains(cfg *config.Config) (domains []string) {
+	for _, a := range cfg.Public {
+		if a.ACME != "" {
+			domains = append(domains, a.ACME)
+		}
+	}
+	return domains
 }
 
 // newAPIKeys returns the API keys of cfg with their rights.

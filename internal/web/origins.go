@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -48,6 +49,9 @@ func (l *listener) isDNSRebinding(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !trust.FromContext(r.Context()).IsLocal() || l.cfg.Settings().isAllowedHost(r.Host) {
 		return false
+	}
+	if slices.Contains(l.cfg.Settings().Domains, hostname(r.Host)) {
+		return false // The name belongs to this node, so no other site controls its DNS records.
 	}
 	site := url.URL{Scheme: "http", Host: r.Host}
 	return cmp.Or(site.Port(), defaultPort(r)) == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))

@@ -162,6 +162,7 @@ type Settings struct {
 	TrustedNetworks []netip.Prefix
 	TrustedProxies  []netip.Prefix // proxies trusted to report the client's address
 	AllowedHosts    []string       // extra host names that loopback listeners accept
+	Domains         []string       // lower-case names for which public listeners obtain certificates
 	AdminOrigins    []string       // origins whose pages may use admin and ops listeners
 }
 

@@ -130,6 +130,22 @@ func TestInitShowsWhyTheCARefuses(t *testing.T) {
 	}
 }
 
+// The check for DNS rebinding must not mistake the node's own domain for that of another site.
+func TestLocalClientMayUseDomainOfCertificate(t *testing.T) {
+	t.Parallel()
+	public := testenv.FreeAddress(t)
+	s, _ := prepareServerWithCA(t, public, public)
+	s.run(s.block("sh install"))
+	_, port, _ := strings.Cut(public, ":")
+	for host, want := range map[string]string{testkit.CADomain: `"unread":0`, "site.example": `"code":"host"`} {
+		got := s.run(s.adapt.Replace(`token=$(gopush token --config /etc/gopush/gopush.toml --jwt --user 42)
+			curl -H "Authorization: Bearer $token" -H "Host: ` + host + ":" + port + `" https://push.example.com/v1/inbox/inbox:%2342`))
+		if !strings.Contains(got, want) {
+			t.Errorf("with the host %s, the inbox is %s, want %s", host, got, want)
+		}
+	}
+}
+
 // This test also turns on the examples that init has written as comments.
 func TestDocsBehindCaddy(t *testing.T) {
 	t.Parallel()
