@@ -235,7 +235,7 @@ soak: ## Connect and disconnect clients under load for DURATION (default 10m), a
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)
 
 proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=REGEXP selects runs
-	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.jsonl
+	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(value ONLY)' -proof.results testdata/results.jsonl
 	$(GO) test -count=1 -run '^TestTables' ./test/proof -update
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
