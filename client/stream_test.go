@@ -67,7 +67,8 @@ func TestWriterJoinsWritesAndStoresEachByteOnce(t *testing.T) {
 // A restore interrupts the writer's requests, so the writer learns of the loss in a retry.
 func TestWriterReportsLostAppendsAfterRetry(t *testing.T) {
 	t.Parallel()
-	// Only the first POST has an unknown outcome. The second one gets the answer of a restored node.
+	// Only the first POST has an unknown outcome. The second one gets the answer of a restored
+	// node.
 	var posts atomic.Int32
 	p := observe(t, start(t), func(r *http.Request, resp *http.Response) error {
 		if r.Method != http.MethodPost {

@@ -8,15 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/base/sleep"
 	"gopush/internal/feature/events"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
 )
 
-// A cluster of 0.4.0 is upgraded, gets schedules, replacements, a mute and phones, returns to 0.4.0,
-// and is upgraded again. Clients are connected and backends push all the time.
+// A cluster of 0.4.0 is upgraded, gets schedules, replacements, a mute and phones, returns to
+// 0.4.0, and is upgraded again. Clients are connected and backends push all the time.
 func TestFeaturesSurviveRollingReturnToTheRelease(t *testing.T) {
 	released := server.Released(t)
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
@@ -153,11 +152,12 @@ func (c *upgradedCluster) createSchedules() {
 func (c *upgradedCluster) checkSchedulesOnRelease() {
 	key := c.KeyOf(c.Members[0])
 	before := c.payloads(key)
-	sleep.For(c.T.Context(), 1500*time.Millisecond) // At least one more push becomes due.
+	testkit.WaitOut(c.T, 1500*time.Millisecond) // At least one more push becomes due.
 	c.expectPayloads(key, before...)
 }
 
-// checkSchedulesAfterUpgrade checks that each due push is stored once, and that all others still wait.
+// checkSchedulesAfterUpgrade checks that each due push is stored once, and that all others still
+// wait.
 func (c *upgradedCluster) checkSchedulesAfterUpgrade() {
 	due := testkit.NumberRange(0, min(int(time.Since(c.scheduleStart).Seconds()), scheduledPerKey-1))
 	for _, key := range c.KeysOfAll(c.Members...) {
@@ -185,8 +185,8 @@ func (c *upgradedCluster) retryTimeout() time.Duration {
 
 func phoneOf(user string) string { return testkit.PhoneToken("expo", user) }
 
-// createPhonesAndMute gives phones to three users. Ann and Bob share two rooms, which Bob mutes. Cat
-// gets a notification that stays in the queue, because the service fails.
+// createPhonesAndMute gives phones to three users. Ann and Bob share two rooms, which Bob mutes.
+// Cat gets a notification that stays in the queue, because the service fails.
 func (c *upgradedCluster) createPhonesAndMute() {
 	for _, user := range []string{"ann", "bob", "cat"} {
 		c.call("POST", "/v1/users/"+user+"/phones", fmt.Sprintf(`{"app":"expo","token":%q}`, phoneOf(user)))
@@ -202,7 +202,8 @@ func (c *upgradedCluster) createPhonesAndMute() {
 	c.phones.Await(c.T, phoneOf("cat"), 1)
 }
 
-// checkPhonesAndMuteOnRelease checks that 0.4.0 ignores the mute. This wake-up never reaches a phone.
+// checkPhonesAndMuteOnRelease checks that 0.4.0 ignores the mute. This wake-up never reaches a
+// phone.
 func (c *upgradedCluster) checkPhonesAndMuteOnRelease() {
 	c.expectWakeUp("room1", "ann", "bob")
 	// The leader handles deadlines in order, so a second wake-up proves that the first is finished.
@@ -218,7 +219,8 @@ func (c *upgradedCluster) checkPhonesAndMuteAfterUpgrade() {
 	c.expectNotifications("bob")
 }
 
-// expectWakeUp pushes a message whose text is its key, and waits for the event that wakes the users.
+// expectWakeUp pushes a message whose text is its key, and waits for the event that wakes the
+// users.
 func (c *upgradedCluster) expectWakeUp(key string, users ...string) {
 	c.T.Helper()
 	c.node().Push(key, fmt.Sprintf(`{"text":%q}`, key), "?expire=3600&wake_after=1")

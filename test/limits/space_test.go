@@ -225,7 +225,8 @@ func TestShareEndsWithItsData(t *testing.T) {
 		if !testkit.PollFor(2*time.Minute, func() bool { return readSpace(t, n).ClientBytes < smallStore/10 }) {
 			t.Fatal("the deleted messages still count after two minutes")
 		}
-		// The first connection has answered no pings during the wait, so the node may have closed it.
+		// The first connection has answered no pings during the wait, so the node may have closed
+		// it.
 		u.connect(n)
 		if r := u.wire.Ask("publish", `{"channel":"room:large","data":1}`); r.Error.Code != 0 {
 			t.Errorf("the user publishes after the deletion: %+v", r.Error)
