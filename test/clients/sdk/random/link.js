@@ -15,9 +15,9 @@ export class Link {
     return `http://127.0.0.1:${server.address().port}`;
   }
 
-  /** Whether the browser still holds a connection that has died. */
-  get hasDeadConnection() {
-    return [...this.#pairs].some(({ isDead }) => isDead);
+  /** Reports whether the connection from the given port of the browser has died. */
+  hasDied(port) {
+    return [...this.#pairs].some(({ near, isDead }) => isDead && near.remotePort === port);
   }
 
   /** Ends all connections, and tells only the node. */
@@ -40,10 +40,7 @@ export class Link {
     const pair = { near, far, isDead: this.isDead };
     this.#pairs.add(pair);
     far.on("data", (data) => pair.isDead || near.write(data)).on("close", () => pair.isDead || near.destroySoon());
-    near.on("data", (data) => {
-      if (!pair.isDead) far.write(data);
-      else if (data[0] === 0x88) near.destroy(); // With this close frame, the browser has given up.
-    }).on("close", () => {
+    near.on("data", (data) => pair.isDead || far.write(data)).on("close", () => {
       this.#pairs.delete(pair);
       far.destroy();
     });

@@ -118,7 +118,9 @@ async function settle(label, { missesPings = true } = {}) {
       if (missesPings) tabs.forEach((tab) => tab.missPing());
       const shown = tab.describe();
       // The node is asked only when the tab claims to be up to date.
-      assert.ok(Object.values(shown).every(([status]) => status === "live" || status === "failed"), `${tab.name}: ${JSON.stringify(shown)}`);
+      for (const [name, { state }] of Object.entries(tab.values)) {
+        assert.ok(state.status === "live" || state.status === "failed", `${tab.name}: ${name} is ${state.status}: ${state.error}`);
+      }
       assert.deepEqual({ [tab.name]: shown }, { [tab.name]: await findTruth(tab) });
     });
     tab.knowsLogin = true;

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { connect, GopushError } from "gopush";
 import { Link } from "./link.js";
 
-const websocket = createRequire(new URL("../../centrifuge/", import.meta.url))("ws");
+const WebSocket = createRequire(new URL("../../centrifuge/", import.meta.url))("ws");
 
 export const users = ["ada", "ben"];
 
@@ -32,6 +32,8 @@ export class Tab {
   /** The last token of each user. */
   tokens = {};
   #pingDelay = hour * ++tabCount;
+  /** The local port of the WebSocket that has opened last. */
+  #port;
 
   /** `world` has the current backend and the text of the streams. The lifetime is in seconds. */
   constructor(name, world, tokenLifetime) {
@@ -39,6 +41,13 @@ export class Tab {
   }
 
   async open() {
+    const notePort = ({ socket }) => (this.#port = socket.localPort);
+    const websocket = class extends WebSocket {
+      constructor(...args) {
+        super(...args);
+        this.on("upgrade", notePort);
+      }
+    };
     const centrifuge = { websocket, timeout: 1500, minReconnectDelay: 50, maxReconnectDelay: 200, maxServerPingDelay: this.#pingDelay };
     const token = async () => (this.tokenFaults.length > 0 ? this.tokenFaults.shift()() : this.sign());
     const keyToken = async (key) => (key === "secret:1" ? this.#signKey(key) : undefined);
@@ -80,7 +89,7 @@ export class Tab {
 
   /** Lets the time pass after which the SDK misses the node's ping on a dead connection. */
   missPing() {
-    if (!this.link.hasDeadConnection) return;
+    if (!this.link.hasDied(this.#port)) return;
     pingTimers.get(this.#pingDelay)?.();
     pingTimers.delete(this.#pingDelay);
   }
