@@ -296,7 +296,14 @@ func TestPhonesAndTheirJobsSurviveAReturnToTheRelease(t *testing.T) {
 	browsers.RespondWithStatus(503)
 	n.hold(p, "inbox:#ann")
 	b.Await(1)
-	n.Kill()
+	// A wake-up or an attempt that is interrupted may be repeated. So the test waits for a later
+	// wake-up, and then lets the node finish its writes.
+	later := n.newPhone("ios", "bob")
+	n.wake("inbox:#bob", "later")
+	n.expect(later, "later")
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
 
 	old := testkit.StartNodeWith(t, n.Dir, []string{released}, webPushFlags(browsers)...)
 	witness := subscribeWebPush(old, browsers, signUserJWT(t, "ann"), "room")
