@@ -12,3 +12,12 @@ func RequireInbox(nodes Nodes) error {
 	}
 	return nil
 }
+
+// BeforeVersion6 returns the sorted names of the nodes that run a version before 0.6.0. It does not
+// block.
+func BeforeVersion6(nodes Nodes) []string {
+	if cluster, ok := nodes.(interface{ BeforeVersion6() []string }); ok {
+		return cluster.BeforeVersion6()
+	}
+	return nil
+}

@@ -28,10 +28,12 @@ const (
 	featureStreams = "streams"
 	// featureInbox means that the node knows marks, replacements, edits, schedules and phones.
 	featureInbox = "inbox"
+	// featureVersion6 means that the node runs version 0.6.0 or later.
+	featureVersion6 = "0.6"
 )
 
 func features() []string {
-	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease, featureStreams, featureInbox}
+	return []string{featureRenew, featureReach, featureFeed, featureInform, featureUsers, featureLease, featureStreams, featureInbox, featureVersion6}
 }
 
 // HoldsLease reports whether the node disconnects its clients when it has been frozen or cut off.

@@ -15,3 +15,6 @@ func (d *dialledConn) checkInbox(p *message.Push) error {
 
 // PeersWithoutInbox is like PeersWithoutStreams for the nodes before version 0.5.0.
 func (ls *Links) PeersWithoutInbox() []string { return ls.peersWithout(featureInbox) }
+
+// PeersBeforeVersion6 is like PeersWithoutStreams for the nodes before version 0.6.0.
+func (ls *Links) PeersBeforeVersion6() []string { return ls.peersWithout(featureVersion6) }
