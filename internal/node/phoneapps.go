@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/config"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // phoneApps returns the apps of a configuration. It reuses the previous apps that have not changed,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/config"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/webpush"
 	"gopush/internal/message"

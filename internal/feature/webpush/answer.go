@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // fcmRetryAfter is the wait that FCM documents for the status 429 without Retry-After.

@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 func TestAnswersOfTheKnownServices(t *testing.T) {

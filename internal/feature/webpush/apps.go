@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/base/sleep"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // appTable holds the configured apps. The queue of an app that has left the configuration stays, and

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // Much time can pass between the start of an attempt and its request: the hook or the store may be

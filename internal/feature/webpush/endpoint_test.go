@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // The names and addresses in this file are only parsed. Requests go to the tests' own servers.

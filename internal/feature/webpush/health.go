@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // health tracks whether a push service is failing. A service counts as failing from a failed

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 func TestTicketsDoNotHideFailedReceipts(t *testing.T) {

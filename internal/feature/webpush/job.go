@@ -13,7 +13,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/wake"
 	"gopush/internal/store"
 )

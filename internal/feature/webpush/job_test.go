@@ -16,7 +16,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/access/authority"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/wake"
 )
 

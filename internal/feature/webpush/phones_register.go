@@ -10,7 +10,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"

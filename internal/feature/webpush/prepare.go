@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"gopush/internal/base/outbound"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // newClient returns the client for one push service. It follows no redirects and uses no proxy,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/wake"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/web"

@@ -8,7 +8,7 @@ import (
 
 	"gopush/internal/base/metric"
 	"gopush/internal/base/pace"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 )
 
 // dropReason says why a notification was not sent. It is a label of a metric.

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )

@@ -27,7 +27,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/wake"
 	"gopush/internal/message"

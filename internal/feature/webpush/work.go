@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/base/pace"
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 	"gopush/internal/testkit/phonemock"
 )

@@ -3,7 +3,7 @@ package provider_test
 import (
 	"testing"
 
-	"gopush/internal/feature/provider"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/testkit/phonemock"
 )
 
