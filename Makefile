@@ -208,6 +208,7 @@ lint-site: docs
 
 # The pattern matches a temporary file of the website's build.
 lint-js: lint-deps
+	tools/js/node_modules/.bin/prettier --check .
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js --ignore-pattern '**/*.timestamp-*' .
 	tools/js/node_modules/.bin/tsc --project examples
 
