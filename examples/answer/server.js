@@ -34,7 +34,11 @@ const routes = {
 
   "POST /api/chat": async (request) => {
     if (findUser()) await gopush.createStream(keyOf("chat", (await readJSON(request)).chat));
-    return { url: publicUrl, user: findUser(), model: process.env.MODEL_URL ? process.env.MODEL_NAME : null };
+    return {
+      url: publicUrl,
+      user: findUser(),
+      model: process.env.MODEL_URL ? process.env.MODEL_NAME : null,
+    };
   },
 
   "GET /api/token": async () => ({ token: findUser() && (await gopush.signToken(user)) }),
@@ -52,7 +56,10 @@ const routes = {
     await ready;
     await gopush.createStream(key);
     await gopush.appendToStream(chatKey, { id, question });
-    child.send({ writeUrl: `${adminUrl}/v1/stream/${encodeURIComponent(key)}`, apiKey, messages }, (error) => error && console.error(error));
+    child.send(
+      { writeUrl: `${adminUrl}/v1/stream/${encodeURIComponent(key)}`, apiKey, messages },
+      (error) => error && console.error(error),
+    );
   },
 
   "POST /api/kill": async (request) => {
@@ -66,7 +73,10 @@ if (process.env.MODEL_URL && !process.env.MODEL_NAME) {
   console.error("MODEL_URL is set, so also set MODEL_NAME to the name of a model.");
   process.exit(2);
 }
-const { gopush, publicUrl, adminUrl, apiKey } = await startGopush(new URL("gopush.toml", import.meta.url), {});
+const { gopush, publicUrl, adminUrl, apiKey } = await startGopush(
+  new URL("gopush.toml", import.meta.url),
+  {},
+);
 const port = await serve(new URL("public/", import.meta.url), routes);
 console.log(`The answer page is at http://127.0.0.1:${port}`);
 console.log(`The console of its node is at ${adminUrl}`);

@@ -37,9 +37,17 @@ async function* fixedAnswer() {
  * @param {AbortSignal} abortSignal
  */
 async function modelAnswer(baseURL, messages, abortSignal) {
-  const model = createOpenAICompatible({ name: "model", baseURL, apiKey: MODEL_API_KEY })(MODEL_NAME);
-  const result = streamText({ model, messages: await convertToModelMessages(messages), abortSignal });
-  return result.toUIMessageStream({ onError: () => "The model has failed. The backend's log has the cause." });
+  const model = createOpenAICompatible({ name: "model", baseURL, apiKey: MODEL_API_KEY })(
+    MODEL_NAME,
+  );
+  const result = streamText({
+    model,
+    messages: await convertToModelMessages(messages),
+    abortSignal,
+  });
+  return result.toUIMessageStream({
+    onError: () => "The model has failed. The backend's log has the cause.",
+  });
 }
 
 /** @param {{writeUrl: string, apiKey: string, messages: import("ai").UIMessage[]}} job */
@@ -47,7 +55,9 @@ async function writeAnswer({ writeUrl, apiKey, messages }) {
   const modelRequest = new AbortController();
   try {
     await toDurableStreamResponse({
-      source: MODEL_URL ? await modelAnswer(MODEL_URL, messages, modelRequest.signal) : fixedAnswer(),
+      source: MODEL_URL
+        ? await modelAnswer(MODEL_URL, messages, modelRequest.signal)
+        : fixedAnswer(),
       stream: { writeUrl, headers: { Authorization: `Bearer ${apiKey}` }, createIfMissing: false },
       mode: "await",
     });

@@ -44,7 +44,11 @@ const routes = {
       throw new HttpError(409, "Somebody else has this name.");
     }
     const session = randomUUID();
-    sessions.set(session, { id: `user-${randomUUID().slice(0, 8)}`, name, isModerator: !users.some((user) => user.isModerator) });
+    sessions.set(session, {
+      id: `user-${randomUUID().slice(0, 8)}`,
+      name,
+      isModerator: !users.some((user) => user.isModerator),
+    });
     response.setHeader("Set-Cookie", `chat_session=${session}; Path=/; HttpOnly; SameSite=Strict`);
   },
 
@@ -62,7 +66,13 @@ const routes = {
   // Other clients see the claim "info" in presence, and with each message of this user.
   "GET /api/token": async (request) => {
     const user = sessions.get(sessionOf(request));
-    return { token: user ? await gopush.signToken(user.id, { info: { name: user.name, isModerator: user.isModerator } }) : null };
+    return {
+      token: user
+        ? await gopush.signToken(user.id, {
+            info: { name: user.name, isModerator: user.isModerator },
+          })
+        : null,
+    };
   },
 
   "POST /api/remove": async (request) => {
@@ -94,7 +104,10 @@ async function endSessions(user) {
   await gopush.revokeUser(user.id);
 }
 
-const { gopush, publicUrl, adminUrl } = await startGopush(new URL("gopush.toml", import.meta.url), {});
+const { gopush, publicUrl, adminUrl } = await startGopush(
+  new URL("gopush.toml", import.meta.url),
+  {},
+);
 const port = await serve(new URL("public/", import.meta.url), routes);
 console.log(`The chat is at http://127.0.0.1:${port}`);
 console.log(`The console of its node is at ${adminUrl}`);

@@ -15,7 +15,11 @@ const fallbacks = new Map();
 let likes = 0;
 let cups = 2;
 
-const comment = () => ({ title: "Ben answered your question", text: `“The teapot holds ${cups} cups.”`, icon: "/comment.svg" });
+const comment = () => ({
+  title: "Ben answered your question",
+  text: `“The teapot holds ${cups} cups.”`,
+  icon: "/comment.svg",
+});
 
 /**
  * Reaches the user in another way. A real application sends an email or a text message here.
@@ -34,7 +38,11 @@ async function sendFallback(event) {
 const routes = {
   ...loginRoutes,
 
-  "GET /api/session": async () => ({ url: publicUrl, user: findUser(), token: findUser() && (await gopush.signToken(user)) }),
+  "GET /api/session": async () => ({
+    url: publicUrl,
+    user: findUser(),
+    token: findUser() && (await gopush.signToken(user)),
+  }),
 
   "POST /api/notify": async (request) => {
     const { text } = await readJSON(request);
@@ -47,7 +55,11 @@ const routes = {
   "POST /api/like": async (request) => {
     await readJSON(request);
     const title = ++likes === 1 ? "Cleo likes your review" : `${likes} people like your review`;
-    await gopush.push(key, { title, text: "“The best kettle I have owned.”", icon: "/like.svg" }, { replace: "review:7" });
+    await gopush.push(
+      key,
+      { title, text: "“The best kettle I have owned.”", icon: "/like.svg" },
+      { replace: "review:7" },
+    );
   },
 
   "POST /api/correct": async (request) => {
@@ -58,7 +70,11 @@ const routes = {
 
   "POST /api/remind": async (request) => {
     await readJSON(request);
-    const reminder = { title: "Your tea tasting starts soon", text: "Join us at the counter.", icon: "/reminder.svg" };
+    const reminder = {
+      title: "Your tea tasting starts soon",
+      text: "Join us at the counter.",
+      icon: "/reminder.svg",
+    };
     await gopush.push(key, reminder, { delay: 3, schedule: "tasting" });
   },
 

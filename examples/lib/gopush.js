@@ -18,7 +18,8 @@ import { Gopush } from "gopush/server";
  * @returns {Promise<{gopush: Gopush, publicUrl: string, adminUrl: string, apiKey: string}>}
  */
 export function startGopush(configFile, variables) {
-  const binary = process.env.EXAMPLE_GOPUSH ?? fileURLToPath(new URL("../../bin/gopush", import.meta.url));
+  const binary =
+    process.env.EXAMPLE_GOPUSH ?? fileURLToPath(new URL("../../bin/gopush", import.meta.url));
   const data = mkdtempSync(join(tmpdir(), "gopush-example-"));
   const apiKey = randomBytes(24).toString("hex");
   const jwtSecret = randomBytes(32).toString("hex");
@@ -35,10 +36,14 @@ export function startGopush(configFile, variables) {
       ...variables,
     },
   });
-  node.on("error", (error) => console.error(`Cannot start gopush; run "make build" first. ${error.message}`));
+  node.on("error", (error) =>
+    console.error(`Cannot start gopush; run "make build" first. ${error.message}`),
+  );
   // A terminal sends its interrupt to the node, too, and a second signal ends the node at once. So
   // the end by one of these signals is as good as the exit code 0.
-  node.on("close", (code, signal) => process.exit(code === 0 || signal === "SIGINT" || signal === "SIGTERM" ? 0 : 1));
+  node.on("close", (code, signal) =>
+    process.exit(code === 0 || signal === "SIGINT" || signal === "SIGTERM" ? 0 : 1),
+  );
   process.on("SIGINT", () => node.kill());
   process.on("SIGTERM", () => node.kill());
   process.on("exit", () => {
@@ -51,7 +56,12 @@ export function startGopush(configFile, variables) {
       const entry = line.startsWith("{") ? JSON.parse(line) : {};
       if (entry.msg === "ready") {
         const adminUrl = `http://${entry.admin[0]}`;
-        resolve({ gopush: new Gopush({ url: adminUrl, apiKey, jwtSecret }), publicUrl: `http://${entry.public[0]}`, adminUrl, apiKey });
+        resolve({
+          gopush: new Gopush({ url: adminUrl, apiKey, jwtSecret }),
+          publicUrl: `http://${entry.public[0]}`,
+          adminUrl,
+          apiKey,
+        });
       } else if (entry.level !== "INFO") {
         console.error(line);
       }

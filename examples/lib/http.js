@@ -51,14 +51,25 @@ export async function readJSON(request) {
 }
 
 /** @type {Record<string, string>} */
-const contentTypes = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".jsx": "text/javascript", ".svg": "image/svg+xml" };
+const contentTypes = {
+  ".html": "text/html",
+  ".css": "text/css",
+  ".js": "text/javascript",
+  ".jsx": "text/javascript",
+  ".svg": "image/svg+xml",
+};
 
 /**
  * Returns a script or a stylesheet together with everything that it imports.
  * @param {URL} file
  */
 async function bundle(file) {
-  const { outputFiles } = await build({ entryPoints: [fileURLToPath(file)], bundle: true, format: "esm", write: false });
+  const { outputFiles } = await build({
+    entryPoints: [fileURLToPath(file)],
+    bundle: true,
+    format: "esm",
+    write: false,
+  });
   return outputFiles[0].contents;
 }
 
@@ -74,7 +85,9 @@ async function sendFile(directory, path, response) {
     throw new HttpError(404, "There is no such page.");
   }
   const content = await (/\.(jsx?|css)$/.test(name) ? bundle : readFile)(new URL(name, directory));
-  response.writeHead(200, { "Content-Type": `${contentTypes[extname(name)]}; charset=utf-8` }).end(content);
+  response
+    .writeHead(200, { "Content-Type": `${contentTypes[extname(name)]}; charset=utf-8` })
+    .end(content);
 }
 
 /**
@@ -87,11 +100,14 @@ async function sendFile(directory, path, response) {
 export async function serve(directory, routes) {
   const server = createServer(async (request, response) => {
     /** @type {(status: number, body: unknown) => unknown} */
-    const send = (status, body) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(body));
+    const send = (status, body) =>
+      response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(body));
     const path = (request.url ?? "/").split("?")[0];
     const route = routes[`${request.method} ${path}`];
     try {
-      await (route ? route(request, response).then((body) => send(200, body ?? {})) : sendFile(directory, path, response));
+      await (route
+        ? route(request, response).then((body) => send(200, body ?? {}))
+        : sendFile(directory, path, response));
     } catch (error) {
       if (error instanceof HttpError) {
         send(error.status, { error: error.message });

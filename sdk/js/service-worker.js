@@ -4,10 +4,22 @@
 self.addEventListener("push", (event) => {
   // The member "msg" is missing if the message is too large for a notification.
   const { key, id, msg } = event.data.json();
-  const { title = "New message", body, text = typeof body === "string" ? body : "", icon, url } = typeof msg === "string" ? { text: msg } : (msg ?? {});
+  const {
+    title = "New message",
+    body,
+    text = typeof body === "string" ? body : "",
+    icon,
+    url,
+  } = typeof msg === "string" ? { text: msg } : (msg ?? {});
   // Safari withdraws the permission unless every push shows a notification. The tag makes the
   // notification replace the previous one of its key.
-  const options = { body: text, icon: ownURL(icon), tag: key, renotify: true, data: { key, id, url: ownURL(url) } };
+  const options = {
+    body: text,
+    icon: ownURL(icon),
+    tag: key,
+    renotify: true,
+    data: { key, id, url: ownURL(url) },
+  };
   event.waitUntil(self.registration.showNotification(title, options));
 });
 

@@ -22,7 +22,10 @@ export class Answer {
   watch(onChange) {
     this.unwatch = this.stream.watch(({ chunks = [], status, error, end }) => {
       this.text = chunks.map((chunk) => (chunk.type === "text-delta" ? chunk.delta : "")).join("");
-      this.problem = status === "failed" ? error.message : (chunks.find((chunk) => chunk.type === "error")?.errorText ?? "");
+      this.problem =
+        status === "failed"
+          ? error.message
+          : (chunks.find((chunk) => chunk.type === "error")?.errorText ?? "");
       this.state = this.problem ? "failed" : (end ?? "streaming");
       onChange();
     });

@@ -11,7 +11,8 @@ const answers = new Map();
 const question = /** @type {HTMLInputElement} */ (element("#question"));
 
 // The address names the chat, so a reload and a second tab show the same chat.
-if (!location.hash) history.replaceState(null, "", `#${crypto.getRandomValues(new Uint32Array(3)).join("-")}`);
+if (!location.hash)
+  history.replaceState(null, "", `#${crypto.getRandomValues(new Uint32Array(3)).join("-")}`);
 const chat = location.hash.slice(1);
 addEventListener("hashchange", () => location.reload());
 element("#second-tab").setAttribute("href", location.href);
@@ -23,7 +24,9 @@ const { url, user, model } = await callBackend("/api/chat", { chat }).catch((err
 const gopush = connect({ url, token: async () => (await callBackend("/api/token")).token });
 gopush.setUser(user);
 manageLogin(gopush);
-element("#model").textContent = model ? `Answers come from ${model}` : "No model is set, so every answer is a fixed text";
+element("#model").textContent = model
+  ? `Answers come from ${model}`
+  : "No model is set, so every answer is a fixed text";
 
 const unfinished = () => [...answers.values()].filter((answer) => answer.state === "streaming");
 
@@ -55,13 +58,16 @@ const toMessages = (role, text) => (text ? [{ role, parts: [{ type: "text", text
 element("#composer").addEventListener("submit", (event) => {
   event.preventDefault();
   if (question.value.trim() === "" || unfinished().length > 0) return;
-  const messages = [...answers.values(), { question: question.value, text: "" }]
-    .flatMap(({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)]);
+  const messages = [...answers.values(), { question: question.value, text: "" }].flatMap(
+    ({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)],
+  );
   callBackend("/api/answer", { chat, question: question.value, messages }).catch(showProblem);
   question.value = "";
   showProblem(null);
 });
-element("#stop").addEventListener("click", () => unfinished().forEach((answer) => answer.stream.stop().catch(showProblem)));
+element("#stop").addEventListener("click", () =>
+  unfinished().forEach((answer) => answer.stream.stop().catch(showProblem)),
+);
 element("#kill").addEventListener("click", async () => {
   await callBackend("/api/kill", {}).catch(showProblem);
   element("#killed").hidden = false;

@@ -5,7 +5,8 @@
  * @param {string} selector
  * @param {ParentNode} [parent]
  */
-export const element = (selector, parent = document) => /** @type {HTMLElement} */ (parent.querySelector(selector));
+export const element = (selector, parent = document) =>
+  /** @type {HTMLElement} */ (parent.querySelector(selector));
 
 const notes = {
   streaming: "",

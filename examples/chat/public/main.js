@@ -31,18 +31,21 @@ function manageConnection(gopush) {
   gopush.connection.watch(({ status, error }) => {
     const isClosed = error?.code === "closed";
     byID("connection").className = status;
-    byID("connection").textContent = status === "live" ? "Connected" : isClosed ? "Offline" : "Connecting…";
+    byID("connection").textContent =
+      status === "live" ? "Connected" : isClosed ? "Offline" : "Connecting…";
     byID("send").toggleAttribute("disabled", status !== "live");
     byID("toggle-connection").textContent = isClosed ? "Go online" : "Go offline";
     byID("toggle-connection").onclick = () => (isClosed ? gopush.reconnect() : gopush.close());
     // The client reconnects by itself, unless gopush or the backend has refused the user for good.
-    if (status === "failed" && !isClosed) showSignIn("You were signed out or removed from the chat.");
+    if (status === "failed" && !isClosed)
+      showSignIn("You were signed out or removed from the chat.");
   });
   // The client signs out all tabs at once, even if the backend cannot be reached.
-  byID("sign-out").onclick = () => Promise.all([gopush.signOut(), callBackend("/api/sign-out", {})]).then(
-    () => location.reload(),
-    (error) => showSignIn(`The backend has not ended your session: ${error.message}`),
-  );
+  byID("sign-out").onclick = () =>
+    Promise.all([gopush.signOut(), callBackend("/api/sign-out", {})]).then(
+      () => location.reload(),
+      (error) => showSignIn(`The backend has not ended your session: ${error.message}`),
+    );
 }
 
 /** @param {() => Room} currentRoom */
@@ -55,13 +58,15 @@ function manageComposer(currentRoom) {
     if (text !== "") {
       input.value = "";
       byID("scroller").scrollTop = byID("scroller").scrollHeight;
-      currentRoom().send(text).then(
-        () => showProblem(null),
-        (error) => {
-          input.value ||= text;
-          showProblem({ message: `The message was not sent: ${error.message}` });
-        },
-      );
+      currentRoom()
+        .send(text)
+        .then(
+          () => showProblem(null),
+          (error) => {
+            input.value ||= text;
+            showProblem({ message: `The message was not sent: ${error.message}` });
+          },
+        );
     }
   };
 }
@@ -75,7 +80,9 @@ function showChat({ user, rooms: descriptions, url }) {
 
   /** @param {import("./room.js").Person} person */
   function findRemove(person) {
-    return user.isModerator && person.user !== user.id ? () => callBackend("/api/remove", { user: person.user }).catch(showProblem) : null;
+    return user.isModerator && person.user !== user.id
+      ? () => callBackend("/api/remove", { user: person.user }).catch(showProblem)
+      : null;
   }
 
   function draw() {

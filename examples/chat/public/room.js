@@ -52,7 +52,12 @@ export class Room {
       if (error?.code === "unauthorized") this.messages = [];
       if (messages) {
         // The sender chooses the data, so it may be anything. A backend's message has no sender.
-        this.messages = messages.toReversed().map(({ id, data, sender, time }) => ({ id, text: String(data?.text ?? ""), sender: sender && toPerson(sender), time }));
+        this.messages = messages.toReversed().map(({ id, data, sender, time }) => ({
+          id,
+          text: String(data?.text ?? ""),
+          sender: sender && toPerson(sender),
+          time,
+        }));
         this.hasEarlier = Boolean(hasMore);
       }
       onChange();
@@ -61,7 +66,8 @@ export class Room {
     /** @type {import("gopush").Live<import("gopush").State<import("gopush").PresenceData<Info>>>} */
     const presence = this.#gopush.presence(`room:${this.name}`);
     presence.watch(({ status, users }) => {
-      this.members = status === "live" ? users.map(toPerson).sort((a, b) => a.name.localeCompare(b.name)) : [];
+      this.members =
+        status === "live" ? users.map(toPerson).sort((a, b) => a.name.localeCompare(b.name)) : [];
       onChange();
     });
 
@@ -71,7 +77,11 @@ export class Room {
       const typist = toPerson(message.sender);
       clearTimeout(this.typists.get(typist.user)?.timer);
       this.typists.delete(typist.user);
-      if (isTyping) this.typists.set(typist.user, { name: typist.name, timer: window.setTimeout(noteTyping(false), typingTimeout, message) });
+      if (isTyping)
+        this.typists.set(typist.user, {
+          name: typist.name,
+          timer: window.setTimeout(noteTyping(false), typingTimeout, message),
+        });
       onChange();
     };
     this.#gopush.subscribe(`typing:${this.name}`, { onMessage: noteTyping(true) });

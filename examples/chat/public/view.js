@@ -25,14 +25,25 @@ function element(tag, className, ...children) {
 function avatar(name) {
   const letters = [...name];
   const created = element("span", "avatar", letters[0].toUpperCase());
-  created.style.setProperty("--hue", String(letters.reduce((hue, letter) => (hue * 31 + letter.charCodeAt(0)) % 360, 7)));
+  created.style.setProperty(
+    "--hue",
+    String(letters.reduce((hue, letter) => (hue * 31 + letter.charCodeAt(0)) % 360, 7)),
+  );
   created.ariaHidden = "true";
   return created;
 }
 
 /** @param {{name: string, isModerator: boolean}} person */
 export function describePerson({ name, isModerator }) {
-  return [avatar(name), element("span", "person", element("span", "name", name), isModerator ? element("small", "", "Moderator") : "")];
+  return [
+    avatar(name),
+    element(
+      "span",
+      "person",
+      element("span", "name", name),
+      isModerator ? element("small", "", "Moderator") : "",
+    ),
+  ];
 }
 
 /** @type {WeakMap<HTMLElement, string>} what each list shows */
@@ -61,7 +72,13 @@ export function drawRooms(rooms, current) {
   const unread = rooms.map((room) => room !== current && room.inbox.state.unread);
   drawList("rooms", [current.name, unread], () =>
     rooms.map((room, i) => {
-      const link = element("a", "", element("span", "hash", "#"), room.name, unread[i] ? element("span", "badge", String(unread[i])) : "");
+      const link = element(
+        "a",
+        "",
+        element("span", "hash", "#"),
+        room.name,
+        unread[i] ? element("span", "badge", String(unread[i])) : "",
+      );
       link.setAttribute("href", `#${room.name}`);
       link.ariaCurrent = room === current ? "page" : null;
       return element("li", "", link);
@@ -96,7 +113,8 @@ export function drawMembers(members, findRemove) {
 /** @param {string[]} names */
 export function drawTyping(names) {
   const who = names.length > 2 ? "Several people" : names.join(" and ");
-  byID("typing").textContent = names.length === 0 ? "" : `${who} ${names.length === 1 ? "is" : "are"} typing…`;
+  byID("typing").textContent =
+    names.length === 0 ? "" : `${who} ${names.length === 1 ? "is" : "are"} typing…`;
 }
 
 const groupMilliseconds = 5 * 60 * 1000;
@@ -109,11 +127,24 @@ function messageItem({ text, sender, time }, previous) {
   if (!sender) {
     return element("li", "notice", element("p", "", text));
   }
-  if (previous?.sender?.user === sender.user && time.getTime() - previous.time.getTime() < groupMilliseconds) {
+  if (
+    previous?.sender?.user === sender.user &&
+    time.getTime() - previous.time.getTime() < groupMilliseconds
+  ) {
     return element("li", "continued", element("p", "", text));
   }
-  const clock = element("time", "", time.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit" }));
-  return element("li", "", avatar(sender.name), element("div", "", element("span", "name", sender.name), clock), element("p", "", text));
+  const clock = element(
+    "time",
+    "",
+    time.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit" }),
+  );
+  return element(
+    "li",
+    "",
+    avatar(sender.name),
+    element("div", "", element("span", "name", sender.name), clock),
+    element("p", "", text),
+  );
 }
 
 /** @type {{room?: Room, firstID?: string}} */
@@ -131,7 +162,9 @@ export function drawMessages(room) {
   const isAtEnd = fromEnd - scroller.clientHeight < 40;
   byID("earlier").hidden = !room.hasEarlier;
   byID("beginning").hidden = room.hasEarlier;
-  drawList("messages", [room.name, messages.map(({ id }) => id)], () => messages.map((message, i) => messageItem(message, messages[i - 1])));
+  drawList("messages", [room.name, messages.map(({ id }) => id)], () =>
+    messages.map((message, i) => messageItem(message, messages[i - 1])),
+  );
   if (isAtEnd || room !== drawn.room) {
     scroller.scrollTop = scroller.scrollHeight;
   } else if (messages[0]?.id !== drawn.firstID) {

@@ -5,11 +5,15 @@ import { byID, callBackend, showProblem } from "../../lib/public/page.js";
 
 byID("notify").onsubmit = (event) => {
   event.preventDefault();
-  callBackend("/api/notify", { text: /** @type {HTMLInputElement} */ (byID("text")).value }).then(() => showProblem(null), showProblem);
+  callBackend("/api/notify", { text: /** @type {HTMLInputElement} */ (byID("text")).value }).then(
+    () => showProblem(null),
+    showProblem,
+  );
 };
 
 for (const action of ["like", "correct", "remind"]) {
-  byID(action).onclick = () => callBackend(`/api/${action}`, {}).then(() => showProblem(null), showProblem);
+  byID(action).onclick = () =>
+    callBackend(`/api/${action}`, {}).then(() => showProblem(null), showProblem);
 }
 
 /**
@@ -20,7 +24,10 @@ function toggleApp(section) {
   const device = section.dataset.device;
   const screen = /** @type {HTMLElement} */ (section.querySelector(".screen"));
   const opens = !screen.querySelector("iframe");
-  const frame = Object.assign(document.createElement("iframe"), { src: `device.html?device=${device}`, title: `The app on the ${device}` });
+  const frame = Object.assign(document.createElement("iframe"), {
+    src: `device.html?device=${device}`,
+    title: `The app on the ${device}`,
+  });
   screen.replaceChildren(opens ? frame : "The app is closed.");
   Object.assign(/** @type {HTMLElement} */ (section.querySelector("button")), {
     textContent: opens ? "Close app" : "Open app",
@@ -48,17 +55,26 @@ function receiptItem({ device, unread }) {
   if (!device) {
     return listItem("Ada", unread === 0 ? "has read everything" : `has not read ${unread}`);
   }
-  return listItem(`Ada's ${device}`, unread === 0 ? "has everything" : `has not received ${unread}`);
+  return listItem(
+    `Ada's ${device}`,
+    unread === 0 ? "has everything" : `has not received ${unread}`,
+  );
 }
 
 async function showReport() {
   /** @type {{receipts: {device?: string, unread: number}[], fallbacks: {text: string, time: string}[]}} */
   const { receipts, fallbacks } = await callBackend("/api/report");
   byID("receipts").replaceChildren(...receipts.map(receiptItem));
-  byID("fallbacks").replaceChildren(...fallbacks.reverse().map(({ text, time }) => listItem(text, new Date(time).toLocaleTimeString())));
+  byID("fallbacks").replaceChildren(
+    ...fallbacks
+      .reverse()
+      .map(({ text, time }) => listItem(text, new Date(time).toLocaleTimeString())),
+  );
 }
 
-document.querySelectorAll("section").forEach((section) => section.dataset.device && toggleApp(section));
+document
+  .querySelectorAll("section")
+  .forEach((section) => section.dataset.device && toggleApp(section));
 for (;;) {
   await showReport().catch(showProblem);
   await new Promise((resolve) => setTimeout(resolve, 500));

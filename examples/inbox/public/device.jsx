@@ -12,7 +12,11 @@ const { url, user } = await callBackend("/api/session");
 // A client with a device name acknowledges the messages that it receives, which a closed or frozen
 // tab cannot do. A real app sets "device: true", and the package then creates and keeps a name.
 const device = new URLSearchParams(location.search).get("device") ?? "laptop";
-const gopush = connect({ url, device, token: async () => (await callBackend("/api/session")).token });
+const gopush = connect({
+  url,
+  device,
+  token: async () => (await callBackend("/api/session")).token,
+});
 document.documentElement.dataset.device = device;
 
 createRoot(byID("inbox")).render(

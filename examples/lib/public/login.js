@@ -6,8 +6,10 @@ import { byID, callBackend, showProblem } from "./page.js";
  */
 export function manageLogin(gopush) {
   // The client clears its data at once, in all tabs, even if the backend cannot be reached.
-  const signOut = () => Promise.all([gopush.signOut(), callBackend("/api/login", { isSignedIn: false })]);
-  const signIn = () => callBackend("/api/login", { isSignedIn: true }).then(() => top?.location.reload());
+  const signOut = () =>
+    Promise.all([gopush.signOut(), callBackend("/api/login", { isSignedIn: false })]);
+  const signIn = () =>
+    callBackend("/api/login", { isSignedIn: true }).then(() => top?.location.reload());
   gopush.connection.watch(({ error }) => {
     const isSignedOut = error?.code === "unauthorized";
     byID("login").textContent = isSignedOut ? "Sign in" : "Sign out";

@@ -16,7 +16,13 @@ export function showProblem(error) {
  * @param {unknown} [body]
  */
 export async function callBackend(path, body) {
-  const options = body ? { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) } : {};
+  const options = body
+    ? {
+        method: "POST",
+        headers: { "Content-Type": "application/json" },
+        body: JSON.stringify(body),
+      }
+    : {};
   const response = await fetch(path, options);
   const result = await response.json();
   if (!response.ok) {

@@ -49,7 +49,9 @@ export class Account {
   openSession(): Session {
     if (this.#scope.error) throw this.#scope.error;
     if (!this.#session) {
-      const session: Session = (this.#session = createSession(this.#options, (user, key) => this.#checkToken(session, user, key)));
+      const session: Session = (this.#session = createSession(this.#options, (user, key) =>
+        this.#checkToken(session, user, key),
+      ));
       this.#tabs.listen((user) => (!user || user === this.user) && this.restart(signedOutError()));
     }
     return this.#session;
@@ -67,7 +69,10 @@ export class Account {
   }
 
   setUser(id: UserID): void {
-    if (id === undefined) return this.restart((this.#noUser = new GopushError("token_failed", "the user is not known yet")));
+    if (id === undefined)
+      return this.restart(
+        (this.#noUser = new GopushError("token_failed", "the user is not known yet")),
+      );
     const user = id === null ? undefined : String(id);
     const previous = this.#user;
     const isStopped = this.#scope.error || this.#connection?.state.status === "failed";
@@ -79,7 +84,8 @@ export class Account {
     // A tab that has only been told of the sign-out does not repeat it.
     if (hasLeft && this.#scope.error?.code !== "unauthorized") this.#tabs.announce(previous);
     // The owner of a subscription may also have left before this page was loaded.
-    if (user || hasLeft) void this.#endPush((owner) => (user ? !!owner && owner !== user : owner === previous));
+    if (user || hasLeft)
+      void this.#endPush((owner) => (user ? !!owner && owner !== user : owner === previous));
     if (!isSame) this.restart();
   }
 
@@ -92,8 +98,14 @@ export class Account {
 
   async enablePush(key: string | undefined, options: PushOptions): Promise<void> {
     const session = this.openPushSession();
-    const register = (subscription: PushSubscription) => this.phones.register(session, subscription, this.user);
-    return enablePush(session, key, { ...options, ready: this.#pushEnded, findOwner: () => this.user ?? "", register });
+    const register = (subscription: PushSubscription) =>
+      this.phones.register(session, subscription, this.user);
+    return enablePush(session, key, {
+      ...options,
+      ready: this.#pushEnded,
+      findOwner: () => this.user ?? "",
+      register,
+    });
   }
 
   /** Is like `openSession`, but also works after `close`, because Web Push needs no connection. */
@@ -123,7 +135,8 @@ export class Account {
     // The SDK stops for null. For an empty string, it would connect anonymously.
     const user = token ? readUser(session, token) : undefined;
     // The phone may still be registered for a user whose login expired before the app started.
-    if (user && !this.#tokenUser) this.phones.end((owner) => !!owner && owner !== user).catch(() => {});
+    if (user && !this.#tokenUser)
+      this.phones.end((owner) => !!owner && owner !== user).catch(() => {});
     const previous = (this.#tokenUser ??= user);
     if (user === previous) return (token || null) as string;
     if (token && previous) void this.#endPush((owner) => owner === previous);
@@ -138,14 +151,20 @@ export class Account {
     // only if it names a previous user.
     if (this.#user !== undefined && user !== this.#user && (!key || this.#users.has(user))) {
       if (isOtherUser && !key) this.restart();
-      throw new GopushError("token_failed", `the token names the user "${user}" instead of "${this.#user}"`);
+      throw new GopushError(
+        "token_failed",
+        `the token names the user "${user}" instead of "${this.#user}"`,
+      );
     }
     // The login may have changed, although the connection token is not due yet.
     if (isOtherUser && key) await this.#fetchToken(session);
   }
 
   #endPush(isSelected: (owner: string) => boolean): Promise<void> {
-    const ended = Promise.all([this.#pushEnded.then(() => endPush(isSelected)), this.phones.end(isSelected)]).then(() => {});
+    const ended = Promise.all([
+      this.#pushEnded.then(() => endPush(isSelected)),
+      this.phones.end(isSelected),
+    ]).then(() => {});
     this.#pushEnded = ended.catch(() => {});
     return ended;
   }

@@ -2,9 +2,22 @@ import type { Centrifuge } from "centrifuge";
 import { Account, type UserID } from "./account.js";
 import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
-import { FeedFollower, type Feed, type FeedData, type FeedOptions, type ListConfig } from "./feed.js";
+import {
+  FeedFollower,
+  type Feed,
+  type FeedData,
+  type FeedOptions,
+  type ListConfig,
+} from "./feed.js";
 import { watchPage } from "./foreground.js";
-import { createActions, InboxFollower, views, type Inbox, type InboxData, type InboxOptions } from "./inbox.js";
+import {
+  createActions,
+  InboxFollower,
+  views,
+  type Inbox,
+  type InboxData,
+  type InboxOptions,
+} from "./inbox.js";
 import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
 import type { Message } from "./message.js";
 import { loadDeviceName, type Options } from "./options.js";
@@ -48,7 +61,9 @@ export class Client {
   #device?: string;
 
   /** The state of the connection. */
-  readonly connection: Live<State> = createLive(this.#scope, (set, signal) => this.#open().watch(set, signal));
+  readonly connection: Live<State> = createLive(this.#scope, (set, signal) =>
+    this.#open().watch(set, signal),
+  );
 
   constructor(options: Options, watchForeground = watchPage) {
     if (typeof options.url !== "string" || typeof options.token === "string") {
@@ -75,23 +90,41 @@ export class Client {
   }
 
   /** Passes the new messages of a key to `onMessage`, until the returned function is called. */
-  subscribe<T = unknown, Info = unknown>(key: string, options: SubscribeOptions<T, Info>): () => void {
+  subscribe<T = unknown, Info = unknown>(
+    key: string,
+    options: SubscribeOptions<T, Info>,
+  ): () => void {
     return this.#subscription(key, options, false).watch((state) => options.onState?.(state));
   }
 
   /** @internal Returns a subscription as a live value, whose state has the last message. */
-  lastMessage<T, Info>(key: string, options: SubscribeOptions<T, Info>): Live<State & { last?: Message<T, Info> }> {
+  lastMessage<T, Info>(
+    key: string,
+    options: SubscribeOptions<T, Info>,
+  ): Live<State & { last?: Message<T, Info> }> {
     return this.#subscription(key, options, true);
   }
 
   /** Loads data from your backend, and keeps it up to date with the messages of a key. */
-  follow<Data, T = unknown>(key: string, { load, reduce }: FollowOptions<Data, T>): Live<State<{ data: Data }>> {
+  follow<Data, T = unknown>(
+    key: string,
+    { load, reduce }: FollowOptions<Data, T>,
+  ): Live<State<{ data: Data }>> {
     return this.#live((set, signal) => {
-      const replica = new Replica<{ data: Data }>(async () => ({ data: await load(signal) }), (state, value) => set({ ...state, ...value }), signal);
-      this.#open().listen(key, {
-        onState: (state, hasGap) => replica.setKeyState(state, hasGap),
-        onMessage: (message) => replica.apply(({ data }) => ({ data: reduce(data, message as Message<T>) })),
-      }, signal);
+      const replica = new Replica<{ data: Data }>(
+        async () => ({ data: await load(signal) }),
+        (state, value) => set({ ...state, ...value }),
+        signal,
+      );
+      this.#open().listen(
+        key,
+        {
+          onState: (state, hasGap) => replica.setKeyState(state, hasGap),
+          onMessage: (message) =>
+            replica.apply(({ data }) => ({ data: reduce(data, message as Message<T>) })),
+        },
+        signal,
+      );
     });
   }
 
@@ -104,8 +137,15 @@ export class Client {
   inbox<T = unknown, Info = unknown>(key: string, options?: InboxOptions): Inbox<T, Info> {
     const view = options?.view;
     if (view && !views[view]) throw new TypeError('view must be "inbox", "unread" or "archived"');
-    const inbox = this.#list<InboxData<T, Info>>(key, options, (config) => new InboxFollower(config, view));
-    return Object.assign(inbox, createActions(key, inbox, () => this.#open()));
+    const inbox = this.#list<InboxData<T, Info>>(
+      key,
+      options,
+      (config) => new InboxFollower(config, view),
+    );
+    return Object.assign(
+      inbox,
+      createActions(key, inbox, () => this.#open()),
+    );
   }
 
   /** Returns the members of a key as a live list. Its namespace must set `presence`. */
@@ -115,8 +155,12 @@ export class Client {
 
   /** Returns the content of a stream as a live value. */
   stream<T = unknown>(key: string): Stream<T> {
-    const live = createLive<StreamState>(this.#scope, (set, signal) => readStream(this.#account.openSession(), key, set, signal, () => this.#open()));
-    return Object.assign(live as Live<StreamState<T>>, { stop: async () => stopStream(this.#account.openSession(), key, () => this.#open()) });
+    const live = createLive<StreamState>(this.#scope, (set, signal) =>
+      readStream(this.#account.openSession(), key, set, signal, () => this.#open()),
+    );
+    return Object.assign(live as Live<StreamState<T>>, {
+      stop: async () => stopStream(this.#account.openSession(), key, () => this.#open()),
+    });
   }
 
   /** Publishes a message as this client. The key's namespace must allow that. */
@@ -134,7 +178,9 @@ export class Client {
     type Count = { key: string; unread: number; error?: { code: string; message: string } };
     const entries = [];
     for (let i = 0; i < keys.length; i += maxCountedKeys) {
-      const { counts } = await this.rpc<{ counts: Count[] }>("gopush.unread", { keys: keys.slice(i, i + maxCountedKeys) });
+      const { counts } = await this.rpc<{ counts: Count[] }>("gopush.unread", {
+        keys: keys.slice(i, i + maxCountedKeys),
+      });
       for (const { key, unread, error } of counts) {
         if (error) throw new GopushError("forbidden", `${key}: ${error.message}`, error);
         entries.push([key, unread]);
@@ -153,12 +199,18 @@ export class Client {
 
   /** Undoes the call of `enablePush` that had the same key, or none, in this browser. */
   async disablePush(key?: string, options: PushOptions = {}): Promise<void> {
-    return key === undefined ? this.unregisterPhone() : disablePush(this.#account.openPushSession(), key, options);
+    return key === undefined
+      ? this.unregisterPhone()
+      : disablePush(this.#account.openPushSession(), key, options);
   }
 
   /** Makes the node notify this phone for the user, until a sign-out. Call it at every start. */
   async registerPhone({ app, token }: Phone): Promise<void> {
-    return this.#account.phones.register(this.#account.openPushSession(), { app, token }, this.user);
+    return this.#account.phones.register(
+      this.#account.openPushSession(),
+      { app, token },
+      this.user,
+    );
   }
 
   /** Ends the notifications of this phone. The removal is repeated until the node confirms it. */
@@ -199,49 +251,67 @@ export class Client {
   }
 
   /** Creates a live value. `start` must add the fields of `Data` to the states that it reports. */
-  #live<Data>(start: (set: (state: State) => void, signal: AbortSignal) => void): Live<State<Data>> {
+  #live<Data>(
+    start: (set: (state: State) => void, signal: AbortSignal) => void,
+  ): Live<State<Data>> {
     return createLive(this.#scope, start) as Live<State<Data>>;
   }
 
-  #subscription<T, Info>(key: string, options: SubscribeOptions<T, Info>, keepsLast: boolean): Live<State> {
+  #subscription<T, Info>(
+    key: string,
+    options: SubscribeOptions<T, Info>,
+    keepsLast: boolean,
+  ): Live<State> {
     let wasLive = false;
     return createLive<State & { last?: Message }>(this.#scope, (set, signal) => {
       let hasLostPosition = wasLive; // After `reconnect`, the subscription starts anew.
       let state: State;
       let last: Message | undefined;
       const report = () => set(last ? { ...state, last } : state);
-      this.#open().listen(key, {
-        onState(next, hasGap) {
-          state = next;
-          report();
-          if (state.status !== "live") return;
-          const mayHaveMissed = hasGap || hasLostPosition;
-          hasLostPosition = false;
-          wasLive = true;
-          if (mayHaveMissed) options.onGap?.();
+      this.#open().listen(
+        key,
+        {
+          onState(next, hasGap) {
+            state = next;
+            report();
+            if (state.status !== "live") return;
+            const mayHaveMissed = hasGap || hasLostPosition;
+            hasLostPosition = false;
+            wasLive = true;
+            if (mayHaveMissed) options.onGap?.();
+          },
+          onMessage(message) {
+            if (keepsLast) last = message;
+            report();
+            options.onMessage?.(message as Message<T, Info>);
+          },
+          onNotice({ deleted }) {
+            if (!deleted) return;
+            if (last && (deleted.ids?.includes(last.id) ?? true)) last = undefined;
+            report();
+            options.onDelete?.(deleted.ids);
+          },
         },
-        onMessage(message) {
-          if (keepsLast) last = message;
-          report();
-          options.onMessage?.(message as Message<T, Info>);
-        },
-        onNotice({ deleted }) {
-          if (!deleted) return;
-          if (last && (deleted.ids?.includes(last.id) ?? true)) last = undefined;
-          report();
-          options.onDelete?.(deleted.ids);
-        },
-      }, signal);
+        signal,
+      );
     });
   }
 
-  #list<Data>(key: string, options: FeedOptions | undefined, follow: (config: ListConfig) => FeedFollower) {
+  #list<Data>(
+    key: string,
+    options: FeedOptions | undefined,
+    follow: (config: ListConfig) => FeedFollower,
+  ) {
     const { pageSize = 50 } = options ?? {};
     if (!(pageSize >= 1)) throw new TypeError("pageSize must be at least 1");
     let follower: FeedFollower | undefined;
     const live = this.#live<Data>((set, signal) => {
       const connection = this.#open();
-      connection.listen(key, (follower = follow({ connection, key, pageSize, set, signal })), signal);
+      connection.listen(
+        key,
+        (follower = follow({ connection, key, pageSize, set, signal })),
+        signal,
+      );
     });
     return Object.assign(live, { loadMore: () => follower?.loadMore() });
   }

@@ -42,7 +42,10 @@ export class Connection {
   readonly #unwatchForeground: () => void;
   #timer?: ReturnType<typeof setTimeout>;
 
-  constructor(options: Options, { device, watchForeground, getToken, onOtherUser }: ConnectionConfig) {
+  constructor(
+    options: Options,
+    { device, watchForeground, getToken, onOtherUser }: ConnectionConfig,
+  ) {
     const url = resolveURL(options, "/connection/websocket").replace("http", "ws");
     this.options = options;
     this.#network = new NetworkEvents(options.centrifuge?.networkEventTarget ?? globalThis);
@@ -90,7 +93,9 @@ export class Connection {
   /** Passes a notice to the listeners of its key. */
   #notify(notice: Notice): void {
     if (notice.gopush_streams) this.isCurrent = true;
-    this.emit((notice.read ?? notice.deleted ?? notice.stream)?.key ?? "", (listener) => listener.onNotice?.(notice));
+    this.emit((notice.read ?? notice.deleted ?? notice.stream)?.key ?? "", (listener) =>
+      listener.onNotice?.(notice),
+    );
   }
 
   /** Runs a command, and converts its error. The subject names the command in the error. */
@@ -132,7 +137,10 @@ export class Connection {
     // The app's own commands would fail with their socket, so that socket is tested first.
     if (wasSuspended && !(isLive && this.#calls.size > this.#loads)) replaceSocket();
     else if (!isLive) this.#network.emit("online");
-    else this.centrifuge.rpc("gopush.unread", { keys: [] }).catch(({ code }) => code === codes.timeout && replaceSocket());
+    else
+      this.centrifuge
+        .rpc("gopush.unread", { keys: [] })
+        .catch(({ code }) => code === codes.timeout && replaceSocket());
   }
 
   #setState(state: State): void {
@@ -155,10 +163,12 @@ export class Connection {
       })
       .on("connecting", ({ reason }) => {
         this.isCurrent = false;
-        if (wasConnected) this.#setState(interrupted(true, new GopushError("offline", `${url}: ${reason}`)));
+        if (wasConnected)
+          this.#setState(interrupted(true, new GopushError("offline", `${url}: ${reason}`)));
       })
       .on("error", ({ error }) => {
-        if (this.centrifuge.state === "connecting") this.#setState(interrupted(wasConnected, fromCentrifuge(error, url)));
+        if (this.centrifuge.state === "connecting")
+          this.#setState(interrupted(wasConnected, fromCentrifuge(error, url)));
       })
       .on("disconnected", (end) => {
         if (this.state.status === "failed") return;
@@ -166,7 +176,9 @@ export class Connection {
         if (wasLive && end.code === codes.denied) return onOtherUser();
         // The SDK also gives up after failures that a new token or a new socket can repair.
         const isTokenOutdated = mayReplaceToken && end.code === codes.invalidToken;
-        const error = isTokenOutdated ? new GopushError("token_failed", `${url}: ${end.reason}`) : fromEnd(end, url);
+        const error = isTokenOutdated
+          ? new GopushError("token_failed", `${url}: ${end.reason}`)
+          : fromEnd(end, url);
         const isCallTooLarge = wasLive && end.code === codes.tooLarge && this.#calls.size > 0;
         this.#calls.forEach((reject) => reject(error));
         if (error.temporary || isCallTooLarge) {
@@ -174,7 +186,12 @@ export class Connection {
           this.centrifuge.setToken("");
           this.#timer = setTimeout(() => this.centrifuge.connect(), backoff(failures++));
         }
-        this.#setState(interrupted(wasConnected, isCallTooLarge ? new GopushError("offline", error.message) : error));
+        this.#setState(
+          interrupted(
+            wasConnected,
+            isCallTooLarge ? new GopushError("offline", error.message) : error,
+          ),
+        );
       });
   }
 
@@ -189,7 +206,8 @@ export class Connection {
       .on("subscribing", ({ channel }) => this.serverKeys.delete(channel))
       .on("unsubscribed", ({ channel }) => {
         // After a reconnect, a key that the new token omits gets an ordinary subscription instead.
-        if (this.serverKeys.delete(channel)) keys.get(channel)?.handleEnd({ code: 2000, reason: "unsubscribed" });
+        if (this.serverKeys.delete(channel))
+          keys.get(channel)?.handleEnd({ code: 2000, reason: "unsubscribed" });
       })
       .on("publication", (event) => keys.get(event.channel)?.handlePublication(event))
       .on("join", ({ channel, info }) => keys.get(channel)?.handleMember(info, true))

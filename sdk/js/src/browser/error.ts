@@ -1,4 +1,10 @@
-const temporaryCodes = ["offline", "token_failed", "unavailable", "rate_limited", "load_failed"] as const;
+const temporaryCodes = [
+  "offline",
+  "token_failed",
+  "unavailable",
+  "rate_limited",
+  "load_failed",
+] as const;
 
 /** The cause of a failure. The manual's reference says what to do about each cause. */
 export type ErrorCode =
@@ -57,15 +63,26 @@ const centrifugeCodes: Record<number, ErrorCode> = {
 
 /** Converts an error of the Centrifuge SDK. The subject says what has failed. */
 export function fromCentrifuge(cause: unknown, subject: string): GopushError {
-  const { code, message, temporary } = cause as { code: number; message: string; temporary?: boolean };
+  const { code, message, temporary } = cause as {
+    code: number;
+    message: string;
+    temporary?: boolean;
+  };
   const fallback = code < 100 ? "offline" : temporary ? "unavailable" : "refused";
   // The calls for streams fail with HTTP statuses. In other calls, such a code is a hook's own.
   const streamCode = /^gopush\.\w+_stream$/.test(subject) ? statusCodes[code] : undefined;
-  return new GopushError(streamCode ?? centrifugeCodes[code] ?? fallback, `${subject}: ${message}`, cause);
+  return new GopushError(
+    streamCode ?? centrifugeCodes[code] ?? fallback,
+    `${subject}: ${message}`,
+    cause,
+  );
 }
 
 /** Converts the reason why a connection or a subscription has ended permanently. */
-export function fromEnd({ code, reason }: { code: number; reason: string }, subject: string): GopushError {
+export function fromEnd(
+  { code, reason }: { code: number; reason: string },
+  subject: string,
+): GopushError {
   // In these events, the code 1 means that a token function has returned no token, and the code 3
   // means that a command was too large.
   const known = code === 1 ? "unauthorized" : code === 3 ? "too_large" : centrifugeCodes[code];

@@ -42,8 +42,15 @@ export class FeedFollower implements KeyListener {
   constructor(config: ListConfig) {
     this.config = config;
     const report = (state: State, list?: List) =>
-      config.set({ ...state, ...(list && { ...this.toData(list), hasMore: !!list.next, hasGap: this.#hasGap }) });
-    this.replica = new Replica<List>((previous, isComplete) => this.#load(previous, isComplete), report, config.signal);
+      config.set({
+        ...state,
+        ...(list && { ...this.toData(list), hasMore: !!list.next, hasGap: this.#hasGap }),
+      });
+    this.replica = new Replica<List>(
+      (previous, isComplete) => this.#load(previous, isComplete),
+      report,
+      config.signal,
+    );
   }
 
   loadMore(): void {
@@ -62,7 +69,11 @@ export class FeedFollower implements KeyListener {
 
   onNotice({ deleted }: Notice): void {
     const ids = deleted?.ids;
-    if (ids) this.replica.apply((list) => ({ ...list, messages: list.messages.filter((message) => !ids.includes(placeOf(message))) }));
+    if (ids)
+      this.replica.apply((list) => ({
+        ...list,
+        messages: list.messages.filter((message) => !ids.includes(placeOf(message))),
+      }));
     if (deleted) this.replica.refresh(!ids);
   }
 
@@ -81,12 +92,18 @@ export class FeedFollower implements KeyListener {
       centrifuge.history(key, { since, limit: pageSize + 1, reverse: true }),
     );
     const page = publications.slice(0, pageSize).map(toMessage);
-    return merge({ ...list, next: publications.length > pageSize ? page.at(-1)!.id : undefined }, page);
+    return merge(
+      { ...list, next: publications.length > pageSize ? page.at(-1)!.id : undefined },
+      page,
+    );
   }
 
   async #load(previous: List | undefined, isComplete: boolean): Promise<List> {
     const { pageSize, signal } = this.config;
-    let list = isComplete || !previous ? await this.#reload(previous ? placedMessages(previous) : []) : previous;
+    let list =
+      isComplete || !previous
+        ? await this.#reload(previous ? placedMessages(previous) : [])
+        : previous;
     if (this.update) list = await this.update(list, list !== previous);
     // A page may add nothing that is shown, for example if it has only edits of older messages.
     const count = () => this.toData(list).messages.length;

@@ -6,7 +6,10 @@ import { readUser, type Session } from "./session.js";
  * sends it. That function throws a GopushError unless the status reports success. Its member `user`
  * is the user that the token names, or an empty string.
  */
-export async function authorize(options: Session, key?: string): Promise<typeof fetch & { user: string }> {
+export async function authorize(
+  options: Session,
+  key?: string,
+): Promise<typeof fetch & { user: string }> {
   const subject = key ?? "registration";
   let token: string | null | undefined;
   try {
@@ -18,9 +21,11 @@ export async function authorize(options: Session, key?: string): Promise<typeof 
   const request: typeof fetch = async (url, init) => {
     if (options.end) throw options.end;
     const headers = { ...init?.headers, ...(token && { Authorization: `Bearer ${token}` }) };
-    const response = await fetch(url, { ...init, headers, credentials: options.credentials }).catch((error) => {
-      throw wrapError("offline", error);
-    });
+    const response = await fetch(url, { ...init, headers, credentials: options.credentials }).catch(
+      (error) => {
+        throw wrapError("offline", error);
+      },
+    );
     if (!response.ok) throw await fromResponse(response, subject);
     return response;
   };

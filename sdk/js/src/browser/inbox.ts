@@ -42,7 +42,8 @@ interface InboxActions {
   mute: (until: Date | boolean) => Promise<void>;
 }
 
-export interface Inbox<T = unknown, Info = unknown> extends Live<State<InboxData<T, Info>>>, InboxActions {
+export interface Inbox<T = unknown, Info = unknown>
+  extends Live<State<InboxData<T, Info>>>, InboxActions {
   /** Adds a page of older messages to the state. */
   loadMore: () => void;
 }
@@ -59,9 +60,14 @@ export const views: Record<InboxView, (message: InboxMessage) => boolean> = {
   archived: ({ isArchived }) => isArchived,
 };
 
-export function createActions(key: string, inbox: Live<State<InboxData>>, open: () => Connection): InboxActions {
+export function createActions(
+  key: string,
+  inbox: Live<State<InboxData>>,
+  open: () => Connection,
+): InboxActions {
   const send = (change: Omit<Change, "key">) => sendChange(open(), { key, ...change });
-  const findPlace = (id: string) => inbox.state.messages?.find((message) => message.id === id)?.firstId ?? id;
+  const findPlace = (id: string) =>
+    inbox.state.messages?.find((message) => message.id === id)?.firstId ?? id;
   async function move(position: "id" | "seen", upTo: unknown) {
     // As an event handler, a method gets an event instead of an ID.
     const id = typeof upTo === "string" ? upTo : inbox.state.messages?.[0]?.id;
@@ -77,7 +83,8 @@ export function createActions(key: string, inbox: Live<State<InboxData>>, open: 
       if (ids.length > 0) await send({ mark, ids: ids.map(findPlace) });
     },
     async mute(until) {
-      if (typeof until !== "boolean" && !until?.toJSON?.()) throw new TypeError("mute takes a valid Date, true or false");
+      if (typeof until !== "boolean" && !until?.toJSON?.())
+        throw new TypeError("mute takes a valid Date, true or false");
       await send({ mute: typeof until === "boolean" ? until : until.toJSON() });
     },
   };
@@ -108,8 +115,13 @@ export class InboxFollower extends FeedFollower {
   override onMessage(message: Message): void {
     const place = placeOf(message);
     // An edited or a missed message may have marks that exclude it from the view.
-    const mayHaveMarks = this.config.connection.isCurrent && (message.firstId || this.replica.isStale);
-    this.replica.apply((list) => (mayHaveMarks && !list.messages.some((other) => placeOf(other) === place) ? list : addLive(list, message)));
+    const mayHaveMarks =
+      this.config.connection.isCurrent && (message.firstId || this.replica.isStale);
+    this.replica.apply((list) =>
+      mayHaveMarks && !list.messages.some((other) => placeOf(other) === place)
+        ? list
+        : addLive(list, message),
+    );
     this.#refresh([place]);
   }
 
@@ -119,24 +131,41 @@ export class InboxFollower extends FeedFollower {
   }
 
   onChange(change: Change, outcome: Outcome): void {
-    if (this.#isPredicted(change)) this.replica.apply((list) => (outcome === "applied" ? this.#predict(list, change) : list));
+    if (this.#isPredicted(change))
+      this.replica.apply((list) => (outcome === "applied" ? this.#predict(list, change) : list));
     if (outcome === "applied") this.#refresh(change.ids); // The node notifies only the other connections.
     // A failed call may have taken effect. Its IDs are not loaded, because they may be invalid.
     if (outcome === "failed" && this.#isPredicted(change)) this.replica.refresh(!!change.ids);
   }
 
   protected override toData(confirmed: InboxList): Omit<InboxData, "hasMore" | "hasGap"> {
-    const list = this.#pendingChanges().reduce((list, change) => this.#predict(list, change), confirmed);
+    const list = this.#pendingChanges().reduce(
+      (list, change) => this.#predict(list, change),
+      confirmed,
+    );
     const { unread, unseen = unread, muted_until } = list.counts!;
-    const messages = placedMessages(list).map((message) => ({ isArchived: false, ...message, isRead: isRead(message, list.counts!) }));
-    return { messages: messages.filter(views[this.#view]), unread, unseen, mutedUntil: muted_until ? new Date(muted_until) : undefined };
+    const messages = placedMessages(list).map((message) => ({
+      isArchived: false,
+      ...message,
+      isRead: isRead(message, list.counts!),
+    }));
+    return {
+      messages: messages.filter(views[this.#view]),
+      unread,
+      unseen,
+      mutedUntil: muted_until ? new Date(muted_until) : undefined,
+    };
   }
 
   protected override async addPage(list: InboxList): Promise<InboxList> {
     if (!this.config.connection.isCurrent) return super.addPage(list);
     let missing = this.config.pageSize;
     do {
-      const { messages, next, counts } = await this.#ask({ view: this.#view, before: list.next, limit: Math.min(missing, maxIDs) });
+      const { messages, next, counts } = await this.#ask({
+        view: this.#view,
+        before: list.next,
+        limit: Math.min(missing, maxIDs),
+      });
       list = merge({ ...list, next, counts }, messages);
       missing -= messages.length;
     } while (list.next && missing > 0);
@@ -146,7 +175,10 @@ export class InboxFollower extends FeedFollower {
   protected override async update(list: InboxList, isFresh: boolean): Promise<InboxList> {
     // A prediction is right only if the marks of its messages are as new as the counts.
     const pending = new Set(this.#pendingChanges().flatMap(({ ids = [] }) => ids));
-    const ids = [...this.#outdated, ...list.messages.map(placeOf).filter((id) => pending.has(id))].filter((id) => covers(list, id));
+    const ids = [
+      ...this.#outdated,
+      ...list.messages.map(placeOf).filter((id) => pending.has(id)),
+    ].filter((id) => covers(list, id));
     this.#outdated.clear();
     if (!this.config.connection.isCurrent) return this.#loadMarker(list);
     if (ids.length > 0) list = await this.#loadMarks(list, ids);
@@ -154,13 +186,21 @@ export class InboxFollower extends FeedFollower {
     if (isFresh) return list;
     // Only the node knows which messages below the read marker are still marked as unread.
     const unread = list.messages.filter((message) => message.isRead === false).map(placeOf);
-    return this.#loadMarks(list, unread.filter((id) => !isBefore(list.counts!.acknowledged, id) && !ids.includes(id)));
+    return this.#loadMarks(
+      list,
+      unread.filter((id) => !isBefore(list.counts!.acknowledged, id) && !ids.includes(id)),
+    );
   }
 
   /** Loads the counts from a node of version 0.4.0, where the read marker decides alone. */
   async #loadMarker(list: InboxList): Promise<InboxList> {
-    const counts = await this.config.connection.rpc<Counts>("gopush.ack", { key: this.config.key }, "load");
-    const isComplete = this.#view === "archived" || (this.#view === "unread" && covers(list, counts.acknowledged));
+    const counts = await this.config.connection.rpc<Counts>(
+      "gopush.ack",
+      { key: this.config.key },
+      "load",
+    );
+    const isComplete =
+      this.#view === "archived" || (this.#view === "unread" && covers(list, counts.acknowledged));
     return { ...list, counts, next: isComplete ? undefined : list.next };
   }
 
@@ -168,8 +208,13 @@ export class InboxFollower extends FeedFollower {
     // The read marker decides for the messages that the node leaves out because they have expired.
     const asked = new Set(ids);
     const isCovered = (id: string) => asked.has(id) && !isBefore(list.counts!.acknowledged, id);
-    list = { ...list, messages: list.messages.map((message) => (isCovered(placeOf(message)) ? { ...message, isRead: true } : message)) };
-    for (const rest = [...asked]; rest.length > 0; ) {
+    list = {
+      ...list,
+      messages: list.messages.map((message) =>
+        isCovered(placeOf(message)) ? { ...message, isRead: true } : message,
+      ),
+    };
+    for (const rest = [...asked]; rest.length > 0;) {
       const group = rest.splice(0, maxIDs);
       let page: InboxList | undefined;
       do {
@@ -182,14 +227,26 @@ export class InboxFollower extends FeedFollower {
 
   async #ask(query: object): Promise<InboxList> {
     const { connection, key, signal } = this.config;
-    const { messages, next, ...counts } = await connection.rpc<Page>("gopush.inbox", { key, ...query }, "load");
+    const { messages, next, ...counts } = await connection.rpc<Page>(
+      "gopush.inbox",
+      { key, ...query },
+      "load",
+    );
     clearTimeout(this.#muteTimer);
     if (counts.muted_until && !signal.aborted) {
       // The node does not announce the end of a mute. This device's clock may be ahead of its own.
       const delay = Math.abs(Date.parse(counts.muted_until) - Date.now());
       this.#muteTimer = setTimeout(() => this.#refresh(), Math.min(delay, 2 ** 30));
     }
-    return { messages: messages.map((wire) => ({ ...fromWire(key, wire), isRead: wire.read, isArchived: wire.archived })), next, counts };
+    return {
+      messages: messages.map((wire) => ({
+        ...fromWire(key, wire),
+        isRead: wire.read,
+        isArchived: wire.archived,
+      })),
+      next,
+      counts,
+    };
   }
 
   /** Loads the counts again, and the marks of the given messages. */

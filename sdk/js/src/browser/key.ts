@@ -1,4 +1,10 @@
-import type { ClientInfo, PublicationContext, StreamPosition, SubscribedContext, Subscription } from "centrifuge";
+import type {
+  ClientInfo,
+  PublicationContext,
+  StreamPosition,
+  SubscribedContext,
+  Subscription,
+} from "centrifuge";
 import type { Connection } from "./connection.js";
 import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
 import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
@@ -60,7 +66,11 @@ export class Key {
     const lacksJoins = this.#subscription && listener.onMember && !this.#hasJoins;
     const lacksMessages = this.#subscription && this.#isForStream && !listener.isForStream;
     if (lacksMessages) this.#position = undefined;
-    if (lacksJoins || lacksMessages || (this.#state.status === "failed" && this.listeners.size === 0)) {
+    if (
+      lacksJoins ||
+      lacksMessages ||
+      (this.#state.status === "failed" && this.listeners.size === 0)
+    ) {
       this.unsubscribe();
       this.#interrupt();
     }
@@ -87,7 +97,9 @@ export class Key {
   /** Ends the subscription, unless the node has made it. */
   unsubscribe(): void {
     this.#attempt++;
-    this.#connection.centrifuge.removeSubscription(this.#subscription?.removeAllListeners().on("error", () => {}) ?? null);
+    this.#connection.centrifuge.removeSubscription(
+      this.#subscription?.removeAllListeners().on("error", () => {}) ?? null,
+    );
     this.#subscription = undefined;
   }
 
@@ -115,7 +127,11 @@ export class Key {
     const { centrifuge, options, serverKeys } = this.#connection;
     const name = this.#name;
     const attempt = ++this.#attempt;
-    const isNeeded = () => attempt === this.#attempt && centrifuge.state === "connected" && !this.#subscription && !serverKeys.has(name);
+    const isNeeded = () =>
+      attempt === this.#attempt &&
+      centrifuge.state === "connected" &&
+      !this.#subscription &&
+      !serverKeys.has(name);
     // The SDK announces the node's own subscriptions just after the connection. Waiting also lets
     // the listeners that start together decide together whether they need joins.
     await Promise.resolve();
@@ -145,13 +161,21 @@ export class Key {
         failures = 0;
         this.handleSubscribed(event);
       })
-      .on("subscribing", () => this.#state.status === "live" && this.#interrupt(this.#connection.state.error))
-      .on("error", ({ error }) => this.#state.status !== "live" && this.#interrupt(fromCentrifuge(error, name)))
+      .on(
+        "subscribing",
+        () => this.#state.status === "live" && this.#interrupt(this.#connection.state.error),
+      )
+      .on(
+        "error",
+        ({ error }) =>
+          this.#state.status !== "live" && this.#interrupt(fromCentrifuge(error, name)),
+      )
       .on("unsubscribed", (end) => {
         // The SDK gives up if a refreshed token has already expired, and if the node no longer
         // accepts the token that the SDK has kept. A new token may help in both cases.
         const error = fromEnd(end, name);
-        if (!error.temporary && !(token && wasAccepted && error.code === "forbidden")) return this.handleEnd(end);
+        if (!error.temporary && !(token && wasAccepted && error.code === "forbidden"))
+          return this.handleEnd(end);
         this.unsubscribe();
         this.#retry(failures, error.temporary ? error : undefined);
       })

@@ -52,7 +52,9 @@ export function merge<L extends List>(list: L, added: Entry[]): L {
 
 function insert(messages: Entry[], message: Entry): void {
   const place = placeOf(message);
-  const index = messages.findIndex((other) => placeOf(other) === place || (message.name && other.name === message.name));
+  const index = messages.findIndex(
+    (other) => placeOf(other) === place || (message.name && other.name === message.name),
+  );
   const version = messages[index];
   if (version && placeOf(version) === place) {
     // A live edit has no marks, and keeps those of the previous version.
@@ -63,14 +65,19 @@ function insert(messages: Entry[], message: Entry): void {
   if (version && !isOlder(version)) return;
   if (version) messages.splice(index, 1);
   const last = messages.at(-1);
-  messages.splice(last && isOlder(last) ? messages.findIndex(isOlder) : messages.length, 0, message);
+  messages.splice(
+    last && isOlder(last) ? messages.findIndex(isOlder) : messages.length,
+    0,
+    message,
+  );
 }
 
 /** Adds a message that has just arrived. In a full list, it displaces the oldest message. */
 export function addLive<L extends List>(list: L, message: Message): L {
   const merged = merge(list, [message]);
   const placed = placedMessages(merged);
-  if (placed.length <= maxMessages || merged.messages.length === list.messages.length) return merged;
+  if (placed.length <= maxMessages || merged.messages.length === list.messages.length)
+    return merged;
   const next = placeOf(placed.at(-2)!);
   const waiting = merged.messages.slice(placed.length - 1).filter(({ id }) => !isBefore(id, next));
   return { ...merged, next, messages: [...placed.slice(0, -1), ...waiting] };

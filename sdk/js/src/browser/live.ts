@@ -58,7 +58,10 @@ export function backoff(failures: number): number {
  * Creates a live value. The first watcher calls `start`, which reports states with `set`. The
  * signal aborts when the last watcher has left.
  */
-export function createLive<S>(scope: Scope, start: (set: (state: S) => void, signal: AbortSignal) => void): Live<S> {
+export function createLive<S>(
+  scope: Scope,
+  start: (set: (state: S) => void, signal: AbortSignal) => void,
+): Live<S> {
   const listeners = new Set<(state: S) => void>();
   let state = loading as S;
   let running: AbortController | undefined;
@@ -67,7 +70,9 @@ export function createLive<S>(scope: Scope, start: (set: (state: S) => void, sig
 
   function clear() {
     running?.abort();
-    state = (scope.error && !scope.error.temporary ? interrupted(false, scope.error) : loading) as S;
+    state = (
+      scope.error && !scope.error.temporary ? interrupted(false, scope.error) : loading
+    ) as S;
   }
 
   function restart() {

@@ -48,21 +48,33 @@ export function isRead(message: Entry, { acknowledged }: Counts): boolean {
  * Returns the list as it will be after a change. Applying a change twice has no further effect.
  * `hasAllUnread` says whether the loaded pages include all their unread messages.
  */
-export function predict(list: InboxList, { id, mark, ids, seen, mute }: Change, hasAllUnread: boolean): InboxList {
+export function predict(
+  list: InboxList,
+  { id, mark, ids, seen, mute }: Change,
+  hasAllUnread: boolean,
+): InboxList {
   const counts = { seen: "0-0", unseen: list.counts!.unread, ...list.counts! };
   const messages = list.messages.map((message) => {
     if (id && !isBefore(id, placeOf(message))) return { ...message, ...flags.read };
     return ids?.includes(placeOf(message)) ? { ...message, ...flags[mark!] } : message;
   });
   const countAbove = (bound: string, entries = messages) =>
-    entries.filter((message) => !message.isArchived && !isRead(message, counts) && isBefore(bound, placeOf(message))).length;
+    entries.filter(
+      (message) =>
+        !message.isArchived && !isRead(message, counts) && isBefore(bound, placeOf(message)),
+    ).length;
   const adjust = (count: number, bound: string, clearedUpTo?: string) => {
-    if (clearedUpTo && hasAllUnread && covers(list, clearedUpTo)) return Math.min(count, countAbove(clearedUpTo));
+    if (clearedUpTo && hasAllUnread && covers(list, clearedUpTo))
+      return Math.min(count, countAbove(clearedUpTo));
     return Math.max(0, count + countAbove(bound) - countAbove(bound, list.messages));
   };
   if (seen && isBefore(counts.seen, seen)) counts.seen = seen;
   counts.unread = adjust(counts.unread, "0-0", id);
-  counts.unseen = adjust(counts.unseen, isBefore(counts.seen, counts.acknowledged) ? counts.acknowledged : counts.seen, id ?? seen);
+  counts.unseen = adjust(
+    counts.unseen,
+    isBefore(counts.seen, counts.acknowledged) ? counts.acknowledged : counts.seen,
+    id ?? seen,
+  );
   if (mute !== undefined) counts.muted_until = mute === true ? forEver : mute || undefined;
   return { ...list, messages, counts };
 }
@@ -89,9 +101,11 @@ export type Outcome = "pending" | "applied" | "failed";
 async function call(connection: Connection, change: Change): Promise<void> {
   const method = change.id ? "gopush.ack" : "gopush.mark";
   const timeout = connection.options.centrifuge?.timeout ?? 5000;
-  if (connection.state.status !== "live") await connection.call(method, (centrifuge) => centrifuge.ready(timeout));
+  if (connection.state.status !== "live")
+    await connection.call(method, (centrifuge) => centrifuge.ready(timeout));
   // An older node would pass the call to the app's RPC hook.
-  if (!change.id && !connection.isCurrent) throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
+  if (!change.id && !connection.isCurrent)
+    throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
   const ids = change.ids && [...change.ids];
   const calls = [];
   do calls.push(connection.rpc(method, { ...change, ids: ids?.splice(0, maxIDs) }));

@@ -36,7 +36,8 @@ interface Version {
 }
 
 /** A publication as the node sends it. */
-export interface WirePublication extends Version, Pick<PublicationContext, "data" | "offset" | "tags"> {
+export interface WirePublication
+  extends Version, Pick<PublicationContext, "data" | "offset" | "tags"> {
   info?: { user: string; client: string; conn_info?: unknown; chan_info?: unknown };
 }
 
@@ -45,16 +46,26 @@ export interface WirePublication extends Version, Pick<PublicationContext, "data
  * and has no public way to keep them. Tags cannot carry them, because any publisher may set tags.
  */
 export function keepVersions(centrifuge: Centrifuge): void {
-  const client = centrifuge as unknown as { _getPublicationContext(key: string, wire: Version): object };
+  const client = centrifuge as unknown as {
+    _getPublicationContext(key: string, wire: Version): object;
+  };
   const convert = client._getPublicationContext;
   client._getPublicationContext = (key, wire) => {
     const { name, first_id } = wire;
-    return Object.assign(convert.call(client, key, wire), name && { name }, first_id && { first_id });
+    return Object.assign(
+      convert.call(client, key, wire),
+      name && { name },
+      first_id && { first_id },
+    );
   };
 }
 
 export function fromWire(channel: string, { info, ...rest }: WirePublication): Message {
-  return toMessage({ ...rest, channel, info: info && { ...info, connInfo: info.conn_info, chanInfo: info.chan_info } });
+  return toMessage({
+    ...rest,
+    channel,
+    info: info && { ...info, connInfo: info.conn_info, chanInfo: info.chan_info },
+  });
 }
 
 /** Converts a message ID to a Centrifuge offset. Offsets compare in the order of the messages. */
@@ -73,5 +84,14 @@ export function toMessage<T, Info>(publication: PublicationContext & Version): M
   const offset = BigInt(publication.offset ?? 0);
   const id = `${offset / 10000n}-${offset % 10000n}`;
   const time = new Date(parseInt(firstId ?? id));
-  return { id, key, data, time, sender: info && toMember(info), tags, ...(name && { name }), ...(firstId && { firstId }) };
+  return {
+    id,
+    key,
+    data,
+    time,
+    sender: info && toMember(info),
+    tags,
+    ...(name && { name }),
+    ...(firstId && { firstId }),
+  };
 }

@@ -38,7 +38,11 @@ export interface Options {
 
 /** Returns the absolute URL of a path on the node. */
 export function resolveURL({ url }: Options, path: string): string {
-  const joined = url.trim().replace(/^ws(?=s?:)/, "http").replace(/\/$/, "") + path;
+  const joined =
+    url
+      .trim()
+      .replace(/^ws(?=s?:)/, "http")
+      .replace(/\/$/, "") + path;
   // React Native's URL would append a slash.
   return /^https?:\/\//.test(joined) ? joined : new URL(joined, globalThis.location?.href).href;
 }

@@ -74,7 +74,11 @@ export class Phones {
 
   /** Registers an address. The owner is the user that the app has named, if any. */
   async register(session: Session, address: Phone | PushSubscription, owner = ""): Promise<void> {
-    if (!this.#storage) throw new GopushError("push_failed", "there is no localStorage, so pass the option storage to connect");
+    if (!this.#storage)
+      throw new GopushError(
+        "push_failed",
+        "there is no localStorage, so pass the option storage to connect",
+      );
     const added: Registration = { owner, app: (address as Phone).app };
     this.#starting.add(added);
     try {
@@ -84,17 +88,25 @@ export class Phones {
         const { end } = session;
         if (end) throw end;
         added.owner ||= request.user;
-        const hasOtherAddress = (other: Unanswered) => JSON.stringify(other.address) !== JSON.stringify(address);
-        added.secret = await this.#send(request, "POST", address, "secret").catch((error: GopushError) => {
-          const others = this.#unanswered.filter((other) => hasOtherAddress(other) || other.registration.owner !== added.owner);
-          if (error.temporary) this.#unanswered = [...others, { registration: added, address, request }];
-          throw error;
-        });
+        const hasOtherAddress = (other: Unanswered) =>
+          JSON.stringify(other.address) !== JSON.stringify(address);
+        added.secret = await this.#send(request, "POST", address, "secret").catch(
+          (error: GopushError) => {
+            const others = this.#unanswered.filter(
+              (other) => hasOtherAddress(other) || other.registration.owner !== added.owner,
+            );
+            if (error.temporary)
+              this.#unanswered = [...others, { registration: added, address, request }];
+            throw error;
+          },
+        );
         this.#unanswered = this.#unanswered.filter(hasOtherAddress);
         added.isEnded ||= session.end?.code === "unauthorized"; // Another tab may have signed out.
         // Another secret for the same app belongs to a previous token or user.
         await this.#update((all) => [
-          ...all.filter(({ secret }) => secret !== added.secret).map((other) => (other.app === added.app ? { ...other, isEnded: true } : other)),
+          ...all
+            .filter(({ secret }) => secret !== added.secret)
+            .map((other) => (other.app === added.app ? { ...other, isEnded: true } : other)),
           added,
         ]);
       });
@@ -107,7 +119,8 @@ export class Phones {
   /** Ends the selected registrations. It resolves when that is saved, before the node knows it. */
   async end(isSelected: (owner: string) => boolean): Promise<void> {
     if (!this.#storage) return;
-    const mark = (registration: Registration) => Object.assign(registration, isSelected(registration.owner) && { isEnded: true });
+    const mark = (registration: Registration) =>
+      Object.assign(registration, isSelected(registration.owner) && { isEnded: true });
     this.#starting.forEach(mark);
     this.#unanswered.forEach(({ registration }) => mark(registration));
     await this.#update((all) => all.map(mark)).finally(() => this.#removeEnded());
@@ -118,13 +131,20 @@ export class Phones {
     this.#queueRequest(async () => {
       for (const { secret, isEnded } of await this.#update((all) => all)) {
         if (!isEnded) continue;
-        await this.#send(await authorize({ url: this.#options.url }), "DELETE", { secret }, "removed");
+        await this.#send(
+          await authorize({ url: this.#options.url }),
+          "DELETE",
+          { secret },
+          "removed",
+        );
         await this.#update((all) => all.filter((other) => other.secret !== secret));
       }
       for (const ended of this.#unanswered.filter(({ registration }) => registration.isEnded)) {
-        await this.#send(ended.request, "DELETE", ended.address, "removed").catch((error: GopushError) => {
-          if (error.temporary) throw error; // Otherwise the credential has expired.
-        });
+        await this.#send(ended.request, "DELETE", ended.address, "removed").catch(
+          (error: GopushError) => {
+            if (error.temporary) throw error; // Otherwise the credential has expired.
+          },
+        );
         this.#unanswered = this.#unanswered.filter((other) => other !== ended);
       }
     }).catch(() => {
@@ -135,12 +155,27 @@ export class Phones {
   }
 
   /** Returns a member of the answer. A response without it, as from a captive portal, fails. */
-  async #send(request: typeof fetch, method: string, body: object, member: string): Promise<string> {
+  async #send(
+    request: typeof fetch,
+    method: string,
+    body: object,
+    member: string,
+  ): Promise<string> {
     const controller = new AbortController();
-    const timer = setTimeout(() => controller.abort(), 4 * (this.#options.centrifuge?.timeout ?? 5000));
+    const timer = setTimeout(
+      () => controller.abort(),
+      4 * (this.#options.centrifuge?.timeout ?? 5000),
+    );
     try {
-      const init = { method, headers: { "Content-Type": "application/json" }, body: JSON.stringify(body), signal: controller.signal };
-      const value = (await (await request(resolveURL(this.#options, "/v1/phones"), init)).json())[member];
+      const init = {
+        method,
+        headers: { "Content-Type": "application/json" },
+        body: JSON.stringify(body),
+        signal: controller.signal,
+      };
+      const value = (await (await request(resolveURL(this.#options, "/v1/phones"), init)).json())[
+        member
+      ];
       if (value === undefined) throw new Error("the response does not come from a node");
       return value;
     } catch (error) {

@@ -14,22 +14,33 @@ export interface PresenceData<Info = unknown> {
 }
 
 /** Keeps the members of a key up to date until the signal aborts. */
-export function followPresence(connection: Connection, key: string, set: (state: State) => void, signal: AbortSignal): void {
+export function followPresence(
+  connection: Connection,
+  key: string,
+  set: (state: State) => void,
+  signal: AbortSignal,
+): void {
   async function load() {
-    const { clients } = await connection.load(`presence of ${key}`, (centrifuge) => centrifuge.presence(key));
+    const { clients } = await connection.load(`presence of ${key}`, (centrifuge) =>
+      centrifuge.presence(key),
+    );
     return withUsers(Object.values(clients ?? {}).map(toMember));
   }
   const replica = new Replica(load, (state, data) => set({ ...state, ...data }), signal);
   const timer = setInterval(() => replica.refresh(true), reloadInterval);
   signal.addEventListener("abort", () => clearInterval(timer));
-  connection.listen(key, {
-    onState: (state) => replica.setKeyState(state, true),
-    onMember: (member, hasJoined) =>
-      replica.apply(({ members }) => {
-        const others = members.filter(({ client }) => client !== member.client);
-        return withUsers(hasJoined ? [...others, member] : others);
-      }),
-  }, signal);
+  connection.listen(
+    key,
+    {
+      onState: (state) => replica.setKeyState(state, true),
+      onMember: (member, hasJoined) =>
+        replica.apply(({ members }) => {
+          const others = members.filter(({ client }) => client !== member.client);
+          return withUsers(hasJoined ? [...others, member] : others);
+        }),
+    },
+    signal,
+  );
 }
 
 function withUsers(members: Member[]): PresenceData {

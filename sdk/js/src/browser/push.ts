@@ -30,7 +30,11 @@ function scopeOf(worker: string): string {
   return new URL(ownScope, new URL(worker, location.href)).href;
 }
 
-export async function enablePush(options: Options, key: string | undefined, config: PushConfig): Promise<void> {
+export async function enablePush(
+  options: Options,
+  key: string | undefined,
+  config: PushConfig,
+): Promise<void> {
   const { serviceWorker = defaultWorker, ready, findOwner, register } = config;
   if (!globalThis.PushManager || !navigator.serviceWorker) {
     throw new GopushError("push_failed", "this page has no Web Push");
@@ -41,9 +45,13 @@ export async function enablePush(options: Options, key: string | undefined, conf
   }
   const request = await authorize(options, key);
   const owner = findOwner();
-  const { public_key } = await (await request(resolveURL(options, "/v1/webpush"))).json().catch((error) => {
-    throw wrapError("offline", error);
-  });
+  const { public_key } = await (
+    await request(resolveURL(options, "/v1/webpush"))
+  )
+    .json()
+    .catch((error) => {
+      throw wrapError("offline", error);
+    });
   await ready;
   const subscription = await subscribe(serviceWorker, public_key, owner).catch((error) => {
     throw wrapError("push_failed", error);
@@ -52,8 +60,15 @@ export async function enablePush(options: Options, key: string | undefined, conf
   await request(pushURL(options, key), { method: "POST", body: JSON.stringify(subscription) });
 }
 
-export async function disablePush(options: Options, key: string, { serviceWorker = defaultWorker }: PushOptions): Promise<void> {
-  const registration = typeof serviceWorker === "string" ? await navigator.serviceWorker?.getRegistration(scopeOf(serviceWorker)) : serviceWorker;
+export async function disablePush(
+  options: Options,
+  key: string,
+  { serviceWorker = defaultWorker }: PushOptions,
+): Promise<void> {
+  const registration =
+    typeof serviceWorker === "string"
+      ? await navigator.serviceWorker?.getRegistration(scopeOf(serviceWorker))
+      : serviceWorker;
   const subscription = await registration?.pushManager?.getSubscription();
   if (!subscription) return;
   const request = await authorize(options, key);
@@ -71,20 +86,25 @@ export async function endPush(isSelected: (owner: string) => boolean): Promise<v
   } catch {
     return; // This page cannot have service workers.
   }
-  await Promise.all(registrations.map(async (registration) => {
-    const { scope, pushManager } = registration;
-    const isOwnWorker = scope.endsWith(ownScope);
-    const owner = withStorage((storage) => storage.getItem(ownerPrefix + scope));
-    if ((!isOwnWorker && typeof owner !== "string") || !isSelected(owner ?? "")) return;
-    try {
-      await (await pushManager.getSubscription())?.unsubscribe();
-    } catch (error) {
-      // Removing a worker also ends its subscription.
-      if (!isOwnWorker || !(await registration.unregister().catch(() => false))) throw wrapError("push_failed", error);
-    }
-    withStorage((storage) => storage.removeItem(ownerPrefix + scope));
-    (await registration.getNotifications().catch(() => [])).forEach((notification) => notification.close());
-  }));
+  await Promise.all(
+    registrations.map(async (registration) => {
+      const { scope, pushManager } = registration;
+      const isOwnWorker = scope.endsWith(ownScope);
+      const owner = withStorage((storage) => storage.getItem(ownerPrefix + scope));
+      if ((!isOwnWorker && typeof owner !== "string") || !isSelected(owner ?? "")) return;
+      try {
+        await (await pushManager.getSubscription())?.unsubscribe();
+      } catch (error) {
+        // Removing a worker also ends its subscription.
+        if (!isOwnWorker || !(await registration.unregister().catch(() => false)))
+          throw wrapError("push_failed", error);
+      }
+      withStorage((storage) => storage.removeItem(ownerPrefix + scope));
+      (await registration.getNotifications().catch(() => [])).forEach((notification) =>
+        notification.close(),
+      );
+    }),
+  );
 }
 
 /** Returns the result of `use`, or undefined if the storage is blocked or full. */
@@ -100,11 +120,20 @@ function pushURL(options: Options, key: string): string {
   return resolveURL(options, `/v1/webpush/${encodeURIComponent(key)}`);
 }
 
-async function subscribe(worker: string | ServiceWorkerRegistration, applicationServerKey: string, owner: string): Promise<PushSubscription> {
-  const registration = typeof worker === "string" ? await navigator.serviceWorker.register(worker, { scope: scopeOf(worker) }) : worker;
+async function subscribe(
+  worker: string | ServiceWorkerRegistration,
+  applicationServerKey: string,
+  owner: string,
+): Promise<PushSubscription> {
+  const registration =
+    typeof worker === "string"
+      ? await navigator.serviceWorker.register(worker, { scope: scopeOf(worker) })
+      : worker;
   const starting = registration.installing ?? registration.waiting;
   while (!registration.active && starting && starting.state !== "redundant") {
-    await new Promise((resolve) => starting.addEventListener("statechange", resolve, { once: true }));
+    await new Promise((resolve) =>
+      starting.addEventListener("statechange", resolve, { once: true }),
+    );
   }
   const { pushManager, scope } = registration;
   withStorage((storage) => storage.setItem(ownerPrefix + scope, owner));

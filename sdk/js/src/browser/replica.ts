@@ -76,7 +76,8 @@ export class Replica<Value> {
   }
 
   async #run(): Promise<void> {
-    if (!this.#next || this.#changes || this.#keyState.status !== "live" || this.#signal.aborted) return;
+    if (!this.#next || this.#changes || this.#keyState.status !== "live" || this.#signal.aborted)
+      return;
     const isComplete = this.#isStale || this.#next === "complete";
     const changes: Array<(value: Value) => Value> = (this.#changes = []);
     let delay = loadInterval;
@@ -106,6 +107,9 @@ export class Replica<Value> {
   #publish(): void {
     const { status, error } = this.#keyState;
     const isLive = status === "live" && !this.#isStale;
-    this.#report(isLive ? this.#keyState : interrupted(this.#value !== undefined, error ?? this.#error), this.#value);
+    this.#report(
+      isLive ? this.#keyState : interrupted(this.#value !== undefined, error ?? this.#error),
+      this.#value,
+    );
   }
 }

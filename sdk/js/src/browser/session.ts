@@ -12,7 +12,10 @@ export interface Session extends Options {
 }
 
 /** Creates a session that passes the user of each token to `check`, which may refuse it. */
-export function createSession(options: Options, check: (user: string, key?: string) => Promise<void>): Session {
+export function createSession(
+  options: Options,
+  check: (user: string, key?: string) => Promise<void>,
+): Session {
   const session: Session = {
     ...options,
     token: options.token && (() => fetchToken(() => options.token!())),
@@ -26,14 +29,22 @@ export function createSession(options: Options, check: (user: string, key?: stri
     if (session.end) throw session.end;
     const limit = nextLimit;
     let timer: ReturnType<typeof setTimeout>;
-    const token = await Promise.race([request(), new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
-        nextLimit = limit + firstLimit;
-        reject(new GopushError("token_failed", `the token function has not returned within ${limit} ms`));
-      }, limit);
-      // A closed client must not keep Node.js running.
-      (timer as { unref?(): void }).unref?.();
-    })]).finally(() => clearTimeout(timer));
+    const token = await Promise.race([
+      request(),
+      new Promise<never>((_, reject) => {
+        timer = setTimeout(() => {
+          nextLimit = limit + firstLimit;
+          reject(
+            new GopushError(
+              "token_failed",
+              `the token function has not returned within ${limit} ms`,
+            ),
+          );
+        }, limit);
+        // A closed client must not keep Node.js running.
+        (timer as { unref?(): void }).unref?.();
+      }),
+    ]).finally(() => clearTimeout(timer));
     const user = token && readUser(options, token);
     if (user && !session.end) await check(user, key);
     if (session.end) throw session.end;
@@ -50,7 +61,9 @@ export function readUser({ userClaim = "sub" }: Options, token: string): string 
     // React Native has no TextDecoder.
     const json = decodeURIComponent(escape(bytes));
     // Integers are put in quotes, because JSON.parse would round an ID of 64 bits.
-    const quoted = json.replace(/"(?:\\.|[^"\\])*"|-?\d[\d.e+-]*/gi, (text) => (/^-?\d+$/.test(text) ? `"${text}"` : text));
+    const quoted = json.replace(/"(?:\\.|[^"\\])*"|-?\d[\d.e+-]*/gi, (text) =>
+      /^-?\d+$/.test(text) ? `"${text}"` : text,
+    );
     return String(JSON.parse(quoted)[userClaim] ?? "");
   } catch {
     return "";

@@ -47,11 +47,18 @@ export class Content {
     const decoded = this.#decode(part);
     const added = part.values ?? (decoded ? [decoded] : []);
     const { chunks = [], text = "" } = this.#data ?? {};
-    this.#data = { chunks: chunks.concat(added), text: text + added.filter((chunk) => typeof chunk === "string").join("") };
+    this.#data = {
+      chunks: chunks.concat(added),
+      text: text + added.filter((chunk) => typeof chunk === "string").join(""),
+    };
     this.offset = part.to!;
     if (part.more) return this.interrupt();
     this.wasLive = true;
-    this.#set(part.end ? { status: "ended", end: part.end, ...this.#data } : { status: "live", ...this.#data });
+    this.#set(
+      part.end
+        ? { status: "ended", end: part.end, ...this.#data }
+        : { status: "live", ...this.#data },
+    );
   }
 
   /** Reports that the content is not up to date, because of the error if there is one. */
@@ -63,6 +70,9 @@ export class Content {
   #decode({ text = "", escaped = "", end }: Part): string {
     const bytes = this.#unfinished + escaped;
     this.#unfinished = text || end ? "" : (unfinishedCharacter.exec(bytes.slice(-9))?.[0] ?? "");
-    return bytes.slice(0, bytes.length - this.#unfinished.length).replace(character, decodeCharacter) + text;
+    return (
+      bytes.slice(0, bytes.length - this.#unfinished.length).replace(character, decodeCharacter) +
+      text
+    );
   }
 }

@@ -23,15 +23,23 @@ export async function stopOverHTTP(options: Options, key: string): Promise<void>
 }
 
 /** Reads a stream until the signal aborts. */
-export async function readOverHTTP(options: Options, key: string, content: Content, signal: AbortSignal): Promise<void> {
+export async function readOverHTTP(
+  options: Options,
+  key: string,
+  content: Content,
+  signal: AbortSignal,
+): Promise<void> {
   let request: typeof fetch | undefined;
   let attempt: AbortController | undefined;
   signal.addEventListener("abort", () => attempt?.abort());
   // Only a request that follows a successful one waits for data. If it fails, its token may have
   // expired or its poll may have been too long, so the app learns of the failure only if it repeats.
-  for (let failures = 1; !signal.aborted; ) {
+  for (let failures = 1; !signal.aborted;) {
     attempt = new AbortController();
-    const timer = setTimeout(() => attempt?.abort(), requestMilliseconds * Math.min(failures || 1, 4));
+    const timer = setTimeout(
+      () => attempt?.abort(),
+      requestMilliseconds * Math.min(failures || 1, 4),
+    );
     try {
       request ??= await authorize(options, key);
       const url = `${streamURL(options, key)}?offset=${content.offset}${failures ? "" : "&live=long-poll"}`;
@@ -43,7 +51,9 @@ export async function readOverHTTP(options: Options, key: string, content: Conte
       if (failures++ > 0 && !signal.aborted) content.interrupt(wrapError("offline", cause));
     }
     clearTimeout(timer);
-    await new Promise((resolve) => setTimeout(resolve, failures ? backoff(failures - 1) : pollMilliseconds));
+    await new Promise((resolve) =>
+      setTimeout(resolve, failures ? backoff(failures - 1) : pollMilliseconds),
+    );
   }
 }
 
@@ -55,9 +65,13 @@ async function toPart(key: string, response: Response): Promise<Part> {
   return {
     key,
     to,
-    ...(isJSON ? { values: JSON.parse((await response.text()) || "[]") } : encode(new Uint8Array(await response.arrayBuffer()))),
+    ...(isJSON
+      ? { values: JSON.parse((await response.text()) || "[]") }
+      : encode(new Uint8Array(await response.arrayBuffer()))),
     more: !headers.has("Stream-Up-To-Date"),
-    end: headers.has("Stream-Closed") ? ((headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd) : undefined,
+    end: headers.has("Stream-Closed")
+      ? ((headers.get("Stream-Closed-Reason") ?? "complete") as StreamEnd)
+      : undefined,
   };
 }
 
@@ -66,6 +80,8 @@ function encode(bytes: Uint8Array): Pick<Part, "text" | "escaped"> {
     return { text: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) };
   } catch {
     // A character is split, or the runtime has no TextDecoder.
-    return { escaped: Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("") };
+    return {
+      escaped: Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join(""),
+    };
   }
 }

@@ -7,7 +7,12 @@ import type { Content, Part } from "./stream-content.js";
  * Reads a stream on the client's connection until the signal aborts. The subscription to the key
  * delivers the new parts. The reader asks for stored parts whenever it may lack any.
  */
-export function readOverSocket(connection: Connection, key: string, content: Content, signal: AbortSignal): void {
+export function readOverSocket(
+  connection: Connection,
+  key: string,
+  content: Content,
+  signal: AbortSignal,
+): void {
   /** The parts that have arrived since the last request, and do not continue the content. */
   let early: Part[] = [];
   let hasMore = false;
@@ -38,7 +43,11 @@ export function readOverSocket(connection: Connection, key: string, content: Con
     if (signal.aborted) return;
     cancel();
     early = [];
-    const own = (request = connection.rpc<{ recheck_ms: number }>("gopush.read_stream", { key, offset: content.offset }, "load"));
+    const own = (request = connection.rpc<{ recheck_ms: number }>(
+      "gopush.read_stream",
+      { key, offset: content.offset },
+      "load",
+    ));
     try {
       recheckDelay = (await own).recheck_ms; // The part has arrived before this answer.
       if (own === request) proceed();
@@ -65,17 +74,21 @@ export function readOverSocket(connection: Connection, key: string, content: Con
   }
 
   signal.addEventListener("abort", cancel);
-  connection.listen(key, {
-    isForStream: true,
-    onState({ status, error }) {
-      cancel();
-      if (status === "live") void read();
-      else content.interrupt(error);
+  connection.listen(
+    key,
+    {
+      isForStream: true,
+      onState({ status, error }) {
+        cancel();
+        if (status === "live") void read();
+        else content.interrupt(error);
+      },
+      onNotice({ stream, deleted }) {
+        if (stream || deleted) receive(stream ?? { key });
+      },
     },
-    onNotice({ stream, deleted }) {
-      if (stream || deleted) receive(stream ?? { key });
-    },
-  }, signal);
+    signal,
+  );
 }
 
 /** Stops a stream. The node requires a subscription to its key, which carries the key's token. */
@@ -85,13 +98,17 @@ export async function stopOverSocket(connection: Connection, key: string): Promi
     await new Promise<void>((resolve, reject) => {
       // After a reconnect, the key keeps its last temporary error until it has subscribed again.
       let isNew = false;
-      connection.listen(key, {
-        isForStream: true,
-        onState({ status, error }) {
-          if (status === "live") resolve();
-          else if (error && (isNew || !error.temporary)) reject(error);
+      connection.listen(
+        key,
+        {
+          isForStream: true,
+          onState({ status, error }) {
+            if (status === "live") resolve();
+            else if (error && (isNew || !error.temporary)) reject(error);
+          },
         },
-      }, listening.signal);
+        listening.signal,
+      );
       isNew = true;
     });
     await connection.rpc("gopush.stop_stream", { key });

@@ -20,7 +20,10 @@ export type StreamState<T = unknown> =
   | ({ status: "ended"; end: StreamEnd; error?: undefined } & StreamData<T>);
 
 // A stream reports the end of its access with the same codes on the connection and over HTTP.
-const accessCodes: Partial<Record<ErrorCode, ErrorCode>> = { disconnected: "unauthorized", unsubscribed: "forbidden" };
+const accessCodes: Partial<Record<ErrorCode, ErrorCode>> = {
+  disconnected: "unauthorized",
+  unsubscribed: "forbidden",
+};
 
 function hasWebSocket(options: Options): boolean {
   return !!(options.centrifuge?.websocket ?? globalThis.WebSocket);
@@ -38,10 +41,16 @@ function loadHTTP() {
   return import("./stream-http.js").catch((cause) => Promise.reject(wrapError("offline", cause)));
 }
 
-export async function stopStream(options: Options, key: string, open: () => Connection): Promise<void> {
+export async function stopStream(
+  options: Options,
+  key: string,
+  open: () => Connection,
+): Promise<void> {
   const connection = hasWebSocket(options) ? open() : undefined;
   try {
-    await connection?.call(key, (centrifuge) => centrifuge.ready(options.centrifuge?.timeout ?? 5000));
+    await connection?.call(key, (centrifuge) =>
+      centrifuge.ready(options.centrifuge?.timeout ?? 5000),
+    );
     if (connection?.isCurrent) return await stopOverSocket(connection, key);
   } catch (error) {
     if (!isRefusal(error as GopushError)) throw error;
@@ -53,7 +62,13 @@ export async function stopStream(options: Options, key: string, open: () => Conn
  * Reads a stream from its start until it ends, fails permanently, or the signal aborts. It chooses
  * its reader anew for each connection, because the nodes of a cluster may have different versions.
  */
-export function readStream(options: Options, key: string, set: (state: StreamState) => void, signal: AbortSignal, open: () => Connection): void {
+export function readStream(
+  options: Options,
+  key: string,
+  set: (state: StreamState) => void,
+  signal: AbortSignal,
+  open: () => Connection,
+): void {
   const connection = hasWebSocket(options) ? open() : undefined;
   const watching = new AbortController();
   let reading: AbortController | undefined;
@@ -68,7 +83,9 @@ export function readStream(options: Options, key: string, set: (state: StreamSta
     }
     if (state.status === "ended" || state.status === "failed") finish();
     const code = state.error && accessCodes[state.error.code];
-    set(code ? { ...state, error: new GopushError(code, state.error!.message, state.error) } : state);
+    set(
+      code ? { ...state, error: new GopushError(code, state.error!.message, state.error) } : state,
+    );
   });
 
   function finish(): void {
@@ -85,10 +102,13 @@ export function readStream(options: Options, key: string, set: (state: StreamSta
 
   function startHTTP(failures = 0): void {
     const signal = replaceReader(false);
-    loadHTTP().then(({ readOverHTTP }) => readOverHTTP(connection?.options ?? options, key, content, signal), (error) => {
-      if (!signal.aborted) content.interrupt(error);
-      setTimeout(() => signal.aborted || startHTTP(failures + 1), backoff(failures));
-    });
+    loadHTTP().then(
+      ({ readOverHTTP }) => readOverHTTP(connection?.options ?? options, key, content, signal),
+      (error) => {
+        if (!signal.aborted) content.interrupt(error);
+        setTimeout(() => signal.aborted || startHTTP(failures + 1), backoff(failures));
+      },
+    );
   }
 
   signal.addEventListener("abort", finish);

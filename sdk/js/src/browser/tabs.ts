@@ -20,7 +20,10 @@ export class Tabs {
   /** Passes the announcements of the other clients to `onSignOut`, until `stop` is called. */
   listen(onSignOut: (user?: string) => void): void {
     this.#channel = this.#open();
-    this.#channel?.addEventListener("message", ({ data }) => data.from !== this.#id && onSignOut(data.user));
+    this.#channel?.addEventListener(
+      "message",
+      ({ data }) => data.from !== this.#id && onSignOut(data.user),
+    );
     // The channel must not keep Node.js running.
     (this.#channel as { unref?(): void } | undefined)?.unref?.();
   }

@@ -8,7 +8,8 @@ export interface Content {
 
 /** Reads a payload of any shape, and leaves out the members that are unusable or unsafe. */
 export function readContent(data: unknown, isFromClient: boolean): Content {
-  const { title, body, text, url, icon } = typeof data === "object" ? Object(data) : Object({ text: data });
+  const { title, body, text, url, icon } =
+    typeof data === "object" ? Object(data) : Object({ text: data });
   const image = parseWebURL(icon);
   return {
     title: toText(title),
@@ -20,7 +21,9 @@ export function readContent(data: unknown, isFromClient: boolean): Content {
 }
 
 function toText(value: unknown): string | undefined {
-  return typeof value === "string" || typeof value === "number" ? String(value).trim() || undefined : undefined;
+  return typeof value === "string" || typeof value === "number"
+    ? String(value).trim() || undefined
+    : undefined;
 }
 
 /** Parses a URL as the browser will, and refuses schemes that could run script. */

@@ -12,7 +12,9 @@ export function moveAmongTabs(event: KeyboardEvent<HTMLElement>): void {
   const tabs = [...event.currentTarget.querySelectorAll("button")];
   const current = tabs.indexOf(event.target as HTMLButtonElement);
   const step = getComputedStyle(event.currentTarget).direction === "rtl" ? -1 : 1;
-  const next = { ArrowLeft: current - step, ArrowRight: current + step, Home: 0, End: -1 }[event.key];
+  const next = { ArrowLeft: current - step, ArrowRight: current + step, Home: 0, End: -1 }[
+    event.key
+  ];
   if (next === undefined || event.altKey || event.metaKey) return;
   event.preventDefault();
   const tab = tabs.at(next % tabs.length)!;
@@ -26,7 +28,9 @@ export function moveAmongItems(event: KeyboardEvent<HTMLElement>): void {
   if (!target.matches(".gopush-link, .gopush-action")) return; // The app's own fields keep their keys.
   const links = findLinks(event.currentTarget);
   const current = links.findIndex((link) => link.parentElement!.contains(target));
-  const next = { ArrowUp: current - 1, ArrowDown: current + 1, Home: 0, End: links.length - 1 }[event.key];
+  const next = { ArrowUp: current - 1, ArrowDown: current + 1, Home: 0, End: links.length - 1 }[
+    event.key
+  ];
   if (next === undefined) return;
   event.preventDefault();
   links[next]?.focus();
@@ -48,7 +52,9 @@ export function useFocusRescue(): (event: FocusEvent<HTMLElement>) => void {
   });
   return ({ target, currentTarget }) => {
     const links = findLinks(currentTarget);
-    const index = target.matches(".gopush-more") ? links.length : links.findIndex((link) => link.parentElement!.contains(target));
+    const index = target.matches(".gopush-more")
+      ? links.length
+      : links.findIndex((link) => link.parentElement!.contains(target));
     last.current = { target, panel: currentTarget.parentElement!, index };
   };
 }

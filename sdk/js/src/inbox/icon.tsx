@@ -17,7 +17,11 @@ const paths = {
 export type IconName = keyof typeof paths;
 
 export function Icon({ name }: { name: IconName }): ReactElement {
-  return <svg className="gopush-icon" viewBox="0 0 24 24" aria-hidden="true"><path d={paths[name]} /></svg>;
+  return (
+    <svg className="gopush-icon" viewBox="0 0 24 24" aria-hidden="true">
+      <path d={paths[name]} />
+    </svg>
+  );
 }
 
 interface IconButtonProps {
@@ -30,5 +34,9 @@ interface IconButtonProps {
 }
 
 export function IconButton({ icon, label, ...rest }: IconButtonProps): ReactElement {
-  return <button type="button" className="gopush-action" aria-label={label} title={label} {...rest}><Icon name={icon} /></button>;
+  return (
+    <button type="button" className="gopush-action" aria-label={label} title={label} {...rest}>
+      <Icon name={icon} />
+    </button>
+  );
 }

@@ -29,7 +29,10 @@ export function Inbox<T = unknown>(props: InboxProps<T>): ReactElement {
   const isSignedOut = error?.code === "unauthorized" || (!inboxKey && user === "");
   const lacksKey = !inboxKey && user === undefined && connection.status === "live";
   useEffect(() => {
-    if (lacksKey) console.error("gopush: <Inbox> does not know the user; set the prop user of <GopushProvider>, or inboxKey");
+    if (lacksKey)
+      console.error(
+        "gopush: <Inbox> does not know the user; set the prop user of <GopushProvider>, or inboxKey",
+      );
   }, [lacksKey]);
 
   function close() {
@@ -37,18 +40,48 @@ export function Inbox<T = unknown>(props: InboxProps<T>): ReactElement {
     setOpen(false);
   }
 
-  const panel = <Panel key={`${user} ${inboxKey}`} {...props} {...{ inbox, inboxKey, pageSize, texts, error, isSignedOut }} onLeave={close} />;
+  const panel = (
+    <Panel
+      key={`${user} ${inboxKey}`}
+      {...props}
+      {...{ inbox, inboxKey, pageSize, texts, error, isSignedOut }}
+      onLeave={close}
+    />
+  );
   return (
-    <div className={`gopush-inbox ${className}`} style={props.style} data-gopush-theme={props.theme} data-inline={inline || undefined}>
+    <div
+      className={`gopush-inbox ${className}`}
+      style={props.style}
+      data-gopush-theme={props.theme}
+      data-inline={inline || undefined}
+    >
       <style nonce={props.nonce} dangerouslySetInnerHTML={styleContent} />
-      {inline ? <div className="gopush-panel" role="region" aria-label={texts.title} tabIndex={-1}>{panel}</div> : (
+      {inline ? (
+        <div className="gopush-panel" role="region" aria-label={texts.title} tabIndex={-1}>
+          {panel}
+        </div>
+      ) : (
         <>
-          <button ref={bell} type="button" className="gopush-bell" aria-label={texts.bell(count)} aria-haspopup="dialog" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+          <button
+            ref={bell}
+            type="button"
+            className="gopush-bell"
+            aria-label={texts.bell(count)}
+            aria-haspopup="dialog"
+            aria-expanded={isOpen}
+            onClick={() => setOpen(!isOpen)}
+          >
             <Icon name={inbox.mutedUntil ? "muted" : "bell"} />
             {count > 0 && <span className="gopush-badge">{formatCount(count)}</span>}
           </button>
-          <span className="gopush-hidden" role="status">{count > 0 && !isOpen && !inbox.mutedUntil && texts.bell(count)}</span>
-          {isOpen && <Popover anchor={bell} label={texts.title} setOpen={setOpen}>{panel}</Popover>}
+          <span className="gopush-hidden" role="status">
+            {count > 0 && !isOpen && !inbox.mutedUntil && texts.bell(count)}
+          </span>
+          {isOpen && (
+            <Popover anchor={bell} label={texts.title} setOpen={setOpen}>
+              {panel}
+            </Popover>
+          )}
         </>
       )}
     </div>

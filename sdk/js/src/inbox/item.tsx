@@ -14,7 +14,15 @@ interface ItemProps<T> extends Pick<InboxProps<T>, "renderItem" | "onItemClick">
   onLeave(): void;
 }
 
-export function Item<T>({ message, texts, format, renderItem, onItemClick, onMark, onLeave }: ItemProps<T>): ReactElement {
+export function Item<T>({
+  message,
+  texts,
+  format,
+  renderItem,
+  onItemClick,
+  onMark,
+  onLeave,
+}: ItemProps<T>): ReactElement {
   const { isRead, isArchived, time } = message;
   const content = readContent(message.data, !!message.sender);
   const id = useId();
@@ -29,9 +37,16 @@ export function Item<T>({ message, texts, format, renderItem, onItemClick, onMar
   const link = { className: "gopush-link", "aria-labelledby": id, onClick: open };
   return (
     <li className="gopush-item" data-unread={!isRead || undefined}>
-      {content.url
-        ? <a {...link} href={content.url} rel="noreferrer" onAuxClick={({ button }) => button === 1 && !isRead && onMark("read")} />
-        : <button {...link} type="button" />}
+      {content.url ? (
+        <a
+          {...link}
+          href={content.url}
+          rel="noreferrer"
+          onAuxClick={({ button }) => button === 1 && !isRead && onMark("read")}
+        />
+      ) : (
+        <button {...link} type="button" />
+      )}
       {!renderItem && content.icon && <Avatar key={content.icon} url={content.icon} />}
       <div className="gopush-content" id={id}>
         {!isRead && <span className="gopush-hidden">{texts.unread}</span>}
@@ -42,12 +57,36 @@ export function Item<T>({ message, texts, format, renderItem, onItemClick, onMar
         </div>
       </div>
       <div className="gopush-actions">
-        {isRead
-          ? <IconButton icon="unread" label={texts.markUnread} aria-describedby={id} onClick={() => onMark("unread")} />
-          : <IconButton icon="read" label={texts.markRead} aria-describedby={id} onClick={() => onMark("read")} />}
-        {isArchived
-          ? <IconButton icon="unarchive" label={texts.unarchive} aria-describedby={id} onClick={() => onMark("unarchived")} />
-          : <IconButton icon="archive" label={texts.archive} aria-describedby={id} onClick={() => onMark("archived")} />}
+        {isRead ? (
+          <IconButton
+            icon="unread"
+            label={texts.markUnread}
+            aria-describedby={id}
+            onClick={() => onMark("unread")}
+          />
+        ) : (
+          <IconButton
+            icon="read"
+            label={texts.markRead}
+            aria-describedby={id}
+            onClick={() => onMark("read")}
+          />
+        )}
+        {isArchived ? (
+          <IconButton
+            icon="unarchive"
+            label={texts.unarchive}
+            aria-describedby={id}
+            onClick={() => onMark("unarchived")}
+          />
+        ) : (
+          <IconButton
+            icon="archive"
+            label={texts.archive}
+            aria-describedby={id}
+            onClick={() => onMark("archived")}
+          />
+        )}
       </div>
     </li>
   );
@@ -56,8 +95,14 @@ export function Item<T>({ message, texts, format, renderItem, onItemClick, onMar
 function Text({ title, text, fallback }: Content & { fallback: string }): ReactElement {
   return (
     <>
-      <div className="gopush-title" dir="auto">{title ?? text ?? fallback}</div>
-      {title && text && <div className="gopush-text" dir="auto">{text}</div>}
+      <div className="gopush-title" dir="auto">
+        {title ?? text ?? fallback}
+      </div>
+      {title && text && (
+        <div className="gopush-text" dir="auto">
+          {text}
+        </div>
+      )}
     </>
   );
 }
@@ -65,5 +110,14 @@ function Text({ title, text, fallback }: Content & { fallback: string }): ReactE
 function Avatar({ url }: { url: string }): ReactElement {
   const [isBroken, setBroken] = useState(false);
   if (isBroken) return <span className="gopush-avatar" />;
-  return <img className="gopush-avatar" src={url} alt="" loading="lazy" referrerPolicy="no-referrer" onError={() => setBroken(true)} />;
+  return (
+    <img
+      className="gopush-avatar"
+      src={url}
+      alt=""
+      loading="lazy"
+      referrerPolicy="no-referrer"
+      onError={() => setBroken(true)}
+    />
+  );
 }

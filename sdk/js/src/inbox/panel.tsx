@@ -48,14 +48,27 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
   const { messages, hasMore } = list;
   const { unread = 0, mutedUntil } = inbox;
   const error = list.error ?? props.error;
-  const problem = isSignedOut ? texts.signedOut : error && (error.code === "offline" ? texts.offline : texts.failed);
+  const problem = isSignedOut
+    ? texts.signedOut
+    : error && (error.code === "offline" ? texts.offline : texts.failed);
   const muteFor = (milliseconds: number) => save(inbox.mute(new Date(Date.now() + milliseconds)));
   return (
     <div className="gopush-layout" onFocus={rememberFocus}>
       <div className="gopush-header">
         <h2 className="gopush-heading">{texts.title}</h2>
-        <IconButton icon="allRead" label={texts.markAllRead} aria-disabled={!unread} onClick={() => unread && save(inbox.markRead())} />
-        <IconButton icon="muted" label={texts.mute} aria-disabled={!inbox.messages} aria-expanded={isChoosingMute} onClick={() => inbox.messages && setChoosingMute(!isChoosingMute)} />
+        <IconButton
+          icon="allRead"
+          label={texts.markAllRead}
+          aria-disabled={!unread}
+          onClick={() => unread && save(inbox.markRead())}
+        />
+        <IconButton
+          icon="muted"
+          label={texts.mute}
+          aria-disabled={!inbox.messages}
+          aria-expanded={isChoosingMute}
+          onClick={() => inbox.messages && setChoosingMute(!isChoosingMute)}
+        />
       </div>
       {isChoosingMute && (
         <div className="gopush-choices" role="group" aria-label={texts.mute}>
@@ -64,35 +77,73 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
           <Button label={texts.muteForever} onClick={() => save(inbox.mute(true))} />
         </div>
       )}
-      <div className="gopush-tabs" role="tablist" aria-label={texts.title} onKeyDown={moveAmongTabs}>
+      <div
+        className="gopush-tabs"
+        role="tablist"
+        aria-label={texts.title}
+        onKeyDown={moveAmongTabs}
+      >
         {(Object.keys(tabs) as InboxView[]).map((name) => (
-          <button key={name} id={id + name} type="button" className="gopush-tab" role="tab" aria-selected={name === view} aria-controls={id} tabIndex={name === view ? 0 : -1} onClick={() => setView(name)}>
+          <button
+            key={name}
+            id={id + name}
+            type="button"
+            className="gopush-tab"
+            role="tab"
+            aria-selected={name === view}
+            aria-controls={id}
+            tabIndex={name === view ? 0 : -1}
+            onClick={() => setView(name)}
+          >
             {texts[tabs[name].label]}
-            {name === "unread" && unread > 0 && <span className="gopush-count">{formatCount(unread)}</span>}
+            {name === "unread" && unread > 0 && (
+              <span className="gopush-count">{formatCount(unread)}</span>
+            )}
           </button>
         ))}
       </div>
       <div role="status">
-        {problem && messages && <div className="gopush-notice" data-kind="warning">{problem}</div>}
+        {problem && messages && (
+          <div className="gopush-notice" data-kind="warning">
+            {problem}
+          </div>
+        )}
         {mutedUntil && (
           <div className="gopush-notice">
-            {mutedUntil.getUTCFullYear() < 9999 ? texts.mutedUntil(format.exact(mutedUntil)) : texts.muted}
+            {mutedUntil.getUTCFullYear() < 9999
+              ? texts.mutedUntil(format.exact(mutedUntil))
+              : texts.muted}
             <Button label={texts.unmute} onClick={() => save(inbox.mute(false))} />
           </div>
         )}
       </div>
-      {wasUndone && <div className="gopush-notice" data-kind="error" role="alert">{texts.undone}<Button label={texts.dismiss} onClick={() => setUndone(false)} /></div>}
+      {wasUndone && (
+        <div className="gopush-notice" data-kind="error" role="alert">
+          {texts.undone}
+          <Button label={texts.dismiss} onClick={() => setUndone(false)} />
+        </div>
+      )}
       <div key={view} id={id} className="gopush-scroll" role="tabpanel" aria-labelledby={id + view}>
-        {!messages && (problem ? <Empty icon="problem" text={problem} /> : <Skeleton label={texts.loading} />)}
-        {messages?.length === 0 && !hasMore && <Empty icon={tabs[view].icon} text={texts[tabs[view].empty]} />}
+        {!messages &&
+          (problem ? <Empty icon="problem" text={problem} /> : <Skeleton label={texts.loading} />)}
+        {messages?.length === 0 && !hasMore && (
+          <Empty icon={tabs[view].icon} text={texts[tabs[view].empty]} />
+        )}
         {!!messages?.length && (
           <ul className="gopush-list" onKeyDown={moveAmongItems}>
             {messages.map((message) => (
-              <Item key={message.firstId ?? message.id} {...props} {...{ message, format }} onMark={(mark) => save(list.mark([message.id], mark))} />
+              <Item
+                key={message.firstId ?? message.id}
+                {...props}
+                {...{ message, format }}
+                onMark={(mark) => save(list.mark([message.id], mark))}
+              />
             ))}
           </ul>
         )}
-        {hasMore && <More key={messages?.at(-1)?.id} label={texts.loadMore} loadMore={list.loadMore} />}
+        {hasMore && (
+          <More key={messages?.at(-1)?.id} label={texts.loadMore} loadMore={list.loadMore} />
+        )}
       </div>
     </div>
   );
@@ -105,7 +156,11 @@ function watchVisibility(onChange: () => void): () => void {
 
 /** Marks the messages as seen while the page is visible. A hidden page must not cancel wake-ups. */
 function useMarkSeen({ status, messages, unseen, markSeen }: Result<Inbox>): void {
-  const isVisible = useSyncExternalStore(watchVisibility, () => !document.hidden, () => false);
+  const isVisible = useSyncExternalStore(
+    watchVisibility,
+    () => !document.hidden,
+    () => false,
+  );
   const newest = messages?.[0]?.id;
   // A refusal restores the count, which must not cause another attempt at once.
   const attempted = useRef<string>(undefined);
@@ -118,15 +173,31 @@ function useMarkSeen({ status, messages, unseen, markSeen }: Result<Inbox>): voi
 }
 
 function Button({ label, onClick }: { label: string; onClick(): void }): ReactElement {
-  return <button type="button" className="gopush-button" onClick={onClick}>{label}</button>;
+  return (
+    <button type="button" className="gopush-button" onClick={onClick}>
+      {label}
+    </button>
+  );
 }
 
 function Empty({ icon, text }: { icon: IconName; text: string }): ReactElement {
-  return <div className="gopush-empty" role="status"><Icon name={icon} />{text}</div>;
+  return (
+    <div className="gopush-empty" role="status">
+      <Icon name={icon} />
+      {text}
+    </div>
+  );
 }
 
 function Skeleton({ label }: { label: string }): ReactElement {
-  return <div role="status"><span className="gopush-hidden">{label}</span>{[1, 2, 3, 4].map((row) => <div key={row} className="gopush-skeleton" />)}</div>;
+  return (
+    <div role="status">
+      <span className="gopush-hidden">{label}</span>
+      {[1, 2, 3, 4].map((row) => (
+        <div key={row} className="gopush-skeleton" />
+      ))}
+    </div>
+  );
 }
 
 /** A button that loads the next page. It also does so when it scrolls into view. */
@@ -134,9 +205,15 @@ function More({ label, loadMore }: { label: string; loadMore(): void }): ReactEl
   const ref = useRef<HTMLButtonElement>(null);
   useEffect(() => {
     if (!globalThis.IntersectionObserver) return; // The DOM of an app's unit tests may lack it.
-    const observer = new IntersectionObserver((entries) => entries.at(-1)!.isIntersecting && loadMore());
+    const observer = new IntersectionObserver(
+      (entries) => entries.at(-1)!.isIntersecting && loadMore(),
+    );
     observer.observe(ref.current!);
     return () => observer.disconnect();
   }, [loadMore]);
-  return <button ref={ref} type="button" className="gopush-button gopush-more" onClick={loadMore}>{label}</button>;
+  return (
+    <button ref={ref} type="button" className="gopush-button gopush-more" onClick={loadMore}>
+      {label}
+    </button>
+  );
 }

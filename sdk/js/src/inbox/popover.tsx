@@ -24,22 +24,37 @@ export function Popover({ anchor, label, setOpen, children }: PopoverProps): Rea
     update();
     if (hasFocus(button)) popover.focus({ preventScroll: true });
 
-    const closeIfOutside = (event: Event) => event.composedPath().includes(popover.parentElement!) || setOpen(false);
+    const closeIfOutside = (event: Event) =>
+      event.composedPath().includes(popover.parentElement!) || setOpen(false);
     const listeners = new AbortController();
     const options = { capture: true, signal: listeners.signal };
     window.addEventListener("resize", update, options);
     window.addEventListener("scroll", update, options);
     document.addEventListener("pointerdown", closeIfOutside, options);
     document.addEventListener("focusin", closeIfOutside, options);
-    document.addEventListener("keydown", (event) => {
-      if (event.key !== "Escape") return;
-      event.preventDefault(); // A dialog of the app that contains the bell stays open.
-      button.focus();
-      setOpen(false);
-    }, options);
+    document.addEventListener(
+      "keydown",
+      (event) => {
+        if (event.key !== "Escape") return;
+        event.preventDefault(); // A dialog of the app that contains the bell stays open.
+        button.focus();
+        setOpen(false);
+      },
+      options,
+    );
     return () => listeners.abort();
   }, [anchor, setOpen]);
-  return <div ref={ref} className="gopush-panel gopush-popover" role="dialog" aria-label={label} tabIndex={-1}>{children}</div>;
+  return (
+    <div
+      ref={ref}
+      className="gopush-panel gopush-popover"
+      role="dialog"
+      aria-label={label}
+      tabIndex={-1}
+    >
+      {children}
+    </div>
+  );
 }
 
 /** Opens the popover towards the middle of the window, and keeps it inside the window. */

@@ -17,7 +17,10 @@ export function useTimeFormat(locale: string | undefined): TimeFormat {
     const timer = setInterval(tick, minute / 2);
     return () => clearInterval(timer);
   }, []);
-  return useMemo(() => createTimeFormat(checkLocale(locale ?? globalThis.document?.documentElement.lang)), [locale]);
+  return useMemo(
+    () => createTimeFormat(checkLocale(locale ?? globalThis.document?.documentElement.lang)),
+    [locale],
+  );
 }
 
 /** Returns undefined, which means the browser's locale, for a name that Intl would refuse. */

@@ -1,8 +1,32 @@
 "use client";
 
-import { Component, createContext, createElement, useCallback, useContext, useEffect, useMemo, useRef, useSyncExternalStore } from "react";
+import {
+  Component,
+  createContext,
+  createElement,
+  useCallback,
+  useContext,
+  useEffect,
+  useMemo,
+  useRef,
+  useSyncExternalStore,
+} from "react";
 import type { ReactElement, ReactNode } from "react";
-import type { Client, Feed, FeedOptions, FollowOptions, Inbox, InboxOptions, Live, Message, PresenceData, State, Stream, SubscribeOptions, UserID } from "../browser/index.js";
+import type {
+  Client,
+  Feed,
+  FeedOptions,
+  FollowOptions,
+  Inbox,
+  InboxOptions,
+  Live,
+  Message,
+  PresenceData,
+  State,
+  Stream,
+  SubscribeOptions,
+  UserID,
+} from "../browser/index.js";
 
 /** A key, or nothing while the app does not know the key yet. The status is then "loading". */
 export type OptionalKey = string | null | undefined;
@@ -40,7 +64,16 @@ const getLoading = () => loading;
 const doNothing = async () => {};
 
 /** Stands in for any live value while there is no key. */
-const idle = { state: loading, watch: () => doNothing, loadMore: doNothing, markRead: doNothing, markSeen: doNothing, mark: doNothing, mute: doNothing, stop: doNothing };
+const idle = {
+  state: loading,
+  watch: () => doNothing,
+  loadMore: doNothing,
+  markRead: doNothing,
+  markSeen: doNothing,
+  mark: doNothing,
+  mute: doNothing,
+  stop: doNothing,
+};
 
 /**
  * Tells the client its user. As the provider's first child, it does so before any effect of the app
@@ -68,13 +101,19 @@ export function GopushProvider(props: ProviderProps): ReactElement {
   const { client, user, children } = props;
   const hasUser = "user" in props;
   const binding = useMemo(() => ({ client, user, isApplied: !hasUser }), [client, user, hasUser]);
-  return createElement(Context.Provider, { value: binding }, createElement(SetUser, { binding }), children);
+  return createElement(
+    Context.Provider,
+    { value: binding },
+    createElement(SetUser, { binding }),
+    children,
+  );
 }
 
 /** Returns the client of the nearest GopushProvider. */
 export function useGopush(): Client {
   const binding = useContext(Context);
-  if (!binding) throw new Error("gopush: wrap the component in <GopushProvider client={connect(options)}>");
+  if (!binding)
+    throw new Error("gopush: wrap the component in <GopushProvider client={connect(options)}>");
   return binding.client;
 }
 
@@ -84,7 +123,11 @@ export function useConnection(): State {
   // Until the provider has told the client a new user, the state is that of the previous user.
   const binding = useContext(Context)!;
   const watch = useCallback((onChange: () => void) => connection.watch(onChange), [binding]);
-  return useSyncExternalStore(watch, () => (binding.isApplied ? connection.state : loading), getLoading);
+  return useSyncExternalStore(
+    watch,
+    () => (binding.isApplied ? connection.state : loading),
+    getLoading,
+  );
 }
 
 /** @internal Returns the user that the provider or the token names, and the connection's state. */
@@ -95,15 +138,28 @@ export function useUser(): { user?: string; connection: State } {
 }
 
 /** Returns the messages of a key, newest first, with the user's marks and counts. */
-export function useInbox<T = unknown, Info = unknown>(key: OptionalKey, { pageSize, view }: InboxOptions = {}): Result<Inbox<T, Info>> {
-  const [state, { loadMore, markRead, markSeen, mark, mute }] =
-    useLive(key, (client, key) => client.inbox<T, Info>(key, { pageSize, view }), `${pageSize} ${view}`);
+export function useInbox<T = unknown, Info = unknown>(
+  key: OptionalKey,
+  { pageSize, view }: InboxOptions = {},
+): Result<Inbox<T, Info>> {
+  const [state, { loadMore, markRead, markSeen, mark, mute }] = useLive(
+    key,
+    (client, key) => client.inbox<T, Info>(key, { pageSize, view }),
+    `${pageSize} ${view}`,
+  );
   return { ...state, loadMore, markRead, markSeen, mark, mute };
 }
 
 /** Returns the newest messages of a key, oldest first. */
-export function useFeed<T = unknown, Info = unknown>(key: OptionalKey, { pageSize }: FeedOptions = {}): Result<Feed<T, Info>> {
-  const [state, { loadMore }] = useLive(key, (client, key) => client.feed<T, Info>(key, { pageSize }), pageSize);
+export function useFeed<T = unknown, Info = unknown>(
+  key: OptionalKey,
+  { pageSize }: FeedOptions = {},
+): Result<Feed<T, Info>> {
+  const [state, { loadMore }] = useLive(
+    key,
+    (client, key) => client.feed<T, Info>(key, { pageSize }),
+    pageSize,
+  );
   return { ...state, loadMore };
 }
 
@@ -119,12 +175,17 @@ export function useStream<T = unknown>(key: OptionalKey): Result<Stream<T>> {
 }
 
 /** Loads data, and keeps it up to date with the messages of a key. A new key loads new data. */
-export function useFollow<Data, T = unknown>(key: OptionalKey, options: FollowOptions<Data, T>): State<{ data: Data }> {
+export function useFollow<Data, T = unknown>(
+  key: OptionalKey,
+  options: FollowOptions<Data, T>,
+): State<{ data: Data }> {
   const latest = useLatest(options);
-  return useLive(key, (client, key) => client.follow<Data, T>(key, {
-    load: (signal) => latest.current.load(signal),
-    reduce: (data, message) => latest.current.reduce(data, message),
-  }))[0];
+  return useLive(key, (client, key) =>
+    client.follow<Data, T>(key, {
+      load: (signal) => latest.current.load(signal),
+      reduce: (data, message) => latest.current.reduce(data, message),
+    }),
+  )[0];
 }
 
 /** Subscribes to a key while the component is mounted. The callbacks may change at each render. */
@@ -134,11 +195,13 @@ export function useSubscription<T = unknown, Info = unknown>(
 ): SubscriptionResult<T, Info> {
   const client = useGopush();
   const latest = useLatest(options);
-  const [state] = useLive(key, (client, key) => client.lastMessage<T, Info>(key, {
-    onMessage: (message) => latest.current.onMessage?.(message),
-    onGap: () => latest.current.onGap?.(),
-    onDelete: (ids) => latest.current.onDelete?.(ids),
-  }));
+  const [state] = useLive(key, (client, key) =>
+    client.lastMessage<T, Info>(key, {
+      onMessage: (message) => latest.current.onMessage?.(message),
+      onGap: () => latest.current.onGap?.(),
+      onDelete: (ids) => latest.current.onDelete?.(ids),
+    }),
+  );
   const publish = useCallback((data: T) => client.publish(key ?? "", data), [client, key]);
   return { ...state, publish };
 }
@@ -147,10 +210,17 @@ export function useSubscription<T = unknown, Info = unknown>(
  * Watches the live value that `create` returns, and creates a new one when the client, the user, the
  * key or the option changes. On a server, and during hydration, the status is "loading".
  */
-function useLive<L extends Live<unknown>>(key: OptionalKey, create: (client: Client, key: string) => L, option?: unknown): [L["state"], L] {
+function useLive<L extends Live<unknown>>(
+  key: OptionalKey,
+  create: (client: Client, key: string) => L,
+  option?: unknown,
+): [L["state"], L] {
   const client = useGopush();
   const binding = useContext(Context);
-  const live = useMemo(() => (key ? create(client, key) : (idle as unknown as L)), [binding, key, option]);
+  const live = useMemo(
+    () => (key ? create(client, key) : (idle as unknown as L)),
+    [binding, key, option],
+  );
   return [useSyncExternalStore(live.watch, () => live.state, getLoading), live];
 }
 

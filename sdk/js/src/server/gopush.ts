@@ -113,7 +113,10 @@ export class Gopush {
    * Pushes any number of messages, and keeps the order of those with the same key. If a message
    * fails, it throws a BatchError that has the result of each message.
    */
-  pushBatch(messages: readonly (BatchMessage & Unscheduled)[], options?: CallOptions): Promise<Pushed[]>;
+  pushBatch(
+    messages: readonly (BatchMessage & Unscheduled)[],
+    options?: CallOptions,
+  ): Promise<Pushed[]>;
   pushBatch(
     messages: readonly (BatchMessage | ScheduledMessage)[],
     options?: CallOptions,
@@ -383,14 +386,20 @@ export class Gopush {
     phones: readonly Schemas["PhoneOfUser"][],
     { signal }: CallOptions = {},
   ): Promise<Schemas["ImportedPhones"]> {
-    const all = phones.map(({ user, app, token }) => ({ user: required("user", user), app, token }));
+    const all = phones.map(({ user, app, token }) => ({
+      user: required("user", user),
+      app,
+      token,
+    }));
     const total: Schemas["ImportedPhones"] = { imported: 0, skipped: 0, refused: [] };
     for (let start = 0; start < all.length; start += maxImportedPhones) {
       const body = { phones: all.slice(start, start + maxImportedPhones) };
       const part = await this.#transport.call("post", "/v1/phones/import", { body, signal });
       total.imported += part.imported;
       total.skipped += part.skipped;
-      total.refused.push(...part.refused.map((phone) => ({ ...phone, index: start + phone.index })));
+      total.refused.push(
+        ...part.refused.map((phone) => ({ ...phone, index: start + phone.index })),
+      );
     }
     return total;
   }

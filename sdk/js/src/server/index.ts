@@ -3,7 +3,13 @@
 export { type ErrorCode, GopushError } from "./errors.js";
 export { Gopush } from "./gopush.js";
 export type { AuditOptions, GopushOptions, PageOptions } from "./gopush.js";
-export type { InboxOptions, InboxPage, StoredMessage, StreamOptions, StreamPage } from "./gopush.js";
+export type {
+  InboxOptions,
+  InboxPage,
+  StoredMessage,
+  StreamOptions,
+  StreamPage,
+} from "./gopush.js";
 export type { TokenOptions } from "./jwt.js";
 export { BatchError } from "./push.js";
 export type { BatchMessage, BatchResult, PushOptions, Pushed } from "./push.js";

@@ -147,7 +147,7 @@ function* split(items: Item[]): Generator<Item[]> {
 /** Sends items until each has succeeded or finally failed, and records the outcomes in them. */
 async function pushPart(transport: Transport, items: Item[], signal: AbortSignal | undefined) {
   const backoff = transport.backoff(signal);
-  for (let pending = items; ; ) {
+  for (let pending = items; ;) {
     const outcomes = await attempt(transport, pending, signal);
     pending = record(pending, outcomes);
     const retryAfter = outcomes.find((outcome) => outcome instanceof GopushError)?.retryAfter;

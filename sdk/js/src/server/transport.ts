@@ -93,7 +93,7 @@ export class Transport {
   /** Sends a request until it succeeds, fails with an error that mayRepeat rejects, or is late. */
   async send(call: Call, mayRepeat = isTemporary): Promise<Answer> {
     const backoff = this.backoff(call.signal);
-    for (let failure: GopushError | undefined; ; ) {
+    for (let failure: GopushError | undefined; ;) {
       try {
         return await this.attempt(call);
       } catch (error) {

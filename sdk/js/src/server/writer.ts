@@ -36,7 +36,12 @@ export class StreamWriter<T> {
   #highSurrogate = ""; // the first half of a character whose second half is in the next chunk
 
   /** @internal */
-  constructor(transport: Transport, path: string, type: keyof typeof contentTypes, interval: number) {
+  constructor(
+    transport: Transport,
+    path: string,
+    type: keyof typeof contentTypes,
+    interval: number,
+  ) {
     this.#interval = interval;
     this.#transport = transport;
     this.#path = path;

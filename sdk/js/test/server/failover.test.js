@@ -23,7 +23,8 @@ test("pushes and streams lose and repeat nothing when a node is killed", async (
     assert.deepEqual(await storedData(gopush, key), values);
   }
   async function pushBatches(key) {
-    for (let i = 0; i < values.length; i += 3) await gopush.pushBatch(values.slice(i, i + 3).map((data) => ({ key, data })));
+    for (let i = 0; i < values.length; i += 3)
+      await gopush.pushBatch(values.slice(i, i + 3).map((data) => ({ key, data })));
     assert.deepEqual(await storedData(gopush, key), values);
   }
   async function write(key) {
@@ -35,6 +36,8 @@ test("pushes and streams lose and repeat nothing when a node is killed", async (
     assert.equal(await writer.close(), "closed");
     assert.deepEqual(await readStream(key, survivor), { data: values, end: "closed" });
   }
-  await Promise.all([victim, survivor].flatMap(({ keys }) => [push(keys[0]), pushBatches(keys[1]), write(keys[2])]));
+  await Promise.all(
+    [victim, survivor].flatMap(({ keys }) => [push(keys[0]), pushBatches(keys[1]), write(keys[2])]),
+  );
   assert.ok(failures > 0, "no request has failed");
 });

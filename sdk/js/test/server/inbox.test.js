@@ -13,8 +13,12 @@ test("a backend replaces, edits, marks and mutes", async () => {
   await gopush.pushBatch([1, 2].map((data) => ({ key, data, replace: "likes" })));
   assert.equal((await gopush.changeInbox(key, "ada", { mark: "read", ids: [id] })).unread, 1);
   await gopush.push(key, "typo", { edit: id });
-  const list = async (options) => (await gopush.inbox(key, "ada", options)).messages.map(({ data, read }) => [data, read]);
-  assert.deepEqual(await list(), [[2, false], ["typo", true]]);
+  const list = async (options) =>
+    (await gopush.inbox(key, "ada", options)).messages.map(({ data, read }) => [data, read]);
+  assert.deepEqual(await list(), [
+    [2, false],
+    ["typo", true],
+  ]);
   assert.deepEqual(await list({ view: "unread" }), [[2, false]]);
   assert.deepEqual(await list({ ids: [id] }), [["typo", true]]);
   assert.deepEqual(await list({ ids: [] }), []);
@@ -28,8 +32,14 @@ test("a push is scheduled once although a response is lost", async (t) => {
   const key = uniqueKey();
   const { url } = await startProxy(t, (n) => (n === 0 ? "lose" : undefined));
   const phone = { expo: { sound: "default" } };
-  const { schedule } = await connect({ url }).push(key, "a", { at: new Date(Date.now() + 3600000), phone });
-  assert.deepEqual((await gopush.scheduled(key)).scheduled.map((push) => [push.schedule, push.data, push.phone]), [[schedule, "a", phone]]);
+  const { schedule } = await connect({ url }).push(key, "a", {
+    at: new Date(Date.now() + 3600000),
+    phone,
+  });
+  assert.deepEqual(
+    (await gopush.scheduled(key)).scheduled.map((push) => [push.schedule, push.data, push.phone]),
+    [[schedule, "a", phone]],
+  );
   await assert.rejects(gopush.cancelSchedule(key, undefined), TypeError);
   assert.deepEqual(await gopush.cancelSchedule(key, schedule), { cancelled: 1 });
 
@@ -37,7 +47,8 @@ test("a push is scheduled once although a response is lost", async (t) => {
   await gopush.push(key, "B", { delay: 1, schedule: "b" });
   await until(async () => (await storedData(gopush, key)).length > 0);
   assert.deepEqual(await gopush.cancelAllSchedules(key), { cancelled: 1 });
-  for (const options of [{ at: new Date(NaN) }, { at: null }, { delay: NaN }]) await assert.rejects(gopush.push(key, "d", options), TypeError);
+  for (const options of [{ at: new Date(NaN) }, { at: null }, { delay: NaN }])
+    await assert.rejects(gopush.push(key, "d", options), TypeError);
   await assert.rejects(gopush.push(key, "d", { at: "2030-01-01T10:00:00" }), /offset/);
   assert.deepEqual(await storedData(gopush, key), ["B"]);
 });
@@ -51,7 +62,10 @@ test("a backend reads a stream in pages", async () => {
     const first = await local.readStream(key);
     await writer.writeAll(["b"]);
     const second = await local.readStream(key, { offset: first.next });
-    assert.deepEqual([first.chunks, first.end, second.chunks, second.end], [["a"], undefined, ["b"], "closed"]);
+    assert.deepEqual(
+      [first.chunks, first.end, second.chunks, second.end],
+      [["a"], undefined, ["b"], "closed"],
+    );
   }
 });
 

@@ -5,10 +5,19 @@ import { connect, node, readStream, setup, storedData } from "./support.js";
 
 /** Runs a code block of the manual with the given variables, and returns the value of result. */
 function run(block, variables, result) {
-  const code = setup.manual[block].replace(/^import .*$|^export /gm, "").replace("http://127.0.0.1:6970", node.admin);
-  const env = { GOPUSH_API_KEY: setup.apiKey, GOPUSH_JWT_HMAC_SECRET: setup.jwtSecret, GOPUSH_WEBHOOK_SECRET: setup.webhookSecret };
+  const code = setup.manual[block]
+    .replace(/^import .*$|^export /gm, "")
+    .replace("http://127.0.0.1:6970", node.admin);
+  const env = {
+    GOPUSH_API_KEY: setup.apiKey,
+    GOPUSH_JWT_HMAC_SECRET: setup.jwtSecret,
+    GOPUSH_WEBHOOK_SECRET: setup.webhookSecret,
+  };
   const scope = { Gopush, WebhookError, verifyWebhook, process: { env }, ...variables };
-  return new Function(...Object.keys(scope), `return (async () => { ${code}\nreturn ${result}; })();`)(...Object.values(scope));
+  return new Function(
+    ...Object.keys(scope),
+    `return (async () => { ${code}\nreturn ${result}; })();`,
+  )(...Object.values(scope));
 }
 
 test("the examples of the manual work", async () => {
@@ -16,7 +25,10 @@ test("the examples of the manual work", async () => {
   assert.match(await run("first", {}, "token"), /^eyJ/);
   assert.deepEqual(await storedData(gopush, "inbox:#42"), [{ text: "Your order has shipped." }]);
 
-  assert.equal(await run("stream", { gopush, question: "a b", askModel: (text) => text.split(" ") }, "end"), "closed");
+  assert.equal(
+    await run("stream", { gopush, question: "a b", askModel: (text) => text.split(" ") }, "end"),
+    "closed",
+  );
   assert.deepEqual(await readStream("answer:1"), { data: ["a", "b"], end: "closed" });
 
   const handle = await run("webhook", {}, "POST");

@@ -60,14 +60,16 @@ export async function subscribe(t, key, token = "") {
 /** Returns the pages of a stream, and how it has ended. */
 export async function readStream(key, from = node) {
   const pages = [];
-  for (let offset = "-1"; ; ) {
+  for (let offset = "-1"; ;) {
     const response = await fetch(`${from.public}/v1/stream/${key}?offset=${offset}`);
     pages.push(await response.text());
     if (!response.ok) throw new Error(pages.at(-1));
     const { headers } = response;
     offset = headers.get("Stream-Next-Offset");
     if (!headers.has("Stream-Up-To-Date")) continue;
-    const end = headers.has("Stream-Closed") ? (headers.get("Stream-Closed-Reason") ?? "closed") : "open";
+    const end = headers.has("Stream-Closed")
+      ? (headers.get("Stream-Closed-Reason") ?? "closed")
+      : "open";
     const isJSON = headers.get("Content-Type") === "application/json";
     return { end, data: isJSON ? pages.flatMap((page) => JSON.parse(page)) : pages.join("") };
   }
@@ -95,12 +97,18 @@ export async function startProxy(t, decide = () => {}) {
   const url = await serve(t, async (request, response) => {
     const { method, headers } = request;
     const body = await buffer(request);
-    const action = await decide(requests.push({ method, body: String(body) }) - 1, String(body), method);
+    const action = await decide(
+      requests.push({ method, body: String(body) }) - 1,
+      String(body),
+      method,
+    );
     const init = { method, headers, body: body.length > 0 ? body : undefined };
-    const answer = action instanceof Response ? action : await fetch(node.admin + request.url, init);
+    const answer =
+      action instanceof Response ? action : await fetch(node.admin + request.url, init);
     const text = await answer.text();
     if (action === "lose") response.destroy();
-    else if (action !== "hang") response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(text);
+    else if (action !== "hang")
+      response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(text);
   });
   return { url, requests };
 }

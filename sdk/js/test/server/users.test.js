@@ -12,7 +12,10 @@ test("a signed token identifies its user until the user is banned", async (t) =>
   const [member] = (await gopush.presence(key)).clients;
   assert.deepEqual([member.user, member.info], [user, { name: "Zoë" }]);
   assert.deepEqual((await gopush.user(user)).connections[0].keys, [key]);
-  assert.deepEqual((await gopush.usersOnline([user, 7])).users.map((status) => status.online), [true, false]);
+  assert.deepEqual(
+    (await gopush.usersOnline([user, 7])).users.map((status) => status.online),
+    [true, false],
+  );
 
   assert.deepEqual(await gopush.disconnectUser(user, { code: 4501, text: "moved" }), { closed: 1 });
   assert.equal((await subscriber.next()).end, "disconnected");
@@ -46,7 +49,9 @@ test("registered tokens can be revoked one by one", async (t) => {
 
 test("messages are listed and deleted", async () => {
   const key = uniqueKey();
-  const ids = (await gopush.pushBatch(range(150).map((data) => ({ key, data })))).map(({ id }) => id);
+  const ids = (await gopush.pushBatch(range(150).map((data) => ({ key, data })))).map(
+    ({ id }) => id,
+  );
   const page = await gopush.messages(key, { reverse: true, limit: 2, before: ids[10] });
   assert.deepEqual([page.messages.map(({ data }) => data), page.next], [[9, 8], ids[8]]);
   assert.deepEqual(await gopush.deleteMessages(key, ids.slice(1)), { deleted: 149 });
@@ -62,12 +67,21 @@ test("the backend counts unread messages, marks them as read and removes receipt
   const key = keys[100];
   const pushed = await gopush.pushBatch(range(3).map((data) => ({ key, data })));
   const counts = await gopush.unread(user, keys);
-  assert.deepEqual(counts.map((count) => count.key), keys);
+  assert.deepEqual(
+    counts.map((count) => count.key),
+    keys,
+  );
   assert.deepEqual(counts[100], { key, acknowledged: "0-0", unread: 3 });
-  assert.deepEqual(await gopush.markRead(key, user, pushed[0].id), { acknowledged: pushed[0].id, unread: 2 });
+  assert.deepEqual(await gopush.markRead(key, user, pushed[0].id), {
+    acknowledged: pushed[0].id,
+    unread: 2,
+  });
   assert.deepEqual(await gopush.markRead(key, user), { acknowledged: pushed[2].id, unread: 0 });
   await gopush.markRead(key, "other");
-  assert.deepEqual((await gopush.receipts(key, { user })).receipts.map((receipt) => receipt.user), [user]);
+  assert.deepEqual(
+    (await gopush.receipts(key, { user })).receipts.map((receipt) => receipt.user),
+    [user],
+  );
   assert.deepEqual(await gopush.removeReceipts(key, "other"), { deleted: 1 });
   assert.deepEqual(await gopush.eraseUser(user), { closed: 0, deleted: 1 });
   assert.deepEqual((await gopush.receipts(key)).receipts, []);

@@ -13,17 +13,27 @@ test("the webhooks of a node are accepted in every form of request", async (t) =
   const url = await serve(t, async (request, response) => {
     response.end(JSON.stringify(await verifyWebhook(request, setup.webhookSecret)));
   });
-  await serve(t, async (request, response) => {
-    const { headers } = request;
-    const body = await text(request);
-    const verified = await verifyWebhook({ headers, body }, `${setup.webhookSecret}\n`);
-    const init = { method: "POST", headers, body };
-    assert.deepEqual(await verifyWebhook(new Request(url, init), [otherSecret, setup.webhookSecret]), verified);
-    assert.deepEqual(await verifyWebhook({ headers, body: Buffer.from(body) }, setup.webhookSecret), verified);
-    assert.deepEqual(await (await fetch(url, init)).json(), verified);
-    events.push(...verified);
-    response.end();
-  }, setup.webhookPort);
+  await serve(
+    t,
+    async (request, response) => {
+      const { headers } = request;
+      const body = await text(request);
+      const verified = await verifyWebhook({ headers, body }, `${setup.webhookSecret}\n`);
+      const init = { method: "POST", headers, body };
+      assert.deepEqual(
+        await verifyWebhook(new Request(url, init), [otherSecret, setup.webhookSecret]),
+        verified,
+      );
+      assert.deepEqual(
+        await verifyWebhook({ headers, body: Buffer.from(body) }, setup.webhookSecret),
+        verified,
+      );
+      assert.deepEqual(await (await fetch(url, init)).json(), verified);
+      events.push(...verified);
+      response.end();
+    },
+    setup.webhookPort,
+  );
 
   const key = uniqueKey();
   await subscribe(t, uniqueKey("room:"), await gopush.signToken("zoë"));
@@ -38,8 +48,17 @@ test("the webhooks of a node are accepted in every form of request", async (t) =
 /** Returns a request that is signed with otherSecret, and that is the given seconds old. */
 function signed(body, age = 0) {
   const timestamp = String(Math.floor(Date.now() / 1000) - age);
-  const signature = createHmac("sha256", Buffer.alloc(32, 1)).update(`msg_1.${timestamp}.${body}`).digest("base64");
-  return { body, headers: { "Webhook-Id": "msg_1", "Webhook-Timestamp": timestamp, "Webhook-Signature": `v2,abc v1,${signature}` } };
+  const signature = createHmac("sha256", Buffer.alloc(32, 1))
+    .update(`msg_1.${timestamp}.${body}`)
+    .digest("base64");
+  return {
+    body,
+    headers: {
+      "Webhook-Id": "msg_1",
+      "Webhook-Timestamp": timestamp,
+      "Webhook-Signature": `v2,abc v1,${signature}`,
+    },
+  };
 }
 
 test("changed, old and malformed requests are refused", async () => {
@@ -51,7 +70,10 @@ test("changed, old and malformed requests are refused", async () => {
     ["bad_signature", { ...good, body: `${good.body} ` }],
     ["bad_signature", { ...good, body: null }],
     ["bad_signature", withHeader("Webhook-Id", "msg_2")],
-    ["bad_signature", withHeader("Webhook-Timestamp", String(good.headers["Webhook-Timestamp"] - 1))],
+    [
+      "bad_signature",
+      withHeader("Webhook-Timestamp", String(good.headers["Webhook-Timestamp"] - 1)),
+    ],
     ["bad_signature", withHeader("Webhook-Signature", "v1,")],
     ["bad_headers", withHeader("Webhook-Signature", undefined)],
     ["bad_timestamp", withHeader("Webhook-Timestamp", "soon")],
@@ -60,9 +82,14 @@ test("changed, old and malformed requests are refused", async () => {
     ["bad_body", signed("null")],
     ["bad_body", { ...good, body: endless }],
   ];
-  for (const [code, request] of cases) await assert.rejects(verifyWebhook(request, otherSecret), { name: "WebhookError", code });
+  for (const [code, request] of cases)
+    await assert.rejects(verifyWebhook(request, otherSecret), { name: "WebhookError", code });
   await assert.rejects(verifyWebhook(good, setup.webhookSecret), { code: "bad_signature" });
   await assert.rejects(verifyWebhook(good, []), { code: "bad_signature" });
-  for (const secret of [undefined, "", "whsec_", "secret"]) await assert.rejects(verifyWebhook(good, secret), TypeError);
-  await assert.rejects(verifyWebhook({ ...good, body: JSON.parse(good.body) }, otherSecret), /needs the raw body/);
+  for (const secret of [undefined, "", "whsec_", "secret"])
+    await assert.rejects(verifyWebhook(good, secret), TypeError);
+  await assert.rejects(
+    verifyWebhook({ ...good, body: JSON.parse(good.body) }, otherSecret),
+    /needs the raw body/,
+  );
 });

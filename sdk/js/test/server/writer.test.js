@@ -1,11 +1,22 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test } from "node:test";
-import { connect, node, range, readStream, refuse, setup, startProxy, uniqueKey, until } from "./support.js";
+import {
+  connect,
+  node,
+  range,
+  readStream,
+  refuse,
+  setup,
+  startProxy,
+  uniqueKey,
+  until,
+} from "./support.js";
 
 const gopush = connect();
 const appendsOf = (proxy) => proxy.requests.filter(({ method, body }) => method === "POST" && body);
-const stopAsReader = (key) => fetch(`${node.public}/v1/stream/${key}`, { method: "POST", headers: { "Stream-Stop": "true" } });
+const stopAsReader = (key) =>
+  fetch(`${node.public}/v1/stream/${key}`, { method: "POST", headers: { "Stream-Stop": "true" } });
 const whenAborted = (signal) => until(() => signal.aborted).then(() => signal.reason);
 
 describe("a writer", { concurrency: true }, () => {
@@ -24,7 +35,9 @@ describe("a writer", { concurrency: true }, () => {
 
   test("joins all chunks that arrive during a slow append", async (t) => {
     const [key, slow] = [uniqueKey(), new EventTarget()];
-    const proxy = await startProxy(t, (i) => (i === 1 ? once(slow, "done").then(() => {}) : undefined));
+    const proxy = await startProxy(t, (i) =>
+      i === 1 ? once(slow, "done").then(() => {}) : undefined,
+    );
     const writer = await connect({ url: proxy.url }).createStream(key);
     await writer.write(0);
     await until(() => proxy.requests.length === 2);
@@ -32,7 +45,10 @@ describe("a writer", { concurrency: true }, () => {
     await until(() => writer.write(next).then(() => ++next === 10));
     slow.dispatchEvent(new Event("done"));
     await writer.close();
-    assert.deepEqual(appendsOf(proxy).map(({ body }) => JSON.parse(body)), [[0], range(10).slice(1)]);
+    assert.deepEqual(
+      appendsOf(proxy).map(({ body }) => JSON.parse(body)),
+      [[0], range(10).slice(1)],
+    );
   });
 
   test("writes text, even if a character is split between two appends", async () => {
@@ -45,13 +61,19 @@ describe("a writer", { concurrency: true }, () => {
     await assert.rejects(writer.write({}), TypeError);
     assert.deepEqual(await readStream(key), { data: " 42😀\r\n", end: "open" });
     const { headers } = await fetch(`${node.public}/v1/stream/${key}`, { method: "HEAD" });
-    assert.deepEqual([headers.get("Stream-Writer-Timeout"), headers.get("Stream-TTL")], ["600", "900"]);
+    assert.deepEqual(
+      [headers.get("Stream-Writer-Timeout"), headers.get("Stream-TTL")],
+      ["600", "900"],
+    );
   });
 
   test("does not exceed the size limit by joining chunks", async () => {
     const key = uniqueKey();
     const chunks = ["small", "x".repeat(1 << 20), "end"];
-    assert.equal(await (await gopush.createStream(key, { type: "text" })).writeAll(chunks), "closed");
+    assert.equal(
+      await (await gopush.createStream(key, { type: "text" })).writeAll(chunks),
+      "closed",
+    );
     assert.ok((await readStream(key)).data === chunks.join(""));
   });
 
@@ -72,9 +94,12 @@ describe("a writer", { concurrency: true }, () => {
     const writer = await connect({ url: proxy.url }).createStream(key);
     const chunk = "x".repeat(20_000);
     let queued = 0;
-    await assert.rejects(async () => {
-      for (; queued < 1000; queued++) await writer.write(chunk);
-    }, { code: "internal" });
+    await assert.rejects(
+      async () => {
+        for (; queued < 1000; queued++) await writer.write(chunk);
+      },
+      { code: "internal" },
+    );
     assert.ok(queued < 20, `${queued} chunks were queued`);
     await assert.rejects(writer.close(), { code: "internal" });
     assert.deepEqual(await readStream(key), { data: [chunk], end: "stopped" });
@@ -83,10 +108,16 @@ describe("a writer", { concurrency: true }, () => {
   test("ends its stream in whichever way it gives up", async (t) => {
     const proxy = await startProxy(t, (i) => (i === 2 ? refuse(500, "internal") : undefined));
     for (const [client, giveUp] of [
-      [gopush, (writer) => assert.rejects(writer.writeAll(["x".repeat(4 << 20)]), { code: "too_large" })],
+      [
+        gopush,
+        (writer) => assert.rejects(writer.writeAll(["x".repeat(4 << 20)]), { code: "too_large" }),
+      ],
       [gopush, (writer) => assert.rejects(writer.writeAll([1n]), TypeError)],
       [gopush, (writer) => writer.stop()],
-      [connect({ url: proxy.url }), (writer) => assert.rejects(writer.close(), { code: "internal" })],
+      [
+        connect({ url: proxy.url }),
+        (writer) => assert.rejects(writer.close(), { code: "internal" }),
+      ],
     ]) {
       const key = uniqueKey();
       const writer = await client.createStream(key);
@@ -99,12 +130,20 @@ describe("a writer", { concurrency: true }, () => {
 
   test("joins the chunks of its interval, but closes without waiting for it", async (t) => {
     const proxy = await startProxy(t);
-    const writer = await connect({ url: proxy.url }).createStream(uniqueKey(), { appendInterval: 3000 });
+    const writer = await connect({ url: proxy.url }).createStream(uniqueKey(), {
+      appendInterval: 3000,
+    });
     let next = 0;
     await until(() => writer.write(next).then(() => ++next === 10));
     await writer.close();
-    assert.deepEqual(appendsOf(proxy).map(({ body }) => JSON.parse(body)), [range(10)]);
-    await assert.rejects(gopush.createStream(uniqueKey(), { appendInterval: 5, writerTimeout: 5 }), TypeError);
+    assert.deepEqual(
+      appendsOf(proxy).map(({ body }) => JSON.parse(body)),
+      [range(10)],
+    );
+    await assert.rejects(
+      gopush.createStream(uniqueKey(), { appendInterval: 5, writerTimeout: 5 }),
+      TypeError,
+    );
   });
 
   test("notices a stop at its next append, with an API key that may only push", async () => {
@@ -123,7 +162,10 @@ describe("a writer", { concurrency: true }, () => {
   test("notices a stop while its source is silent, and cancels the source", async () => {
     const key = uniqueKey("answer:");
     let isCancelled = false;
-    const source = new ReadableStream({ start: (chunks) => chunks.enqueue("first"), cancel: () => (isCancelled = true) });
+    const source = new ReadableStream({
+      start: (chunks) => chunks.enqueue("first"),
+      cancel: () => (isCancelled = true),
+    });
     const result = (await gopush.createStream(key)).writeAll(source);
     await until(async () => (await readStream(key)).data.length === 1);
     await stopAsReader(key);
@@ -133,12 +175,17 @@ describe("a writer", { concurrency: true }, () => {
 
   test("notices that the stream was abandoned, stopped by a backend or deleted", async () => {
     const keys = range(3).map(() => uniqueKey());
-    const writers = await Promise.all(keys.map((key, i) => gopush.createStream(key, { writerTimeout: i === 0 ? 1 : 0 })));
+    const writers = await Promise.all(
+      keys.map((key, i) => gopush.createStream(key, { writerTimeout: i === 0 ? 1 : 0 })),
+    );
     await gopush.stopStream(keys[1]);
     await gopush.deleteStream(keys[2]);
     await gopush.deleteStream(keys[2]);
     const reasons = await Promise.all(writers.map(({ signal }) => whenAborted(signal)));
-    assert.deepEqual(reasons.map(({ code }) => code), ["stream_abandoned", "stream_stopped", "stream_not_found"]);
+    assert.deepEqual(
+      reasons.map(({ code }) => code),
+      ["stream_abandoned", "stream_stopped", "stream_not_found"],
+    );
     await assert.rejects(writers[0].writeAll([1]), { code: "stream_abandoned" });
   });
 
@@ -148,14 +195,21 @@ describe("a writer", { concurrency: true }, () => {
       yield "half";
       throw new Error("the model has failed");
     }
-    await assert.rejects((await gopush.createStream(key)).writeAll(source()), /the model has failed/);
+    await assert.rejects(
+      (await gopush.createStream(key)).writeAll(source()),
+      /the model has failed/,
+    );
     assert.deepEqual(await readStream(key), { data: ["half"], end: "stopped" });
   });
 });
 
 test("requests bypass the cache of Next.js, and pass on its signals", async () => {
-  const dynamic = Object.assign(new Error("the page is dynamic"), { digest: "DYNAMIC_SERVER_USAGE" });
-  const client = connect({ fetch: (url, init) => (init.cache === "no-store" ? Promise.reject(dynamic) : fetch(url, init)) });
+  const dynamic = Object.assign(new Error("the page is dynamic"), {
+    digest: "DYNAMIC_SERVER_USAGE",
+  });
+  const client = connect({
+    fetch: (url, init) => (init.cache === "no-store" ? Promise.reject(dynamic) : fetch(url, init)),
+  });
   await assert.rejects(client.messages(uniqueKey()), dynamic);
   await assert.rejects(client.push(uniqueKey(), 1), dynamic);
 });

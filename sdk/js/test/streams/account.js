@@ -17,14 +17,21 @@ for (const [name, user, userClaim, wrong, right] of [
   test(`the client of ${name} does not connect with another user's token`, async (t) => {
     const tokens = [wrong];
     const token = () => backend.signToken(...(tokens.shift() ?? right));
-    const client = connect({ url: node.public, userClaim, token, centrifuge: { timeout: 60000, minReconnectDelay: 1 } });
+    const client = connect({
+      url: node.public,
+      userClaim,
+      token,
+      centrifuge: { timeout: 60000, minReconnectDelay: 1 },
+    });
     t.after(() => client.close());
     client.setUser(user);
     const outcomes = [];
-    await new Promise((resolve) => client.connection.watch(({ status, error }) => {
-      if (error || status === "live") outcomes.push(error?.code ?? status);
-      if (status !== "loading" || outcomes.length > 1) resolve();
-    }));
+    await new Promise((resolve) =>
+      client.connection.watch(({ status, error }) => {
+        if (error || status === "live") outcomes.push(error?.code ?? status);
+        if (status !== "loading" || outcomes.length > 1) resolve();
+      }),
+    );
     assert.deepEqual(outcomes, ["token_failed", "live"]);
   });
 }

@@ -4,7 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test } from "node:test";
 import { connect } from "../../dist/browser/index.js";
-import { connect as connectBackend, node, range, setup, uniqueKey, until } from "../server/support.js";
+import {
+  connect as connectBackend,
+  node,
+  range,
+  setup,
+  uniqueKey,
+  until,
+} from "../server/support.js";
 import "./account.js";
 
 const backend = connectBackend();
@@ -14,12 +21,17 @@ const onlyOnSocket = { skip: setup.isReleased };
 const fetched = new Set();
 const plainFetch = fetch;
 globalThis.fetch = (url, init) => {
-  if (url.startsWith(node.public)) fetched.add(decodeURIComponent(new URL(url).pathname.split("/").pop()));
+  if (url.startsWith(node.public))
+    fetched.add(decodeURIComponent(new URL(url).pathname.split("/").pop()));
   return plainFetch(url, init);
 };
 
 async function send(method, key, body, headers) {
-  const response = await fetch(`${node.admin}/v1/stream/${key}`, { method, body, headers: { "Content-Type": "text/plain", ...headers } });
+  const response = await fetch(`${node.admin}/v1/stream/${key}`, {
+    method,
+    body,
+    headers: { "Content-Type": "text/plain", ...headers },
+  });
   assert.ok(response.ok, await response.text());
 }
 
@@ -29,7 +41,8 @@ async function create(body, headers, prefix = "answer:") {
   return key;
 }
 
-const close = (key, body, headers) => send("POST", key, body, { "Stream-Closed": "true", ...headers });
+const close = (key, body, headers) =>
+  send("POST", key, body, { "Stream-Closed": "true", ...headers });
 
 /** Returns a client. Its property "sockets" lists the WebSockets that it has opened. */
 function open(t, options) {
@@ -44,7 +57,12 @@ function open(t, options) {
       super.onmessage = (event) => this.isDeaf || handle(event);
     }
   }
-  const client = connect({ url: node.public, token: () => backend.signToken("ada"), centrifuge: { websocket: Socket, timeout: 60000 }, ...options });
+  const client = connect({
+    url: node.public,
+    token: () => backend.signToken("ada"),
+    centrifuge: { websocket: Socket, timeout: 60000 },
+    ...options,
+  });
   t.after(() => client.close());
   return Object.assign(client, { sockets });
 }
@@ -60,21 +78,31 @@ async function reaches(stream, wanted, text) {
   const summary = ({ state } = stream) => state.end ?? state.error?.code ?? state.status;
   const isReached = () => summary() === wanted && stream.state.text === text;
   const deadline = Date.now() + 90000;
-  await until(() => isReached() || /ended|failed/.test(stream.state.status) || Date.now() > deadline);
-  assert.ok(isReached(), `${summary()} with ${JSON.stringify(stream.state.text?.slice(0, 99))}, want ${wanted}; ${stream.state.error}`);
+  await until(
+    () => isReached() || /ended|failed/.test(stream.state.status) || Date.now() > deadline,
+  );
+  assert.ok(
+    isReached(),
+    `${summary()} with ${JSON.stringify(stream.state.text?.slice(0, 99))}, want ${wanted}; ${stream.state.error}`,
+  );
 }
 
 describe("the package", { concurrency: true }, () => {
   test("shows text unchanged, wherever the appends are cut", async (t) => {
-    const bytes = Buffer.concat([Buffer.from('\ufeff 42\r\n"é茶🍵%41+\u2028\0'), Buffer.of(0xe8, 0x8c, 0x41, 0xff, 0xf0, 0x9f)]);
+    const bytes = Buffer.concat([
+      Buffer.from('\ufeff 42\r\n"é茶🍵%41+\u2028\0'),
+      Buffer.of(0xe8, 0x8c, 0x41, 0xff, 0xf0, 0x9f),
+    ]);
     const client = open(t);
     for (const size of [1, 2, 5]) {
       const key = await create();
       const live = watch(client, key);
       await reaches(live, "live", "");
-      for (let i = 0; i < bytes.length; i += size) await send("POST", key, bytes.subarray(i, i + size));
+      for (let i = 0; i < bytes.length; i += size)
+        await send("POST", key, bytes.subarray(i, i + size));
       await close(key);
-      for (const stream of [live, watch(client, key)]) await reaches(stream, "complete", bytes.toString());
+      for (const stream of [live, watch(client, key)])
+        await reaches(stream, "complete", bytes.toString());
       assert.equal(fetched.has(key), setup.isReleased);
     }
   });
@@ -114,8 +142,12 @@ describe("the package", { concurrency: true }, () => {
     for (const [i, stream] of streams.entries()) await reaches(stream, "live", `${i}`);
     await Promise.all(keys.map((key) => send("POST", key, "+")));
     await streams[0].stop();
-    for (const [i, stream] of streams.entries()) await reaches(stream, i ? "live" : "stopped", `${i}+`);
-    assert.deepEqual([tokens, client.sockets.length, keys.filter((key) => fetched.has(key))], [1, 1, []]);
+    for (const [i, stream] of streams.entries())
+      await reaches(stream, i ? "live" : "stopped", `${i}+`);
+    assert.deepEqual(
+      [tokens, client.sockets.length, keys.filter((key) => fetched.has(key))],
+      [1, 1, []],
+    );
   });
 
   test("fills a hole, and recovers with the connection", onlyOnSocket, async (t) => {
@@ -138,11 +170,13 @@ describe("the package", { concurrency: true }, () => {
     const [client, key, messages] = [open(t, { device: "phone" }), await create(), []];
     const stream = watch(client, key);
     await reaches(stream, "live", "");
-    await new Promise((resolve) => client.subscribe(key, {
-      onState: ({ status }) => status === "live" && resolve(),
-      onMessage: ({ data }) => messages.push(data),
-      onGap: () => messages.push("gap"),
-    }));
+    await new Promise((resolve) =>
+      client.subscribe(key, {
+        onState: ({ status }) => status === "live" && resolve(),
+        onMessage: ({ data }) => messages.push(data),
+        onGap: () => messages.push("gap"),
+      }),
+    );
     await send("POST", key, "a");
     await close(key);
     await reaches(stream, "complete", "a");
@@ -153,7 +187,10 @@ describe("the package", { concurrency: true }, () => {
   test("reports why a stream has ended or failed", async (t) => {
     const [client, key] = [open(t), await create("a", {}, "endless:")];
     const abandoned = watch(client, await create("a", { "Stream-Writer-Timeout": "1" }));
-    const expiring = watch(client, await create("a", { "Stream-Expires-At": new Date(Date.now() + 3000).toISOString() }));
+    const expiring = watch(
+      client,
+      await create("a", { "Stream-Expires-At": new Date(Date.now() + 3000).toISOString() }),
+    );
     const deleted = watch(client, key);
     await assert.rejects(deleted.stop(), { code: "forbidden" });
     await reaches(deleted, "live", "a");
@@ -168,23 +205,43 @@ describe("the package", { concurrency: true }, () => {
   test("gets no stored data without the right to resume", async (t) => {
     const claims = { override: { force_recovery: { value: false } } };
     const key = await create("a", {}, "guarded:");
-    await reaches(watch(open(t, { keyToken: (channel) => backend.signToken("ada", { channel }) }), key), "live", "a");
-    await reaches(watch(open(t, { keyToken: (channel) => backend.signToken("ada", { channel, claims }) }), key), "forbidden");
+    await reaches(
+      watch(open(t, { keyToken: (channel) => backend.signToken("ada", { channel }) }), key),
+      "live",
+      "a",
+    );
+    await reaches(
+      watch(open(t, { keyToken: (channel) => backend.signToken("ada", { channel, claims }) }), key),
+      "forbidden",
+    );
   });
 
   test("is refused a call with bad data, or without a subscription", onlyOnSocket, async (t) => {
     const [client, key] = [open(t), await create()];
-    for (const data of [[], {}, { key: 1 }, { key, offset: "1" }]) await assert.rejects(client.rpc("gopush.read_stream", data), /bad request: ./);
+    for (const data of [[], {}, { key: 1 }, { key, offset: "1" }])
+      await assert.rejects(client.rpc("gopush.read_stream", data), /bad request: ./);
     await assert.rejects(client.rpc("gopush.stop_stream", { key }), { code: "forbidden" });
   });
 
   const forKey = (channel) => backend.signToken("ada", { channel });
   for (const [name, needsHTTP, optionsFor] of [
     ["both kinds of token", false, () => ({ keyToken: forKey })],
-    ["only a token for the key", false, () => ({ token: undefined, keyToken: forKey, device: "phone" })],
-    ["a connection token that lists the key", false, (key) => ({ token: () => backend.signToken("ada", { channels: [key] }) })],
+    [
+      "only a token for the key",
+      false,
+      () => ({ token: undefined, keyToken: forKey, device: "phone" }),
+    ],
+    [
+      "a connection token that lists the key",
+      false,
+      (key) => ({ token: () => backend.signToken("ada", { channels: [key] }) }),
+    ],
     ["a token for the key as its connection token", true, (key) => ({ token: () => forKey(key) })],
-    ["tokens of two users", true, () => ({ token: () => backend.signToken("ben"), keyToken: forKey })],
+    [
+      "tokens of two users",
+      true,
+      () => ({ token: () => backend.signToken("ben"), keyToken: forKey }),
+    ],
   ]) {
     test(`reads and stops with ${name}`, async (t) => {
       const key = await create("a", {}, "secret:");
