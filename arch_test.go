@@ -129,7 +129,7 @@ var onlyNamedBy = map[string]string{
 	".Affect":                          "access/authority message/grant",
 	// These places hold credentials, so they describe clients.
 	"grant.Claim grant.Backend grant.Signed auth.AssumedPass gateway.JoinGrant .JoinGrant .Claim.IsListed": `access/authority
-		message/grant clients gateway feature/webpush/credential.go
+		message/grant clients gateway feature/notify/webpush/credential.go
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
@@ -158,7 +158,7 @@ const (
 	keyOperations = `.Range .ScanStream .RangeBatch .Backlog .ReadGroup .ReadGroupBatch .ReadPending .AutoClaim .Infos .CountSubscribers
 		.Streams.Read .streams.Read .Streams.State .Streams.Stop .Presence.Members .Presence.Stats .Presence.Find`
 	// withoutClients is the code that uses keys only for backends, or for the node itself.
-	withoutClients = `feature/events feature/streams feature/versions feature/wake feature/webhook web/messages.go
+	withoutClients = `feature/events feature/streams feature/versions feature/notify/wake feature/webhook web/messages.go
 		protocol/centrifuge/serverapi protocol/gopushcluster/legacyrpc protocol/pusher/api_channels.go
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.

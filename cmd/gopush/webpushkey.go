@@ -5,7 +5,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"gopush/internal/feature/webpush"
+	"gopush/internal/feature/notify/webpush"
 )
 
 type webPushKeyCmd struct{}

@@ -26,11 +26,11 @@ import (
 
 	"gopush/internal/access/auditlog"
 	"gopush/internal/channel"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
-	"gopush/internal/feature/wake"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
 	"gopush/internal/namespace"

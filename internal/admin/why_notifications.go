@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/why"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"gopush/internal/config"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/receipts"
-	"gopush/internal/feature/wake"
 )
 
 // sharedStoreReaders is how many keys with due deadlines are read at once from a shared store, so

@@ -9,8 +9,8 @@ import (
 
 	"gopush/internal/config"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/receipts"
-	"gopush/internal/feature/webpush"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 )

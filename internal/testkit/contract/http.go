@@ -22,7 +22,7 @@ func httpPaths() []*Path {
 		},
 		{
 			Name: "json-lines-device", Start: Stored, Accepts: tokensAndCookies, gap: gap, IsDevice: true, EnablesWakeUps: true,
-			Covers: []string{"package feature/wake", "package feature/events", "package feature/occupancy", "package feature/users"},
+			Covers: []string{"package feature/notify/wake", "package feature/events", "package feature/occupancy", "package feature/users"},
 			acknowledge: func(c *Client, m Message) {
 				c.request("POST", fmt.Sprintf("/v1/ack/%s?device=phone&id=%d", c.escapedKey(), m.ID), "")
 			},
@@ -66,7 +66,7 @@ func httpPaths() []*Path {
 		},
 		{
 			Name: "webpush", Kind: Notification, EnablesWakeUps: true, Accepts: tokensAndCookies, UsesWebPush: true, IsCharged: true,
-			Covers: []string{"POST /v1/webpush/{key}", "package feature/webpush", "stored webpush"},
+			Covers: []string{"POST /v1/webpush/{key}", "package feature/notify/webpush", "stored webpush"},
 			ask: func(c *Client) bool {
 				return c.request("POST", "/v1/webpush/"+c.escapedKey(), c.Browser.JSON()).finish()
 			},

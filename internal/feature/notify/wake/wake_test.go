@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/receipts"
-	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/peers"

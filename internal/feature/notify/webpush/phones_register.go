@@ -11,7 +11,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )

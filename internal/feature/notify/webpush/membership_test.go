@@ -10,7 +10,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 )
 
 // phoneTest is a Service that is not running, with one app.

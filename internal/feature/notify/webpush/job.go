@@ -14,7 +14,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/store"
 )
 

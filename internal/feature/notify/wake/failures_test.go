@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/receipts"
-	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"

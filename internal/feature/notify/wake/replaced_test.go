@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/versions"
-	"gopush/internal/feature/wake"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"

@@ -9,7 +9,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 )
 
 // resultBytes is about the size of a stored result without its key, user and error.

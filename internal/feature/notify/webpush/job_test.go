@@ -17,7 +17,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/authority"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/wake"
+	"gopush/internal/feature/notify/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
