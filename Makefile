@@ -84,7 +84,7 @@ packages: bin/packages ## Build the packages, archives, container directory and 
 	bin/packages dist
 
 # RELEASES has the commits of the released versions, newest first.
-RELEASES := $(shell awk -F '"' '$$1 ~ /Commit +=/ { print $$2 }' internal/testkit/server/build.go)
+RELEASES := $(shell awk '/^[0-9]/ { print $$2 }' internal/testkit/server/releases.txt)
 
 deps: bin/nats-server bin/centrifuge $(RELEASES:%=bin/gopush-%) ## List and install the programs that the tests need besides Go
 	@sh tools/deps.sh

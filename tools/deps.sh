@@ -110,7 +110,7 @@ buildSDK() {
 # It also installs that release's test project, which uses the package.
 buildReleasedSDK() {
 	root=$(dirname "$0")/..
-	commit=$(awk -F '"' '$1 ~ /releasedCommit +=/ { print $2 }' "$root/internal/testkit/server/build.go")
+	commit=$(awk '/^[0-9]/ { print $2; exit }' "$root/internal/testkit/server/releases.txt")
 	released=bin/js-$commit
 	if [ -f "$root/$released/test/clients/sdk/node_modules/.package-lock.json" ]; then
 		echo "found    $released (the released JavaScript package)"

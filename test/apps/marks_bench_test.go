@@ -26,7 +26,7 @@ func BenchmarkInbox(b *testing.B) {
 // benchmarkInbox reports the median time of each load. The loads take turns, so that other work on
 // the machine slows them down equally.
 func benchmarkInbox(b *testing.B, newStore func() []string) {
-	old, n := startBenchNode(b, server.Released(b), newStore()), startBenchNode(b, testkit.BinaryPath(), newStore())
+	old, n := startBenchNode(b, server.FourthRelease(b), newStore()), startBenchNode(b, testkit.BinaryPath(), newStore())
 	old.fillInbox("small", 1000, false)
 	n.fillInbox("small", 1000, true)
 	n.fillInbox("large", 10_000, true)

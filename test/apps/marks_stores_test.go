@@ -14,7 +14,7 @@ import (
 
 func TestMarksSurviveCrashRollbackBackupAndCopies(t *testing.T) {
 	t.Parallel()
-	released, first := server.Released(t), newStore(t, "pebble")
+	released, first := server.FourthRelease(t), newStore(t, "pebble")
 	n := first.start(t)
 	ids := pushForReceipts(n, "k", 4)
 	changeInbox(n, "k", "ann", markBody("read", ids[1]))
@@ -39,7 +39,7 @@ func TestMarksSurviveCrashRollbackBackupAndCopies(t *testing.T) {
 func TestMarksWaitForTheUpgradeOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
-	c.Members[0].Binary = server.Released(t)
+	c.Members[0].Binary = server.FourthRelease(t)
 	c.StartAll()
 	n := c.Members[1].Node
 	testkit.Eventually(t, "the node knows the other's version", func() bool { return strings.Count(callAPI(n, "/info", "{}"), `"uid"`) == 2 })

@@ -284,8 +284,8 @@ func TestReloadAddsAndCorrectsPhoneApps(t *testing.T) {
 	n.expect(p, "second")
 }
 
-func TestPhonesAndTheirJobsSurviveAReturnToTheRelease(t *testing.T) {
-	released := server.Released(t)
+func TestPhonesAndTheirJobsSurviveAReturnToTheFourthRelease(t *testing.T) {
+	released := server.FourthRelease(t)
 	t.Parallel()
 	s := testkit.StartPhoneServices(t)
 	browsers := testkit.StartPushService(t, s.CA)

@@ -191,7 +191,7 @@ func TestWaitingWakeUpLosesOnlyTheReplacedText(t *testing.T) {
 	}
 }
 
-func TestVersionsSurviveAReturnToTheReleasedVersion(t *testing.T) {
+func TestVersionsSurviveAReturnToTheFourthRelease(t *testing.T) {
 	testenv.Slow(t)
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
 		n := testkit.StartNode(t, store...)
@@ -201,7 +201,7 @@ func TestVersionsSurviveAReturnToTheReleasedVersion(t *testing.T) {
 		n.Push("k", "4", "?edit="+plain)
 		n.Kill()
 
-		old := testkit.StartNodeWith(t, n.Dir, []string{server.Released(t)}, store...)
+		old := testkit.StartNodeWith(t, n.Dir, []string{server.FourthRelease(t)}, store...)
 		old.Push("k", "5", "")
 		expectVersions(old, "k", "3", "4", "5")
 
@@ -217,7 +217,7 @@ func TestVersionsSurviveAReturnToTheReleasedVersion(t *testing.T) {
 func TestReplacingWaitsForTheUpgradeOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
-	c.Members[1].Binary = server.Released(t)
+	c.Members[1].Binary = server.FourthRelease(t)
 	c.StartAll()
 	n := c.Members[0].Node
 	for _, owner := range slices.Backward(c.Members) {

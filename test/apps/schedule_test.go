@@ -151,9 +151,9 @@ func TestSchedulesSurviveKilledLeader(t *testing.T) {
 	}
 }
 
-func TestSchedulesSurviveReturnToReleasedVersion(t *testing.T) {
+func TestSchedulesSurviveReturnToTheFourthRelease(t *testing.T) {
 	t.Parallel()
-	released, n := server.Released(t), testkit.StartNode(t)
+	released, n := server.FourthRelease(t), testkit.StartNode(t)
 	expectAnswerWith(n, "POST /v1/push/later?delay=3600&schedule=a", "1", "200 {")
 	expectAnswerWith(n, "POST /v1/push/soon?delay=2", "1", "200 {")
 	n.Kill()
@@ -165,10 +165,10 @@ func TestSchedulesSurviveReturnToReleasedVersion(t *testing.T) {
 	expectAnswerWith(n, "DELETE /v1/keys/later/scheduled?name=a", "", `{"cancelled":1}`)
 }
 
-func TestScheduleIsRefusedBesideReleasedNode(t *testing.T) {
+func TestScheduleIsRefusedBesideTheFourthRelease(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
-	c.Members[1].Binary = server.Released(t)
+	c.Members[1].Binary = server.FourthRelease(t)
 	c.StartAll()
 	c.Members[0].Push(c.KeyOf(c.Members[1]), "1", "") // The link is up afterwards.
 	expectAnswerWith(c.Members[0].Node, "POST /v1/push/k?delay=60", "1", "old_nodes")

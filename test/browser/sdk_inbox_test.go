@@ -109,10 +109,10 @@ func TestSDKInboxExceedsLimitsOfOneRequest(t *testing.T) {
 	})
 }
 
-func TestSDKInboxWorksWithReleasedNode(t *testing.T) {
+func TestSDKInboxWorksWithTheFourthRelease(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startSDKSite(t)
-		s.node = testkit.StartNodeWith(t, t.TempDir(), []string{server.Released(t)}, s.flags...)
+		s.node = testkit.StartNodeWith(t, t.TempDir(), []string{server.FourthRelease(t)}, s.flags...)
 		s.balancer.Target.Store(&s.node.Public[0])
 		id := quoteJS(s.push("inbox:#ada", "a", "b"))
 		s.push("inbox:#ada", "c")

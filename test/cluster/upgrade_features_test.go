@@ -16,8 +16,8 @@ import (
 
 // A cluster of 0.4.0 is upgraded, gets schedules, replacements, a mute and phones, returns to
 // 0.4.0, and is upgraded again. Clients are connected and backends push all the time.
-func TestFeaturesSurviveRollingReturnToTheRelease(t *testing.T) {
-	released := server.Released(t)
+func TestFeaturesSurviveRollingReturnToTheFourthRelease(t *testing.T) {
+	released := server.FourthRelease(t)
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
 		if cfg.Postgres != nil {
 			testenv.Repetition(t)

@@ -66,7 +66,7 @@ func TestScheduleInSQL(t *testing.T) {
 func TestScheduleInSQLAcrossVersions(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
-	released, role := server.Released(t), db.NewRole("secret")
+	released, role := server.FourthRelease(t), db.NewRole("secret")
 	flags := outboxFlags(db, "--postgres.url", db.URLFor(role, "secret"))
 	db.Exec(testkit.RunToEnd(t, exec.Command(released, "postgres", "sql", "--parts", "outbox", "--node-role", role)))
 
@@ -76,7 +76,7 @@ func TestScheduleInSQLAcrossVersions(t *testing.T) {
 	waitForEmptyOutbox(db)
 	n.Kill()
 
-	// The released version keeps a scheduled push as a rejected row, and does not push it early.
+	// Version 0.4.0 keeps a scheduled push as a rejected row, and does not push it early.
 	applySQL(t, db, "--parts", "outbox", "--node-role", role)
 	old := testkit.StartNodeWith(t, n.Dir, []string{released}, flags...)
 	db.Exec("SELECT gopush.schedule('k', '0', now() + '1 hour', 'call'), gopush.push('k', '2')")

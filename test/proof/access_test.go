@@ -182,7 +182,7 @@ func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
 func TestCheckerFindsKnownBugsOfPusherRemovals(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.Released(t)
+	binary := server.FourthRelease(t)
 	want := []proof.Finding{{Violation: proof.LateDelivery, Text: `Pusher member`}, {Violation: proof.LateDelivery, Text: `Pusher user`}}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, endAccess(startSingleNode, proof.Removal), binary)

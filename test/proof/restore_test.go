@@ -43,7 +43,7 @@ func startWithRestores(_ *testing.T, binary, dir string) (proof.Config, error) {
 func TestCheckerFindsKnownBugsOfRestores(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.Released(t)
+	binary := server.FourthRelease(t)
 	want := []proof.Finding{{Violation: proof.UnreportedGap, Text: `^stream .* instead of`}, {Violation: proof.UnreportedGap, Text: `Pusher wsPath`}}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, startWithRestores, binary)

@@ -20,9 +20,9 @@ func TestPackageReadsStreamsOverItsWebSocket(t *testing.T) {
 	runPackageTests(t, testkit.BinaryPath(), `"isReleased":false,"mebibytes":64`)
 }
 
-func TestPackageReadsStreamsOfTheReleasedNode(t *testing.T) {
+func TestPackageReadsStreamsOfTheFourthRelease(t *testing.T) {
 	t.Parallel()
-	runPackageTests(t, server.Released(t), `"isReleased":true,"mebibytes":4`)
+	runPackageTests(t, server.FourthRelease(t), `"isReleased":true,"mebibytes":4`)
 }
 
 // runPackageTests runs the JavaScript package's tests of streams with a node of the given binary.

@@ -14,23 +14,12 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-const (
-	releasedCommit      = "7b3f6f3e" // 0.4.0
-	thirdReleaseCommit  = "2a458791" // 0.3.0
-	secondReleaseCommit = "37447db"  // 0.2.0
-	firstReleaseCommit  = "5edee43"  // 0.1.0
-)
-
 // Each binary is built, or found to be up to date, once per test process.
 var (
-	currentBinary       = sync.OnceValues(buildCurrent)
-	faultBinary         = sync.OnceValues(func() (string, error) { return buildPackage("proof", ".", "./cmd/gopush") })
-	centrifugeBinary    = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./centrifuge") })
-	packagesBinary      = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./packages") })
-	releasedBinary      = sync.OnceValues(func() (string, error) { return buildCommit(releasedCommit) })
-	thirdReleaseBinary  = sync.OnceValues(func() (string, error) { return buildCommit(thirdReleaseCommit) })
-	secondReleaseBinary = sync.OnceValues(func() (string, error) { return buildCommit(secondReleaseCommit) })
-	firstReleaseBinary  = sync.OnceValues(func() (string, error) { return buildCommit(firstReleaseCommit) })
+	currentBinary    = sync.OnceValues(buildCurrent)
+	faultBinary      = sync.OnceValues(func() (string, error) { return buildPackage("proof", ".", "./cmd/gopush") })
+	centrifugeBinary = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./centrifuge") })
+	packagesBinary   = sync.OnceValues(func() (string, error) { return buildPackage("", "tools", "./packages") })
 )
 
 // builtVariable names the environment variable with which the Makefile passes the path of a binary
@@ -80,61 +69,6 @@ func PackagesTool(t testing.TB) string {
 	return mustBuildTool(t, packagesBinary)
 }
 
-// Released returns the path of the latest released gopush, which it builds from the git history.
-// The current version must be able to form a cluster with that release, and each version must be
-// able to open the data of the other.
-func Released(t testing.TB) string {
-	t.Helper()
-	needCommit(t, releasedCommit)
-	return mustBuild(t, releasedBinary)
-}
-
-// ReleasedJavaScript returns a folder that has sdk/js and test/clients/sdk of the latest release,
-// built and with their dependencies. "make deps" creates it.
-func ReleasedJavaScript(t testing.TB) string {
-	t.Helper()
-	root, err := repositoryRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := filepath.Join(root, "bin", "js-"+releasedCommit)
-	testenv.File(t, "the released JavaScript package", filepath.Join(dir, "test/clients/sdk/node_modules/gopush/dist"))
-	return dir
-}
-
-// ThirdRelease returns the path of gopush 0.3.0, which it builds from the git history. It is the
-// first release with PostgreSQL, and the last one without streams. The current version must be able
-// to open its data.
-func ThirdRelease(t testing.TB) string {
-	t.Helper()
-	needCommit(t, thirdReleaseCommit)
-	return mustBuild(t, thirdReleaseBinary)
-}
-
-// SecondRelease returns the path of gopush 0.2.0, which it builds from the git history. It is the
-// last release that knows nothing about users. The current version must be able to open its data.
-func SecondRelease(t testing.TB) string {
-	t.Helper()
-	needCommit(t, secondReleaseCommit)
-	return mustBuild(t, secondReleaseBinary)
-}
-
-// FirstRelease returns the path of the first released gopush, which it builds from the git history.
-// The current version must be able to open the data of that release.
-func FirstRelease(t testing.TB) string {
-	t.Helper()
-	needCommit(t, firstReleaseCommit)
-	return mustBuild(t, firstReleaseBinary)
-}
-
-func needCommit(t testing.TB, commit string) {
-	t.Helper()
-	testenv.Need(t, "the git history", func() error {
-		_, err := runCommand("", "git", "cat-file", "-e", commit+"^{commit}")
-		return err
-	})
-}
-
 func mustBuildTool(t testing.TB, build func() (string, error)) string {
 	t.Helper()
 	// Building the tools module downloads other modules. Declare it as a requirement, so that the
@@ -168,20 +102,6 @@ func buildPackage(tag, module, pkg string) (binary string, err error) {
 	}
 	binary = filepath.Join(root, "bin", "test", variant, filepath.Base(pkg)+executableSuffix())
 	return binary, goBuild(filepath.Join(root, module), binary, append(args, pkg)...)
-}
-
-// buildCommit builds gopush of a commit, unless an earlier run has done so.
-func buildCommit(commit string) (binary string, err error) {
-	root, err := repositoryRoot()
-	if err != nil {
-		return "", err
-	}
-	binary = filepath.Join(root, "bin", "gopush-"+commit+executableSuffix())
-	if _, err := os.Stat(binary); err == nil {
-		return binary, nil
-	}
-	_, err = runCommand(root, "sh", "tools/build-commit.sh", commit, binary)
-	return binary, err
 }
 
 // goBuild runs "go build" in dir, and atomically replaces binary with the result. The tests of

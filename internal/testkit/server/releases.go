@@ -1,0 +1,118 @@
+package server
+
+import (
+	_ "embed"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"gopush/internal/testkit/testenv"
+)
+
+//go:embed releases.txt
+var releaseTable string
+
+// release is a row of releases.txt.
+type release struct {
+	version, commit string
+	build           func() (binary string, err error)
+}
+
+// releases returns the released versions, newest first.
+var releases = sync.OnceValue(func() (all []release) {
+	for line := range strings.Lines(releaseTable) {
+		fields := strings.Fields(line)
+		if len(fields) != 2 || strings.HasPrefix(line, "#") {
+			continue
+		}
+		version, commit := fields[0], fields[1]
+		build := sync.OnceValues(func() (string, error) { return buildCommit(commit) })
+		all = append(all, release{version, commit, build})
+	}
+	return all
+})
+
+// Released returns the path of the latest released gopush, which it builds from the git history.
+// The current version must be able to form a cluster with that release, and each version must be
+// able to open the data of the other. Of earlier releases, it must be able to open the data.
+func Released(t testing.TB) string {
+	t.Helper()
+	return Release(t, releases()[0].version)
+}
+
+// Release returns the path of a released gopush, such as "0.5.0". Use it instead of Released in a
+// test that depends on what that version lacks.
+func Release(t testing.TB, version string) string {
+	t.Helper()
+	for _, r := range releases() {
+		if r.version == version {
+			needCommit(t, r.commit)
+			return mustBuild(t, r.build)
+		}
+	}
+	t.Fatalf("releases.txt has no version %q", version)
+	return ""
+}
+
+// FourthRelease returns the path of gopush 0.4.0. It is the last release without marks, versions,
+// schedules and phones.
+func FourthRelease(t testing.TB) string {
+	t.Helper()
+	return Release(t, "0.4.0")
+}
+
+// ThirdRelease returns the path of gopush 0.3.0. It is the first release with PostgreSQL, and the
+// last one without streams.
+func ThirdRelease(t testing.TB) string {
+	t.Helper()
+	return Release(t, "0.3.0")
+}
+
+// SecondRelease returns the path of gopush 0.2.0. It is the last release without users.
+func SecondRelease(t testing.TB) string {
+	t.Helper()
+	return Release(t, "0.2.0")
+}
+
+// FirstRelease returns the path of gopush 0.1.0.
+func FirstRelease(t testing.TB) string {
+	t.Helper()
+	return Release(t, "0.1.0")
+}
+
+// ReleasedJavaScript returns a folder that has sdk/js and test/clients/sdk of the latest release,
+// built and with their dependencies. "make deps" creates it.
+func ReleasedJavaScript(t testing.TB) string {
+	t.Helper()
+	root, err := repositoryRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(root, "bin", "js-"+releases()[0].commit)
+	testenv.File(t, "the released JavaScript package", filepath.Join(dir, "test/clients/sdk/node_modules/gopush/dist"))
+	return dir
+}
+
+func needCommit(t testing.TB, commit string) {
+	t.Helper()
+	testenv.Need(t, "the git history", func() error {
+		_, err := runCommand("", "git", "cat-file", "-e", commit+"^{commit}")
+		return err
+	})
+}
+
+// buildCommit builds gopush of a commit, unless an earlier run has done so.
+func buildCommit(commit string) (binary string, err error) {
+	root, err := repositoryRoot()
+	if err != nil {
+		return "", err
+	}
+	binary = filepath.Join(root, "bin", "gopush-"+commit+executableSuffix())
+	if _, err := os.Stat(binary); err == nil {
+		return binary, nil
+	}
+	_, err = runCommand(root, "sh", "tools/build-commit.sh", commit, binary)
+	return binary, err
+}
