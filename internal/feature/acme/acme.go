@@ -72,8 +72,10 @@ func (m *Manager) Certificate() *tls.Certificate { return m.current.Load() }
 // Err returns why the last attempt of any node has failed, with the likely remedy, or nil.
 func (m *Manager) Err() error { return *m.err.Load() }
 
-// Run obtains and renews the certificate until ctx ends.
+// Run obtains and renews the certificate until ctx ends. It also does so while the store is full,
+// because clients could not even read without a certificate.
 func (m *Manager) Run(ctx context.Context) {
+	ctx = store.WithReserve(ctx)
 	for ctx.Err() == nil {
 		err := m.syncRecord(ctx)
 		if err == nil && m.isDue() {

@@ -31,7 +31,7 @@ type challenges struct {
 // shareChallenge stores a challenge, and returns when no node uses an earlier read any more.
 func (m *Manager) shareChallenge(ctx context.Context, challenge []byte) error {
 	item := store.Item{Set: challengeSet, Name: m.itemName(), Value: challenge, Expires: time.Now().Add(orderTimeout)}
-	if err := m.cfg.Items.PutItems(ctx, []store.Item{item}); err != nil {
+	if err := m.cfg.Items.PutItems(store.WithReserve(ctx), []store.Item{item}); err != nil {
 		return err
 	}
 	return sleep.For(ctx, challengeMaxAge)

@@ -17,7 +17,7 @@ func (s *Store) PutItems(ctx context.Context, items []store.Item) error {
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	s.sweep(now, len(items))
-	if err := s.checkSpace(); err != nil {
+	if err := s.checkItemSpace(ctx); err != nil {
 		return err
 	}
 	for i := range items {
@@ -43,10 +43,21 @@ func (s *Store) CreateItem(ctx context.Context, it store.Item) (stored store.Ite
 		return old.export(), false, nil
 	}
 	s.sweep(now, 1)
-	if err := s.checkSpace(); err != nil {
+	if err := s.checkItemSpace(ctx); err != nil {
 		return store.Item{}, false, err
 	}
 	return s.items.put(&it).export(), true, nil
+}
+
+// reserveBytes is the memory above MaxBytes that writes with store.WithReserve may use.
+const reserveBytes = 32 << 20
+
+// checkItemSpace returns an error if the store has no room for items that are written with ctx.
+func (s *Store) checkItemSpace(ctx context.Context) error {
+	if store.MayUseReserve(ctx) && s.size()-reserveBytes < s.cfg.MaxBytes {
+		return nil
+	}
+	return s.checkSpace()
 }
 
 // GetItems implements store.Items.

@@ -29,7 +29,7 @@ func newItemWrite(it *store.Item) itemWrite {
 
 // PutItems implements store.Items.
 func (s *itemStore) PutItems(ctx context.Context, items []store.Item) error {
-	return s.writeItems(ctx, items, true, func(c *commit, w *itemWrite, old *itemValue) error {
+	return s.writeItems(ctx, items, !store.MayUseReserve(ctx), func(c *commit, w *itemWrite, old *itemValue) error {
 		if c.isUnexpired(old) && old.version > w.version {
 			return nil
 		}
@@ -57,7 +57,7 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (store.Item, 
 		return *found[0], false, nil
 	}
 	stored, created := store.Item{}, false
-	err := s.writeItems(ctx, []store.Item{it}, true, func(c *commit, w *itemWrite, old *itemValue) error {
+	err := s.writeItems(ctx, []store.Item{it}, !store.MayUseReserve(ctx), func(c *commit, w *itemWrite, old *itemValue) error {
 		if created = !c.isUnexpired(old); !created {
 			stored = old.export(it.Set, it.Name)
 			return nil

@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
+	"gopush/internal/store/storetest"
 	"gopush/internal/testkit"
 )
 
@@ -108,6 +109,7 @@ func TestLowSpaceRefusesNewItems(t *testing.T) {
 	if it, created, err := s.CreateItem(t.Context(), items[0]); err != nil || created || it.Version != 1 {
 		t.Errorf("CreateItem of an existing item = %v, %v, %v, want that item", it, created, err)
 	}
+	storetest.CheckReserve(t, s)
 	if err := s.DeleteItems(t.Context(), items); err != nil {
 		t.Errorf("DeleteItems: %v", err)
 	}

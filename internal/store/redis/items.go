@@ -19,6 +19,10 @@ var (
 	putItemsScript    = newWriter("items", "putitems")
 	createItemScript  = newWriter("items", "createitem")
 	deleteItemsScript = newRemover("items", "deleteitems")
+
+	// These scripts also run while Redis is full; see store.WithReserve.
+	putReserveItemsScript   = newRemover("items", "putitems")
+	createReserveItemScript = newRemover("items", "createitem")
 )
 
 // maxCallItems is the maximum number of items in one call of a script, so that other clients of
@@ -27,6 +31,9 @@ const maxCallItems = 256
 
 // PutItems implements store.Items.
 func (s *itemStore) PutItems(ctx context.Context, items []store.Item) error {
+	if store.MayUseReserve(ctx) {
+		return s.writeItems(ctx, putReserveItemsScript, items)
+	}
 	return s.writeItems(ctx, putItemsScript, items)
 }
 
@@ -121,7 +128,11 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (stored store
 	if err := store.CheckItems(it); err != nil {
 		return store.Item{}, false, err
 	}
-	build := func(parts []itemPart) scriptCall { return s.itemsCall(createItemScript, parts) }
+	sc := createItemScript
+	if store.MayUseReserve(ctx) {
+		sc = createReserveItemScript
+	}
+	build := func(parts []itemPart) scriptCall { return s.itemsCall(sc, parts) }
 	r := runMultiKey(ctx, s.redis, splitItems([]store.Item{it}), countFittingItemParts, build)[0]
 	if errors.Is(r.Err, store.ErrUnavailable) {
 		if existing := s.findDurableItem(ctx, &it); existing != nil {

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/store/storetest"
 	"gopush/internal/testkit/server"
 )
 
@@ -80,6 +81,7 @@ func TestFullRedisRefusesNewItems(t *testing.T) {
 	if it, created, err := s.CreateItem(patientContext(t), store.Item{Set: "test", Name: "a"}); err != nil || created || it.Version != 7 {
 		t.Errorf("CreateItem of an existing item = %v, %v, %v, want that item", it, created, err)
 	}
+	storetest.CheckReserve(t, s)
 	if err := s.DeleteItems(patientContext(t), []store.Item{existing}); err != nil {
 		t.Errorf("DeleteItems: %v", err)
 	}
