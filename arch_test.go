@@ -133,7 +133,7 @@ var onlyNamedBy = map[string]string{
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
-		feature/receipts/routes.go feature/receipts/routes_counts.go feature/receipts/dismissals.go
+		feature/inbox/routes_receipts.go feature/inbox/routes_counts.go feature/positions/dismissals.go
 		protocol/durablestreams/durablestreams.go protocol/redis/step.go protocol/sse/handler.go`,
 }
 
@@ -163,7 +163,7 @@ const (
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.
 	// A live reader of a stream has a subscription.
-	belowAGrant = `feature/receipts/scanner.go feature/usergroups protocol/centrifuge/history.go
+	belowAGrant = `feature/inbox/scanner.go feature/usergroups protocol/centrifuge/history.go
 		protocol/redis/command protocol/durablestreams/reader.go`
 )
 

@@ -27,7 +27,7 @@ import (
 	"gopush/internal/access/auditlog"
 	"gopush/internal/channel"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
@@ -47,7 +47,7 @@ type Config struct {
 	Gateway  *gateway.Gateway
 	Groups   store.Groups
 	Records  *records.Store // nil if records_keep = 0
-	Receipts *receipts.Service
+	Receipts *positions.Service
 	Wake     *wake.Service
 	Streams  *streams.Service
 	Rosters  *roster.Service

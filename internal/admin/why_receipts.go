@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/why"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/gateway/records"
 )
 
@@ -34,12 +34,12 @@ func convertReceipts(source []why.Receipt) (all []Receipt) {
 }
 
 // maxPositions is the maximum number of saved positions that are read for one answer.
-const maxPositions = 5 * receipts.MaxPageSize
+const maxPositions = 5 * positions.MaxPageSize
 
 // addPositions adds the saved positions of the key to f. If user is not empty, it adds only the
 // positions of that user.
 func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string) error {
-	q := receipts.Query{Key: f.Key, User: user, SkipUnread: true, WithMarks: true}
+	q := positions.Query{Key: f.Key, User: user, WithMarks: true}
 	for {
 		page, err := e.cfg.Receipts.List(ctx, q)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/access/authority"
 	"gopush/internal/access/hooks"
 	"gopush/internal/base/fair"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/users"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -24,7 +24,7 @@ type HTTP struct {
 	Guard    *Guard
 	Gateway  *gateway.Gateway
 	Users    *users.Service
-	Receipts *receipts.Service
+	Receipts *positions.Service
 	// CheckLease returns an error while the node may not serve clients.
 	CheckLease func() error
 }

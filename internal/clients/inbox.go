@@ -3,7 +3,7 @@ package clients
 import (
 	"net/http"
 
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/inbox"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -14,10 +14,10 @@ func (h *HTTP) InboxReader(r *http.Request, key string) (grant.Grant, error) {
 	if err := h.CheckLease(); err != nil {
 		return grant.Grant{}, err
 	}
-	return h.admitSubscriber(r, key, receipts.InboxRights)
+	return h.admitSubscriber(r, key, inbox.Rights)
 }
 
 // InboxReader returns the grant of a client that may list its inbox in key, and its read marker.
 func (sv *Service) InboxReader(s gateway.Session, key string, do *gateway.Step) (grant.Grant, message.Holder, error) {
-	return sv.holderWith(s, key, receipts.InboxRights, "", do)
+	return sv.holderWith(s, key, inbox.Rights, "", do)
 }

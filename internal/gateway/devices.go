@@ -16,7 +16,7 @@ import (
 //	                                                                         │
 //	Positions.Confirm <─ pong <─ ping <─ stored messages <───────────────────┘ (devices_pings.go)
 
-// Positions keeps the positions of devices. *receipts.Service implements the interface and
+// Positions keeps the positions of devices. *positions.Service implements the interface and
 // documents the methods. Only Position and Flush may block.
 type Positions interface {
 	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)

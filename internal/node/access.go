@@ -30,7 +30,7 @@ func (n *Node) noteKick(ctx context.Context, key string) error {
 
 // httpClients returns the part that admits single requests to public listeners.
 func (n *Node) httpClients() *clients.HTTP {
-	return &clients.HTTP{Guard: n.access.guard, Gateway: n.gateway, Users: n.users, Receipts: n.receipts, CheckLease: n.storage.checkLease}
+	return &clients.HTTP{Guard: n.access.guard, Gateway: n.gateway, Users: n.users, Receipts: n.positions, CheckLease: n.storage.checkLease}
 }
 
 // recordHistoryRead implements web.Config.OnHistoryRead.

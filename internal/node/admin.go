@@ -1,6 +1,8 @@
 package node
 
-import "gopush/internal/admin"
+import (
+	"gopush/internal/admin"
+)
 
 // openAdmin creates n.admin, which serves the routes for operators. Call it before the gateway and
 // the cluster run.
@@ -10,7 +12,7 @@ func (n *Node) openAdmin() {
 	cfg := admin.Config{
 		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal, Schedules: n.schedules,
 		HasPhoneApps: func() bool { return len(n.webPush.Apps()) > 0 },
-		Receipts:     n.receipts, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
+		Receipts:     n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 	}
 	if n.member != nil {

@@ -16,12 +16,12 @@ func (n *Node) openCentrifuge() {
 	log := partLogger(n.log, "centrifuge")
 	n.access.clients = clients.New(clients.Config{
 		Guard: n.access.guard, Gateway: n.gateway, Keys: n.keys, Presence: n.presence, Quota: n.quota, Log: log,
-		PositionAfterLoss: n.hub.PositionAfterLoss, KeyPosition: n.hub.KeyPosition, ForgetPosition: n.receipts.ForgetTemporary, AcceptUser: n.users.Accept,
+		PositionAfterLoss: n.hub.PositionAfterLoss, KeyPosition: n.hub.KeyPosition, ForgetPosition: n.positions.ForgetTemporary, AcceptUser: n.users.Accept,
 		PublishVersion: func(ctx context.Context, push message.Push, version int64, epoch string) error {
 			return n.serverAPI.PublishVersion(ctx, push, version, epoch)
 		},
 	})
-	cfg := centrifuge.Config{Clients: n.access.clients, Keys: n.keys, Positions: n.hub, Receipts: n.receipts, Streams: n.streamService, Node: n.name, Log: log}
+	cfg := centrifuge.Config{Clients: n.access.clients, Keys: n.keys, Positions: n.hub, Receipts: n.inbox, Streams: n.streamService, Node: n.name, Log: log}
 	if n.storage.traits.Shared {
 		cfg.Backlog = backlogReader{n.hub}.read
 	}

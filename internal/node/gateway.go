@@ -13,7 +13,7 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	gc := gateway.Config{
 		Keys: n.clientKeys(), Limits: newGatewayLimits(cfg, n.settings.namespaces()), Loops: cfg.Loops, Engine: parseEngine(cfg.Engine),
 		Origins: n.settings.allowsOrigin, StoreTimeout: time.Duration(cfg.StoreTimeout), ReadTimeout: httpReadTimeout, IdleTimeout: httpIdleTimeout,
-		Records: n.records, Positions: n.receipts, Log: partLogger(n.log, "comet"),
+		Records: n.records, Positions: n.positions, Log: partLogger(n.log, "comet"),
 	}
 	if n.storage.traits.Shared {
 		gc.Backlogs = n.hub

@@ -35,10 +35,11 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/config/certs"
 	"gopush/internal/feature/deletions"
+	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/notify/webpush"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/presence"
-	"gopush/internal/feature/receipts"
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
@@ -87,7 +88,8 @@ type Node struct {
 	users         *users.Service
 	presence      *presence.Presence
 	rosters       *roster.Service
-	receipts      *receipts.Service
+	positions     *positions.Service
+	inbox         *inbox.Service
 	versions      *versions.Service
 	deletions     *deletions.Service
 	wake          *wake.Service
@@ -157,7 +159,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	n.openRecords(cfg)
-	n.openReceipts(cfg)
+	n.openPositions(cfg)
+	n.openInbox()
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}

@@ -39,10 +39,10 @@ func (n *Node) withUsers(gc gateway.Config) gateway.Config {
 func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
 	n.jwt.verifier.OnAccept(func(user string, issuedAt int64) { n.users.Accept(user, issuedAt) })
-	n.users.SetPositions(n.receipts)
+	n.users.SetPositions(n.positions)
 	n.users.OnErase(n.eraseSchedules) // first, so that no push refills a personal key
 	n.users.OnErase(n.erasePersonalKeys)
-	n.receipts.OnRead(n.notifyRead)
+	n.inbox.OnRead(n.notifyRead)
 	n.users.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.users.Run)
 }
@@ -79,7 +79,7 @@ func (n *Node) eraseKey(ctx context.Context, key string) error {
 	kickCtx, cancel := context.WithTimeout(ctx, kickTimeout)
 	defer cancel()
 	_, kickErr := n.keys.Kick(kickCtx, key)
-	removed, receiptsErr := n.receipts.Remove(ctx, key, "")
+	removed, receiptsErr := n.positions.Remove(ctx, key, "")
 	_, messagesErr := n.keys.Delete(ctx, key)
 	if err := cmp.Or(tokensErr, receiptsErr, messagesErr); err != nil {
 		return fmt.Errorf("delete the personal key: %w", err)

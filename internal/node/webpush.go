@@ -10,7 +10,7 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/notify/webpush"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 )
@@ -26,7 +26,7 @@ func (n *Node) openWebPush(cfg *config.Config) error {
 		UserAgent: "gopush/" + Version, Settings: n.settings.webPush,
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Quota: n.quota, Nodes: n.peers(), Current: n.versions.Current,
 		Authority: n.access.guard.Authority, Acknowledged: n.highestPosition, AddResults: n.wake.AddResults,
-		Dismissals: n.receipts.Dismissals, Unread: n.countUnread, Log: partLogger(n.log, "webpush"),
+		Dismissals: n.positions.Dismissals, Unread: n.countUnread, Log: partLogger(n.log, "webpush"),
 	}
 	if cfg.HasEvents() {
 		wc.AppendEvents = n.events.log.Append
@@ -61,7 +61,7 @@ func (n *Node) notifyRead(ctx context.Context, m message.ReadMarker) {
 
 // countUnread implements webpush.Config.Unread.
 func (n *Node) countUnread(ctx context.Context, g grant.Grant, user string) (int, error) {
-	receipt, err := n.receipts.Status(ctx, g, message.Holder{User: user})
+	receipt, err := n.inbox.Status(ctx, g, message.Holder{User: user})
 	return receipt.Unread, err
 }
 
@@ -75,7 +75,7 @@ func (s *settings) webPush() webpush.Settings {
 
 // highestPosition implements webpush.Config.Acknowledged.
 func (n *Node) highestPosition(ctx context.Context, key string, owner message.Holder) (highest int64, err error) {
-	page, err := n.receipts.List(ctx, receipts.Query{Key: key, User: owner.User, Token: owner.Token, SkipUnread: true})
+	page, err := n.positions.List(ctx, positions.Query{Key: key, User: owner.User, Token: owner.Token})
 	for _, r := range page.Receipts {
 		highest = max(highest, r.Acknowledged)
 	}

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// Marks is what a user has marked in an inbox. receipts.Marks implements and documents it.
+// Marks is what a user has marked in an inbox. positions.Marks implements and documents it.
 type Marks interface {
 	Read(id int64) (isRead bool, set time.Time)
 	Dismisses(id int64) bool

@@ -18,7 +18,7 @@ import (
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/occupancy"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/gateway"
@@ -31,7 +31,7 @@ import (
 type features struct {
 	hub       *channel.Hub
 	users     *users.Service
-	receipts  *receipts.Service
+	positions *positions.Service
 	events    *events.Log
 	occupancy *occupancy.Tracker
 	webhook   *webhook.Sender
@@ -44,7 +44,7 @@ type features struct {
 }
 
 func (f *features) backgroundTasks() []func(context.Context) {
-	return []func(context.Context){f.users.Run, f.receipts.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.wake.Run, f.webPush.Run}
+	return []func(context.Context){f.users.Run, f.positions.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.wake.Run, f.webPush.Run}
 }
 
 // keep is the lifetime of all data that must not expire during a run.
@@ -79,9 +79,9 @@ func (p *process) openUsers(s remoteStore, log *slog.Logger) (err error) {
 	if err != nil {
 		return err
 	}
-	p.receipts = receipts.New(receipts.Config{
+	p.positions = positions.New(positions.Config{
 		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Quota: (*quota.Limiter)(nil), Removals: removals, Log: log,
-		Limits: always(receipts.Limits{Keep: keep, MaxDevices: 10, MaxKeys: 10}),
+		Limits: always(positions.Limits{Keep: keep, MaxDevices: 10, MaxKeys: 10}),
 		RemoveWebPush: func(ctx context.Context, key, user string) (int, error) {
 			return p.webPush.RemoveFromKey(ctx, key, user)
 		},
@@ -91,7 +91,7 @@ func (p *process) openUsers(s remoteStore, log *slog.Logger) (err error) {
 		},
 	})
 	p.users.SetGateway(emptyGateway{})
-	p.users.SetPositions(p.receipts)
+	p.users.SetPositions(p.positions)
 	return nil
 }
 
@@ -143,15 +143,15 @@ func (p *process) openWakeUps(s remoteStore, client *http.Client, log *slog.Logg
 	return err
 }
 
-func (p *process) readPositions(ctx context.Context, keys []string) ([][]receipts.UserPosition, error) {
+func (p *process) readPositions(ctx context.Context, keys []string) ([][]positions.UserPosition, error) {
 	if err := p.users.AwaitRevocations(ctx); err != nil {
 		return nil, err
 	}
-	return p.receipts.Highest(ctx, keys)
+	return p.positions.Highest(ctx, keys)
 }
 
 func (p *process) readHighestPosition(ctx context.Context, key string, owner message.Holder) (highest int64, err error) {
-	page, err := p.receipts.List(ctx, receipts.Query{Key: key, User: owner.User, SkipUnread: true})
+	page, err := p.positions.List(ctx, positions.Query{Key: key, User: owner.User})
 	for _, r := range page.Receipts {
 		highest = max(highest, r.Acknowledged)
 	}
@@ -160,7 +160,7 @@ func (p *process) readHighestPosition(ctx context.Context, key string, owner mes
 
 // register gives user a position and a Web Push subscription in key.
 func (p *process) register(ctx context.Context, key, user string) error {
-	if _, err := p.receipts.Position(ctx, grant.OnBehalfOf(user, key, p.removals), message.Holder{User: user, Device: "phone"}); err != nil {
+	if _, err := p.positions.Position(ctx, grant.OnBehalfOf(user, key, p.removals), message.Holder{User: user, Device: "phone"}); err != nil {
 		return err
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/v1/webpush/"+key, strings.NewReader(p.w.browser.subscription(user)))

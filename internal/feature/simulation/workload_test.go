@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/users"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -116,9 +116,9 @@ func (w *world) acknowledge(r *rand.Rand) {
 	holder := message.Holder{User: user, Device: "phone"}
 	err := p.serve(func(ctx context.Context) (err error) {
 		if isPong {
-			p.receipts.Confirm(m.key, holder, m.id)
+			p.positions.Confirm(m.key, holder, m.id)
 		} else {
-			_, err = p.receipts.Acknowledge(ctx, receipts.Ack{Grant: grant.OnBehalfOf(holder.User, m.key, p.removals), Holder: holder, ID: m.id})
+			_, err = p.positions.Acknowledge(ctx, positions.Ack{Grant: grant.OnBehalfOf(holder.User, m.key, p.removals), Holder: holder, ID: m.id})
 		}
 		return err
 	})
@@ -161,12 +161,12 @@ func (w *world) remove(r *rand.Rand) {
 
 func (p *process) remove(ctx context.Context, rm removal) (err error) {
 	var (
-		removed receipts.Removed
+		removed positions.Removed
 		erased  users.Erased
 	)
 	switch rm.kind {
 	case "remove":
-		removed, err = p.receipts.Remove(ctx, rm.key, rm.user)
+		removed, err = p.positions.Remove(ctx, rm.key, rm.user)
 	case "ban":
 		erased.Closed, err = p.users.Revoke(ctx, rm.user)
 	default:

@@ -56,7 +56,7 @@ type Gateway interface {
 	Users() iter.Seq[string]
 }
 
-// Positions keeps the positions of users. *receipts.Service implements the interface and documents
+// Positions keeps the positions of users. *positions.Service implements the interface and documents
 // the methods.
 type Positions interface {
 	KeptUntil(ctx context.Context, user string) (time.Time, error)

@@ -7,7 +7,8 @@ import (
 	"fmt"
 
 	"gopush/internal/clients"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/inbox"
+	"gopush/internal/feature/positions"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -17,13 +18,13 @@ import (
 // it without the rpc hook.
 const ackMethod = "gopush.ack"
 
-// Receipts moves and reports positions. *receipts.Service implements it.
+// Receipts moves and reports positions. *inbox.Service implements it.
 type Receipts interface {
-	Acknowledge(ctx context.Context, a receipts.Ack) (receipts.Receipt, error)
-	Status(ctx context.Context, g grant.Grant, h message.Holder) (receipts.Receipt, error)
-	Count(ctx context.Context, keys []string, holderOf receipts.HolderFunc) (receipts.Counts, error)
-	Inbox(ctx context.Context, g grant.Grant, h message.Holder, q receipts.InboxQuery) (receipts.InboxPage, error)
-	Change(ctx context.Context, g grant.Grant, h message.Holder, c receipts.Change) (receipts.InboxState, error)
+	Acknowledge(ctx context.Context, a positions.Ack) (inbox.Receipt, error)
+	Status(ctx context.Context, g grant.Grant, h message.Holder) (inbox.Receipt, error)
+	Count(ctx context.Context, keys []string, holderOf inbox.HolderFunc) (inbox.Counts, error)
+	Inbox(ctx context.Context, g grant.Grant, h message.Holder, q inbox.Query) (inbox.Page, error)
+	Change(ctx context.Context, g grant.Grant, h message.Holder, c inbox.Change) (inbox.State, error)
 }
 
 // ackRequest is the data of a call of ackMethod.
@@ -93,16 +94,16 @@ func (p *Protocol) ack(s gateway.Session, c *client, cmd *command, do *gateway.S
 	if err != nil {
 		return err
 	}
-	ack := receipts.Ack{Grant: g, Holder: holder, ID: r.id, Client: s.ClientID()}
+	ack := positions.Ack{Grant: g, Holder: holder, ID: r.id, Client: s.ClientID()}
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) { return p.acknowledge(ctx, ack, r.hasID) })
 	return nil
 }
 
 // acknowledge moves a position if hasID is true, and returns the answer that reports it. It may
 // block.
-func (p *Protocol) acknowledge(ctx context.Context, a receipts.Ack, hasID bool) (*reply, error) {
+func (p *Protocol) acknowledge(ctx context.Context, a positions.Ack, hasID bool) (*reply, error) {
 	var (
-		receipt receipts.Receipt
+		receipt inbox.Receipt
 		err     error
 	)
 	if hasID {
@@ -123,9 +124,9 @@ func (p *Protocol) receiptsError(key string, err error) error {
 	switch {
 	case errors.Is(err, message.ErrNotIssued):
 		return invalid(err)
-	case errors.Is(err, receipts.ErrNoRoom):
+	case errors.Is(err, positions.ErrNoRoom):
 		return clients.Explained{Code: clients.ErrBusy, Cause: err}
-	case errors.Is(err, receipts.ErrTooManyMarks):
+	case errors.Is(err, positions.ErrTooManyMarks):
 		return clients.Explained{Code: clients.ErrLimit, Cause: err}
 	case errors.Is(err, message.ErrOldNodes):
 		return clients.ErrOldNodes

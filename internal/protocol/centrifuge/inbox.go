@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/clients"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/inbox"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -28,7 +28,7 @@ var errUnreadData = errors.New(`the data of gopush.unread is a JSON object such 
 // parseUnread returns the keys in the data of a call of unreadMethod.
 func parseUnread(data []byte, maxKeyBytes int) ([]string, error) {
 	var members map[string]json.RawMessage
-	var r receipts.CountsRequest
+	var r inbox.CountsRequest
 	if json.Unmarshal(data, &members) != nil || len(members) != 1 || json.Unmarshal(members["keys"], &r.Keys) != nil {
 		return nil, errUnreadData
 	}

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/inbox"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/web"
@@ -36,7 +36,7 @@ func parseInboxCall(s gateway.Session, cmd *command, request interface{ Check() 
 func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway.Step) error {
 	var r struct {
 		Key string `json:"key"`
-		receipts.InboxQuery
+		inbox.Query
 	}
 	if err := parseInboxCall(s, cmd, &r, &r.Key); err != nil {
 		return invalid(err)
@@ -48,7 +48,7 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 	report, maxBytes := s.ReadReport(), s.Limits().MaxPendingBytes
 	do.MaxReply = maxBytes
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
-		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.InboxQuery)
+		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.Query)
 		if err != nil {
 			return nil, p.receiptsError(r.Key, err)
 		}
@@ -63,10 +63,10 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 }
 
 // encodeInbox truncates page to maxBytes, but to no less than one message, and returns its JSON.
-func encodeInbox(page *receipts.InboxPage, maxBytes int) []byte {
+func encodeInbox(page *inbox.Page, maxBytes int) []byte {
 	type row struct {
 		Publication
-		receipts.Flags
+		inbox.Flags
 	}
 	rows := make([]row, 0, len(page.Messages))
 	for i, m := range page.Messages {
@@ -79,7 +79,7 @@ func encodeInbox(page *receipts.InboxPage, maxBytes int) []byte {
 	}
 	return message.EscapeLineBreaks(web.EncodeJSON(struct {
 		Messages []row `json:"messages"`
-		*receipts.InboxPage
+		*inbox.Page
 	}{rows, page}), 0)
 }
 
@@ -87,7 +87,7 @@ func encodeInbox(page *receipts.InboxPage, maxBytes int) []byte {
 func (p *Protocol) mark(s gateway.Session, c *client, cmd *command, do *gateway.Step) error {
 	var r struct {
 		Key string `json:"key"`
-		receipts.Change
+		inbox.Change
 	}
 	if err := parseInboxCall(s, cmd, &r, &r.Key); err != nil {
 		return invalid(err)

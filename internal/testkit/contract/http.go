@@ -47,7 +47,7 @@ func httpPaths() []*Path {
 		},
 		{
 			Name: "http-ack", Kind: Write, EnablesWakeUps: true, Accepts: tokensAndCookies, IsCharged: true,
-			Covers: []string{"POST /v1/ack/{key}", "package feature/receipts", "stored positions"},
+			Covers: []string{"POST /v1/ack/{key}", "package feature/positions", "package feature/inbox", "stored positions"},
 			ask: func(c *Client) bool {
 				return c.request("POST", fmt.Sprintf("/v1/ack/%s?id=%d", c.escapedKey(), c.Latest.ID), "").finish()
 			},

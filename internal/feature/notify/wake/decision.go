@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 )
 
@@ -45,9 +45,9 @@ type wakeUp struct {
 
 // decide determines the wake-ups for the given deadlines, and stores them in d. The deadlines must
 // belong to one key and be sorted by message ID.
-func (d *decision) decide(ctx context.Context, s *Service, deadlines []dueDeadline, positions []receipts.UserPosition) error {
+func (d *decision) decide(ctx context.Context, s *Service, deadlines []dueDeadline, users []positions.UserPosition) error {
 	key, highest := deadlines[0].Key, deadlines[len(deadlines)-1].ID
-	if err := d.load(ctx, s, deadlines[0].Deadline, positions); err != nil {
+	if err := d.load(ctx, s, deadlines[0].Deadline, users); err != nil {
 		return err
 	}
 	var behind []string // the users who have not reached the last deadline's message
@@ -70,9 +70,9 @@ func (d *decision) decide(ctx context.Context, s *Service, deadlines []dueDeadli
 
 // load reads the users of a key, and the stored wake-up records that may cover the message of the
 // key's first due deadline or a later message.
-func (d *decision) load(ctx context.Context, s *Service, first message.Deadline, positions []receipts.UserPosition) (err error) {
-	d.reached = make(map[string]int64, len(positions))
-	for _, p := range positions {
+func (d *decision) load(ctx context.Context, s *Service, first message.Deadline, users []positions.UserPosition) (err error) {
+	d.reached = make(map[string]int64, len(users))
+	for _, p := range users {
 		d.addUser(p.User, p.ID)
 	}
 	if s.hasNotifier() {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
@@ -38,8 +38,8 @@ func (r *rooms) start(t *testing.T) {
 	r.store = memory.New(memory.Config{})
 	r.Service = wake.New(wake.Config{
 		Store: r.store, StoreTimeout: time.Second, Readers: 1, Now: time.Now, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler),
-		Positions: func(_ context.Context, keys []string) ([][]receipts.UserPosition, error) {
-			return make([][]receipts.UserPosition, len(keys)), r.check("positions", keys...)
+		Positions: func(_ context.Context, keys []string) ([][]positions.UserPosition, error) {
+			return make([][]positions.UserPosition, len(keys)), r.check("positions", keys...)
 		},
 	})
 	r.SetNotifier(r)

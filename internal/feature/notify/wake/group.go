@@ -10,7 +10,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/base/parallel"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/itemqueue"
@@ -68,27 +68,27 @@ func (s *Service) handleGroup(ctx context.Context, g *group) error {
 }
 
 func (s *Service) decideAll(ctx context.Context, g *group) {
-	positions, err := s.readPositions(ctx, g.keys)
+	highest, err := s.readPositions(ctx, g.keys)
 	if err != nil {
 		// Find out which keys are the cause.
-		positions = make([][]receipts.UserPosition, len(g.keys))
+		highest = make([][]positions.UserPosition, len(g.keys))
 		g.tryEach(s.cfg.Readers, func(i int) error {
 			one, err := s.readPositions(ctx, g.keys[i:i+1])
-			copy(positions[i:], one)
+			copy(highest[i:], one)
 			return err
 		})
 	}
-	g.tryEach(s.cfg.Readers, func(i int) error { return g.decisions[i].decide(ctx, s, g.deadlines[i], positions[i]) })
+	g.tryEach(s.cfg.Readers, func(i int) error { return g.decisions[i].decide(ctx, s, g.deadlines[i], highest[i]) })
 }
 
-func (s *Service) readPositions(ctx context.Context, keys []string) ([][]receipts.UserPosition, error) {
+func (s *Service) readPositions(ctx context.Context, keys []string) ([][]positions.UserPosition, error) {
 	ctx, cancel := s.withCallTimeout(ctx)
 	defer cancel()
-	positions, err := s.cfg.Positions(ctx, keys)
+	highest, err := s.cfg.Positions(ctx, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read the positions of %q: %w", keys[0], err)
 	}
-	return positions, nil
+	return highest, nil
 }
 
 // maxBatchBytes is the size of records at which a batch is full.

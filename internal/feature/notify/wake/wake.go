@@ -25,7 +25,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -46,8 +46,8 @@ type Config struct {
 	StoreTimeout time.Duration
 	Readers      int // how many keys of a group the service reads from the store at once
 	// Positions returns, for each key, the users who have a position in it, with the highest ID
-	// that each has acknowledged; see receipts.Service.Highest.
-	Positions  func(ctx context.Context, keys []string) ([][]receipts.UserPosition, error)
+	// that each has acknowledged; see positions.Service.Highest.
+	Positions  func(ctx context.Context, keys []string) ([][]positions.UserPosition, error)
 	Namespaces func() *namespace.Table
 	Nodes      peers.Nodes
 
@@ -57,9 +57,9 @@ type Config struct {
 	// ReservedFor returns the users for whom a key is reserved; see auth.Access.ReservedFor. It may
 	// be nil.
 	ReservedFor func(key string) []string
-	// Dismissals is receipts.Service.Dismissals. Current returns the current version of a message
+	// Dismissals is positions.Service.Dismissals. Current returns the current version of a message
 	// that has been replaced or edited, or nil. Both fields may be nil.
-	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]receipts.Dismissal, error)
+	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]positions.Dismissal, error)
 	Current    func(ctx context.Context, key string, id int64) (*message.Message, error)
 
 	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are

@@ -15,7 +15,7 @@ import (
 
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/peers"
@@ -79,14 +79,14 @@ func (f *fixture) locked(do func()) {
 	do()
 }
 
-func (f *fixture) highest(context.Context, []string) ([][]receipts.UserPosition, error) {
+func (f *fixture) highest(context.Context, []string) ([][]positions.UserPosition, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var all []receipts.UserPosition
+	var all []positions.UserPosition
 	for user, id := range f.positions {
-		all = append(all, receipts.UserPosition{User: user, ID: id})
+		all = append(all, positions.UserPosition{User: user, ID: id})
 	}
-	return [][]receipts.UserPosition{all}, nil
+	return [][]positions.UserPosition{all}, nil
 }
 
 func (f *fixture) append(_ context.Context, all ...events.Event) error {

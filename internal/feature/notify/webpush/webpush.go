@@ -29,7 +29,7 @@ import (
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/receipts"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/peers"
@@ -72,9 +72,9 @@ type Config struct {
 	Authority *authority.Authority
 	// Acknowledged returns the highest position that a user or a token has in key, or 0.
 	Acknowledged func(ctx context.Context, key string, owner message.Holder) (int64, error)
-	// Dismissals is receipts.Service.Dismissals. Current returns the current version of a message
+	// Dismissals is positions.Service.Dismissals. Current returns the current version of a message
 	// that has been replaced or edited, or nil. Both fields may be nil.
-	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]receipts.Dismissal, error)
+	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]positions.Dismissal, error)
 	Current    func(ctx context.Context, key string, id int64) (*message.Message, error)
 	// Unread returns the number of messages in the key of g that user has not read.
 	Unread func(ctx context.Context, g grant.Grant, user string) (int, error)

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/message"
 )
 
-// Receipts keeps the positions of devices. *receipts.Service implements it, and documents the
+// Receipts keeps the positions of devices. *positions.Service implements it, and documents the
 // methods. They do not block.
 type Receipts interface {
 	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)

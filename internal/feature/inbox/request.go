@@ -1,0 +1,134 @@
+package inbox
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/feature/positions"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// maxInboxMessages is the maximum number of messages that a request names, or that a page has.
+const maxInboxMessages = 100
+
+// An ID is a message ID in a request. In JSON, it is a string or a number.
+type ID int64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (id *ID) UnmarshalJSON(data []byte) error {
+	n, err := message.ParseWholeID(strings.Trim(string(data), `"`))
+	*id = ID(n)
+	return err
+}
+
+// sortIDs returns the IDs in ascending order, without duplicates.
+func sortIDs(ids []ID) (sorted []int64) {
+	for _, id := range ids {
+		sorted = append(sorted, int64(id))
+	}
+	slices.Sort(sorted)
+	return slices.Compact(sorted)
+}
+
+func checkIDs(ids []ID) error {
+	if len(ids) == 0 || len(ids) > maxInboxMessages {
+		return fmt.Errorf("the request has %d ids, and must have 1 to %d", len(ids), maxInboxMessages)
+	}
+	return nil
+}
+
+const viewInbox, viewUnread, viewArchived, viewAll = "inbox", "unread", "archived", "all"
+
+func (f Flags) isIn(view string) bool {
+	switch view {
+	case viewInbox:
+		return !f.IsArchived
+	case viewUnread:
+		return !f.IsArchived && !f.IsRead
+	case viewArchived:
+		return f.IsArchived
+	}
+	return true
+}
+
+// A Query selects messages of an inbox. All fields are optional.
+type Query struct {
+	View   string `json:"view"`
+	Before *ID    `json:"before"`
+	Limit  *int   `json:"limit"`
+	IDs    []ID   `json:"ids"`
+}
+
+var errInboxLimit = fmt.Errorf("limit is a number from 0 to %d", maxInboxMessages)
+
+// Check returns an error for the client unless q is valid.
+func (q *Query) Check() error {
+	switch {
+	case !slices.Contains([]string{"", viewInbox, viewUnread, viewArchived, viewAll}, q.View):
+		return errors.New("view is inbox, unread, archived or all")
+	case q.Limit != nil && (*q.Limit < 0 || *q.Limit > maxInboxMessages):
+		return errInboxLimit
+	case q.IDs != nil:
+		return checkIDs(q.IDs)
+	}
+	return nil
+}
+
+// A Change is a request to change an inbox, in the JSON of all protocols.
+type Change struct {
+	Mark string `json:"mark"`
+	IDs  []ID   `json:"ids"`
+	Seen *ID    `json:"seen"`
+	Mute *Mute  `json:"mute"`
+
+	Client string `json:"-"` // the ID of the connection that sent the request, or empty
+}
+
+// Check returns an error for the client unless c is valid.
+func (c *Change) Check() error {
+	switch kind, _ := c.flag(); {
+	case kind != 0:
+		return checkIDs(c.IDs)
+	case c.Mark != "" || c.IDs != nil:
+		return errors.New("mark is read, unread, archived or unarchived")
+	case c.Seen == nil && c.Mute == nil:
+		return errors.New(`the request changes nothing; send {"mark":"read","ids":[ID]}, {"seen":ID} or {"mute":true}`)
+	}
+	return nil
+}
+
+// flag returns the mark that c.Mark stands for, or zeros.
+func (c *Change) flag() (kind positions.MarkKind, value int64) {
+	name, isNegated := strings.CutPrefix(c.Mark, "un")
+	if kind = map[string]positions.MarkKind{"read": positions.ReadMark, "archived": positions.ArchivedMark}[name]; kind == 0 || isNegated {
+		return kind, 0
+	}
+	return kind, 1
+}
+
+// A Mute is the end of a mute in Unix milliseconds. In JSON, it is a time or a boolean.
+type Mute int64
+
+// forEver is the last second that RFC 3339 can express.
+const forEver Mute = store.NeverMilli - 999
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *Mute) UnmarshalJSON(data []byte) error {
+	var end time.Time
+	switch {
+	case string(data) == "true":
+		*m = forEver
+	case string(data) == "false":
+		*m = 0
+	case json.Unmarshal(data, &end) == nil:
+		*m = min(Mute(end.UnixMilli()), forEver)
+	default:
+		return errors.New(`mute is true, false, or a time with an offset, such as "2027-01-31T08:00:00+01:00"`)
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package positions
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+)
+
+// Ack is a client's request to move its position, which is the highest ID that it has acknowledged.
+type Ack struct {
+	Grant  grant.Grant // names the key
+	Holder message.Holder
+	ID     int64
+	Client string // the ID of the connection that sent the request, or empty
+}
+
+// Receipt describes a position.
+type Receipt struct {
+	message.Holder
+	Acknowledged int64     // the position; 0 if nothing was acknowledged
+	Time         time.Time // when that ID was acknowledged; zero if nothing was
+	Marks        Marks     // empty for a device
+}
+
+func newReceipt(h message.Holder, p position, marks Marks) Receipt {
+	if p.id == 0 {
+		return Receipt{Holder: h, Marks: marks}
+	}
+	return Receipt{Holder: h, Marks: marks, Acknowledged: p.id, Time: time.UnixMilli(p.time)}
+}
+
+// AckResult is the outcome of an Ack.
+type AckResult struct {
+	Receipt
+	HasMoved   bool
+	WereUnread []int64 // the first IDs of the messages that have lost the mark "unread"
+}
+
+// Acknowledge moves a position forward to a.ID, and returns when the position is durable. A lower
+// ID does not move it, and is not an error. The error is message.ErrNotIssued if the key has not had
+// a message with such a high ID. After any other error, the caller should repeat the request.
+//
+// For a read marker, Acknowledge also clears the marks "read" and "unread" up to a.ID.
+func (s *Service) Acknowledge(ctx context.Context, a Ack) (AckResult, error) {
+	key := a.Grant.Key()
+	id, err := grant.Use(a.Grant, grant.Subscribe, func(key string) (int64, error) { return s.CheckID(ctx, key, a.ID) })
+	if err != nil {
+		return AckResult{}, err
+	}
+	at := slot{key, a.Holder}
+	defer s.Hold(key, a.Holder.User)()
+	marks, err := s.registry.loadMarks(ctx, at)
+	if err != nil {
+		return AckResult{}, err
+	}
+	old, owned, err := s.loadJoining(ctx, a.Grant, a.Holder)
+	if err != nil {
+		return AckResult{}, err
+	}
+	current := old.merge(position{id: id, time: s.cfg.Now().UnixMilli()})
+	if err := s.save(ctx, at, current, owned); err != nil {
+		return AckResult{}, fmt.Errorf("save a position: %w", err)
+	}
+	s.stats.acknowledged.Add(1)
+	wereUnread, err := s.registry.clearMarks(ctx, at, marks, id)
+	if err != nil {
+		return AckResult{}, fmt.Errorf("clear marks: %w", err)
+	}
+	s.registry.renewMarks(ctx, at, current, marks)
+	return AckResult{newReceipt(a.Holder, current, marks), current.id > old.id, wereUnread.IDs()}, nil
+}
+
+// save writes a position. The map "owned" holds the stored positions of the same user or token, as
+// Service.load returns them.
+//
+// save also writes a position that is stored already. The earlier write may have failed after it
+// became visible, but before it reached the store's replicas, so a failover could still undo it.
+func (s *Service) save(ctx context.Context, at slot, p position, owned map[message.Holder]record) error {
+	stored, isStored := owned[at.holder]
+	if !isStored {
+		return s.registry.register(ctx, at, p, len(owned) == 0)
+	}
+	if p.id == stored.id {
+		s.renew(at, owned)
+	}
+	return s.cfg.Store.PutItems(ctx, s.registry.appendItems(nil, at, p, s.cfg.Now()))
+}
+
+// Load returns the position and the marks of h in the key of g, and renews them. It neither moves
+// nor creates a position.
+func (s *Service) Load(ctx context.Context, g grant.Grant, h message.Holder) (Receipt, error) {
+	if !h.IsReadMarker() { // A read marker is written as soon as it moves.
+		s.flusher.flushIfResponsive(ctx)
+	}
+	at := slot{g.Key(), h}
+	defer s.Hold(at.key, h.User)()
+	// Acknowledge moves the marker before it deletes marks. Read them in the opposite order, so that
+	// a message that was marked as read cannot look unread.
+	marks, err := s.registry.loadMarks(ctx, at)
+	if err != nil {
+		return Receipt{}, err
+	}
+	current, owned, err := s.loadGranted(ctx, g, h)
+	if err != nil {
+		return Receipt{}, err
+	}
+	s.renew(at, owned)
+	if _, isStored := owned[h]; isStored {
+		s.registry.renewMarks(ctx, at, current, marks)
+	}
+	return newReceipt(h, current, marks), nil
+}
+
+// CheckID returns the position that results from acknowledging id, or message.ErrNotIssued.
+//
+// A client cannot tell which messages were stored, so it may acknowledge an unstored message, whose
+// ID is above the last stored ID. Only the nodes that have emitted that message know its ID, so
+// CheckID asks the nodes. If the ID is valid, the position is the last stored ID.
+func (s *Service) CheckID(ctx context.Context, key string, id int64) (int64, error) {
+	info, err := s.cfg.Store.Info(ctx, key)
+	if err != nil || id <= info.Last {
+		return id, err
+	}
+	for _, node := range []string{s.cfg.Nodes.Self(), ""} { // Ask this node first, and then all.
+		marks, _, _ := s.highWater.Ask(ctx, node, key)
+		if len(marks) > 0 && id <= slices.Max(marks) {
+			return info.Last, nil
+		}
+	}
+	return 0, message.ErrNotIssued
+}
+
+func (s *Service) answerHighWater(_ context.Context, key string) ([]int64, error) {
+	if s.cfg.HighWater == nil {
+		return nil, nil
+	}
+	return []int64{s.cfg.HighWater(key)}, nil
+}

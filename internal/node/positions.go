@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/config"
+	"gopush/internal/feature/inbox"
+	"gopush/internal/feature/positions"
+	"gopush/internal/message/grant"
+)
+
+// openPositions creates n.positions. The gateway needs it, so it is opened before the gateway.
+func (n *Node) openPositions(cfg *config.Config) {
+	rc := positions.Config{
+		Nodes: n.peers(), Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), HighWater: n.hub.HighWater,
+		Limits: func() positions.Limits {
+			c := n.settings.config()
+			return positions.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
+		},
+		Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
+	}
+	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
+		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
+	}
+	rc.OnJoin = func(ctx context.Context, g grant.Grant, user string) error { return n.webPush.Join(ctx, g, user) }
+	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
+		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
+	}
+	rc.HasRecentLoss = func() bool { return n.storage.losses != nil && n.storage.losses.hasRecentLoss() }
+	rc.AppOf = func(key string) (id, prefix string) {
+		if app, _ := n.settings.pusherApps().Find(key); app != nil {
+			return app.ID, app.Prefix
+		}
+		return "", ""
+	}
+	rc.Removals = &n.access.removals
+	rc.Detach = func(ctx context.Context, key, user string) error {
+		return n.gateway.StopAcknowledging(ctx, key, user) // n.gateway is opened later
+	}
+	n.positions = positions.New(rc)
+	n.positions.RegisterMetrics(n.metrics)
+	n.tasks = append(n.tasks, n.positions.Run)
+}
+
+// openInbox creates n.inbox. Call it when n.positions exists.
+func (n *Node) openInbox() {
+	n.inbox = inbox.New(inbox.Config{
+		Nodes: n.peers(), Positions: n.positions, Store: n.storage.store, Messages: n.hub,
+		Removals: &n.access.removals, Now: n.faults.now(),
+		MaxKeyBytes: func() int { return int(n.settings.config().MaxKeyBytes) },
+	})
+	n.inbox.RegisterMetrics(n.metrics)
+	n.tasks = append(n.tasks, n.inbox.Run)
+}
