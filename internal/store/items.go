@@ -64,6 +64,11 @@ type Items interface {
 	// page, pass [NameAfter] of the last name as "from".
 	ListItems(ctx context.Context, set, from, to string, limit int) ([]Item, error)
 
+	// ReadItems returns the result of ListItems for each span, in order. The spans may belong to
+	// different sets, and are not read at one instant. A shared store needs one round trip, unless
+	// a span has thousands of items. If one span cannot be read, the whole call fails.
+	ReadItems(ctx context.Context, spans []Span) ([][]Item, error)
+
 	// DeleteItems deletes each item, unless the stored item has a higher Version; see [AnyVersion].
 	// It ignores Value and Expires. A deleted item leaves no trace, so any version can follow it.
 	DeleteItems(ctx context.Context, items []Item) error

@@ -95,6 +95,11 @@ func (s *Store) ListItems(ctx context.Context, set, from, to string, limit int) 
 	return found, nil
 }
 
+// ReadItems implements store.Items.
+func (s *Store) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
+	return store.ListSpans(ctx, s, spans)
+}
+
 // DeleteItems implements store.Items.
 func (s *Store) DeleteItems(ctx context.Context, items []store.Item) error {
 	if err := store.CheckItems(items...); err != nil || len(items) == 0 {

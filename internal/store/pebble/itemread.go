@@ -61,6 +61,11 @@ func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit i
 	return found, nil
 }
 
+// ReadItems implements store.Items.
+func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
+	return store.ListSpans(ctx, s, spans)
+}
+
 // CountItems implements store.Items. It reads the whole set.
 func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err error) {
 	err = s.scanItems(ctx, set, "", "", func([]byte, itemValue) bool {

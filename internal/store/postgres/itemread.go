@@ -53,6 +53,36 @@ func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit i
 	return found, nil
 }
 
+// ReadItems implements store.Items.
+func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
+	if len(spans) == 0 {
+		return nil, nil
+	}
+	var sets, starts, ends [][]byte
+	var limits []int64
+	for _, span := range spans {
+		sets = append(sets, []byte(span.Set))
+		starts = append(starts, []byte(span.From))
+		ends = append(ends, []byte(span.To))
+		limits = append(limits, int64(max(span.Limit, 0)))
+	}
+	found := make([][]store.Item, len(spans))
+	err := s.owner.db.Read(ctx, func(row pgx.Rows) error {
+		var name []byte
+		var n int
+		it, err := scanItem(row, &name, &n)
+		if err == nil {
+			it.Set, it.Name = spans[n-1].Set, string(name)
+			found[n-1] = append(found[n-1], it)
+		}
+		return err
+	}, `SELECT * FROM gopush.read_items_v1($1, $2, $3, $4, $5)`, sets, starts, ends, limits, s.owner.now())
+	if err != nil {
+		return nil, fmt.Errorf("read items: %w", err)
+	}
+	return found, nil
+}
+
 // CountItems implements store.Items.
 func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err error) {
 	if err := s.owner.db.Read(ctx, pg.Into(&n), `SELECT gopush.count_items_v1($1, $2)`, []byte(set), s.owner.now()); err != nil {

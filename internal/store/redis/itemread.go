@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -13,10 +12,7 @@ import (
 	"gopush/internal/store"
 )
 
-var (
-	listItemsScript  = newReader("items", "listitems")
-	countItemsScript = newReader("items", "countitems")
-)
+var countItemsScript = newReader("items", "countitems")
 
 // maxItemsPerRead is the maximum number of names in one HMGET.
 const maxItemsPerRead = 4096
@@ -36,53 +32,6 @@ func (s *itemStore) GetItems(ctx context.Context, set string, names []string) ([
 		}
 	}
 	return found, nil
-}
-
-// ListItems implements store.Items. It reads in pages, so it is not atomic.
-func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
-	size := maxCallItems
-	if limit > 0 {
-		size = min(limit, size)
-	}
-	for {
-		names, items, err := s.readItemPage(ctx, set, from, to, size)
-		if err != nil {
-			return nil, fmt.Errorf("list items: %w", err)
-		}
-		for _, it := range items {
-			if it == nil {
-				continue
-			}
-			if found = append(found, *it); len(found) == limit {
-				return found, nil
-			}
-		}
-		if len(names) < size {
-			return found, nil
-		}
-		from, size = store.NameAfter(names[size-1]), maxCallItems
-	}
-}
-
-// readItemPage returns the first names in a range, and their items. An expired item is nil.
-func (s *itemStore) readItemPage(ctx context.Context, set, from, to string, size int) (names []string, items []*store.Item, err error) {
-	end, now := "+", s.now()
-	if to != "" {
-		end = "(" + to
-	}
-	reply, err := s.redis.runScript(ctx, listItemsScript, s.keyspace.itemNames(set), formatTime(now), "["+from, end, strconv.Itoa(size))
-	if err != nil {
-		return nil, nil, err
-	}
-	values, err := reply.ToArray()
-	if err != nil || len(values) != 2 {
-		return nil, nil, errMalformedItem
-	}
-	if names, err = values[0].AsStrSlice(); err != nil {
-		return nil, nil, errMalformedItem
-	}
-	items, err = appendStoredItems(nil, set, names, &values[1], now)
-	return names, items, err
 }
 
 // CountItems implements store.Items.

@@ -46,12 +46,20 @@ func (f *fixture) deleteItems(items ...store.Item) {
 	f.wantError("DeleteItems", f.s.DeleteItems(f.ctx, items), nil)
 }
 
-// wantListed checks the result of ListItems.
+// wantListed checks the result of ListItems, and of ReadItems for the same span among others.
 func (f *fixture) wantListed(set, from, to string, limit int, want ...store.Item) {
 	f.t.Helper()
 	got, err := f.s.ListItems(f.ctx, set, from, to, limit)
 	if err != nil || !slices.EqualFunc(got, want, equalItems) {
 		f.t.Fatalf("ListItems(%.20q, %q, %q, %d) = %s, %v, want %s", set, from, to, limit, formatItems(got), err, formatItems(want))
+	}
+	span := store.Span{Set: set, From: from, To: to, Limit: limit}
+	pages, err := f.s.ReadItems(f.ctx, []store.Span{span, {Set: "test:empty"}, span})
+	f.wantCount("ReadItems", len(pages), err, 3)
+	for i, want := range [][]store.Item{want, nil, want} {
+		if !slices.EqualFunc(pages[i], want, equalItems) {
+			f.t.Fatalf("ReadItems(%.20q, %q, %q, %d) has the result %d = %s, want %s", set, from, to, limit, i, formatItems(pages[i]), formatItems(want))
+		}
 	}
 }
 

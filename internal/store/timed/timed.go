@@ -42,6 +42,12 @@ func (t timedItems) ListItems(ctx context.Context, set, from, to string, limit i
 	return t.store.ListItems(ctx, set, from, to, limit)
 }
 
+func (t timedItems) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	return t.store.ReadItems(ctx, spans)
+}
+
 func (t timedItems) DeleteItems(ctx context.Context, items []store.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
