@@ -1,0 +1,120 @@
+//go:build linux
+
+package main
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const payload = `{"title":"3 people like your review","body":"Ada, Ben and Cleo have liked your review of the green teapot.","url":"/reviews/7"}`
+
+// These are options for the function message.
+const (
+	replacing = `,"replace":"likes"`
+	waking    = `,"wake_after":1`
+	delayed   = `,"delay":1`
+)
+
+const pushPath = "/backend/v1/push"
+
+// message returns a message of a batch, as the packages encode it.
+func message(key, options string) string {
+	id := make([]byte, 18)
+	rand.Read(id)
+	return fmt.Sprintf(`{"key":%q%s,"idempotency_key":"%x","payload":%s}`, key, options, id, payload)
+}
+
+func batch(messages ...string) string { return `{"messages":[` + strings.Join(messages, ",") + `]}` }
+
+// push sends messages to the URL that "gopush init" prints.
+func (r *rig) push(messages ...string) {
+	r.post("https://"+r.cluster[0].public+pushPath, batch(messages...))
+}
+
+func (r *rig) postAdmin(path, body string) { r.post("http://"+r.cluster[0].admin+path, body) }
+
+// post repeats a request until it succeeds, and counts the failures.
+func (r *rig) post(url, body string) {
+	var err error
+	for range 20 {
+		if _, err = r.request("POST", url, body); err == nil {
+			return
+		}
+		r.failures.Add(1)
+		sleep(r.ctx, 200*time.Millisecond)
+	}
+	r.fail(err)
+}
+
+func (r *rig) request(method, url, body string) (string, error) {
+	request, err := http.NewRequestWithContext(r.ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	request.Header.Set("Authorization", "Bearer "+r.apiKey)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := r.backend.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK || strings.Contains(string(text), `"error":`) {
+		err = fmt.Errorf("%s %s: %s: %.400s", method, url, response.Status, text)
+	}
+	return string(text), err
+}
+
+// inBatches passes n values to send, in lists of up to the given size.
+func inBatches(n, size int, send func(...string), value func(i int) string) {
+	var list []string
+	for i := range n {
+		list = append(list, value(i))
+		if len(list) == size || i == n-1 {
+			send(list...)
+			list = list[:0]
+		}
+	}
+}
+
+// fill stores "size" messages in each of n keys, interleaved, and waits for the store to rest.
+func (r *rig) fill(n, size int, key func(i int) string) {
+	inBatches(n*size, 1000, r.push, func(i int) string {
+		return fmt.Sprintf(`{"key":%q,"payload":%s}`, key(i%n), payload)
+	})
+	if r.store.name == "postgres" {
+		r.runSQL("VACUUM ANALYZE")
+	}
+	r.poll(10*time.Second, func() bool {
+		before := cpuTime(r.cluster[0].pid)
+		time.Sleep(200 * time.Millisecond)
+		return cpuTime(r.cluster[0].pid)-before < 10*time.Millisecond
+	})
+}
+
+// addPhones registers a phone for each of the first n users.
+func (r *rig) addPhones(n int) {
+	send := func(phones ...string) {
+		r.postAdmin("/v1/phones/import", `{"phones":[`+strings.Join(phones, ",")+`]}`)
+	}
+	inBatches(n, 250, send, func(i int) string {
+		return fmt.Sprintf(`{"user":%q,"app":"ios","token":%q}`, r.user(i), phoneToken(r.user(i)))
+	})
+}
+
+func (r *rig) signToken(user string) string {
+	encode, now := base64.RawURLEncoding.EncodeToString, time.Now().Unix()
+	claims := fmt.Appendf(nil, `{"sub":%q,"iat":%d,"exp":%d}`, user, now, now+3600)
+	signed := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(claims)
+	mac := hmac.New(sha256.New, []byte(r.jwtSecret))
+	mac.Write([]byte(signed))
+	return signed + "." + encode(mac.Sum(nil))
+}

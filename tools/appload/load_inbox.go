@@ -1,0 +1,124 @@
+//go:build linux
+
+package main
+
+import "time"
+
+func runCosts(r *rig, users, size int) {
+	r.fill(users, size, r.inbox)
+	measureInboxes(r, users)
+}
+
+func runSingly(r *rig, users, size int) {
+	r.fill(users, size, r.inbox)
+	pages := r.newPages(users, r.inbox)
+	r.each(users, func(i int) { pages[i].open() })
+	r.each(users, func(i int) { pages[i].markEach() })
+	closePages(pages)
+	measureInboxes(r, users)
+}
+
+func measureInboxes(r *rig, users int) {
+	const rounds = 4 // A single notification for each user is too short to measure.
+	pages := r.newPages(users, r.inbox)
+	defer closePages(pages)
+	notify := func(name, options string) {
+		r.each(users, func(i int) { pages[i].notify(options) })
+		r.measure(name, rounds*users, func() {
+			for range rounds {
+				r.each(users, func(i int) { pages[i].notify(options) })
+			}
+		})
+	}
+	r.measure("open a page", users, func() { r.each(users, func(i int) { pages[i].open() }) })
+	notify("notification", "")
+	r.measureEach("open the bell", users, func(i int) { pages[i].openBell() })
+	r.measureEach("click", users, func(i int) { pages[i].click() })
+	if r.rows.MatchString("replacement") {
+		notify("replacement", replacing)
+	}
+	r.measureEach("mark all as read", users, func(i int) { pages[i].readAll() })
+}
+
+func runShared(r *rig, count, size int) {
+	key := func(int) string { return "news:" + r.prefix }
+	r.fill(1, size, key)
+	crowd := r.newPages(count, key)
+	defer closePages(crowd)
+	r.each(count, func(i int) {
+		crowd[i].isPassive.Store(true)
+		crowd[i].open()
+	})
+	other := r.newPage(r.user(count), r.inbox(count))
+	defer other.close()
+	other.open()
+	announce(crowd, other, "plain broadcast", replacing) // The last row replaces this message.
+	for _, p := range crowd {
+		p.isPassive.Store(false)
+	}
+	if announce(crowd, other, "announcement", "") && r.rows.MatchString("replaced announcement") {
+		announce(crowd, other, "replaced announcement", replacing)
+	}
+}
+
+// announce pushes one message to the crowd, while the other user keeps loading an inbox. It reports
+// whether all pages are current within a minute.
+func announce(crowd []*page, other *page, name, options string) (isCurrent bool) {
+	r := other.rig
+	for _, p := range crowd {
+		p.want.Add(1)
+	}
+	var slowest time.Duration
+	failed := 0
+	r.measure(name, len(crowd), func() {
+		r.push(message(crowd[0].key, options))
+		isCurrent = r.poll(time.Minute, func() bool {
+			time.Sleep(100 * time.Millisecond)
+			began := time.Now()
+			if !other.load(completeLoad) {
+				failed++
+			}
+			slowest = max(slowest, time.Since(began))
+			return countPages(crowd, (*page).isCurrent) == len(crowd)
+		})
+	})
+	r.note("%d of %d pages are current; another user's inbox took up to %.2f s, and failed %d times",
+		countPages(crowd, (*page).isCurrent), len(crowd), slowest.Seconds(), failed)
+	r.await("every page to get the message", func() bool { return countPages(crowd, (*page).hasAllMessages) == len(crowd) })
+	return isCurrent
+}
+
+func runRestart(r *rig, count, size int) {
+	r.restartNode() // The memory of earlier loads must not count.
+	r.fill(count, size, r.inbox)
+	pages := r.newPages(count, r.inbox)
+	defer closePages(pages)
+	first, rest := pages[:count/5], pages[count/5:]
+	r.each(len(first), func(i int) { first[i].open() })
+	heap := r.liveHeap()
+	r.printMemory()
+	r.measure("open a page", len(rest), func() { r.each(len(rest), func(i int) { rest[i].open() }) })
+	r.note("an open page takes %d bytes of heap", (r.liveHeap()-heap)/int64(len(rest)))
+	r.printMemory()
+	if r.rows.MatchString("reconnect") {
+		measureRestart(r, pages)
+	}
+}
+
+func measureRestart(r *rig, pages []*page) {
+	began := time.Now()
+	r.restartNode()
+	r.note("the restart took %.1f s", time.Since(began).Seconds())
+	hasReturned := func(p *page) bool { return p.connects.Load() > 1 && p.isCurrent() }
+	r.measure("reconnect", len(pages), func() {
+		r.await("the pages to return", func() bool { return countPages(pages, hasReturned) == len(pages) })
+	})
+	var total, longest time.Duration
+	for _, p := range pages {
+		offline := time.Duration(p.offline.Load())
+		total, longest = total+offline, max(longest, offline)
+		p.isPassive.Store(true)
+	}
+	r.note("a page was offline for %.1f s on average, and for up to %.1f s", total.Seconds()/float64(len(pages)), longest.Seconds())
+	r.each(len(pages), func(i int) { pages[i].notify("") })
+}

@@ -1,0 +1,159 @@
+//go:build linux
+
+// Command appload measures gopush under the load of an app with inboxes: JWTs, TLS, stored pushes,
+// marks, phones and schedules. "make bench-app" runs it for the last release and the working tree.
+//
+//	backend ── HTTPS ──> nodes ── tap ──> Redis or PostgreSQL
+//	pages ──── WSS ────> nodes ─────────> a mock of APNs
+//
+// Each binary gets a new store, and the configuration that its own "gopush init --domain" writes,
+// with a certificate file instead of ACME. Everything listens on loopback. The command fails unless
+// every page gets each message once and in order, and every phone gets one notification.
+//
+// The pages imitate the JavaScript package, because thousands of real ones would take the processor
+// from the node. A test compares their requests with those of the package.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const defaultLoads = `costs:200:10 costs:200:100 costs:100:980 costs:100:1000 singly:50:980 pushes:5000
+	versions:100000 shared:5000:980 restart:5000:10 campaign:5000 audience:5000
+	table:2000:10 table:2000:100 table:300:1000`
+
+const usage = `Usage: appload [FLAGS] [LOAD...]
+
+Loads:
+  costs:USERS:MESSAGES    opening a page, a notification, a click and a replacement; 1000 messages fill a key
+  singly:USERS:MESSAGES   the same for users who have marked each message as read
+  pushes:COUNT            pushes as the packages send them, with and without replace
+  versions:COUNT          the first and the last replacements of one message
+  shared:PAGES:MESSAGES   a message and a replacement to a key that all inboxes share
+  restart:PAGES:MESSAGES  the memory of a page, and its time offline during a restart
+  campaign:PHONES[:LEAD]  a message for each phone, beside urgent ones; LEAD schedules it that many seconds ahead
+  audience:PHONES         one message to a key with that many members, beside urgent ones
+  idle:USERS:MESSAGES     a second of an idle node
+  table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
+
+The default is ` + defaultLoads + `
+
+A row has the costs of one operation: the CPU time of the nodes and of the store, their sum in plain
+stored pushes, the round trips and bytes to the store, and the calls of pages. The failed calls and
+the elapsed time are those of the whole row.
+
+Flags:
+`
+
+// options holds the flags that apply to every run.
+type options struct {
+	nodes    int
+	inFlight int
+	delay    time.Duration
+	oldPages bool
+	rows     *regexp.Regexp
+	profiles string
+}
+
+// A load is a parsed argument. The meaning of its two numbers depends on its name.
+type load struct {
+	name        string
+	count, size int
+	run         func(r *rig, count, size int)
+}
+
+func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "appload:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	opts := options{rows: new(regexp.Regexp)}
+	binaries := flag.String("gopush", "bin/gopush", "the binaries to measure, separated by commas")
+	stores := flag.String("stores", "pebble,redis,postgres", "the stores, separated by commas")
+	tapTarget := flag.String("tap", "", "run as the tap for the store at this address (internal)")
+	flag.IntVar(&opts.nodes, "nodes", 1, "the number of nodes with a shared store")
+	flag.IntVar(&opts.inFlight, "in-flight", 8, "the number of concurrent operations in a row")
+	flag.DurationVar(&opts.delay, "delay", 0, "the distance to a shared store, such as 1ms")
+	flag.BoolVar(&opts.oldPages, "old-pages", false, "imitate the package of 0.5.0, whatever the node's version")
+	flag.TextVar(opts.rows, "rows", regexp.MustCompile(""), "measure only the rows that match this `regexp`")
+	flag.StringVar(&opts.profiles, "profiles", "", "save a CPU profile of each row's first seconds in this `folder`")
+	flag.Usage = func() {
+		fmt.Fprint(os.Stderr, usage)
+		flag.PrintDefaults()
+	}
+	flag.Parse()
+	if *tapTarget != "" {
+		return serveTap(*tapTarget, opts.delay)
+	}
+	if opts.nodes < 1 || opts.inFlight < 1 {
+		return errors.New("-nodes and -in-flight must be at least 1")
+	}
+	loads, err := parseLoads(flag.Args())
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
+	defer stop()
+	var failures []error
+	for store := range strings.SplitSeq(*stores, ",") {
+		for binary := range strings.SplitSeq(*binaries, ",") {
+			if err := runLoads(ctx, binary, store, opts, loads); err != nil {
+				failures = append(failures, fmt.Errorf("%s with %s: %w", binary, store, err))
+			}
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func parseLoads(args []string) ([]load, error) {
+	known := map[string]func(*rig, int, int){
+		"costs": runCosts, "singly": runSingly, "pushes": runPushes, "versions": runVersions, "shared": runShared,
+		"restart": runRestart, "campaign": runCampaign, "audience": runAudience, "idle": runIdle, "table": runTable,
+	}
+	if len(args) == 0 {
+		args = strings.Fields(defaultLoads)
+	}
+	var loads []load
+	for _, arg := range args {
+		parts := strings.Split(arg+":0:0", ":")
+		count, countErr := strconv.ParseUint(parts[1], 10, 31)
+		size, sizeErr := strconv.ParseUint(parts[2], 10, 31)
+		if known[parts[0]] == nil || countErr != nil || sizeErr != nil || count == 0 {
+			return nil, fmt.Errorf("%q is not a load such as costs:200:10; see -h", arg)
+		}
+		loads = append(loads, load{arg, int(count), int(size), known[parts[0]]})
+	}
+	return loads, nil
+}
+
+// runLoads measures one binary with one store.
+func runLoads(ctx context.Context, binary, store string, opts options, loads []load) error {
+	r, err := startRig(ctx, binary, store, opts)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	fmt.Printf("\n# %s, %s\n", r.version, store)
+	r.measureUnit()
+	for i, l := range loads {
+		if r.err() == nil && (store == "postgres" || !strings.HasPrefix(l.name, "table")) {
+			fmt.Println("##", l.name)
+			r.prefix = fmt.Sprint("u", i, "-")
+			l.run(r, l.count, l.size)
+		}
+	}
+	return r.err()
+}

@@ -1,0 +1,88 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A sample holds the counters of a rig at one moment.
+type sample struct {
+	at                            time.Time
+	nodes, store                  time.Duration
+	trips, bytes, calls, failures int64
+}
+
+func (r *rig) sample() sample {
+	s := sample{at: time.Now(), store: cpuTime(r.store.pid), calls: r.calls.Load(), failures: r.failures.Load()}
+	for _, n := range r.cluster {
+		s.nodes += cpuTime(n.pid)
+	}
+	var err error
+	s.trips, s.bytes, err = r.store.tap.read()
+	r.check(err)
+	return s
+}
+
+// measureUnit prints the headings, and measures a push without TLS and options to an admin listener.
+func (r *rig) measureUnit() {
+	const pushes, keys = 3000, 500
+	fmt.Printf("%-34s %8s %8s %7s %6s %7s %5s %6s %7s\n", "", "node µs", "store µs", "pushes", "trips", "kB", "calls", "failed", "seconds")
+	push := func(i int) { r.postAdmin(fmt.Sprint("/v1/push/plain", i%keys), payload) }
+	r.each(2*keys, push)
+	before := r.sample()
+	r.each(pushes, push)
+	r.unit = r.printRow("plain stored push", pushes, before)
+}
+
+// measure runs a function that makes n operations, and prints their row if it is selected.
+func (r *rig) measure(name string, n int, do func()) {
+	if !r.rows.MatchString(name) {
+		do()
+		return
+	}
+	var profile sync.WaitGroup
+	if r.profiles != "" {
+		file := filepath.Join(r.profiles, r.store.name+"-"+r.prefix+strings.ReplaceAll(name, " ", "-")+".pprof")
+		profile.Go(func() { r.check(os.WriteFile(file, []byte(r.getOps("/debug/pprof/profile?seconds=4")), 0o644)) })
+	}
+	before := r.sample()
+	do()
+	r.printRow(name, n, before)
+	profile.Wait()
+}
+
+// measureEach is like measure for a row that no other row needs. Such a row runs only if it is
+// selected.
+func (r *rig) measureEach(name string, n int, do func(i int)) {
+	if r.rows.MatchString(name) {
+		r.measure(name, n, func() { r.each(n, do) })
+	}
+}
+
+// printRow prints the costs of the n operations since a sample, and returns the CPU time of one.
+func (r *rig) printRow(name string, n int, before sample) time.Duration {
+	after := r.sample()
+	nodes := (after.nodes - before.nodes) / time.Duration(n)
+	store := (after.store - before.store) / time.Duration(n)
+	each := func(total int64) float64 { return float64(total) / float64(n) }
+	if r.err() == nil {
+		fmt.Printf("%-34s %8d %8d %7.1f %6.1f %7.1f %5.1f %6d %7.2f\n", name, nodes.Microseconds(), store.Microseconds(),
+			float64(nodes+store)/float64(cmp.Or(r.unit, nodes+store)), each(after.trips-before.trips), each(after.bytes-before.bytes)/1000,
+			each(after.calls-before.calls), after.failures-before.failures, after.at.Sub(before.at).Seconds())
+	}
+	return nodes + store
+}
+
+// note prints a result that is not a row.
+func (r *rig) note(format string, args ...any) {
+	if r.err() == nil {
+		fmt.Printf("  "+format+"\n", args...)
+	}
+}

@@ -1,0 +1,118 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+)
+
+// A node is a process of gopush. Pages and the backend use the first node of a cluster.
+type node struct {
+	name, public, admin, ops string
+	cmd                      *exec.Cmd
+	pid                      int
+}
+
+const appSettings = `
+webpush.tls_ca = "cert.pem"
+
+[[phone_app]]
+name = "ios"
+service = "apns"
+url = %q
+key_file = "key.pem"
+key_id = "ABC123DEFG"
+team_id = "DEF123GHIJ"
+topic = "com.example.app"
+badge = false
+
+[[namespace]]
+prefix = "news:"
+subscribe = "users"
+`
+
+// configure runs "gopush init", and adds the store, a phone app and a shared namespace.
+func (r *rig) configure() {
+	r.output(r.command(r.binary, "init", "--domain", "push.example.com", "--dns", "off", "--acme-directory", r.apns.URL))
+	replaced := regexp.MustCompile(`(?m)^(public|acme_directory|advertise_tcp|data) .*$`)
+	settings, tables, hasTables := strings.Cut(replaced.ReplaceAllString(r.readFile("gopush.toml"), ""), "\n[")
+	settings += fmt.Sprintf("\nstore = %q\n%s\n", r.store.name, r.store.setting)
+	if r.store.setting == "" {
+		r.nodes = 1
+	}
+	if r.nodes > 1 {
+		settings += `cluster.registry = "store"`
+	}
+	settings += fmt.Sprintf(appSettings, r.apns.URL)
+	if hasTables {
+		settings += "\n[" + tables
+	}
+	r.writeFile("gopush.toml", []byte(settings))
+	for line := range strings.Lines(r.readFile("backend.env")) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), "="); name {
+		case "GOPUSH_API_KEY":
+			r.apiKey = value
+		case "GOPUSH_JWT_HMAC_SECRET":
+			r.jwtSecret = value
+		}
+	}
+}
+
+func (r *rig) readFile(name string) string {
+	text, err := os.ReadFile(filepath.Join(r.dir, name))
+	r.check(err)
+	return string(text)
+}
+
+func (r *rig) writeFile(name string, data []byte) {
+	r.check(os.WriteFile(filepath.Join(r.dir, name), data, 0o600))
+}
+
+func (r *rig) startNodes() {
+	for i := range r.nodes {
+		n := &node{name: fmt.Sprint("n", i), public: r.freeAddress(), admin: r.freeAddress(), ops: r.freeAddress()}
+		r.cluster = append(r.cluster, n)
+		r.startNode(n)
+	}
+}
+
+func (r *rig) startNode(n *node) {
+	n.cmd = r.command(r.binary, "serve", "--config", "gopush.toml", "--node", n.name, "--data", n.name, "--log-level", "error",
+		"--public", n.public+"?tls_cert=cert.pem&tls_key=key.pem", "--admin", n.admin, "--ops", n.ops)
+	n.cmd.Stderr = os.Stderr
+	n.pid = r.start(n.cmd, syscall.SIGKILL)
+	r.await("the node to start", func() bool {
+		if hasExited(n.pid) {
+			r.fail(fmt.Errorf("the node %s has exited", n.name))
+		}
+		_, err := r.request("GET", "http://"+n.ops+"/readyz", "")
+		return err == nil
+	})
+}
+
+// restartNode restarts the first node as systemd would.
+func (r *rig) restartNode() {
+	n := r.cluster[0]
+	if r.err() == nil && r.check(n.cmd.Process.Signal(syscall.SIGTERM)) && r.check(n.cmd.Wait()) {
+		r.startNode(n)
+	}
+}
+
+// getOps returns a page of the first node's ops listener.
+func (r *rig) getOps(path string) string {
+	text, err := r.request("GET", "http://"+r.cluster[0].ops+path, "")
+	r.check(err)
+	return text
+}
+
+// liveHeap returns the bytes of the first node's heap. Pools need two collections to be emptied.
+func (r *rig) liveHeap() int64 {
+	r.getOps("/debug/pprof/heap?gc=1")
+	return numberAfter(r.getOps("/debug/pprof/heap?gc=1&debug=1"), "# HeapAlloc =")
+}

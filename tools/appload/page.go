@@ -1,0 +1,193 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+)
+
+// A page sends what <Inbox /> sends, with the timeouts and retries of the JavaScript package.
+type page struct {
+	rig       *rig
+	ctx       context.Context
+	close     context.CancelFunc
+	user, key string
+	onCommand func(string) // may be nil
+
+	socket    atomic.Pointer[socket]
+	isPassive atomic.Bool  // the page is a plain subscriber, which loads nothing
+	loads     chan string  // has the query of each partial load, or completeLoad
+	pending   atomic.Int64 // the loads that wait or are in progress
+
+	want, got atomic.Int64 // numbers of messages
+	last      atomic.Int64 // the offset of the newest message
+	connects  atomic.Int64
+
+	lostAt  atomic.Pointer[time.Time] // set from the end of a connection until the next load
+	offline atomic.Int64              // the sum of those periods, in nanoseconds
+}
+
+const (
+	completeLoad = ""
+	firstPage    = `"view":"inbox","limit":20`
+)
+
+// newPages returns the pages of n users, which are not open yet.
+func (r *rig) newPages(n int, key func(i int) string) []*page {
+	pages := make([]*page, n)
+	for i := range pages {
+		pages[i] = r.newPage(r.user(i), key(i))
+	}
+	return pages
+}
+
+func (r *rig) newPage(user, key string) *page {
+	p := &page{rig: r, user: user, key: key, loads: make(chan string, 64)}
+	p.ctx, p.close = context.WithCancel(r.ctx)
+	return p
+}
+
+func closePages(pages []*page) {
+	for _, p := range pages {
+		p.close()
+	}
+}
+
+// countPages returns how many pages meet a condition.
+func countPages(pages []*page, isMet func(*page) bool) (n int) {
+	for _, p := range pages {
+		if isMet(p) {
+			n++
+		}
+	}
+	return n
+}
+
+// open returns when the page shows its inbox.
+func (p *page) open() {
+	go p.runLoads()
+	go p.stayConnected()
+	p.rig.await("a page to load", p.isCurrent)
+}
+
+func (p *page) hasAllMessages() bool { return p.got.Load() == p.want.Load() }
+
+func (p *page) isCurrent() bool {
+	return p.connects.Load() > 0 && p.hasAllMessages() && p.pending.Load() == 0
+}
+
+func (p *page) stayConnected() {
+	const minDelay, maxDelay = 500 * time.Millisecond, 20 * time.Second
+	for attempts := 0; ; attempts++ {
+		if p.serveConnection() {
+			attempts = 0
+			p.lostAt.CompareAndSwap(nil, new(time.Now()))
+		}
+		if !sleep(p.ctx, min(maxDelay, minDelay+rand.N(minDelay<<min(attempts, 5)))) {
+			return
+		}
+	}
+}
+
+// serveConnection returns when a new connection ends, and reports whether the node had accepted it.
+func (p *page) serveConnection() (wasLive bool) {
+	s, err := p.rig.dial(p.ctx)
+	if err != nil {
+		return false
+	}
+	defer s.conn.CloseNow()
+	p.socket.Store(s)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		s.read(p.ctx, p.onMessage)
+	}()
+	if !p.subscribe() {
+		return false
+	}
+	p.queueLoad(completeLoad)
+	p.connects.Add(1)
+	<-ended
+	return true
+}
+
+func (p *page) subscribe() bool {
+	resume := ""
+	if p.connects.Load() > 0 {
+		resume = fmt.Sprintf(`,"subs":{%q:{"recover":true,"offset":%d,"epoch":"g"}}`, p.key, p.last.Load())
+	}
+	got := p.ask(`"connect":{"token":%q,"data":{"deletions":true,"gopush_streams":true},"name":"js"%s}`, p.rig.signToken(p.user), resume)
+	if got == nil {
+		return false
+	}
+	if position, isPersonal := got.Connect.Subs[p.key]; isPersonal {
+		p.last.Store(position.Offset)
+		return true
+	}
+	return p.ask(`"subscribe":{"channel":%q,"flag":1,"recoverable":true}`, p.key) != nil
+}
+
+func (p *page) ask(format string, args ...any) *reply {
+	command := fmt.Sprintf(format, args...)
+	if p.onCommand != nil {
+		p.onCommand(command)
+	}
+	return p.socket.Load().ask(p.ctx, command)
+}
+
+func (p *page) call(method, data string) *reply {
+	return p.ask(`"rpc":{"method":"gopush.%s","data":{"key":%q,%s}}`, method, p.key, data)
+}
+
+func (p *page) onMessage(m publication) {
+	if p.last.Swap(m.Offset) >= m.Offset || p.hasAllMessages() {
+		p.rig.fail(fmt.Errorf("the message %s of %s is repeated or out of order", formatID(m.Offset), p.key))
+	}
+	if p.rig.oldPages {
+		p.queueLoad(fmt.Sprintf(`"ids":[%q]`, formatID(m.Offset)))
+	}
+	p.got.Add(1)
+}
+
+func (p *page) queueLoad(query string) {
+	p.pending.Add(1)
+	p.loads <- query
+}
+
+// runLoads makes one load at a time. It repeats a failed load as a complete one.
+func (p *page) runLoads() {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case query := <-p.loads:
+			for failures := 0; !p.isPassive.Load() && !p.load(query); failures++ {
+				wait := min(250*time.Millisecond<<min(failures, 6), 10*time.Second) / 2
+				if !sleep(p.ctx, wait+rand.N(wait)) {
+					return
+				}
+				query = completeLoad
+			}
+			if lostAt := p.lostAt.Swap(nil); lostAt != nil {
+				p.offline.Add(int64(time.Since(*lostAt)))
+			}
+			p.pending.Add(-1)
+		}
+	}
+}
+
+// load reports whether a load has succeeded. A complete load goes back as far as the list does.
+func (p *page) load(query string) bool {
+	if query != completeLoad {
+		return p.call("inbox", query) != nil
+	}
+	got := p.call("inbox", firstPage)
+	if got != nil && got.RPC.Data.Next != "" && p.got.Load() > 0 {
+		got = p.call("inbox", fmt.Sprintf(`%s,"before":%q`, firstPage, got.RPC.Data.Next))
+	}
+	return got != nil
+}

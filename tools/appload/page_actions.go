@@ -1,0 +1,63 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// notify pushes a message, and returns when the page has sent all that the message causes.
+func (p *page) notify(options string) {
+	p.want.Add(1)
+	p.rig.push(message(p.key, options))
+	p.rig.await("a page to show a message", p.isCurrent)
+}
+
+func (p *page) newestID() string { return strconv.Quote(formatID(p.last.Load())) }
+
+// openBell marks all messages as seen.
+func (p *page) openBell() { p.change("mark", `"seen":`+p.newestID(), `"limit":0`) }
+
+// click marks the newest message as read.
+func (p *page) click() {
+	ids := `"ids":[` + p.newestID() + `]`
+	p.change("mark", `"mark":"read",`+ids, ids)
+}
+
+// readAll moves the read marker to the newest message.
+func (p *page) readAll() { p.change("ack", `"id":`+p.newestID(), `"limit":0`) }
+
+// change makes a call that changes the inbox. The package of 0.5.0 then sends the given query.
+func (p *page) change(method, data, query string) {
+	p.mustCall(method, data)
+	if p.rig.oldPages {
+		p.mustCall("inbox", query)
+	}
+}
+
+func (p *page) mustCall(method, data string) *reply {
+	got := p.call(method, data)
+	if got == nil {
+		p.rig.fail(fmt.Errorf("gopush.%s has failed for %s: %.100s", method, p.key, data))
+		return new(reply)
+	}
+	return got
+}
+
+// markEach gives each message its own mark, and leaves the read marker where it is.
+func (p *page) markEach() {
+	for before := ""; ; {
+		list := p.mustCall("inbox", `"limit":100`+before).RPC.Data
+		var ids []string
+		for _, m := range list.Messages {
+			ids = append(ids, strconv.Quote(formatID(m.Offset)))
+		}
+		p.mustCall("mark", `"mark":"read","ids":[`+strings.Join(ids, ",")+`]`)
+		if list.Next == "" {
+			return
+		}
+		before = `,"before":` + strconv.Quote(list.Next)
+	}
+}
