@@ -63,7 +63,7 @@ func checkAppleHeaders(get func(name string) string) error {
 	return errors.Join(
 		require(kind == "alert" || kind == "background" && priority == "5", "apns-push-type must be alert, or background with the priority 5"),
 		require(isOneOf(priority, "", "1", "5", "10"), "apns-priority must be 1, 5 or 10"),
-		require(unixSeconds.MatchString(get("apns-expiration")), "apns-expiration must be in Unix seconds"),
+		require(get("apns-expiration") == "0" || unixSeconds.MatchString(get("apns-expiration")), "apns-expiration must be in Unix seconds"),
 		require(len(get("apns-collapse-id")) <= 64, "apns-collapse-id must have at most 64 bytes"),
 	)
 }

@@ -47,8 +47,8 @@ type fcmMessage struct {
 		Priority, TTL string
 		Data          map[string]string
 		Notification  struct {
-			Tag, Sound string
-			Channel    string `json:"channel_id"`
+			Title, Tag, Sound string
+			Channel           string `json:"channel_id"`
 		}
 	}
 	APNs struct {

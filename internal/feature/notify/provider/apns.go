@@ -29,18 +29,18 @@ func newAPNs(cfg Config, client *http.Client) *apns {
 	// Apple wants a new JWT every 20 to 60 minutes.
 	return &apns{cfg, client, newBearer(20*time.Minute, func(context.Context) (string, time.Duration, error) {
 		token, err := cfg.sign(jwt.SigningMethodES256, jwt.MapClaims{})
-		return token, 40 * time.Minute, err
+		return token, 55 * time.Minute, err
 	})}
 }
 
 func (p *apns) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
 	c := p.cfg.newContent(n)
 	body, err := c.fit(maxPayloadBytes, func() object {
-		aps := object{}
+		payload := merge(object{}, c.link)
 		if c.data != nil {
-			aps["alert"] = c.alert()
+			child(payload, "aps")["alert"] = c.alert()
 		}
-		return merge(c.applePayload(aps), c.data)
+		return merge(c.applePayload(payload), c.data)
 	})
 	if err != nil {
 		return nil, err
@@ -60,12 +60,13 @@ func (p *apns) NewRequest(ctx context.Context, n *Notification) (*http.Request, 
 	return r, nil
 }
 
-// applePayload returns a payload with the given dictionary "aps", the badge and the options.
-func (c *content) applePayload(aps object) object {
+// applePayload adds the badge and the options to a payload, and returns it.
+func (c *content) applePayload(payload object) object {
+	aps := child(payload, "aps")
 	if c.badge != nil {
 		aps["badge"] = *c.badge
 	}
-	payload := merge(object{"aps": aps}, c.options["apns"])
+	merge(payload, c.options["apns"])
 	merge(payload, object{"headers": nil, "key": nil, "id": nil})
 	// Apple would silently ignore these members outside "aps".
 	for _, name := range []string{"alert", "badge", "sound", "category", "thread-id", "mutable-content", "content-available", "interruption-level"} {
@@ -83,12 +84,19 @@ var appleHeader = regexp.MustCompile(`^apns-(collapse-id|expiration|priority|pus
 func (c *content) appleHeaders() object {
 	headers := object{
 		"apns-push-type": "alert", "apns-priority": c.priority("10", "5"), "apns-collapse-id": c.collapseID,
-		"apns-expiration": strconv.FormatInt(time.Now().Add(c.ttl).Unix(), 10),
+		"apns-expiration": "0",
+	}
+	if c.ttl > 0 {
+		headers["apns-expiration"] = strconv.FormatInt(time.Now().Add(c.ttl).Unix(), 10)
 	}
 	options, _ := c.options["apns"].(object)
 	maps.DeleteFunc(stringify(merge(headers, options["headers"])), func(name string, value any) bool {
 		return !appleHeader.MatchString(name + ": " + value.(string))
 	})
+	// Apple forbids the priority 10 for background pushes, and assumes it if the header is missing.
+	if headers["apns-push-type"] == "background" && headers["apns-priority"] != "1" {
+		headers["apns-priority"] = "5"
+	}
 	return headers
 }
 
@@ -135,6 +143,7 @@ func (p *apns) classifyFailure(n *Notification, response *http.Response, body []
 		a.Remedy = "Check that key_id and team_id belong to key_file, and that the key is enabled for APNs and not revoked."
 	case a.Status == http.StatusBadRequest, a.Status == http.StatusRequestEntityTooLarge:
 		a.setRefused()
+		a.IsTooBig = a.Status == http.StatusRequestEntityTooLarge
 	default:
 		a.Remedy = "Check the app's url."
 	}

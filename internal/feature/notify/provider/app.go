@@ -98,12 +98,19 @@ var (
 	apnsToken = regexp.MustCompile(`^([0-9a-f]{2})+$`)
 	fcmToken  = regexp.MustCompile(`^[\w:.+/=-]+$`)
 	expoToken = regexp.MustCompile(`^(Expo(nent)?PushToken\[[\w:.+/=-]+\]|\w{8}(-\w{4}){3}-\w{12})$`)
+	// missingValue matches what programming languages print for a variable that has no value.
+	missingValue = regexp.MustCompile(`(?i)^(null|undefined|nil|none|nan|false|true|0)$`)
 )
+
+var errMissingToken = errors.New(`the token is a word such as "null" or "undefined"; register the phone after it has got its token`)
 
 // NormalizeToken returns the one spelling of a token that is stored, or an error if the app's
 // service cannot have issued the token. The error does not contain the token.
 func (a *App) NormalizeToken(token string) (string, error) {
 	token = strings.TrimSpace(token)
+	if missingValue.MatchString(token) {
+		return "", errMissingToken
+	}
 	syntax, want := fcmToken, "a registration token of Firebase"
 	switch a.Service {
 	case "apns":
@@ -124,7 +131,11 @@ const serviceRemedy = "Check the app's setting service, and that the app registe
 // NewRequest implements Provider. It holds back a token that was registered while the app had
 // another service, because the present service could report it as dead.
 func (a *App) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
-	if _, err := a.NormalizeToken(n.Token); err != nil {
+	_, err := a.NormalizeToken(n.Token)
+	if errors.Is(err, errMissingToken) { // Version 0.5.0 has stored such tokens.
+		return nil, unsentError{Answer{Outcome: Gone, Err: err}}
+	}
+	if err != nil {
 		answer := Unsent(errors.New("the token belongs to another service"))
 		answer.setMismatch(mismatchWait, serviceRemedy)
 		return nil, unsentError{answer}

@@ -1,7 +1,11 @@
 package provider_test
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+	"time"
 
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/testkit/phonemock"
@@ -23,4 +27,36 @@ func TestWrongServiceLosesNeitherTokenNorNotification(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLastingErrorsInDetailsAreRecognized(t *testing.T) {
+	t.Parallel()
+	ticket := func(details string) string { return `{"data":[{"status":"error","details":` + details + `}]}` }
+	violation := func(field string) string {
+		return `{"error":{"status":"INVALID_ARGUMENT","details":[{"fieldViolations":[{"field":"` + field + `"}]}]}}`
+	}
+	for _, c := range []struct {
+		app    string
+		status int
+		body   string
+		want   provider.Outcome
+		wait   time.Duration
+	}{
+		{"expo", 200, ticket(`{"error":"ProviderError","fcm":{"error":"MismatchSenderId"}}`), provider.Failed, 15 * time.Minute},
+		{"expo", 200, ticket(`{"error":"DeveloperError","apns":{"reason":"BadDeviceToken"}}`), provider.Failed, 24 * time.Hour},
+		{"expo", 200, ticket(`{"error":"DeveloperError","apns":{"reason":"Unregistered"}}`), provider.Gone, 0},
+		{"expo", 200, ticket(`{"error":"ProviderError","fcm":{"error":{}}}`), provider.Failed, 0},
+		{"android", 400, violation("message.token"), provider.Gone, 0},
+		{"android", 400, violation("message.data"), provider.Refused, 0},
+	} {
+		service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.body)
+		}))
+		t.Cleanup(service.Close)
+		f := start(t, c.app, func(cfg *provider.Config) { cfg.URL = service.URL })
+		if a := f.send(t, notification("text", "")); a.Outcome != c.want || a.RetryAfter != c.wait {
+			t.Errorf("the answer for %s is %+v, want %s and a wait of %v", c.body, a, c.want, c.wait)
+		}
+	}
 }

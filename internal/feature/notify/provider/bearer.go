@@ -16,7 +16,7 @@ const issueRetryWait = 5 * time.Second
 
 // A bearer keeps the token that all requests of an app share, and renews it.
 type bearer struct {
-	// issue returns a new token, and how long it may be used.
+	// issue returns a new token, and how long it is valid.
 	issue func(context.Context) (string, time.Duration, error)
 	// minInterval is the shortest time between two renewals that are caused by rejections.
 	minInterval time.Duration
@@ -26,6 +26,7 @@ type bearer struct {
 	token      string
 	err        error
 	renewAt    time.Time
+	expires    time.Time
 	lastForced time.Time
 }
 
@@ -33,7 +34,8 @@ func newBearer(minInterval time.Duration, issue func(context.Context) (string, t
 	return &bearer{issue: issue, minInterval: minInterval, turn: make(chan struct{}, 1)}
 }
 
-// get returns a current token. Only one caller renews it, while the others wait.
+// get returns a valid token. It renews the token after three quarters of its lifetime, and keeps
+// the old one for the last quarter if that fails. Only one caller renews, while the others wait.
 func (b *bearer) get(ctx context.Context) (string, error) {
 	select {
 	case b.turn <- struct{}{}:
@@ -44,19 +46,24 @@ func (b *bearer) get(ctx context.Context) (string, error) {
 	now := time.Now().Round(0) // The monotonic clock stops while the machine is suspended.
 	rejected, _ := b.rejected.Load().(string)
 	if subtle.ConstantTimeCompare([]byte(rejected), []byte(b.token)) == 1 && b.token != "" && now.Sub(b.lastForced) >= b.minInterval {
-		b.lastForced, b.renewAt = now, now
+		b.lastForced, b.renewAt, b.expires = now, now, now
 	}
-	if now.Before(b.renewAt) {
-		return b.token, b.err
+	if !now.Before(b.renewAt) {
+		token, lifetime, err := b.issue(ctx)
+		if ctx.Err() != nil { // One caller's cancellation must not fail the others.
+			return token, err
+		}
+		b.err = err
+		if err == nil {
+			b.token, b.renewAt, b.expires = token, now.Add(lifetime*3/4), now.Add(lifetime)
+		} else {
+			b.renewAt = time.Now().Round(0).Add(issueRetryWait)
+		}
 	}
-	token, lifetime, err := b.issue(ctx)
-	if err != nil {
-		lifetime = time.Since(now) + issueRetryWait
+	if b.err != nil && !time.Now().Before(b.expires) {
+		return "", b.err
 	}
-	if ctx.Err() == nil { // One caller's cancellation must not fail the others.
-		b.token, b.err, b.renewAt = token, err, now.Add(lifetime)
-	}
-	return token, err
+	return b.token, nil
 }
 
 // reject records that the service no longer accepts the token of r.

@@ -19,6 +19,10 @@ const (
 	maxPayloadBytes = 4096
 	// shortTitleBytes is what remains of a long title if the body needs the room.
 	shortTitleBytes = 256
+	// shortBodyBytes is what remains of the body after a service has called a notification too big.
+	shortBodyBytes = 256
+	// maxLinkBytes is the length of the longest link that a notification carries.
+	maxLinkBytes = 1024
 	// maxTTL is the limit of FCM, through which Expo also sends.
 	maxTTL = 28 * 24 * time.Hour
 )
@@ -32,25 +36,35 @@ func TestMessage() *message.Message {
 type content struct {
 	title, body string
 	data        object // the key and the ID; nil if only the badge is set
-	collapseID  string // the same for all notifications of a key
+	link        object // the url of a backend's message, which options may override; may be nil
+	collapseID  string
 	badge       *int
 	options     object
 	ttl         time.Duration
 	isUrgent    bool
+	// isTextRepeated means that the service counts the title and the body twice.
+	isTextRepeated bool
 }
 
 func (cfg *Config) newContent(n *Notification) *content {
-	c := &content{badge: n.Badge, ttl: min(n.TTL, maxTTL)}
+	c := &content{badge: n.Badge}
 	m := n.Message
 	if m == nil {
+		// Apple keeps only one notification for an offline phone. A badge gets no lifetime, so that it
+		// cannot displace an alert.
 		return c
 	}
+	c.ttl = min(n.TTL, maxTTL)
 	c.data = object{"key": m.Key, "id": message.FormatID(m.ID)}
-	c.collapseID = fmt.Sprintf("%.16x", sha256.Sum256([]byte(m.Key)))
+	c.collapseID = n.CollapseID()
 	c.isUrgent = n.Urgency == "high"
 	if !n.OmitsContent {
-		c.title, c.body = findText(m)
+		c.readPayload(m)
 		c.options = parseOptions(n.Options)
+	}
+	if n.IsShort {
+		c.title, c.body = cut(c.title, shortTitleBytes), cut(c.body, shortBodyBytes)
+		c.options, c.link = nil, nil
 	}
 	if c.title == "" && c.body == "" {
 		c.title, c.body = cfg.FallbackTitle, cmp.Or(cfg.FallbackBody, "New message")
@@ -58,10 +72,22 @@ func (cfg *Config) newContent(n *Notification) *content {
 	return c
 }
 
-// findText returns the title and the body of a message. A payload that is plain text is the body.
-func findText(m *message.Message) (title, body string) {
+// CollapseID returns 32 hexadecimal digits. A device shows only the last of the notifications that
+// have the same result. n.Message must not be nil.
+func (n *Notification) CollapseID() string {
+	m := n.Message
+	subject := m.Key
+	if n.IsSeparate {
+		// No name has a control character, so a name never equals an ID here.
+		subject += "\x00" + cmp.Or(m.Name(), "\x00"+message.FormatID(m.FirstID()))
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(subject)))
+}
+
+// readPayload sets the title, the body and the link. A payload that is plain text is the body.
+func (c *content) readPayload(m *message.Message) {
 	if m.Form != message.Fields && !utf8.Valid(m.Payload) {
-		return "", ""
+		return
 	}
 	textOf := func(value []byte) (text string) {
 		_ = json.Unmarshal(value, &text) // Other types have no text.
@@ -69,9 +95,16 @@ func findText(m *message.Message) (title, body string) {
 	}
 	var members map[string]json.RawMessage
 	if payload := m.AppendMsg(nil); json.Unmarshal(payload, &members) != nil {
-		return "", textOf(payload)
+		c.body = textOf(payload)
+		return
 	}
-	return textOf(members["title"]), cmp.Or(textOf(members["body"]), textOf(members["text"]))
+	c.title = textOf(members["title"])
+	c.body = cmp.Or(textOf(members["body"]), textOf(members["text"]))
+	// A client must not decide what a tap opens on another user's phone.
+	isFromBackend := m.Meta == nil || m.Meta.Sender == nil
+	if url := textOf(members["url"]); isFromBackend && url != "" && len(url) <= maxLinkBytes {
+		c.link = object{"url": url}
+	}
 }
 
 // alert returns the title and the body under the names that all services use.
@@ -95,9 +128,15 @@ func (c *content) priority(urgent, normal string) string {
 }
 
 // fit returns the result of build as JSON of at most limit bytes. It shortens the texts of c as far
-// as necessary, and drops the options if they leave no room for any text.
+// as necessary, and drops the link and the options if they leave no room for any text.
 func (c *content) fit(limit int, build func() object) ([]byte, error) {
-	if whole := encode(build()); len(whole) <= limit {
+	fits := func(encoded []byte) bool {
+		if c.isTextRepeated {
+			return len(encoded)+len(encode(c.alert())) <= limit
+		}
+		return len(encoded) <= limit
+	}
+	if whole := encode(build()); fits(whole) {
 		return whole, nil
 	}
 	title, body := c.title, c.body
@@ -108,10 +147,13 @@ func (c *content) fit(limit int, build func() object) ([]byte, error) {
 		c.title, c.body = cut(title, forTitle), cut(body, size-forTitle)
 		return encode(build())
 	}
-	if len(encodeWith(1)) > limit {
+	if !fits(encodeWith(1)) {
+		c.link = nil
+	}
+	if !fits(encodeWith(1)) {
 		c.options = nil
 	}
-	size := sort.Search(len(title)+len(body)+1, func(size int) bool { return len(encodeWith(size)) > limit }) - 1
+	size := sort.Search(len(title)+len(body)+1, func(size int) bool { return !fits(encodeWith(size)) }) - 1
 	if size < 0 {
 		return nil, unsentError{Answer{Outcome: Refused, Err: errors.New("the key is too long for a notification")}}
 	}

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,6 +34,7 @@ func newExpo(cfg Config, client *http.Client) *expo {
 
 func (p *expo) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
 	c := p.cfg.newContent(n)
+	c.isTextRepeated = true // Expo passes the text to FCM as a notification and as data.
 	body, err := c.fit(maxExpoBytes, func() object { return c.expoMessage(n.Token) })
 	if err != nil {
 		return nil, err
@@ -49,6 +52,7 @@ func (c *content) expoMessage(token string) object {
 	}
 	if c.data != nil {
 		m["collapseId"], m["tag"] = c.collapseID, c.collapseID
+		m["data"] = merge(object{}, c.link)
 		merge(m, c.options["expo"])
 		merge(child(m, "data"), c.data)
 	}
@@ -117,22 +121,37 @@ func classifyExpoFailure(response *http.Response, body []byte) Answer {
 // expoResult is a ticket or a receipt.
 type expoResult struct {
 	Status, ID, Message string
-	Details             struct{ Error string }
+	Details             struct {
+		Error string
+		APNs  struct{ Reason string }
+		FCM   struct{ Error string }
+	}
 }
 
 func (r *expoResult) classify(response *http.Response) Answer {
 	if r.Status == "ok" {
 		return Answer{Outcome: Accepted, Status: http.StatusOK, Ticket: r.ID}
 	}
-	a := newFailure(response, cmp.Or(r.Details.Error, r.Status), quotedExpoToken.ReplaceAllString(r.Message, "…"), "")
-	switch r.Details.Error {
-	case "DeviceNotRegistered":
+	// Expo's general errors, DeveloperError and ProviderError, wrap the reason of Apple or Google.
+	wrapped := cmp.Or(r.Details.APNs.Reason, r.Details.FCM.Error)
+	isOneOf := func(reasons ...string) bool {
+		return slices.Contains(reasons, r.Details.Error) || slices.Contains(reasons, wrapped)
+	}
+	reason := strings.Trim(cmp.Or(r.Details.Error, r.Status)+": "+wrapped, ": ")
+	a := newFailure(response, reason, quotedExpoToken.ReplaceAllString(r.Message, "…"), "")
+	switch {
+	case isOneOf("DeviceNotRegistered", "Unregistered", "ExpiredToken", "NotRegistered", "InvalidRegistration", "UNREGISTERED"):
 		a.setGone()
-	case "MessageTooBig":
+	case isOneOf("MessageTooBig", "PayloadTooLarge"):
 		a.setRefused()
-	case "MessageRateExceeded":
+		a.IsTooBig = true
+	case isOneOf("INVALID_ARGUMENT", "InvalidDataKey", "BadCollapseId", "BadPriority", "BadExpirationDate"):
+		a.setRefused()
+	case isOneOf("MessageRateExceeded"):
 		a.Remedy = "The phone gets too many notifications. Try again later."
-	case "InvalidCredentials", "InvalidProviderToken", "MismatchSenderId", "DeveloperError":
+	case isOneOf("BadDeviceToken", "DeviceTokenNotForTopic"):
+		a.setMismatch(mismatchWait, "Apple does not accept this phone's token. Check the bundle ID and the environment of the app's build.")
+	case isOneOf("InvalidCredentials", "InvalidProviderToken", "TopicDisallowed", "MismatchSenderId", "SENDER_ID_MISMATCH", "DeveloperError"):
 		a.setMismatch(15*time.Minute, `Give Expo valid keys for APNs and FCM with "eas credentials".`)
 	}
 	return a

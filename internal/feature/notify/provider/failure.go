@@ -26,6 +26,7 @@ func newFailure(response *http.Response, reason, detail, token string) Answer {
 	case status == http.StatusTooManyRequests:
 		a.Remedy = "The service limits the rate of notifications. Try again later."
 	case status >= 500:
+		a.IsForThisOnly = true
 		a.Remedy = "The service has a problem. Try again later."
 	case reason == "":
 		a.Remedy = "The response does not seem to come from the service. Check the app's url, and any proxy."

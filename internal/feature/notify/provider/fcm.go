@@ -67,7 +67,7 @@ func (p *fcm) fetchAccessToken(ctx context.Context) (string, time.Duration, erro
 		a.Remedy = cmp.Or(a.Remedy, "Check the node's clock, and that the key in key_file still exists in the service account.")
 		return "", 0, unsentError{a}
 	}
-	return said.Token, time.Duration(cmp.Or(said.Seconds, 3600)) * time.Second * 3 / 4, nil
+	return said.Token, time.Duration(cmp.Or(said.Seconds, 3600)) * time.Second, nil
 }
 
 func (p *fcm) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
@@ -91,15 +91,33 @@ func (c *content) fcmMessage(token string) object {
 	android := object{"priority": c.priority("high", "normal"), "ttl": fmt.Sprintf("%ds", int(c.ttl.Seconds()))}
 	m := object{"android": android, "apns": object{"headers": c.appleHeaders(), "payload": c.applePayload(object{})}}
 	if c.data != nil {
+		m["data"] = merge(object{}, c.link)
 		m["notification"], android["notification"] = c.alert(), object{"tag": c.collapseID}
 		merge(m, c.options["fcm"])
+		if m["notification"] == nil && !hasText(android["notification"]) {
+			// The app draws its own notification. Android would show an empty one instead.
+			delete(android, "notification")
+		}
 		stringify(merge(child(m, "data"), c.data))
 	}
 	if android["data"] != nil { // On Android, this replaces the data of the message.
-		stringify(merge(child(android, "data"), c.data))
+		data := merge(merge(object{}, c.link), android["data"])
+		android["data"] = stringify(merge(data, c.data))
 	}
 	// Options cannot choose another recipient.
 	return merge(m, object{"token": token, "fid": nil, "topic": nil, "condition": nil})
+}
+
+// hasText reports whether a notification for Android has a title or a body of its own.
+func hasText(notification any) bool {
+	members, _ := notification.(object)
+	for name := range members {
+		// The prefixes include the localized forms, such as title_loc_key.
+		if strings.HasPrefix(name, "title") || strings.HasPrefix(name, "body") {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *fcm) Send(ctx context.Context, n *Notification, r *http.Request) Answer {
@@ -112,8 +130,9 @@ func (p *fcm) classify(n *Notification, response *http.Response, body []byte) An
 		Error struct {
 			Message, Status string
 			Details         []struct {
-				Type      string `json:"@type"`
-				ErrorCode string
+				Type            string `json:"@type"`
+				ErrorCode       string
+				FieldViolations []struct{ Field string }
 			}
 		}
 	}
@@ -122,9 +141,13 @@ func (p *fcm) classify(n *Notification, response *http.Response, body []byte) An
 		return Answer{Outcome: Accepted, Status: http.StatusOK}
 	}
 	reason := said.Error.Status
+	isTokenInvalid := strings.Contains(said.Error.Message, "not a valid FCM registration token")
 	for _, detail := range said.Error.Details {
 		if strings.HasSuffix(detail.Type, ".FcmError") {
 			reason = detail.ErrorCode
+		}
+		for _, violation := range detail.FieldViolations {
+			isTokenInvalid = isTokenInvalid || violation.Field == "message.token"
 		}
 	}
 	a := newFailure(response, reason, said.Error.Message, n.Token)
@@ -137,8 +160,11 @@ func (p *fcm) classify(n *Notification, response *http.Response, body []byte) An
 		a.setMismatch(mismatchWait, serviceRemedy)
 	case reason == "UNREGISTERED":
 		a.setGone()
+	case reason == "INVALID_ARGUMENT" && isTokenInvalid:
+		a.Outcome, a.Remedy = Gone, "Firebase has not issued this token. Check what the app registers."
 	case reason == "INVALID_ARGUMENT":
 		a.setRefused()
+		a.IsTooBig = strings.Contains(said.Error.Message, "too big")
 	case reason == "SENDER_ID_MISMATCH":
 		a.setMismatch(mismatchWait, "The token belongs to another Firebase project. Set key_file to a service account of the app's project.")
 	case reason == "THIRD_PARTY_AUTH_ERROR": // The remedy changes none of our settings.

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -40,6 +41,26 @@ func TestAppleJWTIsRenewedEvery20To60Minutes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTokenIsUsedUntilItExpiresIfRenewalsFail(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		b := newBearer(0, func(context.Context) (string, time.Duration, error) {
+			if requests++; requests > 1 {
+				return "", 0, context.DeadlineExceeded
+			}
+			return "first", time.Hour, nil
+		})
+		for minute := range 62 {
+			token, err := b.get(t.Context())
+			if isValid := minute < 60; (token == "first") != isValid || (err == nil) != isValid || (requests > 1) != (minute >= 45) {
+				t.Fatalf("in minute %d, get returned %q, %v after %d requests", minute, token, err, requests)
+			}
+			time.Sleep(time.Minute) // The bubble's clock is simulated.
+		}
+	})
 }
 
 func TestExpoGetsAtMost600RequestsASecond(t *testing.T) {

@@ -33,6 +33,12 @@ type Notification struct {
 	OmitsContent bool
 	Options      []byte // the push's option "phone", as JSON; may be nil
 	Badge        *int   // the number on the icon of an iOS app; nil leaves it unchanged
+	// IsSeparate means that only a later version of the message replaces the notification. Otherwise
+	// the next notification of the key does.
+	IsSeparate bool
+	// IsShort means that only the beginning of the text is sent, without Options and without a link;
+	// see Answer.IsTooBig.
+	IsShort bool
 
 	TTL     time.Duration // how long the service keeps the notification; at least one second
 	Urgency string        // the setting webpush.urgency
@@ -60,6 +66,11 @@ type Answer struct {
 	// RetryAfter is how long the device must get no further request after the outcome Failed. The
 	// wait ends early when the app's Fingerprint changes.
 	RetryAfter time.Duration
+	// IsForThisOnly means that RetryAfter delays only this notification, and not the device.
+	IsForThisOnly bool
+	// IsTooBig means that the notification was refused for its size. The caller should send it once
+	// more, with Notification.IsShort.
+	IsTooBig bool
 	// IsMismatch means that the token does not fit the app's settings. Either of them may be wrong,
 	// so the outcome is Failed, but one such answer does not show that the service is failing.
 	IsMismatch bool

@@ -3,6 +3,7 @@ package provider_test
 import (
 	"context"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -132,7 +133,12 @@ func TestLongTextIsCutAtAWholeCharacter(t *testing.T) {
 		for _, character := range []string{"a", `"`, "界", "e\u0301", "🇩🇪", "👩🏽\u200d🚀"} {
 			for _, title := range []string{"A", "Other", strings.Repeat("t", 5000)} {
 				got := f.deliver(t, notification(fmt.Sprintf(`{"title":%q,"body":%q}`, title, strings.Repeat(character, 5000)), ""))
-				if rest := strings.ReplaceAll(got.Body, character, ""); rest != "…" || len(got.JSON) < 3700 || len(got.Title) != min(len(title), 256+len("…")) {
+				size := len(got.JSON)
+				if got.App == "expo" { // Expo passes the text on twice.
+					text, _ := json.Marshal(got.Title + got.Body)
+					size += len(text)
+				}
+				if rest := strings.ReplaceAll(got.Body, character, ""); rest != "…" || size < 3700 || size > 4096 || len(got.Title) != min(len(title), 256+len("…")) {
 					t.Errorf("a body of %q ends with %q; the title has %d bytes, and the request %d", character, rest, len(got.Title), len(got.JSON))
 				}
 			}
@@ -207,6 +213,9 @@ func TestAnswersFollowEachServicesRules(t *testing.T) {
 			if a.Outcome != c.want || a.RetryAfter != c.wait || a.Reason != c.reason || a.Remedy == "" || strings.Contains(a.Err.Error(), f.token[20:35]) {
 				t.Errorf("the answer is %+v, want %+v, a remedy and no token", a, c)
 			}
+			if a.IsForThisOnly != (c.status >= 500) || a.IsTooBig != (c.reason == "MessageTooBig") {
+				t.Errorf("the answer for %+v is %+v", c, a)
+			}
 		}
 	})
 }
@@ -251,7 +260,7 @@ func TestPageOfAnotherServerIsAFailure(t *testing.T) {
 
 func TestTokensAreNormalized(t *testing.T) {
 	forEachService(t, func(t *testing.T, f *fixture) {
-		cases := map[string]string{f.token + "\n": f.token, "": "", "ab/../?x": "", strings.Repeat("a", 4000): ""}
+		cases := map[string]string{f.token + "\n": f.token, "": "", "null": "", "undefined": "", "None": "", "ab/../?x": "", strings.Repeat("a", 4000): ""}
 		if f.app.Service == "apns" {
 			cases["<0A1B2C3D 4e5f6a7b>"] = "0a1b2c3d4e5f6a7b"
 		}
