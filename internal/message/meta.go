@@ -28,6 +28,8 @@ type Meta struct {
 	// it takes the place of Push.Expire.
 	Expires int64
 	Phone   string // options for the services that notify phones, as JSON; clients never get them
+
+	Wake WakeMark // set by the hub; nodes before 0.6.0 ignore it
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -59,6 +61,7 @@ const (
 	metaFirst       = 11 // 8 bytes, big-endian
 	metaPhone       = 12
 	metaExpires     = 13 // 8 bytes, big-endian
+	metaWake        = 14 // one byte
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -97,6 +100,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 	}
 	if m.Phone != "" {
 		dst = appendMetaField(dst, metaPhone, m.Phone)
+	}
+	if m.Wake != WakesByNamespace {
+		dst = append(dst, metaWake, 1, byte(m.Wake))
 	}
 	if len(m.Tags) == 0 {
 		return dst
@@ -140,6 +146,11 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				return nil, ErrMeta
 			}
 			m.Stream.Kind, m.Stream.Before = StreamKind(values[kind][0]), int64(before)
+		case metaWake:
+			if size != 1 {
+				return nil, ErrMeta
+			}
+			m.Wake = WakeMark(encoded[at-1])
 		case metaTagValue:
 			if m.Tags == nil {
 				m.Tags = map[string]string{}

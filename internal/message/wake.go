@@ -21,4 +21,38 @@ type Deadline struct {
 	Key   string
 	ID    int64
 	Delay time.Duration
+	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of other
+	// messages do not wait for such a deadline.
+	IsBulk bool
+}
+
+// BulkPushes is the size from which a batch counts as bulk work.
+const BulkPushes = 64
+
+// A WakeMark records whether a push has set its own wake_after. With it, a notification whose message
+// is gone can tell which of the following messages may take its place.
+type WakeMark uint8
+
+// These are the values of a WakeMark. Stores keep them, so they must not change.
+const (
+	WakesByNamespace WakeMark = iota
+	WakesAlways
+	WakesNever
+)
+
+// WithWakeMark returns the Meta to store for a push with the given Push.WakeAfter. It does not change
+// m, which may be nil.
+func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
+	if wakeAfter == 0 || m.StreamKind() != NoStream {
+		return m
+	}
+	marked := new(Meta)
+	if m != nil {
+		*marked = *m
+	}
+	marked.Wake = WakesAlways
+	if wakeAfter < 0 {
+		marked.Wake = WakesNever
+	}
+	return marked
 }
