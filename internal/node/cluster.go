@@ -60,7 +60,7 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	})
 	m.cluster.Peers().Handle(serving.Topic, m.lease.Answer)
 	m.links = m.cluster.Serve(n.hub)
-	n.member, n.keys = m, m.cluster.Keys
+	n.member, n.keys.keyOwners = m, m.cluster.Keys
 	return nil
 }
 

@@ -44,12 +44,6 @@ func (n *Node) openLease(cfg *config.Config, admin []string) (self cluster.Proce
 	return self
 }
 
-// openStandalone prepares a node without a cluster, which may still share its store with others.
-func (n *Node) openStandalone(cfg *config.Config) {
-	n.openLease(cfg, nil)
-	n.keys = standaloneKeys{n.keys, n.name, n.processes()}
-}
-
 // processes returns the list of the processes that use the store, or nil if it is not shared.
 func (n *Node) processes() cluster.Processes {
 	if n.storage.lease == nil {
@@ -75,25 +69,6 @@ func (n *Node) runLease(ctx context.Context) (stop func()) {
 		cancel()
 		<-done
 	}
-}
-
-// standaloneKeys is the keyService of a node without a cluster.
-type standaloneKeys struct {
-	keyService
-	name      string
-	processes cluster.Processes
-}
-
-// Kick is like channel.Hub.Kick, but reports the other nodes that use the store as missing.
-func (k standaloneKeys) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
-	closed, err := k.keyService.Kick(ctx, key, tags...)
-	if err != nil {
-		return closed, err
-	}
-	if missing := cluster.Unreachable(ctx, k.processes, k.name); len(missing) > 0 {
-		return closed, message.MissingNodes(missing)
-	}
-	return closed, nil
 }
 
 // checkLease returns an error for a client's HTTP request while the node may not serve clients.

@@ -36,7 +36,7 @@ func (n *Node) openRPC(cfg *config.Config) {
 // auditedKeys writes deletions by processes of gopush-cluster to the log and the audit log. These
 // callers have neither an API key nor a user name.
 type auditedKeys struct {
-	keyService
+	*keyService
 	record func(auditlog.Action)
 	log    *slog.Logger
 }

@@ -54,7 +54,6 @@ import (
 	"gopush/internal/protocol/pusher"
 	"gopush/internal/protocol/redis"
 	"gopush/internal/protocol/redis/command"
-	"gopush/internal/web"
 )
 
 // Node is one gopush process. Open sets all fields, and they do not change afterwards.
@@ -83,7 +82,7 @@ type Node struct {
 	// The following fields are components from other packages.
 	certs         *certs.Set
 	hub           *channel.Hub
-	keys          keyService // the cluster if there is one, otherwise hub
+	keys          *keyService
 	gateway       *gateway.Gateway
 	users         *users.Service
 	presence      *presence.Presence
@@ -115,13 +114,6 @@ type Node struct {
 
 // task is a background job that runs as long as the node does. It must return when ctx ends.
 type task func(ctx context.Context)
-
-// keyService is the interface through which backends access keys. The hub implements it for one
-// node, and the cluster for all nodes.
-type keyService interface {
-	command.Keys
-	web.Keys
-}
 
 // Addrs lists the addresses on which a node listens.
 type Addrs struct{ Public, Admin, Ops []net.Addr }
@@ -175,8 +167,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openEvents(cfg)
 	n.openWake(cfg)
 	n.openStreams(cfg)
-	n.openDeletions()
 	n.openSchedules(cfg)
+	n.connectKeys()
 	n.openPresence(n.events.keyObserver())
 	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {

@@ -36,9 +36,9 @@ func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 	n.storage = &storage{store: o.Store, traits: o.Store.Traits(), driver: o.Driver, losses: watchForLoss(o.Store)}
-	n.hub, n.keys = hub, hub
+	n.hub, n.keys = hub, &keyService{keyOwners: hub, hub: hub}
 	if cfg.ClusterRegistry == "" {
-		n.openStandalone(cfg)
+		n.openLease(cfg, nil) // A node without a cluster may still share its store with others.
 		return nil
 	}
 	return n.openCluster(cfg)

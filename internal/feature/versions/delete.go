@@ -14,7 +14,7 @@ func (s *Service) Delete(ctx context.Context, keys Keys, key string, ids ...int6
 		return deleted, err
 	}
 	if len(ids) == 0 {
-		return deleted, s.forgetKey(ctx, key)
+		return deleted, s.ForgetKey(ctx, key)
 	}
 	records, err := s.getRecords(ctx, key, ids)
 	if err != nil || len(records) == 0 {
@@ -56,8 +56,8 @@ func (w *settlement) raiseFences() (items []store.Item) {
 	return items
 }
 
-// forgetKey removes the items of a deleted key, except those of messages that were pushed since.
-func (s *Service) forgetKey(ctx context.Context, key string) error {
+// ForgetKey removes the items of a deleted key, except those of messages that were pushed since.
+func (s *Service) ForgetKey(ctx context.Context, key string) error {
 	const page = 1024
 	for from := ""; ; {
 		items, err := s.cfg.Store.ListItems(ctx, setOf(key), from, "", page)

@@ -1,0 +1,112 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"gopush/internal/channel"
+	"gopush/internal/cluster"
+	"gopush/internal/feature/schedule"
+	"gopush/internal/feature/streams"
+	"gopush/internal/feature/versions"
+	"gopush/internal/message"
+	"gopush/internal/protocol/redis/command"
+	"gopush/internal/web"
+)
+
+// keyOwners reaches the owner of each key, and knows no features. The hub implements it for one
+// node, and the cluster for all nodes.
+type keyOwners interface {
+	command.Keys
+	web.Keys
+}
+
+// keyService is how backends and clients access keys. Its methods are the operations in which
+// features take part, and all other operations go directly to the owners.
+type keyService struct {
+	keyOwners
+	hub       *channel.Hub
+	schedules *schedule.Service
+	versions  *versions.Service
+	streams   *streams.Service
+	// onDelete tells the subscribers and phones of a key about deleted messages.
+	onDelete func(key string, ids ...int64)
+	// unreachable returns the other nodes that use the store. It is nil in a cluster.
+	unreachable func(ctx context.Context) []string
+}
+
+// connectKeys gives n.keys its features. Call it when they exist, and before the node serves.
+func (n *Node) connectKeys() {
+	k := n.keys
+	k.schedules, k.versions, k.streams = n.schedules, n.versions, n.streamService
+	k.onDelete = func(key string, ids ...int64) {
+		n.deletions.Report(key, ids...)
+		n.webPush.UpdateBadges(key)
+	}
+	if n.member == nil {
+		k.unreachable = func(ctx context.Context) []string { return cluster.Unreachable(ctx, n.processes(), n.name) }
+	}
+}
+
+// Publish keeps the scheduled pushes until they are due, and passes the others to publishNow.
+func (k *keyService) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+	return k.schedules.Publish(ctx, pushes)
+}
+
+// publishNow applies pushes that are due. They may replace or edit messages.
+func (k *keyService) publishNow(ctx context.Context, pushes []message.Push) []message.Receipt {
+	return k.versions.Publish(ctx, k.keyOwners, pushes)
+}
+
+// Delete deletes the messages that have a version with one of the IDs. Without IDs, it deletes the
+// whole key, which may be a stream.
+func (k *keyService) Delete(ctx context.Context, key string, ids ...int64) (deleted int, err error) {
+	if len(ids) > 0 {
+		deleted, err = k.versions.Delete(ctx, k.hub, key, ids...)
+	} else if deleted, err = k.streams.DeleteMessages(ctx, k.hub, key); err == nil {
+		err = k.versions.ForgetKey(ctx, key)
+	}
+	k.report(key, ids, deleted, err)
+	return deleted, err
+}
+
+// DeleteKeys deletes whole keys, which may be streams.
+func (k *keyService) DeleteKeys(ctx context.Context, keys []string) (int, error) {
+	existed, err := k.streams.DeleteKeys(ctx, k.hub, keys)
+	for _, key := range keys {
+		k.report(key, nil, existed, err)
+	}
+	return existed, err
+}
+
+// Trim removes the oldest messages of a key.
+func (k *keyService) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
+	deleted, err := k.hub.Trim(ctx, key, keep, minID)
+	k.report(key, nil, deleted, err)
+	return deleted, err
+}
+
+// report reports a deletion, unless its results show that it had no effect.
+func (k *keyService) report(key string, ids []int64, deleted int, err error) {
+	switch {
+	case err == nil && deleted > 0:
+		k.onDelete(key, ids...)
+	// The messages may be gone although the call has failed, and a repeated call would then delete
+	// nothing. A notice without IDs makes the clients find out.
+	case err != nil && !errors.Is(err, message.ErrStream):
+		k.onDelete(key)
+	}
+}
+
+// Kick closes the subscribers of a key. A node without a cluster reports the other nodes that use
+// its store as missing.
+func (k *keyService) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
+	closed, err := k.keyOwners.Kick(ctx, key, tags...)
+	if err != nil || k.unreachable == nil {
+		return closed, err
+	}
+	if missing := k.unreachable(ctx); len(missing) > 0 {
+		return closed, message.MissingNodes(missing)
+	}
+	return closed, nil
+}
