@@ -1,6 +1,7 @@
 package auditlog
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -16,17 +17,18 @@ import (
 // Journal keeps the most recent actions of administrators in memory. It also writes them to two
 // files in a directory, so that they survive a restart:
 //
-//	audit.jsonl      the newest entries, one per line; renamed when it has maxEntries lines
-//	audit.old.jsonl  the previous audit.jsonl
+//	audit.jsonl      the newest entries, one per line; begun anew when it has maxEntries lines
+//	audit.old.jsonl  the entries that were in memory at that time
 //
 // The zero value keeps entries only in memory. A Journal is safe for concurrent use.
 type Journal struct {
 	// A goroutine that needs both locks takes fileMu first.
 
-	mu      sync.Mutex // guards the next three fields
+	mu      sync.Mutex // guards the next four fields
 	node    string
-	entries []Entry // oldest first, at most maxEntries
-	pending []byte  // lines that are not written to the file yet
+	entries recent
+	newest  time.Time // the time of the newest entry
+	pending []byte    // lines that are not written to the file yet
 
 	fileMu         sync.Mutex // held while files are written; guards the following fields
 	dir            string     // empty if the journal has no files
@@ -60,7 +62,12 @@ func (j *Journal) Open(dir, node string) error {
 	defer j.fileMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.node, j.entries = node, slices.Clone(all[max(0, len(all)-maxEntries):])
+	j.node, j.entries = node, recent{}
+	// An entry that was added during a rotation is in both files.
+	for _, e := range slices.CompactFunc(all, func(a, b Entry) bool { return a.Compare(&b) == 0 }) {
+		j.entries.add(e)
+		j.newest = e.Time
+	}
 	j.dir, j.lines, j.hasPartialLine = dir, len(newest), true
 	return errors.Join(oldErr, err)
 }
@@ -101,13 +108,11 @@ func (j *Journal) Add(a Action) error {
 	e := a.toEntry()
 	j.mu.Lock()
 	e.Node, e.Time = j.node, time.Now().UTC().Truncate(time.Microsecond)
-	if last := len(j.entries) - 1; last >= 0 && !e.Time.After(j.entries[last].Time) {
-		e.Time = j.entries[last].Time.Add(time.Microsecond)
+	if !e.Time.After(j.newest) {
+		e.Time = j.newest.Add(time.Microsecond)
 	}
-	e.ID = e.formatID()
-	if j.entries = append(j.entries, e); len(j.entries) > maxEntries {
-		j.entries = j.entries[1:]
-	}
+	e.ID, j.newest = e.formatID(), e.Time
+	j.entries.add(e)
 	j.pending = append(append(j.pending, e.marshal()...), '\n')
 	j.mu.Unlock()
 	return j.flush()
@@ -146,7 +151,7 @@ func (j *Journal) appendToFile(lines []byte) error {
 	}
 	defer root.Close()
 	if j.lines >= maxEntries {
-		if err := root.Rename(currentFile, previousFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := j.rotate(root); err != nil {
 			return err
 		}
 		j.lines = 0
@@ -158,6 +163,32 @@ func (j *Journal) appendToFile(lines []byte) error {
 	_, err = file.Write(lines)
 	j.lines += bytes.Count(lines, []byte{'\n'})
 	return errors.Join(err, file.Close())
+}
+
+// rotate replaces previousFile by the entries in memory, and then removes currentFile.
+func (j *Journal) rotate(root *os.Root) error {
+	const temporaryFile = previousFile + ".tmp"
+	kept, _ := j.Find("", "", maxEntries) // Only an ID can be malformed.
+	file, err := root.OpenFile(temporaryFile, os.O_TRUNC|os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriter(file)
+	for _, e := range slices.Backward(kept) {
+		if _, err := w.Write(append(e.marshal(), '\n')); err != nil {
+			break // Flush returns the error.
+		}
+	}
+	if err := errors.Join(w.Flush(), file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, root.Remove(temporaryFile))
+	}
+	if err := root.Rename(temporaryFile, previousFile); err != nil {
+		return err
+	}
+	if err := root.Remove(currentFile); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // ErrID is returned by Find for a malformed entry ID.
@@ -173,11 +204,7 @@ func (j *Journal) Find(key, after string, limit int) (found []Entry, err error) 
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i := len(j.entries) - 1; i >= 0 && len(found) < limit; i-- {
-		e := &j.entries[i]
-		if (after == "" || last.Compare(e) < 0) && (key == "" || slices.Contains(e.Keys, key)) {
-			found = append(found, *e)
-		}
-	}
-	return found, nil
+	return j.entries.find(limit, func(e *Entry) bool {
+		return (after == "" || last.Compare(e) < 0) && (key == "" || slices.Contains(e.Keys, key))
+	}), nil
 }
