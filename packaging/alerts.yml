@@ -234,6 +234,16 @@ groups:
             Events are given up after 5 minutes. "gopush top" names the app and the cause. Repair the backend, or correct webhook_url and the secret of the app. If the backend cannot handle some kinds of events, leave them out of webhook_events.
           manual: docs/reference/pusher.md#webhooks
 
+      - alert: GopushRefreshHookFails
+        expr: gopush_hook_refresh_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A refresh hook fails for clients of {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the hook and the cause. Repair the backend. To end a client's access, it should answer with the status 200 and the result expired.
+          manual: docs/features/hooks.md#when-the-backend-fails
+
       - alert: GopushHookFails
         expr: gopush_hook_failing == 1
         for: 5m

@@ -52,17 +52,33 @@ func (c *Client) SchedulePing(s gateway.Session, after time.Duration) {
 
 // schedule sets the connection's timer.
 func (c *Client) schedule(s gateway.Session) {
-	wait, next := time.Duration(int64(s.Period())-int64(s.Now()))*time.Second, c.deadline()
+	wait := time.Duration(int64(s.Period())-int64(s.Now())) * time.Second
+	if next := c.nextExpiry(); next != math.MaxInt64 {
+		wait = min(wait, time.Until(time.Unix(next, 0)))
+	}
+	if wait > 0 {
+		s.SetDue(wait)
+	} else {
+		s.SetOverdue()
+	}
+}
+
+// nextExpiry returns the earliest Unix time at which the connection or one of its subscriptions
+// expires, or math.MaxInt64.
+func (c *Client) nextExpiry() int64 {
+	next := c.deadline()
 	if c.extra != nil {
 		for _, expires := range c.extra.expiries {
 			next = min(next, expires)
 		}
 	}
-	if next != math.MaxInt64 {
-		wait = min(wait, time.Until(time.Unix(next, 0)))
-	}
-	s.SetDue(max(wait, time.Millisecond))
+	return next
 }
+
+var _ gateway.Expiring = (*Client)(nil)
+
+// HasExpired implements gateway.Expiring.
+func (c *Client) HasExpired() bool { return time.Now().Unix() >= c.nextExpiry() }
 
 // expireAt sets the time at which the connection expires. The zero time, or a time too far in the
 // future, means never.
@@ -180,12 +196,13 @@ func (sv *Service) refreshSubscriptionByHook(s gateway.Session, c *Client, key s
 func doNothing(gateway.Session, *gateway.Step) {}
 
 // hasExpired reports whether the result and the error of a refresh hook end the connection or
-// subscription.
+// subscription. The client then tries to get it again, so a backend that answers 401 by mistake
+// signs nobody out.
 func hasExpired(result *hooks.Refreshed, err error) bool {
 	if refusal, ok := errors.AsType[*hooks.Refusal](err); ok {
 		return !refusal.Temporary
 	}
-	return err == nil && result.Expired
+	return errors.Is(err, hooks.ErrUnauthorized) || err == nil && result.Expired
 }
 
 // expireSubscription ends the subscription to key so that the client tries to get it again. A

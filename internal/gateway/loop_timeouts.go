@@ -38,7 +38,7 @@ func (l *loop) handleDeadline(c *conn) {
 	case open:
 		// The client has sent its request in time, but the loop has postponed it. Extend the
 		// deadline.
-		if p := c.requestState(); p != nil && p.postponed {
+		if p := c.requestState(); p != nil && p.postponed && !(Session{l, c}).hasExpired() {
 			l.wheel.set(&l.conns, c, l.deadlineIn(tick))
 			return
 		}

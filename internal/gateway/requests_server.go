@@ -107,9 +107,9 @@ func (d Deferred) Finish(f func(Session, *Step)) {
 	})
 }
 
-// IsInputHeld reports whether the connection's next request has to wait for requests in progress.
-// The client may then have sent input that the protocol has not seen yet.
+// IsInputHeld reports whether the connection's next request has to wait for requests in progress,
+// or for a later turn. The client may then have sent input that the protocol has not seen yet.
 func (s Session) IsInputHeld() bool {
 	p := s.c.requestState()
-	return p != nil && (p.exclusive || p.full)
+	return p != nil && (p.exclusive || p.full || p.postponed)
 }

@@ -127,6 +127,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
 	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)
+	metrics.AddFailure("gopush_hook_refresh_failing", m.hooks.RefreshErr)
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
 	metrics.AddFailure("gopush_schedule_overdue", m.schedule.Err)

@@ -59,6 +59,7 @@ func alertCases() []alertCase {
 		{"GopushWebpushFails", "15m", "16m", seriesHistory{"gopush_webpush_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},
 		{"GopushPusherWebhookFails", "12m", "13m", seriesHistory{"gopush_pusher_webhook_failing": "0x10 1x10"}},
+		{"GopushRefreshHookFails", "15m", "16m", seriesHistory{"gopush_hook_refresh_failing": "0x10 1x10"}},
 		{"GopushHookFails", "15m", "16m", seriesHistory{"gopush_hook_failing": "0x10 1x10"}},
 		{"GopushWakeOverdue", "15m", "16m", seriesHistory{"gopush_wake_overdue": "0x10 1x10"}},
 		{"GopushScheduleOverdue", "15m", "16m", seriesHistory{"gopush_schedule_overdue": "0x10 1x10"}},

@@ -98,6 +98,10 @@ type failure struct {
 func (f *failure) Error() string { return fmt.Sprintf("the backend's %v hook %s", f.kind, f.text) }
 func (f *failure) Unwrap() error { return ErrFailed }
 
+func (f *failure) Is(target error) bool {
+	return target == ErrUnauthorized && errors.Is(f.detail, target)
+}
+
 // call sends a request to a hook, and passes the JSON field "result" of the answer to the function
 // "read", or nil if the answer is empty. If that function fails, the answer counts as invalid.
 func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, read func(*result) error) error {
@@ -113,7 +117,9 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	f, _ := errors.AsType[*failure](err)
 	// A call that its client has cancelled says nothing about the backend.
 	if url := c.settings.Load().urlFor(kind, &r); url != "" && !errors.Is(ctx.Err(), context.Canceled) {
-		c.hooks[kind].note(url, cmp.Or(f, reportedFailure(kind, err)))
+		noted := cmp.Or(f, reportedFailure(kind, err))
+		c.hooks[kind].note(url, noted)
+		c.noteRefresh(noted)
 	}
 	outcome := resultOK
 	if f != nil {
@@ -187,7 +193,11 @@ func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Hea
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, &failure{kind, resultStatus, fmt.Sprintf("answered with status %d instead of 200", response.StatusCode), nil}
+		f := &failure{kind, resultStatus, fmt.Sprintf("answered with status %d instead of 200", response.StatusCode), nil}
+		if response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
+			f.detail = fmt.Errorf("%s: %w", f.Error(), ErrUnauthorized)
+		}
+		return nil, f
 	}
 	limit := answerOverhead + 2*s.MaxDataBytes // Data grows by a third in base64.
 	answer, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))

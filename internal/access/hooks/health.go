@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -59,4 +60,35 @@ func (c *Client) Err() error {
 		}
 	}
 	return nil
+}
+
+// refreshMemory is how long RefreshErr reports a failure. It exceeds the time after which a failed
+// refresh is repeated.
+const refreshMemory = 90 * time.Second
+
+// noteRefresh records f if it is the failure of a refresh hook. It may be nil.
+func (c *Client) noteRefresh(f *failure) {
+	switch {
+	case f == nil || f.kind != Refresh && f.kind != SubRefresh:
+	case errors.Is(f, ErrUnauthorized):
+		c.refusedRefresh.Store(&streak{1, f, time.Now()})
+	default:
+		c.failedRefresh.Store(&streak{1, f, time.Now()})
+	}
+}
+
+// RefreshErr returns the recent failures of the refresh hooks and their effects, or nil. Unlike Err,
+// it also reports a hook that fails for only one user, because no client would report that failure.
+func (c *Client) RefreshErr() error {
+	var texts []string
+	if s := c.failedRefresh.Load(); s != nil && time.Since(s.at) < refreshMemory {
+		texts = append(texts, s.last.Error()+", so a client keeps its access beyond its expiry")
+	}
+	if s := c.refusedRefresh.Load(); s != nil && time.Since(s.at) < refreshMemory {
+		texts = append(texts, s.last.Error()+", so a client had to connect or subscribe again")
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(texts, "; "))
 }

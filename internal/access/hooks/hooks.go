@@ -100,6 +100,9 @@ func (r *Refusal) Is(target error) bool {
 	return target == ErrRefused || target == message.ErrToken && !r.Temporary
 }
 
+// ErrUnauthorized matches the failure of a hook that has answered with the status 401 or 403.
+var ErrUnauthorized = errors.New("not authorized")
+
 // ErrRefused matches every *Refusal.
 var ErrRefused = errors.New("the backend refused")
 
@@ -117,6 +120,8 @@ type Client struct {
 	metrics  metrics
 
 	warnedOfOrigin atomic.Bool
+	// These are the latest failures of a refresh hook that have ended and prolonged access.
+	refusedRefresh, failedRefresh atomic.Pointer[streak]
 }
 
 // New returns a Client with the given settings. If log is nil, nothing is logged.

@@ -51,4 +51,5 @@ func newMetrics() metrics {
 func (c *Client) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(c.metrics.calls, c.metrics.duration, c.metrics.pending)
 	metric.Failing(reg, "gopush_hook_failing", "1 if the last three calls of a hook have failed, and the last of them was within five minutes, otherwise 0.", c.Err)
+	metric.Failing(reg, "gopush_hook_refresh_failing", "1 if a call of the refresh or sub_refresh hook has failed within the last 90 seconds, otherwise 0.", c.RefreshErr)
 }

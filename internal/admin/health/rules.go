@@ -111,6 +111,10 @@ func rules() []rule {
 			atLevel(Warning, detectFailure("gopush_phone_failing", "The push service of an app does not accept the notifications of {node}")),
 			"The node keeps the notifications and tries again. If the service is up, run `gopush phone test USER`, correct the phone_app, and reload.",
 		}, {
+			"refresh_hook_fails", 0,
+			atLevel(Warning, detectFailure("gopush_hook_refresh_failing", "A refresh hook has failed for clients of {node}")),
+			"Repair the backend. To end a client's access, it should answer with the status 200 and the result expired.",
+		}, {
 			"webhook_fails", 0,
 			atLevel(Warning, detectFailure("gopush_webhook_failing", "The webhook gets no events from {node}")),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.",
