@@ -38,6 +38,7 @@ import (
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/notify/webpush"
+	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/presence"
 	"gopush/internal/feature/roster"
@@ -47,6 +48,7 @@ import (
 	"gopush/internal/feature/versions"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
+	"gopush/internal/peers"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/centrifuge/serverapi"
 	"gopush/internal/protocol/durablestreams"
@@ -106,6 +108,9 @@ type Node struct {
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
 	serverAPI     *serverapi.API
+	outbox        *outbox.Relay // nil unless postgres.outbox is on
+
+	workBarrier peers.Command[struct{}, struct{}] // see awaitWork
 
 	tasks   []task
 	ready   chan struct{} // closed by Run when the node has started serving

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"gopush/internal/config"
 	"gopush/internal/feature/outbox"
@@ -33,11 +34,39 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: pool.Log,
 	})
 	relay.Prepare(ctx)
+	n.outbox = relay
 	n.tasks = append(n.tasks, func(ctx context.Context) {
 		defer db.Close()
 		relay.Run(ctx)
 	})
 	return nil
+}
+
+// eraseFromOutbox deletes the rows that would bring back the data of an erased user.
+func (n *Node) eraseFromOutbox(ctx context.Context, user string) error {
+	if n.outbox == nil {
+		return nil
+	}
+	isOwn := func(key string) bool {
+		return slices.Equal(slices.Compact(n.settings.access().ReservedFor(key)), []string{user})
+	}
+	if err := n.outbox.EraseUser(ctx, user, n.personalKeys(user), isOwn); err != nil {
+		return err
+	}
+	return n.awaitWork(ctx)
+}
+
+// cancelInOutbox implements schedule.Config.CancelInOutbox.
+func (n *Node) cancelInOutbox(ctx context.Context, key, name string) (int, error) {
+	if n.outbox == nil {
+		return 0, nil
+	}
+	// A row stays in the table until it has been pushed, so without rows there is nothing to wait for.
+	deleted, err := n.outbox.Cancel(ctx, key, name)
+	if err != nil || deleted == 0 {
+		return 0, err
+	}
+	return deleted, n.awaitWork(ctx)
 }
 
 func (s *settings) outboxLimits() outbox.Limits {

@@ -45,7 +45,8 @@ var ErrInvalidItem = errors.New("invalid item")
 // itself. A write is durable when it returns nil. A batch is not atomic: if it fails with
 // [ErrUnknown], any of its items may have been written. If it fails with [ErrUnavailable] or
 // [ErrInvalidItem], none was. Repeating a write is safe. A full store refuses PutItems and
-// CreateItem. The store keeps no reference to arguments, and the caller owns the results.
+// CreateItem, except with [WithReserve]. The store keeps no reference to arguments, and the caller
+// owns the results.
 type Items interface {
 	// PutItems stores each item, in order, unless the stored item has a higher Version. The items may
 	// belong to different sets. Concurrent calls share commits and round trips.

@@ -35,6 +35,8 @@
 // snapshot in which it skipped no row, and tries the blocked keys again. If a push fails with a
 // permanent error, its row is rejected: it moves to the table outbox_rejected.
 //
+// Cancellations do not wait for a blocked key; see withdraw.go.
+//
 // # One reader
 //
 // Only the leader of a cluster reads the outbox. The leader also holds a lease in the database,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -65,7 +66,8 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Relay moves messages from the outbox to the node. Its methods must not be called concurrently.
+// Relay moves messages from the outbox to the node. Prepare and Run must not be called
+// concurrently. The other methods are safe for concurrent use.
 type Relay struct {
 	cfg        Config
 	table      table
@@ -73,6 +75,7 @@ type Relay struct {
 	position   position
 	finished   []finishedRow // pushed or rejected rows that are still in the table
 	isMigrated bool
+	rowsDone   atomic.Pointer[chan struct{}] // see holdRows
 }
 
 // New returns a Relay. It does not connect to the database.

@@ -92,6 +92,9 @@ func (r *Relay) pass(ctx context.Context) error {
 			overtakeAt = r.overtake(ctx)
 		}
 	}
+	if len(p.blocked) > 0 && p.retryAt.IsZero() {
+		r.advanceCancellations(ctx, rest.snapshot)
+	}
 	p.advance(rest.snapshot, time.Now())
 	r.cfg.Stats.setOldest(p.oldestBlocked)
 	r.report(p.cause)
@@ -108,6 +111,7 @@ func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 	if err := r.removeFinished(ctx); err != nil {
 		return err
 	}
+	defer r.holdRows()()
 	p := &r.position
 	rows, err := r.table.read(ctx, rest, p.blocked)
 	if err != nil || len(rows) == 0 {
@@ -121,6 +125,7 @@ func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 		return err
 	}
 	if len(p.blocked) > maxBlockedKeys {
+		r.advanceCancellations(ctx, rest.snapshot)
 		return p.cause
 	}
 	return nil
@@ -130,6 +135,7 @@ func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 // each key allows. It returns when to do so again. The passes reach the same rows anyway, so
 // overtake ignores errors, such as a timeout on a huge backlog.
 func (r *Relay) overtake(ctx context.Context) (next time.Time) {
+	defer r.holdRows()()
 	began := time.Now()
 	all, err := r.table.begin(ctx, snapshot{})
 	var rows []*row

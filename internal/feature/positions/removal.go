@@ -2,14 +2,12 @@ package positions
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/parallel"
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -120,9 +118,7 @@ func (s *Service) listKeys(ctx context.Context, user string) ([]store.Item, erro
 // stopWrites takes the first two steps of a removal, and returns the nodes that did not answer.
 func (s *Service) stopWrites(ctx context.Context, key, user string) (missing []string, err error) {
 	r := removal{Key: key, User: user, Time: s.cfg.Now().UnixMicro()}
-	// A full store refuses the entry, but must still allow removals, because they make room. Such a
-	// store also refuses the positions of the nodes that are away.
-	if err := s.removalLog.append(ctx, r); err != nil && !errors.Is(err, message.ErrUnavailable) {
+	if err := s.removalLog.append(store.WithReserve(ctx), r); err != nil {
 		return nil, err
 	}
 	_, missing, err = s.removalCommand.Apply(ctx, r)

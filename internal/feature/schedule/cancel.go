@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,14 +11,22 @@ import (
 )
 
 // Cancel cancels the key's scheduled push of that name, or all of them if the name is empty. It
-// returns how many it has cancelled. These pushes are never stored.
+// returns how many it has cancelled. These pushes are never stored. Cancel works in a full store.
 func (s *Service) Cancel(ctx context.Context, key, name string) (total int, err error) {
+	// The jobs in the store are cancelled even if the outbox fails.
+	var outboxErr error
+	if s.cfg.CancelInOutbox != nil {
+		total, outboxErr = s.cfg.CancelInOutbox(ctx, key, name)
+	}
 	err = s.eachPage(ctx, spanOf(key, name), func(jobs []*job) error {
 		n, err := s.cancelJobs(ctx, jobs)
 		total += n
 		return err
 	})
-	return total, err
+	if name != "" {
+		total = min(total, 1) // The pushes of one name would have replaced each other.
+	}
+	return total, cmp.Or(err, unknownOutcome(outboxErr))
 }
 
 // cancelOnce applies a push that cancels. If the push is repeated with its idempotency key, it
@@ -35,14 +44,14 @@ func (s *Service) cancelOnce(ctx context.Context, p *message.Push) error {
 	if err != nil || len(p.IdemKey) == 0 {
 		return err
 	}
-	return s.cfg.Items.PutItems(ctx, []store.Item{request})
+	return s.cfg.Items.PutItems(store.WithReserve(ctx), []store.Item{request})
 }
 
 // cancelJobs cancels and deletes the jobs that have not fired, and returns their number.
 func (s *Service) cancelJobs(ctx context.Context, jobs []*job) (n int, err error) {
 	outcomes, isNew := make([]store.Item, len(jobs)), make([]bool, len(jobs))
 	err = parallel.Each(len(jobs), maxCalls, func(i int) (err error) {
-		outcomes[i], isNew[i], err = s.cfg.Items.CreateItem(ctx, s.outcome(jobs[i].id, cancelled))
+		outcomes[i], isNew[i], err = s.cfg.Items.CreateItem(store.WithReserve(ctx), s.outcome(jobs[i].id, cancelled))
 		return err
 	})
 	if err != nil {
@@ -84,7 +93,7 @@ func (s *Service) erase(ctx context.Context, jobs []*job) error {
 	for _, j := range jobs {
 		outcomes = append(outcomes, s.outcome(j.id, cancelled))
 	}
-	if err := s.cfg.Items.PutItems(ctx, outcomes); err != nil {
+	if err := s.cfg.Items.PutItems(store.WithReserve(ctx), outcomes); err != nil {
 		return err
 	}
 	s.Stats.Cancelled.Add(int64(len(jobs)))

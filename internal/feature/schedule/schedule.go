@@ -21,6 +21,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -44,7 +45,7 @@ const (
 	maxCalls = 32
 )
 
-// Config configures a Service. All fields are required.
+// Config configures a Service. All fields but CancelInOutbox are required.
 type Config struct {
 	Items store.Items // each call must have a timeout
 	Nodes peers.Nodes
@@ -54,6 +55,8 @@ type Config struct {
 	// Check returns an error if Publish would refuse a push; see channel.Hub.CheckPush.
 	Check             func(*message.Push) error
 	IdempotencyWindow func() time.Duration
+	// CancelInOutbox does the work of Service.Cancel for the pushes that have not reached Publish.
+	CancelInOutbox func(ctx context.Context, key, name string) (int, error)
 
 	Now func() time.Time
 	Log *slog.Logger
@@ -103,17 +106,7 @@ func (s *Service) Publish(ctx context.Context, pushes []message.Push) []message.
 			receipts[plainAt[i]] = r
 		}
 	}
-	err := peers.RequireInbox(s.cfg.Nodes)
-	for _, round := range splitIntoRounds(changes) {
-		for batch := range slices.Chunk(round, batchJobs) {
-			if err == nil {
-				err = s.apply(ctx, batch)
-			}
-			for _, c := range batch {
-				c.receipt.Err = err
-			}
-		}
-	}
+	s.applyInOrder(ctx, changes)
 	return receipts
 }
 
@@ -153,22 +146,49 @@ func splitIntoRounds(changes []change) (rounds [][]change) {
 	return rounds
 }
 
-// apply applies changes of one round.
-func (s *Service) apply(ctx context.Context, changes []change) error {
-	var additions, cancellations []change
-	for _, c := range changes {
-		if c.push.Schedule.Cancels {
-			cancellations = append(cancellations, c)
-		} else {
-			additions = append(additions, c)
+// applyInOrder applies changes and sets their receipts. After a failure, it skips all further
+// additions. The cancellations of other keys go on, because they make room in a full store.
+func (s *Service) applyInOrder(ctx context.Context, changes []change) {
+	cancelErr := peers.RequireInbox(s.cfg.Nodes)
+	addErr := cancelErr
+	hasFailed := map[string]bool{} // by key
+	for _, round := range splitIntoRounds(changes) {
+		var additions, cancellations []change
+		for _, c := range round {
+			switch {
+			case hasFailed[c.push.Key]:
+				c.receipt.Err = addErr
+			case c.push.Schedule.Cancels:
+				cancellations = append(cancellations, c)
+			default:
+				additions = append(additions, c)
+			}
+		}
+		addErr = applyBatches(ctx, additions, addErr, s.add)
+		cancelErr = applyBatches(ctx, cancellations, cancelErr, s.cancelEach)
+		addErr = cmp.Or(addErr, cancelErr)
+		for _, c := range round {
+			hasFailed[c.push.Key] = c.receipt.Err != nil
 		}
 	}
-	if len(additions) > 0 {
-		if err := s.add(ctx, additions); err != nil {
-			return err
+}
+
+// applyBatches applies changes until there is an error, which may be the given one. It returns that
+// error, and puts it into the receipts of the remaining changes.
+func applyBatches(ctx context.Context, changes []change, err error, apply func(context.Context, []change) error) error {
+	for batch := range slices.Chunk(changes, batchJobs) {
+		if err == nil {
+			err = apply(ctx, batch)
+		}
+		for _, c := range batch {
+			c.receipt.Err = err
 		}
 	}
-	return unknownOutcome(parallel.Each(len(cancellations), maxCalls, func(i int) error { return s.cancelOnce(ctx, cancellations[i].push) }))
+	return err
+}
+
+func (s *Service) cancelEach(ctx context.Context, changes []change) error {
+	return unknownOutcome(parallel.Each(len(changes), maxCalls, func(i int) error { return s.cancelOnce(ctx, changes[i].push) }))
 }
 
 // unknownOutcome converts the error of a step whose earlier steps may have had an effect.

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/store/timed"
 )
 
 // Erased is the response to DELETE /v1/users/{user}.
@@ -29,7 +31,7 @@ func (s *Service) Erase(ctx context.Context, user string) (Erased, error) {
 	if err != nil {
 		return Erased{}, err
 	}
-	err = s.lastSeen.erase(ctx, user)
+	err = errors.Join(s.lastSeen.erase(ctx, user), s.forgetReturn(ctx, user))
 	for _, f := range s.onErase {
 		failure := f(ctx, user)
 		if names, ok := errors.AsType[message.MissingNodes](failure); ok {
@@ -48,4 +50,11 @@ func (s *Service) Erase(ctx context.Context, user string) (Erased, error) {
 	}
 	closed.Missing = mergeNames(closed.Missing, missing)
 	return Erased{closed, deleted}, err
+}
+
+// forgetReturn deletes the note that user has returned after an earlier revocation.
+func (s *Service) forgetReturn(ctx context.Context, user string) error {
+	t, _ := s.revocations.get(user)
+	note := store.Item{Set: returnedSet, Name: user, Version: max(t.version()-1, 0)}
+	return timed.Items(s.cfg.Store, s.cfg.StoreTimeout).DeleteItems(ctx, []store.Item{note})
 }

@@ -123,7 +123,7 @@ func (rs *revocations) create(ctx context.Context, r revocation) (revocation, er
 	r.Expires = slices.Max(append([]int64{r.Cutoff}, r.Ahead...)) + int64(rs.cfg.RevocationsKeep()/time.Second)
 	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
 	defer cancel()
-	if err := rs.cfg.Store.PutItems(ctx, []store.Item{r.item()}); err != nil {
+	if err := rs.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{r.item()}); err != nil {
 		return revocation{}, fmt.Errorf("store the revocation: %w", err)
 	}
 	if hasPrevious && previous.Cutoff < r.Cutoff {

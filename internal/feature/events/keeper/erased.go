@@ -35,7 +35,7 @@ func (k *Keeper) Erase(ctx context.Context, user string) error {
 			return err
 		}
 		now := time.Now()
-		return k.cfg.Store.PutItems(ctx, []store.Item{{
+		return k.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{{
 			Set: erasedSet, Name: user, Version: max(message.IDAt(now), info.Last), Expires: now.Add(k.cfg.Limits().Lifetime()),
 		}})
 	})
@@ -65,6 +65,9 @@ func (r *round) withdrawErased(ctx context.Context) error {
 	for _, item := range items {
 		erased[string([]rune(item.Name))] = item.Version // JSON replaces invalid UTF-8 in the same way.
 		last = max(last, item.Version)
+	}
+	if err := r.eraseFromParked(ctx, erased); err != nil {
+		return err
 	}
 	err = r.eachPage(ctx, 0, max(last, message.IDAt(time.Now())), func(ctx context.Context, page []message.Message) error {
 		var w withdrawal

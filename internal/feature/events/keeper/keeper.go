@@ -74,6 +74,8 @@ type Keeper struct {
 	// warned has the consumer groups that have been sent a notice of lost events, and the ID just
 	// before that notice. A group gets no further notice until it has read that far.
 	warned map[string]int64
+	// hasNoParked means that parkedSet is known to be empty.
+	hasNoParked bool
 }
 
 // request asks the leader for a round.
@@ -187,7 +189,7 @@ func (k *Keeper) runRound(ctx context.Context, isLeader bool, requests []request
 	// A full store refuses this event. The round goes on, because it may make room.
 	lossErr := k.reportLoss(ctx)
 	if !isLeader {
-		k.index, k.warned = index{}, nil
+		k.index, k.warned, k.hasNoParked = index{}, nil, false
 		if len(requests) > 0 {
 			return events.ErrNotLeader
 		}
@@ -200,7 +202,11 @@ func (k *Keeper) runRound(ctx context.Context, isLeader bool, requests []request
 	if r.readers, err = r.findReaders(ctx); err != nil {
 		return err
 	}
-	return errors.Join(lossErr, r.withdrawDeleted(ctx, requests), r.withdrawErased(ctx), r.trim(ctx))
+	deletedErr, erasedErr := r.withdrawDeleted(ctx, requests), r.withdrawErased(ctx)
+	if erasedErr == nil { // Otherwise a parked event may still name an erased user.
+		r.appendParked(ctx)
+	}
+	return errors.Join(lossErr, deletedErr, erasedErr, r.trim(ctx))
 }
 
 // A page of events has at most pageEvents events, and about pageBytes bytes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -49,6 +50,7 @@ func (e event) dropText() {
 // toCopy converts e to an event that can be stored again. The copy keeps the ID, so that a backend
 // that has got the original ignores it.
 func (e event) toCopy() events.Event {
+	e.members = maps.Clone(e.members)
 	at, _ := time.Parse(time.RFC3339, e.text("time"))
 	c := events.Event{ID: e.text("id"), IdemKey: events.NewID("copy", message.FormatID(e.id)), Type: e.text("type"), Time: at, Fields: e.members}
 	for _, name := range []string{"id", "type", "time"} {
@@ -61,14 +63,14 @@ func (e event) toCopy() events.Event {
 // that is still needed in part is stored again without the rest.
 type withdrawal struct {
 	ids    []int64
-	copies []events.Event
+	copies []event
 }
 
 // withdraw adds e to w. If isNeeded is true and a reader may not have got e, the present members of
 // e are stored again.
 func (r *round) withdraw(w *withdrawal, e event, isNeeded bool) {
 	if w.ids = append(w.ids, e.id); isNeeded && e.id > r.readers.done {
-		w.copies = append(w.copies, e.toCopy())
+		w.copies = append(w.copies, e)
 	}
 }
 
@@ -77,7 +79,7 @@ func (r *round) apply(ctx context.Context, w *withdrawal) error {
 	if len(w.ids) == 0 { // Delete without IDs would delete all events.
 		return nil
 	}
-	if err := r.cfg.Events.Append(ctx, w.copies...); err != nil {
+	if err := r.storeCopies(ctx, w.copies); err != nil {
 		return err
 	}
 	if _, err := r.cfg.Store.Delete(ctx, events.Key, w.ids...); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -46,6 +47,52 @@ func (s *Service) EraseUser(ctx context.Context, user string, keys []string) err
 	return nil
 }
 
+// EraseKeys deletes the records, results and deadlines of keys that have been deleted. It must read
+// all deadlines for that, and has a time limit like EraseUser. The deadlines that it has not reached
+// wake nobody, and are deleted when they are due.
+func (s *Service) EraseKeys(ctx context.Context, keys []string) error {
+	end := time.Now().Add(eraseTime / 2)
+	for _, key := range keys {
+		for _, kind := range []string{"records", "results"} {
+			if err := s.eachPage(ctx, kind, key, end, func(items []store.Item) error { return s.deleteAny(ctx, items) }); err != nil {
+				return fmt.Errorf("delete the wake-ups of a key: %w", err)
+			}
+		}
+	}
+	// Deadlines with a higher ID may belong to pushes after the deletion.
+	last := message.IDAt(s.cfg.Now())
+	isErased := func(d message.Deadline) bool { return d.ID <= last && slices.Contains(keys, d.Key) }
+	for from := ""; len(keys) > 0 && time.Now().Before(end); {
+		items, err := s.cfg.Store.ListItems(ctx, deadlineSet, from, "", erasePage)
+		for i := 0; i < len(items) && err == nil; i++ {
+			err = s.eraseDeadlines(ctx, items[i], isErased)
+		}
+		if err != nil {
+			return fmt.Errorf("delete the deadlines of a key: %w", err)
+		}
+		if len(items) < erasePage {
+			break
+		}
+		from = store.NameAfter(items[len(items)-1].Name)
+	}
+	return nil
+}
+
+// eraseDeadlines removes deadlines from an item. If the leader has just deleted the item, it handles
+// the other deadlines again, which wakes nobody twice.
+func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased func(message.Deadline) bool) error {
+	misses, deadlines, _ := decodeDeadlines(it.Value) // The leader reports a malformed item.
+	if !slices.ContainsFunc(deadlines, isErased) {
+		return nil
+	}
+	deadlines = slices.DeleteFunc(deadlines, isErased)
+	if len(deadlines) == 0 {
+		return s.cfg.Store.DeleteItems(ctx, []store.Item{it})
+	}
+	it.Value = encodeDeadlines(misses, deadlines)
+	return s.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{it})
+}
+
 // eachPage calls visit with the items of the given kind that belong to key, until the time "end".
 func (s *Service) eachPage(ctx context.Context, kind, key string, end time.Time, visit func([]store.Item) error) error {
 	for from := key + "\x00"; time.Now().Before(end); {
@@ -76,7 +123,7 @@ func (s *Service) eraseFromRecords(ctx context.Context, user string, items []sto
 		changed = append(changed, it)
 	}
 	if len(changed) > 0 {
-		if err := s.cfg.Store.PutItems(ctx, changed); err != nil {
+		if err := s.cfg.Store.PutItems(store.WithReserve(ctx), changed); err != nil {
 			return err
 		}
 	}

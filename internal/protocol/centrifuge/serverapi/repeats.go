@@ -81,6 +81,15 @@ func (a *API) PublishVersion(ctx context.Context, push message.Push, version int
 	return err
 }
 
+// ForgetKey deletes the last version and the idempotency keys that the API remembers for key.
+func (a *API) ForgetKey(ctx context.Context, key string) error {
+	items, err := a.repeats.items.ListItems(ctx, unstoredSet, key+"\x00", key+"\x01", 0)
+	if err != nil {
+		return err
+	}
+	return a.repeats.items.DeleteItems(ctx, append(items, store.Item{Set: versionSet, Name: key}))
+}
+
 // findRepeat reports whether the stored item, which may be nil, makes p a repeat. If so, it also
 // returns the ID of the earlier message.
 func findRepeat(stored *store.Item, p *publishParams) (id int64, isRepeat bool) {

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/peers"
+)
+
+// connectErasure gives n.users the steps of an erasure. Package itemsets says what they do to each
+// set of items. The steps follow the way of a message, so that none of them refills what an earlier
+// one has emptied.
+func (n *Node) connectErasure() {
+	n.workBarrier = peers.NewCommand(n.peers(), "work.await", n.awaitLocalWork)
+	n.users.OnErase(n.eraseFromOutbox)
+	n.users.OnErase(n.eraseSchedules)
+	n.users.OnErase(n.erasePersonalKeys)
+	n.users.OnErase(func(ctx context.Context, user string) error { return n.wake.EraseKeys(ctx, n.personalKeys(user)) })
+}
+
+// awaitWork returns when all nodes have finished the rows of the outbox and the jobs that they have
+// already read. Deleting such work from its queue does not stop it. The error may be a
+// message.MissingNodes. Nodes before version 0.6.0 cannot be waited for.
+func (n *Node) awaitWork(ctx context.Context) error {
+	_, missing, err := n.workBarrier.Apply(ctx, struct{}{})
+	old := peers.BeforeVersion6(n.peers())
+	missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(old, name) })
+	if err == nil && len(missing) > 0 {
+		return message.MissingNodes(missing)
+	}
+	return err
+}
+
+func (n *Node) awaitLocalWork(ctx context.Context, _ struct{}) ([]struct{}, error) {
+	if n.outbox != nil {
+		if err := n.outbox.AwaitRows(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// personalKeys returns the keys that belong to user: the personal key, and the channel of a Pusher
+// user. The user may have neither.
+func (n *Node) personalKeys(user string) (keys []string) {
+	if key := n.settings.pusherApps().UserKey(user); key != "" {
+		keys = append(keys, key)
+	}
+	if prefix := n.settings.config().PersonalKeyPrefix; prefix != "" {
+		keys = append(keys, prefix+user)
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return message.CheckKey(key, message.MaxKeyBytes) != nil })
+}
+
+// erasePersonalKeys deletes the personal keys of user. The error is a message.MissingNodes if only
+// some nodes did not answer.
+func (n *Node) erasePersonalKeys(ctx context.Context, user string) (missing error) {
+	for _, key := range n.personalKeys(user) {
+		err := n.eraseKey(ctx, key)
+		if _, isMissing := errors.AsType[message.MissingNodes](err); isMissing {
+			missing = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return missing
+}
+
+// eraseKey deletes a key, with everything that gives access to it.
+func (n *Node) eraseKey(ctx context.Context, key string) error {
+	_, _, tokensErr := n.access.guard.Tokens.Revoke(ctx, key)
+	kickCtx, cancel := context.WithTimeout(ctx, kickTimeout)
+	defer cancel()
+	_, kickErr := n.keys.Kick(kickCtx, key)
+	removed, receiptsErr := n.positions.Remove(ctx, key, "")
+	_, messagesErr := n.keys.Delete(ctx, key)
+	if err := cmp.Or(tokensErr, receiptsErr, messagesErr, n.serverAPI.ForgetKey(ctx, key)); err != nil {
+		return fmt.Errorf("delete the personal key: %w", err)
+	}
+	if len(removed.Missing) > 0 { // Kick fails because of these nodes, too.
+		return message.MissingNodes(removed.Missing)
+	}
+	return kickErr
+}
+
+// kickTimeout keeps a node that hangs from delaying an erasure.
+const kickTimeout = 2 * time.Second
