@@ -100,6 +100,7 @@ type publishFunc = func(context.Context, []message.Push) []message.Receipt
 type relay struct {
 	peers.Single
 	outbox.Stats
+	*outbox.Relay
 	stop       func()
 	isFollower atomic.Bool
 	polls      atomic.Int64 // calls of Leads
@@ -134,7 +135,8 @@ func (a *app) startRelayAt(url string, change func(*outbox.Config)) *relay {
 	if change != nil {
 		change(&cfg)
 	}
-	r.stop = runUntilCleanup(a.t, outbox.New(cfg).Run)
+	r.Relay = outbox.New(cfg)
+	r.stop = runUntilCleanup(a.t, r.Run)
 	return r
 }
 

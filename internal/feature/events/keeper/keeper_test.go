@@ -22,7 +22,10 @@ import (
 	"gopush/internal/store/memory"
 )
 
-const day = 24 * time.Hour
+const (
+	day        = 24 * time.Hour
+	storeBytes = 32 << 20
+)
 
 // rig is a single node with a simulated clock.
 type rig struct {
@@ -46,7 +49,7 @@ func withRig(t *testing.T, test func(r *rig)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		limits := keeper.Limits{Keep: 5 * time.Hour, KeepDelivered: time.Minute, MaxBytes: 256 << 10}
-		r := &rig{t: t, Backend: memory.New(memory.Config{})}
+		r := &rig{t: t, Backend: memory.New(memory.Config{MaxBytes: storeBytes})}
 		var err error
 		r.hub, err = channel.Open(t.Context(), channel.Config{Store: r.Backend, Instant: true})
 		r.check(err)
@@ -243,5 +246,25 @@ func TestLossWithoutTraceIsReportedOnce(t *testing.T) {
 		r.add("c", nil)
 		r.forgotten.Store(1)
 		r.expectAfter(time.Minute, "a b c store_loss")
+	})
+}
+
+func (r *rig) Healthy() error { return r.Backend.(store.Health).Healthy() }
+
+func TestErasureInAFullStoreKeepsTheWakeUpsOfOthers(t *testing.T) {
+	withRig(t, func(r *rig) {
+		ctx := r.t.Context()
+		r.add("wake", fields{"users": []string{"ada", "bob", "cleo"}})
+		var filler []store.Item
+		for i := range storeBytes / store.MaxItemValue {
+			filler = append(filler, store.Item{Set: "filler", Name: fmt.Sprint(i), Value: make([]byte, store.MaxItemValue)})
+		}
+		r.check(r.PutItems(ctx, filler))
+		for _, user := range []string{"ada", "bob"} {
+			r.check(r.keeper.Erase(ctx, user))
+			r.expectAfter(2*time.Second, "")
+		}
+		r.check(r.DeleteItems(ctx, filler))
+		r.expectAfter(2*time.Second, "wake:cleo")
 	})
 }
