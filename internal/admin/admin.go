@@ -58,7 +58,8 @@ type Config struct {
 	Cluster Cluster // nil on a single node
 
 	Schedules    *schedule.Service
-	HasPhoneApps func() bool // may be nil
+	HasPhoneApps func() bool       // may be nil
+	LastLoss     func() store.Loss // returns the store's latest loss with a known cause; may be nil
 
 	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
 	// key are stored, or "" if another setting does.

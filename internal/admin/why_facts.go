@@ -37,6 +37,10 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 		f.Policy, f.Full = policy, info.Stored >= maxStored
 	}
 	f.CompleteAfter = info.Since
+	if e.cfg.LastLoss != nil {
+		loss := e.cfg.LastLoss()
+		f.LostUpTo, f.LossCause = loss.UpTo, loss.Cause
+	}
 	found, missing, err := e.records.find(ctx, recordQuery{Key: key, Limit: maxRecords, Reads: true})
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ func (n *Node) openAdmin() {
 		HasPhoneApps: func() bool { return len(n.webPush.Apps()) > 0 },
 		Receipts:     n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
+		LastLoss: n.storage.losses.lastLoss,
 	}
 	if n.member != nil {
 		cfg.Cluster = adminCluster{n.member, n.settings, n.ownStats}

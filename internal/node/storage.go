@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func (s *storage) checkRecentLoss() error {
 	if !s.losses.hasRecentLoss() {
 		return nil
 	}
-	return errors.New(s.driver.LossCauses)
+	return errors.New(cmp.Or(s.losses.lastLoss().Cause, s.driver.LossCauses))
 }
 
 // dependency returns the state of the disk or the server that a durable store needs.
@@ -118,7 +119,7 @@ func (s *storage) register(reg prometheus.Registerer) {
 	}
 	if s.losses != nil {
 		registerFlag(reg, "gopush_store_lost_data",
-			"1 for an hour after Redis was emptied or PostgreSQL may have lost data while this node was running, otherwise 0.", s.losses.hasRecentLoss)
+			"1 for an hour after this node has learned that Redis or PostgreSQL may have lost data, otherwise 0.", s.losses.hasRecentLoss)
 	}
 	pool, ok := s.store.(poolOwner)
 	if !ok {

@@ -24,8 +24,22 @@ func watchForLoss(s store.Store) *lossWatch {
 	return nil
 }
 
-// hasRecentLoss reports whether the store has lost data within the last lossWarningPeriod.
+// hasRecentLoss reports whether the store has lost data within the last lossWarningPeriod. A loss
+// that the store has recorded counts even if it was found before the node had started.
 func (w *lossWatch) hasRecentLoss() bool {
 	created := w.store.Created()
-	return created != w.createdAtStart && time.Since(message.IDTime(created)) < lossWarningPeriod
+	isLoss := created != w.createdAtStart || w.lastLoss().UpTo > 0
+	return isLoss && time.Since(message.IDTime(created)) < lossWarningPeriod
+}
+
+// lastLoss returns the latest loss if the store has recorded its cause, and otherwise the zero
+// value. w may be nil.
+func (w *lossWatch) lastLoss() store.Loss {
+	if w == nil {
+		return store.Loss{}
+	}
+	if reporter, ok := w.store.(store.LossReporter); ok && reporter.LastLoss().UpTo >= w.store.Created() {
+		return reporter.LastLoss()
+	}
+	return store.Loss{}
 }

@@ -40,6 +40,7 @@
 //	Epochs            is shared (required then)                    nodes can lose messages
 //	Server            is shared (required then)                    nodes cannot detect each other
 //	Dated             is shared                                    a new client may get a gap notice
+//	LossReporter      records why it has lost data                 the status lists possible causes
 //	Health            can tell that appends would fail             it is assumed to be healthy
 //	DurableReader     may read messages that it can still lose     Range is used
 //	Replicated        may lose such messages in a failover         resumes do not wait

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway/records"
+	"gopush/internal/message"
 )
 
 // outcomeOrder orders the outcomes from best to worst. The outcome of a message is the worst
@@ -291,12 +292,17 @@ func (f *Facts) describeRetention(m *target) string {
 	return "The message is kept."
 }
 
-// The explanation and the advice for a message that the store may have lost.
-const (
-	textMayBeLost = "The store may have lost it, for example in a restore or a failover: " +
-		"the store's record of this key is incomplete for that time. The message may also have expired or been removed."
-	adviceMayBeLost = "Check whether the store has been restored, failed over or been emptied since the push. If so, push the message again."
-)
+// explainLoss returns the explanation and the advice for a message that the store may have lost.
+func (f *Facts) explainLoss(m *target) (text, advice string) {
+	const otherCauses = " The message may also have expired or been removed."
+	if m.id <= f.LostUpTo {
+		after := formatDuration(message.IDTime(f.LostUpTo).Sub(m.pushed))
+		return fmt.Sprintf("The store may have lost it. A loss was recorded about %s after the push: %s.", after, f.LossCause) + otherCauses,
+			"Push the message again, and check the persistence and the replication of the store."
+	}
+	return "The store may have lost it, for example in a restore or a failover: the store's record of this key is incomplete for that time." + otherCauses,
+		"Check whether the store has been restored, failed over or been emptied since the push. If so, push the message again."
+}
 
 // explainRemoval explains why a message is no longer stored.
 func (f *Facts) explainRemoval(m *target) (text, advice string) {
@@ -306,7 +312,8 @@ func (f *Facts) explainRemoval(m *target) (text, advice string) {
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
 	case m.mayBeLost:
-		return "It is no longer stored. " + textMayBeLost, adviceMayBeLost
+		text, advice = f.explainLoss(m)
+		return "It is no longer stored. " + text, advice
 	case f.Full:
 		return "The message was removed to make room for newer messages, because the key has reached " + f.Policy.maxStoredSetting() + ".", "Raise " + f.Policy.maxStoredSetting() + "."
 	}
@@ -402,7 +409,8 @@ func (f *Facts) explainNoEvidence(m *target, found *deliveries) (a Answer) {
 		a.Outcome, a.Text = Gone, "If the message was pushed to this key, it is no longer stored: messages from that time have expired or were removed."
 		condition := " In that case"
 		if m.mayBeLost && f.findDeletion(m.id) == nil {
-			a.Text, a.Advice = "If the message was pushed to this key, it is no longer stored. "+textMayBeLost, adviceMayBeLost
+			text, advice := f.explainLoss(m)
+			a.Text, a.Advice = "If the message was pushed to this key, it is no longer stored. "+text, advice
 			condition = " If it was pushed"
 		}
 		if arrived {

@@ -57,6 +57,9 @@ type Facts struct {
 	Reads   []records.Read // reads of the key's history, oldest first
 	// CompleteAfter is the ID up to which the store may have lost messages without a trace.
 	CompleteAfter int64
+	// LostUpTo is the ID of the latest loss that the store has recorded, or 0. LossCause is its cause.
+	LostUpTo  int64
+	LossCause string
 	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
 	Positions        []Position
 	HasMorePositions bool

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,6 +23,10 @@ type caller struct {
 	migrator *migrator
 	replicas *replicaWaiter
 
+	term atomic.Pointer[termScripts] // the term that the guard has last entered; never nil
+	// admit is guard.admit. It is set by Open, and is nil while a store is copied.
+	admit func(ctx context.Context, name string) error
+
 	healthErr atomic.Pointer[error] // error of the last health check, or nil
 	// Redis is a proxy for several servers: it has refused a call with CROSSSLOT
 	isSharded atomic.Bool
@@ -30,7 +35,9 @@ type caller struct {
 func newCaller(cfg *Config, p *pool, t *topology) *caller {
 	m := &migrator{pool: p, topology: t, username: cfg.Username, password: cfg.Password}
 	w := &replicaWaiter{pool: p, topology: t, migrator: m, keyspace: keyspace{cfg.Prefix}, count: cfg.WaitReplicas}
-	return &caller{pool: p, topology: t, migrator: m, replicas: w}
+	c := &caller{pool: p, topology: t, migrator: m, replicas: w}
+	c.term.Store(newTermScripts(term{}))
+	return c
 }
 
 // B returns the builder for commands.
@@ -84,10 +91,10 @@ func (c *caller) runBatch(ctx context.Context, calls []scriptCall) []reply {
 // send sends calls of one script. It waits for the replicas if the script's changes must be
 // durable, and retries once after a lost connection if the script only reads.
 func (c *caller) send(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
-	results := c.runPipeline(ctx, calls, calls[0].isDurable && c.waitsForReplicas())
+	results := c.runPipeline(ctx, c.term.Load(), calls, calls[0].isDurable && c.waitsForReplicas())
 	for _, r := range results {
 		if calls[0].isReadOnly && isConnectionLost(ctx, r.Error()) {
-			return c.runPipeline(ctx, calls, false)
+			return c.runPipeline(ctx, c.term.Load(), calls, false)
 		}
 	}
 	return results
@@ -96,24 +103,39 @@ func (c *caller) send(ctx context.Context, calls []scriptCall) []rueidis.RedisRe
 // runUnchecked calls a script even if the last health check has failed. It does not wait for
 // replicas, and returns the error of the client library as it is.
 func (c *caller) runUnchecked(ctx context.Context, sc script, name string, args ...string) rueidis.RedisResult {
-	return c.runPipeline(ctx, []scriptCall{{sc, []string{name}, args}}, false)[0]
+	return c.runUnguarded(ctx, []scriptCall{{sc, []string{name}, args}})[0]
+}
+
+// runUnguarded is like runUnchecked for several calls. The calls also reach servers that the guard
+// has not admitted, so their scripts must not use the data of clients.
+func (c *caller) runUnguarded(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
+	return c.runPipeline(ctx, nil, calls, false)
 }
 
 // runPipeline sends the script calls in a pipeline and returns their results in order. It repeats
-// the calls that failed because the script was not cached or the slot is moving.
+// the calls that failed because the script was not cached or the slot is moving. The argument t is
+// the node's term, or nil if the calls bypass the guard.
 //
 // If needsReplicas is true, it waits until Config.WaitReplicas replicas have the changes. If they
 // do not acknowledge them in time, the result is an error that means an unknown outcome.
-func (c *caller) runPipeline(ctx context.Context, calls []scriptCall, needsReplicas bool) []rueidis.RedisResult {
+func (c *caller) runPipeline(ctx context.Context, t *termScripts, calls []scriptCall, needsReplicas bool) []rueidis.RedisResult {
 	send := c.pool.doScripts
 	if needsReplicas {
 		send = c.replicas.runAndWait
 	}
-	results := send(ctx, calls, c.pool.buildEvalSHA)
+	results := send(ctx, calls, func(call *scriptCall) rueidis.Completed {
+		bound := t.bind(*call)
+		return c.pool.buildEvalSHA(&bound)
+	})
+	current := t
+	if t != nil && slices.ContainsFunc(results, isUncached) {
+		c.admitUncached(ctx, calls, results)
+		current = c.term.Load()
+	}
 	uncached, indexes := []scriptCall(nil), []int(nil)
 	for i := range results {
-		if isReplyWith(results[i].Error(), "NOSCRIPT") {
-			uncached, indexes = append(uncached, calls[i]), append(indexes, i)
+		if isUncached(results[i]) {
+			uncached, indexes = append(uncached, current.bind(calls[i])), append(indexes, i)
 		}
 	}
 	if len(uncached) > 0 {
@@ -122,14 +144,39 @@ func (c *caller) runPipeline(ctx context.Context, calls []scriptCall, needsRepli
 		}
 	}
 	if c.pool.isCluster() {
-		c.retryRedirected(ctx, calls, results, needsReplicas)
+		c.retryRedirected(ctx, current, calls, results, needsReplicas)
 	}
 	return results
 }
 
+func isUncached(r rueidis.RedisResult) bool { return isReplyWith(r.Error(), "NOSCRIPT") }
+
+// admitUncached asks the guard about each server that lacks the script of a call. If the guard does
+// not admit the server, the result of the call becomes store.ErrUnavailable.
+func (c *caller) admitUncached(ctx context.Context, calls []scriptCall, results []rueidis.RedisResult) {
+	byMaster := map[string]error{}
+	for i := range results {
+		if c.admit == nil || !isUncached(results[i]) {
+			continue
+		}
+		name, master := calls[i].names[0], ""
+		if c.pool.isCluster() {
+			master = c.topology.masterOf(name)
+		}
+		err, found := byMaster[master]
+		if !found {
+			err = c.admit(ctx, name)
+			byMaster[master] = err
+		}
+		if err != nil {
+			results[i] = rueidis.NewErrorResult(unavailable(fmt.Errorf("check whether redis has lost data: %w", err)))
+		}
+	}
+}
+
 // retryRedirected repeats the calls that were refused because their slot is moving, and updates
 // their results. If needsReplicas is true, it also waits for the replicas.
-func (c *caller) retryRedirected(ctx context.Context, calls []scriptCall, results []rueidis.RedisResult, needsReplicas bool) {
+func (c *caller) retryRedirected(ctx context.Context, t *termScripts, calls []scriptCall, results []rueidis.RedisResult, needsReplicas bool) {
 	var refused []int
 	for i := range results {
 		if isRedirection(results[i].Error()) {
@@ -138,7 +185,8 @@ func (c *caller) retryRedirected(ctx context.Context, calls []scriptCall, result
 	}
 	parallel.Each(len(refused), maxWaitConns, func(n int) error {
 		i := refused[n]
-		results[i] = c.runRedirected(ctx, &calls[i], results[i], needsReplicas)
+		call := t.bind(calls[i])
+		results[i] = c.runRedirected(ctx, &call, results[i], needsReplicas)
 		return nil
 	})
 }

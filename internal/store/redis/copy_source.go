@@ -48,7 +48,10 @@ type source struct {
 func OpenSource(cfg Config) (store.Source, error) {
 	s, err := openForCopy(cfg, func(ctx context.Context, m *monitor) error {
 		m.topology.refreshMasters(ctx)
-		return m.checkVersion(ctx)
+		if err := m.checkVersion(ctx); err != nil {
+			return err
+		}
+		return m.guard.enterStoredTerm(ctx)
 	})
 	if err != nil {
 		return nil, err
@@ -115,8 +118,8 @@ func (s *source) readBounds(ctx context.Context) (b store.Bounds, err error) {
 		s.evictedUpTo = data.idUpperBound(s.now())
 	}
 	history := data.history.Load()
-	evicted := max(history.evictedUpTo, s.evictedUpTo)
-	return store.Bounds{Since: max(history.created, evicted), IDLimit: max(data.knownLimit.Load(), evicted)}, nil
+	lost := max(history.evictedUpTo, s.evictedUpTo, data.LastLoss().UpTo)
+	return store.Bounds{Since: max(history.created, lost), IDLimit: max(data.knownLimit.Load(), lost)}, nil
 }
 
 // hasNewEvictions makes the same test as setformat.lua. The argument "saved" has the states that

@@ -68,6 +68,11 @@ func (t *target) SetBounds(ctx context.Context, b store.Bounds) error {
 	if err := t.store.SetIDLimit(ctx, "", b.IDLimit); err != nil {
 		return err
 	}
+	// The losses of the target's earlier data do not concern the copy.
+	term := t.keyspace.termName()
+	if _, err := t.redis.write(ctx, term, t.redis.B().Del().Key(term).Build()); err != nil {
+		return err
+	}
 	_, err := t.redis.runScript(ctx, setSinceScript, []string{t.keyspace.formatName()}, formatID(b.Since), formatInt(t.digestsUntil))
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A full Redis evicts Redis keys unless its maxmemory-policy is noeviction. A gopush key whose
@@ -43,6 +44,7 @@ type dataTracker struct {
 
 	identity atomic.Pointer[string] // result of Identity; nil if unknown
 	history  atomic.Pointer[dataHistory]
+	loss     atomic.Pointer[store.Loss] // the latest loss that the guard has found, or nil
 	// highest message ID that any node may assign, as far as this store knows
 	knownLimit atomic.Int64
 }
@@ -93,7 +95,23 @@ func (d *dataTracker) raiseKnownLimit(limit int64) { parallel.Raise(&d.knownLimi
 // the saved limits up to which the nodes may assign IDs. After each such eviction, the nodes skip
 // to IDs above all earlier limits.
 func (d *dataTracker) idUpperBound(now time.Time) int64 {
-	return max(message.IDAt(now), d.knownLimit.Load()) + int64(maxLimitAdvance/message.IDTick)
+	return d.highestID(now) + int64(maxLimitAdvance/message.IDTick)
+}
+
+// highestID returns an upper bound for the message IDs that this node has assigned. It is above
+// every loss that the node knows.
+func (d *dataTracker) highestID(now time.Time) int64 {
+	return max(message.IDAt(now), d.knownLimit.Load(), d.LastLoss().UpTo+1)
+}
+
+func (d *dataTracker) setLoss(loss store.Loss) { d.loss.Store(&loss) }
+
+// LastLoss implements store.LossReporter. Evictions and an emptied server do not count.
+func (d *dataTracker) LastLoss() store.Loss {
+	if loss := d.loss.Load(); loss != nil {
+		return *loss
+	}
+	return store.Loss{}
 }
 
 // Identity returns the random ID of the data under this prefix in this Redis, or "" while it is not
@@ -109,7 +127,7 @@ func (d *dataTracker) Identity() string {
 // Created implements store.Dated.
 func (d *dataTracker) Created() int64 {
 	if r := d.history.Load(); r != nil {
-		return r.created
+		return max(r.created, d.LastLoss().UpTo)
 	}
 	return 0
 }

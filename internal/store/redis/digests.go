@@ -26,7 +26,9 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 			return slices.Repeat([]error{fmt.Errorf("%w: look up idempotency keys: %v", store.ErrUnavailable, err)}, len(entries))
 		}
 	}
-	return s.messageStore.Append(ctx, entries)
+	results := s.messageStore.Append(ctx, entries)
+	s.guard.witness.noteAppends(entries, results)
+	return results
 }
 
 // readDigestsUntil returns the time at which the last digest expires, in Unix milliseconds.

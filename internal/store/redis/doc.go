@@ -21,6 +21,7 @@
 //	monitor       checks Redis twice a second, and updates topology, dataTracker and caller
 //	messageStore, groupStore, itemStore, tokenStore, epochStore, leaseStore
 //	              turn the methods of the store's interfaces into scripts and commands
+//	guard         admits a server once it has checked it for losses, with the help of the witness
 //	dataTracker   knows which messages Redis may have lost
 //	caller        runs scripts and commands, and fails at once while Redis is unreachable
 //	replicaWaiter follows writes with WAIT
@@ -38,6 +39,13 @@
 // master. Calls to an unreachable server fail immediately, and do not delay calls to other masters.
 // The check also detects that Redis has lost its data. The store then reports that it knows nothing
 // about earlier messages, so clients that resume from before the loss get gap notices.
+//
+// # Going back in time
+//
+// A crash, a restore or a failover can leave Redis with older data. guard.go finds that before any
+// script runs on the changed server. The loss is then one message ID in the stored term (term.go),
+// which the scripts apply to every key as they read its record. So recovery takes the same time for
+// any number of keys.
 //
 // # Replicas
 //

@@ -26,6 +26,28 @@ type masterState struct {
 	systemMemory int64  // memory of the machine in bytes; 0 if unknown
 
 	replicas int // number of replicas that are online and up to date
+
+	// promotion is a prefix of master_replid2, which changes when a replica becomes a master. A master
+	// that has loaded a snapshot may also have one. It is empty otherwise.
+	promotion         string
+	isReplica         bool
+	hasAppendOnlyFile bool    // set only by the inspections of the guard
+	offset            int64   // the length of the replication stream in bytes
+	replicaOffsets    []int64 // how much of that stream each replica has acknowledged
+}
+
+// id identifies the period for which one process has been a master. It does not go back in time
+// within that period.
+func (m *masterState) id() string { return m.runID + "/" + m.promotion }
+
+// countReplicasAt returns how many replicas have acknowledged the given offset.
+func (m *masterState) countReplicasAt(offset int64) (n int) {
+	for _, acknowledged := range m.replicaOffsets {
+		if acknowledged >= offset {
+			n++
+		}
+	}
+	return n
 }
 
 // hasEvictionPolicy reports whether the server's policy evicts keys when it is full. It ignores
@@ -87,28 +109,42 @@ func parseMaster(info string) *masterState {
 			m.usedMemory, _ = strconv.ParseInt(value, 10, 64)
 		case "maxmemory_policy":
 			m.policy = value
+		case "master_replid2":
+			m.promotion = strings.TrimLeft(value[:min(len(value), runIDLength)], "0")
+		case "role":
+			m.isReplica = value != "master"
+		case "aof_enabled":
+			m.hasAppendOnlyFile = value == "1"
+		case "master_repl_offset":
+			m.offset, _ = strconv.ParseInt(value, 10, 64)
 		default:
-			if strings.HasPrefix(name, "slave") && isReplicaInSync(value) {
-				m.replicas++
+			if strings.HasPrefix(name, "slave") {
+				m.addReplica(value)
 			}
 		}
 	}
 	return m
 }
 
-// isReplicaInSync reports whether a replica is online and up to date. replica is its line of INFO,
+// addReplica counts a replica if it is online and up to date. The argument is its line of INFO,
 // such as "ip=10.0.0.7,port=6379,state=online,offset=1234,lag=0".
-func isReplicaInSync(replica string) bool {
+func (m *masterState) addReplica(replica string) {
+	var offset int64
 	online, lag := false, maxReplicaLag+1
 	for field := range strings.SplitSeq(replica, ",") {
 		switch name, value, _ := strings.Cut(field, "="); name {
 		case "state":
 			online = value == "online"
+		case "offset":
+			offset, _ = strconv.ParseInt(value, 10, 64)
 		case "lag":
 			lag, _ = strconv.Atoi(value)
 		}
 	}
-	return online && lag <= maxReplicaLag
+	if online && lag <= maxReplicaLag {
+		m.replicas++
+		m.replicaOffsets = append(m.replicaOffsets, offset)
+	}
 }
 
 // tooFewReplicasError is the error for a master that has fewer replicas than Config.WaitReplicas.

@@ -24,6 +24,7 @@ type monitor struct {
 	redis    *caller
 	data     *dataTracker
 	epochs   *epochStore
+	guard    *guard
 
 	wastesMemory bool // see WastesMemory; set by Open
 }
@@ -58,17 +59,21 @@ func (m *monitor) checkHealth(ctx context.Context) {
 }
 
 // probeServers rereads the state of the masters and the Redis hash that describes the stored data
-// (see readFormat). It returns an error if Redis cannot store messages now, for some or all keys.
+// (see readFormat), and checks for losses. It returns an error if Redis cannot store messages now,
+// for some or all keys.
 func (m *monitor) probeServers(ctx context.Context) error {
 	if !m.pool.isCluster() {
 		m.topology.refreshMasters(ctx)
-		return cmp.Or(m.readFormat(ctx), m.checkReplicas())
+		return cmp.Or(m.readFormat(ctx), m.guard.check(ctx, nil), m.checkReplicas())
 	}
-	format := make(chan error, 1)
+	format, losses := make(chan error, 1), make(chan error, 1)
 	if !m.pool.startGoroutine(func() { format <- m.readFormat(ctx) }) {
 		return errClosed
 	}
-	return cmp.Or(m.topology.findOutage(ctx), <-format, m.checkReplicas())
+	if !m.pool.startGoroutine(func() { losses <- m.guard.check(ctx, nil) }) {
+		return errClosed
+	}
+	return cmp.Or(m.topology.findOutage(ctx), <-format, <-losses, m.checkReplicas())
 }
 
 // Healthy implements store.Health.
@@ -102,7 +107,7 @@ func (m *monitor) CheckForLoss(ctx context.Context) error {
 	if err != nil && !rueidis.IsRedisNil(err) {
 		return err
 	}
-	if created, err := reply.ToString(); err == nil && created == formatID(m.data.Created()) {
+	if created, err := reply.ToString(); err == nil && created == formatID(m.data.history.Load().created) {
 		return nil
 	}
 	return unavailable(m.readFormat(ctx))

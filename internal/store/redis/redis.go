@@ -77,6 +77,7 @@ type Store struct {
 var (
 	_ store.MessageBatcher = (*Store)(nil)
 	_ store.LossChecker    = (*Store)(nil)
+	_ store.LossReporter   = (*Store)(nil)
 	_ store.Leases         = (*Store)(nil)
 )
 
@@ -112,7 +113,9 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := newStore(&cfg, p)
+	s.guard.readFormerMasters(context.Background())
 	if err = s.monitor.checkServer(context.Background()); err == nil {
+		s.guard.start(context.Background())
 		s.digestsUntil, err = s.messageStore.readDigestsUntil(context.Background())
 	}
 	if err != nil {
@@ -138,6 +141,7 @@ func newStore(cfg *Config, p *pool) *Store {
 		monitor:   &monitor{cfg: cfg, keyspace: db.keyspace, pool: p, topology: t, redis: db.redis, data: data, epochs: epochs},
 		announcer: announce.New(announce.Config{Board: board{db, cfg.Log}, Server: "Redis", Setting: "redis.prefix", Log: cfg.Log}),
 	}
+	s.guard = newGuard(db, data, s.monitor.readFormat, cfg.Log)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))

@@ -3,7 +3,8 @@
 -- Message IDs are strings of 19 digits. They compare in the same order as the numbers, which Lua
 -- cannot represent exactly. Times are Unix milliseconds by the clock of the calling node. The local
 -- variables reads (the script must not write) and fenced (the owner and the previous message ID are
--- checked) are defined in script.go.
+-- checked) are defined in script.go. term.go defines lostUpTo (any key may have lost messages up to
+-- this ID) and firstEpoch (the epoch that began with that loss). Both are nil if there was no loss.
 --
 -- KEYS: the six Redis keys below, which are in one slot of a Redis Cluster.
 -- ARGV: now (the current time) and since (the message ID up to which a key without a record may
@@ -27,6 +28,7 @@ local C = KEYS[5]
 -- the record is deleted. It expires after a week.
 local O = KEYS[6]
 local now, since = tonumber(ARGV[1]), ARGV[2]:sub(1, 19)
+if lostUpTo and since < lostUpTo then since = lostUpTo end
 -- These two values follow since in ARGV[2]. Both are empty unless a master evicts Redis keys when
 -- it is full. unpassed is an upper bound for all message IDs. masters holds the state that each
 -- master had when since was determined, such as " RUN=EVICTED+" (see setformat.lua).
@@ -37,6 +39,8 @@ local MINUTE, HOUR, DAY = 60000, 3600000, 86400000
 -- The extra hour is needed because use is recorded only every half hour.
 local REMEMBER = 30 * DAY + HOUR
 local ZERO = '0000000000000000000'
+-- Lower IDs would be times before September 2001, so a backend has chosen them itself with XADD.
+local FIRST_TIME = '0010000000000000000'
 
 -- record is the record of the current key. All keys of a call share this table, to reduce garbage.
 local record = {
@@ -81,6 +85,12 @@ local function load()
   r.exists, r.groups, r.early = exists == '1', groups == '0' and 0 or groups + 0, early == '1'
   r.whole, r.sd, r.rd = early == '2' and r.exists, sd + 0, rd + 0
   sdKnown, sdText, rdKnown, rdText = r.sd, sd, r.rd, rd
+  -- After a loss, each older key looks as if it had had one more message, which has been deleted. The
+  -- next message names that ID as its predecessor, so subscribers notice the gap.
+  if lostUpTo and since < lostUpTo then
+    if last < lostUpTo and last >= FIRST_TIME then r.last = lostUpTo end
+    r.since = lostUpTo
+  end
   rec = r
   if r.x <= now and r.used + REMEMBER <= now then
     if not reads then call('DEL', R, S, X, G, C) end
@@ -109,6 +119,7 @@ local function make(first)
   call('DEL', S, X, G, C)
   local from = began()
   if first and first < from then from = first end
+  if lostUpTo and from < lostUpTo then from = lostUpTo end
   local r = record
   r.last, r.added, r.since, r.used, r.x = ZERO, 0, from, now, 0
   r.exists, r.groups, r.early = false, 0, false

@@ -1,0 +1,245 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"gopush/internal/base/sleep"
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// A restart or a failover can take Redis back in time, and the client library reconnects without
+// telling the store. But Redis neither saves nor replicates its cache of scripts, and the text of
+// each script names the masters that the node has checked (see termScripts). So any other server
+// refuses the node's calls, and calls to a checked server pay nothing for the guard:
+//
+//	EVALSHA ─ NOSCRIPT ─> which server is this? ─ a checked one ─────────────────────────┬─> EVAL
+//	                               └─ another ─> was anything lost? ─> store a new term ─┘
+//
+// The monitor makes the same check twice a second. That finds the losses that other nodes have
+// recorded, and those of a server that has kept running.
+
+// confirmationInterval is the pause between checks while a node waits for other nodes.
+const confirmationInterval = 50 * time.Millisecond
+
+var errUnconfirmed = errors.New("the server has changed, and this node waits for other nodes to confirm that nothing was lost")
+
+// A guard keeps scripts away from a server whose data has not been checked for losses.
+type guard struct {
+	database
+	data       *dataTracker
+	witness    *witness
+	log        *slog.Logger
+	readFormat func(context.Context) error
+
+	checking     chan struct{}        // the lock for checks and for the fields below
+	identity     string               // dataTracker.Identity of the data that the witness knows
+	waitingSince map[string]time.Time // when each unconfirmed server was first seen, by its ID
+	// formerMasters is the field "masters" of the format entry, as it was before this node started.
+	// It stands in for the term in data of versions before 0.6.0.
+	formerMasters string
+}
+
+func newGuard(db database, data *dataTracker, readFormat func(context.Context) error, log *slog.Logger) *guard {
+	return &guard{
+		database: db, data: data, witness: newWitness(db, data), log: log, readFormat: readFormat,
+		checking: make(chan struct{}, 1), waitingSince: map[string]time.Time{},
+	}
+}
+
+// readFormerMasters must be called before the node first writes the format entry. It ignores errors,
+// because that write reports them.
+func (g *guard) readFormerMasters(ctx context.Context) {
+	read := g.redis.B().Hget().Key(g.keyspace.formatName()).Field("masters").Build()
+	g.formerMasters, _ = g.redis.pool.do(ctx, read)[0].ToString()
+}
+
+// start makes the first check. If that check fails, the guard refuses calls until a later one succeeds.
+func (g *guard) start(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 5*probeTimeout)
+	defer cancel()
+	g.identity = g.data.Identity()
+	g.redis.admit = g.admit
+	if err := g.check(ctx, nil); err != nil {
+		g.log.Warn("redis could not be checked for lost data yet", "err", err)
+	}
+}
+
+// enterStoredTerm replaces start for the source of a copy, and writes nothing. It fails if Redis may
+// have lost data that no node has recorded, because the copy would hide that loss from clients.
+func (g *guard) enterStoredTerm(ctx context.Context) error {
+	stored, err := g.readTerm(ctx)
+	if err != nil {
+		return err
+	}
+	shards, err := g.redis.surveyShards(ctx, g.witness.checkpointName)
+	if err != nil {
+		return err
+	}
+	isChanged := func(s shard) bool { return !s.server.isReplica && !stored.servers.has(s.server) }
+	if stored.isLossDeclared || len(stored.servers) > 0 && slices.ContainsFunc(shards, isChanged) {
+		return errors.New("redis has restarted or failed over since a node last used it: start a node and stop it again, so that it checks for lost data")
+	}
+	g.enter(stored, shards)
+	return nil
+}
+
+// admit returns nil if the server that holds the given Redis key belongs to the node's term. It
+// checks the server first if necessary.
+func (g *guard) admit(ctx context.Context, name string) error {
+	if !g.redis.pool.isCluster() {
+		// Behind a proxy for several servers, the guard knows only the server with the checkpoint.
+		name = g.witness.checkpointName("0")
+	}
+	server, _, err := parseInspection(g.redis.runUnchecked(ctx, inspectScript, name, "0"))
+	if err != nil || g.hasAccepted(server) {
+		return err
+	}
+	if server.isReplica {
+		return errors.New("the server is a replica")
+	}
+	if err = g.check(ctx, server); g.hasAccepted(server) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("the server has changed again"))
+}
+
+func (g *guard) hasAccepted(server *masterState) bool { return g.redis.term.Load().servers.has(server) }
+
+// check inspects all masters, records any loss, and makes the node enter the resulting term. If
+// wanted is not nil, the caller needs only that server to be checked.
+func (g *guard) check(ctx context.Context, wanted *masterState) error {
+	select {
+	case g.checking <- struct{}{}:
+		defer func() { <-g.checking }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if wanted != nil && g.hasAccepted(wanted) {
+		return nil
+	}
+	for {
+		err := g.checkOnce(ctx, wanted)
+		if !errors.Is(err, errUnconfirmed) || sleep.For(ctx, confirmationInterval) != nil {
+			return err
+		}
+	}
+}
+
+// checkOnce is like check, but returns errUnconfirmed instead of waiting for other nodes.
+func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
+	shards, err := g.redis.surveyShards(ctx, g.witness.checkpointName)
+	if err != nil {
+		return err
+	}
+	if wanted != nil && g.redis.pool.isCluster() && !shards.servers().has(wanted) {
+		shards = append(shards, shard{server: wanted}) // The server is receiving its first slots.
+	}
+	missing, err := g.findMissing(ctx, shards)
+	if err != nil {
+		return err
+	}
+	for {
+		if done, err := g.settle(ctx, shards, missing); done || err != nil {
+			return err
+		}
+	}
+}
+
+// findMissing returns the date of the latest acknowledged write that Redis lacks, or 0.
+func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
+	for i := range shards {
+		date, err := g.witness.findMissing(ctx, &shards[i], !g.hasAccepted(shards[i].server))
+		if err != nil {
+			return 0, err
+		}
+		missing = max(missing, date)
+	}
+	if g.redis.pool.isCluster() {
+		return missing, nil
+	}
+	// A server that was emptied has no outdated records, and its new format entry dates the loss.
+	if missing > 0 || !g.hasAccepted(shards[0].server) {
+		if err := g.readFormat(ctx); err != nil && !isReply(err) {
+			return 0, err
+		}
+	}
+	if identity := g.data.Identity(); identity != g.identity {
+		g.identity = identity
+		g.witness.forget()
+		return 0, nil
+	}
+	return missing, nil
+}
+
+// settle brings the stored term up to date and enters it. It returns false if another node has
+// changed the term meanwhile. The argument "missing" is the result of findMissing.
+func (g *guard) settle(ctx context.Context, shards survey, missing int64) (done bool, err error) {
+	stored, err := g.readTerm(ctx)
+	if err != nil {
+		return false, err
+	}
+	next := stored
+	if own := g.redis.term.Load(); own.loss.UpTo > stored.loss.UpTo {
+		next.loss, next.firstEpoch = own.loss, own.firstEpoch
+	}
+	v := g.judge(ctx, shards, stored, missing > next.loss.UpTo)
+	next.servers = v.accepted.update(stored.servers)
+	if v.cause != "" {
+		if next, err = g.addLoss(ctx, next, missing, v.cause); err != nil {
+			return false, err
+		}
+	}
+	if !next.equals(stored) {
+		if ok, err := g.replaceTerm(ctx, stored, next); !ok {
+			return false, err
+		}
+	}
+	g.enter(next, v.accepted)
+	g.witness.raiseCheckpoints(ctx, v.accepted)
+	if v.isWaiting {
+		return true, errUnconfirmed
+	}
+	clear(g.waitingSince)
+	g.formerMasters = ""
+	return true, nil
+}
+
+// addLoss returns t with a new loss, which is above all IDs that any node may have assigned.
+func (g *guard) addLoss(ctx context.Context, t term, missing int64, cause string) (term, error) {
+	read := g.redis.B().Hvals().Key(g.keyspace.limitsName()).Build()
+	limits, err := g.redis.pool.do(ctx, read)[0].AsIntSlice()
+	if err != nil {
+		return t, fmt.Errorf("read the ID limits: %w", err)
+	}
+	g.data.raiseKnownLimit(slices.Max(append(limits, missing, t.loss.UpTo)))
+	now := g.now()
+	upTo := g.data.idUpperBound(now)
+	t.loss = store.Loss{UpTo: upTo - upTo%message.IDStep, Cause: cause}
+	// The numbers of the lost epochs are unknown. Nodes begin far fewer than one epoch per
+	// millisecond, so the Unix time in milliseconds is above them all.
+	t.firstEpoch = max(t.firstEpoch+1, now.UnixMilli())
+	return t, nil
+}
+
+// enter makes the node's scripts apply the loss of t, and admits the servers of the given shards.
+func (g *guard) enter(t term, shards survey) {
+	own := g.redis.term.Load()
+	g.witness.accept(shards, own.servers)
+	if t.loss != own.loss {
+		g.data.setLoss(t.loss)
+		// A starting node does not repeat the warning for an old loss.
+		if len(own.servers) > 0 || t.loss.UpTo > message.IDAt(g.now()) {
+			g.log.Warn("redis may have lost messages: clients that resume get gap notices", "reason", t.loss.Cause)
+		}
+	}
+	if t.servers = shards.update(own.servers); !t.equals(own.term) {
+		g.redis.term.Store(newTermScripts(t))
+	}
+}

@@ -1,0 +1,133 @@
+package redis
+
+import (
+	"context"
+	"crypto/sha1"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"gopush/internal/store"
+)
+
+var setTermScript = newScript("allow-oom", false, []string{"epoch", "limits", "setterm"})
+
+// A term is a period in which the same masters hold the data and lose none of it. Redis keeps the
+// current term in a hash. A term is immutable.
+type term struct {
+	servers serverIDs  // the masters whose data has been checked
+	loss    store.Loss // the latest loss, which may have preceded this term
+	// firstEpoch is the epoch that began with that loss. Owners from earlier epochs may not write,
+	// because their IDs may be below the loss.
+	firstEpoch int64
+	// isLossDeclared means that an operator has asked the nodes to record a loss.
+	isLossDeclared bool
+}
+
+func (t term) equals(other term) bool {
+	return t.loss == other.loss && t.firstEpoch == other.firstEpoch && slices.Equal(t.servers, other.servers)
+}
+
+// termName returns the Redis key of the term. It shares a slot with the epoch, so that one script
+// can record a loss and begin an epoch.
+func (k keyspace) termName() string { return k.prefix + "term{" + k.limitsName() + "}" }
+
+// readTerm returns the stored term, which is empty if no node has written one.
+func (d database) readTerm(ctx context.Context) (term, error) {
+	name := d.keyspace.termName()
+	if err := d.redis.topology.checkOutage(name); err != nil {
+		return term{}, err
+	}
+	fields, err := d.redis.pool.do(ctx, d.redis.B().Hgetall().Key(name).Build())[0].AsStrMap()
+	if err != nil {
+		return term{}, err
+	}
+	t := term{servers: strings.Fields(fields["servers"]), isLossDeclared: fields["declared"] != ""}
+	if fields["lost"] == "" {
+		return t, nil
+	}
+	upTo, errUpTo := parseID(fields["lost"])
+	epoch, errEpoch := strconv.ParseInt(fields["epoch"], 10, 64)
+	if err := errors.Join(errUpTo, errEpoch); err != nil {
+		return term{}, fmt.Errorf("%s is not gopush's: %w", name, err)
+	}
+	t.loss, t.firstEpoch = store.Loss{UpTo: upTo, Cause: fields["cause"]}, epoch
+	return t, nil
+}
+
+// replaceTerm stores next, and reports whether the stored term was still old. It does not wait for
+// replicas, because a server that has just been promoted often has none. If Redis loses the term,
+// the running nodes write it again.
+func (d database) replaceTerm(ctx context.Context, old, next term) (bool, error) {
+	names := []string{d.keyspace.limitsName(), d.keyspace.epochName(), d.keyspace.termName()}
+	args := []string{
+		old.servers.String(), formatID(old.loss.UpTo),
+		next.servers.String(), formatID(next.loss.UpTo), formatInt(next.firstEpoch), next.loss.Cause,
+	}
+	return d.redis.runUnguarded(ctx, []scriptCall{{setTermScript, names, args}})[0].AsBool()
+}
+
+// termScripts holds the scripts of one term. Their text contains the term, for two reasons. The
+// scripts know the latest loss without an argument or a read. And a server that does not belong to
+// the term has not cached them, so it refuses every call; see guard.go.
+type termScripts struct {
+	term
+
+	mu       sync.Mutex
+	byDigest map[string]script // by the digest of the script without the term
+}
+
+func newTermScripts(t term) *termScripts {
+	return &termScripts{term: t, byDigest: map[string]script{}}
+}
+
+// bind returns the call with this term's version of its script. If t is nil, the call is unchanged.
+func (t *termScripts) bind(call scriptCall) scriptCall {
+	if t == nil {
+		return call
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	bound, found := t.byDigest[call.digest]
+	if !found {
+		bound = call.script
+		bound.text = strings.Replace(call.text, "\n", "\n"+t.prelude(), 1)
+		bound.digest = fmt.Sprintf("%x", sha1.Sum([]byte(bound.text)))
+		t.byDigest[call.digest] = bound
+	}
+	call.script = bound
+	return call
+}
+
+// prelude returns the line of Lua that describes the term. lua/record.lua explains its variables.
+func (t term) prelude() string {
+	values := "nil, nil"
+	if t.loss.UpTo > 0 {
+		values = fmt.Sprintf("'%s', %d", formatID(t.loss.UpTo), t.firstEpoch)
+	}
+	return fmt.Sprintf("local lostUpTo, firstEpoch = %s -- %x\n", values, sha1.Sum([]byte(t.servers.String())))
+}
+
+// serverIDs is a sorted set of results of masterState.id.
+type serverIDs []string
+
+func (ids serverIDs) String() string { return strings.Join(ids, " ") }
+
+// has reports whether the set contains the server m, or m does not tell its ID.
+func (ids serverIDs) has(m *masterState) bool {
+	if m.runID == "" || slices.Contains(ids, m.id()) {
+		return true
+	}
+	// A master forgets its promotion when it has had no replica for some time.
+	return m.promotion == "" && slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, m.runID) })
+}
+
+// union returns a new set with the members of both sets.
+func (ids serverIDs) union(other serverIDs) serverIDs {
+	all := slices.Concat(ids, other)
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,139 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The data of a changed server cannot show that it is complete. So each node looks for its own
+// latest writes (see witness), and tells the other nodes if it has found them:
+//
+//	a node lacks a write                                            a loss
+//	all nodes confirm the server, and one has used its predecessor  no loss
+//	some node stays silent, and Redis is set up to lose nothing     no loss
+//	some node stays silent otherwise, or no node was running        a loss, as a precaution
+
+var confirmScript = newScript("allow-oom", false, []string{"confirm"})
+
+// confirmationWait is how long a node waits for the other nodes to confirm a server. A node that has
+// not used the shard before waits twice as long, so that the others decide first.
+const confirmationWait = 2 * time.Second
+
+// The values of store.Loss.Cause.
+const (
+	causeMissingWrite = "Redis lacks writes that it had acknowledged, as after a crash, a restore or a failover"
+	causeSilentNode   = "Redis has restarted or failed over, and some node could not confirm that it has all writes"
+	causeUnwatched    = "Redis has restarted or failed over, and no running node could confirm that it has all writes"
+	causeDeclared     = "an operator has declared a loss in Redis"
+)
+
+// A verdict says what to do about the servers of a survey.
+type verdict struct {
+	accepted  survey // the shards that the node may use
+	cause     string // why a loss must be recorded first, or ""
+	isWaiting bool   // the other shards wait for a confirmation
+}
+
+// judge decides whether Redis may have lost data that no recorded loss covers.
+func (g *guard) judge(ctx context.Context, shards survey, stored term, lacksWrite bool) (v verdict) {
+	var confirmed confirmations
+	if !lacksWrite {
+		confirmed = g.confirm(ctx, shards)
+	}
+	var waiting survey
+	for _, s := range shards {
+		switch m := s.server; {
+		case g.hasAccepted(m), stored.servers.has(m), g.isFirstServer(&s, stored):
+		case m.isReplica:
+			continue
+		case g.isAddedShard(ctx, m, stored):
+		case g.witness.hasWatched(&s) && confirmed.byAll(m):
+		case !g.hasWaitedFor(&s):
+			waiting = append(waiting, s)
+			continue
+		case !g.witness.hasWatched(&s):
+			v.cause = causeUnwatched
+		case !g.isMeantToKeepWrites(m):
+			v.cause = causeSilentNode
+		}
+		v.accepted = append(v.accepted, s)
+	}
+	switch {
+	case lacksWrite:
+		v.cause = causeMissingWrite
+	case stored.isLossDeclared:
+		v.cause = causeDeclared
+	case v.cause == "":
+		v.isWaiting = len(waiting) > 0
+		return v
+	}
+	v.accepted = append(v.accepted, waiting...) // A loss applies to all shards.
+	return v
+}
+
+// isFirstServer reports whether no other server is known to have held the data of s.
+func (g *guard) isFirstServer(s *shard, stored term) bool {
+	if len(stored.servers) > 0 || g.witness.hasWatched(s) {
+		return false
+	}
+	return g.formerMasters == "" || strings.Contains(g.formerMasters, s.server.runID)
+}
+
+// isAddedShard reports whether m has joined a Redis Cluster without replacing any master.
+func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) bool {
+	t := g.redis.topology
+	isGone := func(id string) bool {
+		return !t.loadMasters().anyMaster(func(other *masterState) bool { return other.id() == id })
+	}
+	if !t.pool.isCluster() || m.promotion != "" || len(stored.servers) == 0 || slices.ContainsFunc(stored.servers, isGone) {
+		return false
+	}
+	t.refreshMasters(ctx) // A master may have restarted since the last health check.
+	return !slices.ContainsFunc(stored.servers, isGone)
+}
+
+// isMeantToKeepWrites reports whether the restart or failover that has led to m normally loses nothing.
+func (g *guard) isMeantToKeepWrites(m *masterState) bool {
+	if m.promotion != "" {
+		return g.redis.waitsForReplicas()
+	}
+	return m.hasAppendOnlyFile
+}
+
+// hasWaitedFor reports whether the other nodes have had their time to confirm the server of s. That
+// time begins with the first call.
+func (g *guard) hasWaitedFor(s *shard) bool {
+	id, wait := s.server.id(), confirmationWait
+	if _, found := g.waitingSince[id]; !found {
+		g.waitingSince[id] = time.Now()
+	}
+	if !g.witness.hasWatched(s) {
+		wait *= 2
+	}
+	return time.Since(g.waitingSince[id]) >= wait
+}
+
+// confirmations is the reply of confirm.lua, with one element for each node. It is nil if unknown.
+type confirmations []string
+
+// byAll reports whether every node has found its writes on m.
+func (c confirmations) byAll(m *masterState) bool {
+	lacksServer := func(node string) bool { return !slices.Contains(strings.Fields(node), m.id()) }
+	return len(c) > 0 && !slices.ContainsFunc(c, lacksServer)
+}
+
+// confirm tells the other nodes that the masters of the survey have all writes of this node.
+func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
+	masters := slices.DeleteFunc(slices.Clone(shards), func(s shard) bool { return s.server.isReplica })
+	if len(masters.servers()) == 0 {
+		return nil
+	}
+	// While no master changes, the checkpoints of this node cover the writes of nodes that have left.
+	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.redis.term.Load().servers)
+	name := g.keyspace.prefix + "witnesses{" + g.keyspace.limitsName() + "}"
+	// After an error, no server counts as confirmed.
+	all, _ := g.redis.runUnchecked(ctx, confirmScript, name, g.witness.name, masters.servers().String(), formatBool(isSteady)).AsStrSlice()
+	return all
+}
