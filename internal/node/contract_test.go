@@ -68,13 +68,13 @@ func publicEntryPoints(t *testing.T) []string {
 	for _, kind := range quota.Kinds() {
 		add("stored ", string(kind))
 	}
-	for _, group := range []string{"protocol", "feature"} {
+	for _, group := range []string{"protocol", "feature", "feature/notify"} {
 		folders, err := os.ReadDir("../" + group)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, folder := range folders {
-			if folder.IsDir() {
+			if folder.IsDir() && folder.Name() != "notify" {
 				add("package "+group+"/", folder.Name())
 			}
 		}
