@@ -34,18 +34,25 @@ func (f *fence) Check(l *loop) {
 
 // Refuses reports whether the requests of c must not be served. If so, it has closed c.
 func (f *fence) Refuses(l *loop, c *conn) bool {
-	if !f.isClosed || c.kind() != Public {
+	if !f.isClosed || !f.isPublicClient(l, c) {
 		return false
 	}
 	f.closeClient(l, c)
 	return true
 }
 
+// isPublicClient reports whether the open connection c belongs to a public listener, and not to a
+// backend that pushes there.
+func (f *fence) isPublicClient(l *loop, c *conn) bool {
+	_, onlyPushes := l.protocolOf(c).(interface{ onlyPushes() })
+	return c.kind() == Public && !onlyPushes
+}
+
 // closeClients closes all connections except those of backends that do not subscribe. It does so in
 // one step, because nothing else may run in between.
 func (f *fence) closeClients(l *loop) {
 	l.eachConn(func(c *conn) {
-		if c.state == open && (c.kind() == Public || c.hasSubscriptions() || l.users.Of(c) != "") {
+		if c.state == open && (f.isPublicClient(l, c) || c.hasSubscriptions() || l.users.Of(c) != "") {
 			f.closeClient(l, c)
 		}
 	})

@@ -43,7 +43,7 @@ type Service struct {
 	Protocol Protocol
 	Match    func(first []byte) Match // Match is called with all input received so far.
 
-	// If Requests is true, the service handles HTTP requests on an admin listener, and Match is
+	// If Requests is true, the service handles the HTTP requests of backends, and Match is
 	// called once the request headers are complete. After a match, the connection uses Protocol
 	// until Protocol hands the connection over to net/http.
 	Requests bool

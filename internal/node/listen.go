@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"gopush/internal/gateway"
+	"gopush/internal/protocol/durablestreams"
 	"gopush/internal/web"
 )
 
@@ -59,7 +60,7 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	case gateway.Admin:
 		cfg.Routes = n.adminRoutes(ln)
 		admin := web.Admin(cfg)
-		n.servePushes(ln, admin)
+		n.servePushes(ln, "/", admin.PushesWith(durablestreams.LoopRoute()))
 		if c := n.settings.config(); c.Console == "on" {
 			admin.ServeConsole(web.ConsoleSettings{ClientURL: n.clientURL, NeedsToken: c.Auth == "token"})
 		}
@@ -73,12 +74,16 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	handler := n.noteProxies(n.storage.withLease(ln.WithWebSockets(public)))
 	if n.servesOnlyCentrifuge() {
 		handler = onlyCentrifuge(handler)
-	} else {
-		n.servePusherTriggers(ln, public)
 	}
 	if n.settings.config().PublicAPI {
 		cfg.Routes = n.adminRoutes(ln)
-		return web.WithPublicAPI(cfg, handler)
+		api := web.NewPublicAPI(cfg, handler, ln.TakeBack)
+		// This service comes first, so that it gets the connections that the listener takes back.
+		n.servePushes(ln, web.BackendPrefix+"/v1/", api.PushesWith(durablestreams.LoopRoute()))
+		handler = api
+	}
+	if !n.servesOnlyCentrifuge() {
+		n.servePushes(ln, "/apps/", public.SignedPushes) // These are the triggers of Pusher's API.
 	}
 	return handler
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"net"
 	"net/http"
 	"time"
@@ -8,11 +9,9 @@ import (
 	"gopush/internal/base/trust"
 	"gopush/internal/cluster/link"
 	"gopush/internal/gateway"
-	"gopush/internal/protocol/durablestreams"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/gopushcluster/legacyrpc"
 	"gopush/internal/protocol/httppush"
-	"gopush/internal/web"
 )
 
 // The URL paths for WebSocket clients.
@@ -59,14 +58,20 @@ func onlyCentrifuge(next http.Handler) http.Handler {
 	})
 }
 
-// servePushes lets the event loops handle plain HTTP pushes from backends. The admin handler
-// authorizes them.
-func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
+// servePushes lets the event loops handle plain HTTP pushes from backends, on connections whose
+// first request has a path with the given prefix. The pushers authorize them.
+func (n *Node) servePushes(ln *gateway.Listener, prefix string, pushers httppush.Pushers) {
 	pushes := &httppush.Protocol{
-		Pushers: admin.PushesWith(durablestreams.LoopRoute()), Requests: &n.gateway.Stats.PushRequests,
+		Pushers: pushers, Requests: &n.gateway.Stats.PushRequests,
 		Idle: time.Duration(n.settings.config().HTTPIdleTimeout),
 	}
-	ln.Serve(gateway.Service{Protocol: pushes, Match: pushes.Match, Requests: true})
+	start := []byte("POST " + prefix)
+	ln.Serve(gateway.Service{Protocol: pushes, Requests: true, Match: func(first []byte) gateway.Match {
+		if !bytes.HasPrefix(first, start) {
+			return gateway.No
+		}
+		return pushes.Match(first)
+	}})
 }
 
 // servePeers registers the protocols for other nodes and for processes of gopush-cluster. Both

@@ -1,15 +1,12 @@
 package node
 
 import (
-	"bytes"
 	"cmp"
 	"time"
 
 	"gopush/internal/access/quota"
 	"gopush/internal/config"
 	"gopush/internal/feature/occupancy"
-	"gopush/internal/gateway"
-	"gopush/internal/protocol/httppush"
 	"gopush/internal/protocol/pusher"
 	"gopush/internal/web"
 )
@@ -68,21 +65,6 @@ func (n *Node) pusherRoutes() []web.Route {
 }
 
 func (n *Node) countPusherConnections(app string) int { return pusher.CountConnections(n.gateway, app) }
-
-// servePusherTriggers lets the event loops of a public listener handle the triggers of Pusher's
-// API, as they do on admin listeners. Other requests go to net/http at once.
-func (n *Node) servePusherTriggers(ln *gateway.Listener, public *web.PublicHandler) {
-	pushes := &httppush.Protocol{
-		Pushers: public.SignedPushes, Requests: &n.gateway.Stats.PushRequests,
-		Idle: time.Duration(n.settings.config().HTTPIdleTimeout),
-	}
-	ln.Serve(gateway.Service{Protocol: pushes, Requests: true, Match: func(first []byte) gateway.Match {
-		if !bytes.HasPrefix(first, []byte("POST /apps/")) {
-			return gateway.No
-		}
-		return pushes.Match(first)
-	}})
-}
 
 // openPusherWebhooks creates the sender of the Pusher apps' webhooks. Call it after openEvents and
 // openPresence.

@@ -24,7 +24,8 @@ type listener struct {
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
 
-	isPublicAPI bool // this handler serves backends on a public listener; see WithPublicAPI
+	isPublicAPI bool             // this handler serves backends on a public listener; see PublicAPI
+	takeBack    http.HandlerFunc // see NewPublicAPI; may be nil
 
 	signedRoutes []*signedRoute
 	dates        dateCache // for the responses that event loops send

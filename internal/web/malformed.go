@@ -38,6 +38,9 @@ type requestState struct {
 	conn    net.Conn
 	handled bool  // a handler has received the request
 	written int64 // bytes written to the connection before this request
+
+	// These fields count the simple pushes in a row, up to this request and up to the previous one.
+	simplePushes, earlierSimplePushes int
 }
 
 type requestStateKey struct{}
@@ -63,7 +66,8 @@ func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateIdle:
 		if x, ok := h.conns.Load(c); ok {
-			*x.(*requestState) = requestState{conn: c, written: bytesWritten(c)}
+			request := x.(*requestState)
+			*request = requestState{conn: c, written: bytesWritten(c), earlierSimplePushes: request.simplePushes}
 		}
 	case http.StateClosed, http.StateHijacked:
 		if x, ok := h.conns.LoadAndDelete(c); ok && x.(*requestState).wasRefused(c) {

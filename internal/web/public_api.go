@@ -1,10 +1,14 @@
 package web
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
+	"gopush/internal/base/trust"
+	"gopush/internal/message"
 	"gopush/internal/wire/http1"
 )
 
@@ -18,22 +22,69 @@ const minPublicAPIKeyBytes = 32
 var errPublicAPIKey = unauthorized("api_key_missing",
 	fmt.Sprintf("this path needs an API key of at least %d bytes: send it as Authorization: Bearer SECRET", minPublicAPIKeyBytes))
 
-// WithPublicAPI returns a handler that serves the routes for backends below BackendPrefix, and
-// passes all other requests to next. Of cfg.Routes, it has only those with Route.Backend.
+// PublicAPI serves the routes for backends below BackendPrefix. Of Config.Routes, it has only those
+// with Route.Backend.
 //
 // Everybody can reach these routes, so each request needs a long API key in a header, wherever it
 // comes from. The responses have no CORS headers, because an API key does not belong in a web page.
-func WithPublicAPI(cfg Config, next http.Handler) http.Handler {
+type PublicAPI struct {
+	api  *AdminHandler
+	next http.Handler
+}
+
+// NewPublicAPI returns a PublicAPI that passes all other requests to next. The function takeBack is
+// gateway.Listener.TakeBack.
+func NewPublicAPI(cfg Config, next http.Handler, takeBack http.HandlerFunc) *PublicAPI {
 	api := &AdminHandler{listener: newListener(cfg, publicAPIHint)}
-	api.isPublicAPI = true
+	api.isPublicAPI, api.takeBack = true, takeBack
 	api.handleV1()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.EscapedPath(), BackendPrefix+"/") {
-			api.ServeHTTP(w, r)
-		} else {
-			next.ServeHTTP(w, r)
+	return &PublicAPI{api, next}
+}
+
+func (p *PublicAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.EscapedPath(), BackendPrefix+"/") {
+		p.api.ServeHTTP(w, r)
+	} else {
+		p.next.ServeHTTP(w, r)
+	}
+}
+
+// PushesWith is like AdminHandler.PushesWith, for the paths below BackendPrefix.
+func (p *PublicAPI) PushesWith(rt LoopRoute) func(from trust.Caller, peer string) loopPusher {
+	pushers := p.api.PushesWith(rt)
+	return func(from trust.Caller, peer string) loopPusher {
+		push := pushers(from, peer)
+		return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+			if !bytes.HasPrefix(r.Path, []byte(BackendPrefix+"/")) {
+				return nil, nil
+			}
+			r.Path = r.Path[len(BackendPrefix):]
+			return push(r)
 		}
-	})
+	}
+}
+
+const (
+	// pushesBeforeTakeBack is the number of simple pushes in a row after which a connection returns
+	// from net/http to an event loop. Moving it after each one would cost more than it saves.
+	pushesBeforeTakeBack = 8
+	maxSimplePushBytes   = 16 << 10
+)
+
+// returnToLoop is called when net/http has answered a push. The packages send all kinds of requests
+// on the same connections, and one such request must not slow down all later pushes.
+func (l *listener) returnToLoop(w http.ResponseWriter, r *http.Request, pushes []message.Push) {
+	state, ok := r.Context().Value(requestStateKey{}).(*requestState)
+	if !ok || l.takeBack == nil || r.ProtoMajor != 1 {
+		return
+	}
+	if r.ContentLength < 0 || r.ContentLength > maxSimplePushBytes || slices.ContainsFunc(pushes, needsHandler) {
+		return
+	}
+	state.simplePushes = state.earlierSimplePushes + 1
+	if state.simplePushes >= pushesBeforeTakeBack {
+		l.takeBack(w, r)
+	}
 }
 
 func publicAPIHint(*Config) string {

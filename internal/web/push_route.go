@@ -64,6 +64,7 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 			body = appendWarning(body, err)
 		}
 		head.send(w, body)
+		l.returnToLoop(w, r, pushes)
 	})
 }
 

@@ -6,7 +6,7 @@
 //
 // A push request is simple if it is small, and both the strict parser http1.Parse and the Pusher
 // accept it. When any other request arrives, the earlier requests are answered first. The
-// connection is then handed over to net/http permanently.
+// connection is then handed over to net/http, until gateway.Listener.TakeBack returns it.
 package httppush
 
 import (
@@ -30,7 +30,7 @@ type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []b
 // caller's address, as "IP:PORT".
 type Pushers func(from trust.Caller, peer string) Pusher
 
-// Protocol serves plain HTTP pushes on admin listeners. It must not be copied.
+// Protocol serves plain HTTP pushes. It must not be copied.
 type Protocol struct {
 	gateway.PushOnly
 
