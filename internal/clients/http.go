@@ -20,6 +20,7 @@ import (
 
 // HTTP obtains the grants for single requests to public listeners. All fields are required. Its
 // methods may block, and return the errors of Guard.Authorize and of authority.Authority.Resolve.
+// With the grant, a request gets the memory for its answer; see web.ReserveAnswer.
 type HTTP struct {
 	Guard    *Guard
 	Gateway  *gateway.Gateway
@@ -50,6 +51,9 @@ func (h *HTTP) admitSubscriber(r *http.Request, key string, need grant.Rights) (
 		return grant.Grant{}, err
 	}
 	g, err := h.Guard.Resolve(ctx, c, q)
+	if err == nil {
+		err = web.ReserveAnswer(r, key)
+	}
 	if err == nil && c.Pass.User() != "" {
 		err = h.hold(ctx, g)
 	}
@@ -98,8 +102,9 @@ func (h *HTTP) admitReader(r *http.Request, c grant.Claim, token string) (g gran
 	}
 	if err != nil {
 		h.Guard.Log.Debug("token refused", "key", c.Key, "err", err)
+		return g, err
 	}
-	return g, err
+	return g, web.ReserveAnswer(r, c.Key)
 }
 
 func (h *HTTP) question(r *http.Request, token string) authority.Question {

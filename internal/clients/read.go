@@ -49,6 +49,7 @@ func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, d
 	if err != nil {
 		return g, c.refuse(err, do)
 	}
+	do.Key = key
 	return g, nil
 }
 

@@ -62,6 +62,7 @@
 //	tls_handshake.go  the limits on concurrent TLS handshakes
 //	checker.go        checking tokens, and the other steps before a subscription that may block
 //	pages.go          reading missed messages from the store
+//	keyqueues.go      fairness between keys, and refusing requests that would begin too late
 //	replies.go        reserving memory for the replies of reads
 //	memory_budget.go  the total memory use, and its division
 //	pool.go           the workers for store reads and token checks

@@ -139,8 +139,8 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 }
 
 // advancePass delivers the current messages to the next connections of the subscriber set. The
-// argument "budget" is the maximum number of connections. advancePass returns the number of
-// connections visited, but at least 1.
+// argument "budget" is the maximum number of writes. advancePass returns the number that it has
+// used, but at least 1.
 func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget int) (n int) {
 	pass := set.pass
 	if pass.nextIndex == 0 {
@@ -155,6 +155,8 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 			}
 		}
 	}
+	weight := pass.weight()
+	budget = max(budget/weight, 1)
 	isDone := false
 	if set.views() != nil {
 		n, isDone = l.views.Advance(l, ref, set, budget)
@@ -170,7 +172,21 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 		pass.nextIndex = 0
 		l.inbox.sampler.choose(pass.current[0])
 	}
-	return max(n, 1)
+	return max(n*weight, 1)
+}
+
+// bytesPerWrite is the size of the messages that count as one write of a turn's budget.
+const bytesPerWrite = 4 << 10
+
+// weight returns how many writes the delivery to one connection counts as. Each connection with TLS
+// gets its own copy of the messages, and max_memory_bytes is enforced between turns, so a turn must
+// not make hundreds of large copies.
+func (pass *fanoutPass) weight() int {
+	bytes := 0
+	for _, m := range pass.current {
+		bytes += m.Size()
+	}
+	return max(bytes/bytesPerWrite, 1)
 }
 
 // takePending releases the messages of the finished pass, and moves the next messages from

@@ -43,6 +43,7 @@ type sharedParts struct {
 	tls       handshakes
 	checker   checker
 	pages     pageReader
+	keyQueues keyQueues
 	replies   replyBudget
 	memory    memoryBudget
 	pool      *pool
@@ -90,6 +91,7 @@ func newGateway(cfg Config) *Gateway {
 	g.refusals = refusalLog{log: cfg.Log}
 	g.checker = checker{cfg: &g.cfg, slots: make(chan struct{}, g.pool.MaxWorkers)}
 	g.pages = pageReader{cfg: &g.cfg, limits: &g.limits, replies: &g.replies, checker: &g.checker}
+	g.keyQueues = keyQueues{limit: g.memory.ReplyLimit}
 	g.replies = replyBudget{maxReaders: cfg.Readers, limit: g.memory.ReplyLimit}
 	g.memory = memoryBudget{limits: &g.limits, loops: &g.loops}
 	g.inspector = scans{running: make(chan struct{}, 1)}

@@ -74,6 +74,12 @@ type pendingJob struct {
 	atomic.Pointer[func(context.Context) jobResult]
 }
 
+func newPendingJob(work func(context.Context) jobResult) *pendingJob {
+	e := new(pendingJob)
+	e.Store(&work)
+	return e
+}
+
 // RunRead reserves "size" bytes for a reply and runs the function "work" in the worker pool. The
 // loop then runs the callback that "work" returns. A size of 0 means a short reply that needs no
 // reservation. The argument p is the request state of the connection.
@@ -83,15 +89,23 @@ type pendingJob struct {
 // to that consumer, and the other consumers of its group would not get them. Both callbacks arrive
 // through the inbox, and must release the reservation.
 func (jb *jobs) RunRead(l *loop, conn id, p *requestState, size int64, work func(context.Context) jobResult, refused func(*loop)) {
-	var from fair.Address
-	if c := l.find(conn); c != nil {
-		from = l.peers.Address(l, c)
-	}
-	e := new(pendingJob)
-	e.Store(&work)
+	e := newPendingJob(work)
 	if size > 0 {
 		p.job = e
 	}
+	jb.submit(l, jb.addressOf(l, conn), size, e, refused)
+}
+
+// addressOf returns the address of a connection, or the zero value if it has ended.
+func (jb *jobs) addressOf(l *loop, conn id) fair.Address {
+	if c := l.find(conn); c != nil {
+		return l.peers.Address(l, c)
+	}
+	return fair.Address{}
+}
+
+// submit is the part of RunRead that any goroutine may call.
+func (jb *jobs) submit(l *loop, from fair.Address, size int64, e *pendingJob, refused func(*loop)) {
 	run := func() {
 		work := e.Swap(nil)
 		if work == nil {

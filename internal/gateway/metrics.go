@@ -42,6 +42,8 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	gauge(reg, "gopush_memory_bytes", "Memory used by connections: queued output, incomplete input, and requests and resumes in progress.", g.MemoryUsed)
 	gauge(reg, "gopush_memory_max_bytes", "Maximum memory for all connections together (max_memory_bytes).", g.memory.Limit)
 	gauge(reg, "gopush_resumes_waiting", "Resuming subscriptions that are waiting for memory to read their missed messages.", s.WaitingForMemory.Load)
+	gauge(reg, "gopush_requests_waiting", "Calls and HTTP reads that wait behind other requests for the same key.", g.keyQueues.Waiting.Load)
+	counter(reg, "gopush_requests_shed_total", "Calls and HTTP reads that were not run, because they would have begun too late or their client had left.", nil, &g.keyQueues.Refused)
 	gauge(reg, "gopush_inbox_bytes", "Bytes of message payloads that are queued for the event loops.", func() int64 {
 		return g.loops.Sum(func(l *loop) int64 { return l.inbox.bytes.Load() })
 	})

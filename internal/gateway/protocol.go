@@ -69,6 +69,12 @@ type Step struct {
 	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
 	Busy     []byte // the answer if too many jobs are queued to run Work
 
+	// MaxWait is for clients that give up after a timeout. If it is not 0, Work waits in the queue
+	// of Key, and the client gets the answer Busy unless Work can begin within that time. If MaxReply
+	// is set too, Work must only read, because it does not run for a client that has left.
+	MaxWait time.Duration
+	Key     string // empty for work on several keys
+
 	// Ask is like Work, but for work that waits for the application's backend. It takes no worker
 	// from the store's reads, and its context has no timeout. MaxReply and Short do not apply.
 	Ask func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
@@ -106,6 +112,9 @@ type Gap struct {
 // PushOnly implements the subscription methods of Protocol as stubs. Protocols whose clients never
 // subscribe can embed it.
 type PushOnly struct{}
+
+// onlyPushes marks the protocols that embed PushOnly.
+func (PushOnly) onlyPushes() {}
 
 // Joined implements Protocol.
 func (PushOnly) Joined(_ Session, dst []byte, _ []Join) ([]byte, bool) { return dst, false }

@@ -2,12 +2,14 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync"
 	"time"
 
 	"gopush/internal/base/fair"
 	"gopush/internal/base/sleep"
+	"gopush/internal/message"
 )
 
 // The responses that net/http sends count towards max_memory_bytes, too. A handler that reads
@@ -15,24 +17,59 @@ import (
 // by its connection, until the client has taken it. While these unsent responses use more than a
 // quarter of max_memory_bytes, further reads wait. Above a half, their connections are closed.
 
+// maxHTTPWait is how long an HTTP request may wait in the queue of its key.
+const maxHTTPWait = 20 * time.Second
+
+var errTooManyReads = fmt.Errorf("%w: too many requests wait for memory (max_memory_bytes) or for the store", message.ErrUnavailable)
+
 // ReserveRead waits for the memory with which an HTTP handler reads and encodes a page of maxBytes
-// bytes, or one larger message. It fails only if ctx ends. The handler must read with the returned
-// context, and call release before it writes. Further calls of release do nothing.
-func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, maxBytes int) (_ context.Context, release func(), err error) {
-	size, deadline := reservationFor(max(maxBytes, g.limits.Load().MaxMessageBytes)), time.Now().Add(maxMemoryWait)
-	for {
-		reserved := make(chan struct{})
-		g.replies.Reserve(from, size, func() { close(reserved) })
-		// A reservation cannot be cancelled. The wait is limited, because earlier reads time out.
-		if <-reserved; ctx.Err() == nil && g.hasRoomForResponse(from, deadline) {
-			ctx, cancel := context.WithTimeout(ctx, 2*g.cfg.StoreTimeout)
-			return ctx, sync.OnceFunc(func() { cancel(); g.replies.Finish(size) }), nil
+// bytes of key, or one larger message. If maxBytes is 0, it waits only in the queue of the key. If
+// ctx ends or the wait would be too long, the error wraps message.ErrUnavailable.
+//
+// The returned context limits the time for a single read. The handler must call release before it
+// writes. Further calls of release do nothing.
+func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, key string, maxBytes int) (_ context.Context, release func(), err error) {
+	began := time.Now()
+	t := &ticket{key: key, from: from, maxRunning: maxReadsPerKey, deadline: began.Add(maxHTTPWait)}
+	t.hasLeft = func() bool { return ctx.Err() != nil }
+	if maxBytes > 0 {
+		t.size = reservationFor(max(maxBytes, g.limits.Load().MaxMessageBytes))
+	}
+	finish := func() {
+		g.replies.Finish(t.size)
+		g.keyQueues.Leave(t)
+	}
+	for g.awaitMemory(t) {
+		if !t.isWanted(time.Now()) {
+			g.keyQueues.Refused.Add(1)
+			finish()
+			break
 		}
-		g.replies.Finish(size)
-		if err := sleep.For(ctx, memoryPollInterval); err != nil {
-			return nil, nil, err
+		if t.size == 0 || g.hasRoomForResponse(from, began.Add(maxMemoryWait)) {
+			ctx, cancel := context.WithTimeout(ctx, 2*g.cfg.StoreTimeout)
+			return ctx, sync.OnceFunc(func() { cancel(); finish() }), nil
+		}
+		finish()
+		if sleep.For(ctx, memoryPollInterval) != nil {
+			break
 		}
 	}
+	return nil, nil, errTooManyReads
+}
+
+// awaitMemory reports whether t was admitted and has got its memory. The wait cannot be cancelled,
+// but it is limited, because earlier reads time out.
+func (g *Gateway) awaitMemory(t *ticket) bool {
+	decided := make(chan bool, 1)
+	t.decide = func(isAdmitted bool) {
+		if isAdmitted && t.size > 0 {
+			g.replies.Reserve(t.from, t.size, func() { decided <- true })
+		} else {
+			decided <- isAdmitted
+		}
+	}
+	g.keyQueues.Enter(t)
+	return <-decided
 }
 
 // hasRoomForResponse reports whether the unsent responses leave room for another one. It makes room

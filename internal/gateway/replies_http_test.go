@@ -27,6 +27,7 @@ func gatewayForPages() *Gateway {
 	g := &Gateway{cfg: Config{StoreTimeout: time.Second, Log: slog.New(slog.DiscardHandler)}}
 	g.limits.Store(&Limits{MaxMemory: 16 * testPageBytes})
 	g.memory.limits, g.memory.loops, g.replies.limit = &g.limits, &g.loops, g.memory.ReplyLimit
+	g.keyQueues.limit = g.memory.ReplyLimit
 	return g
 }
 
@@ -38,7 +39,7 @@ func requestPages(t *testing.T, g *Gateway, from string, count int) (clients []n
 		t.Cleanup(func() { client.Close() })
 		c := &httpConn{prefixedConn: prefixedConn{Conn: pipeFrom{server, addr}}, g: g, socket: server}
 		go func() {
-			if _, release, err := g.ReserveRead(t.Context(), fair.AddressOf(addr), len(page)); err == nil {
+			if _, release, err := g.ReserveRead(t.Context(), fair.AddressOf(addr), "k", len(page)); err == nil {
 				release()
 				c.Write(page)
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"gopush/internal/message"
 )
@@ -45,6 +46,9 @@ type call struct {
 	done      bool  // the result is available in the field "receipts" or "reply"
 	isAside   bool  // the call is in requestState.aside
 
+	key      string    // see Step.Key
+	deadline time.Time // the end of Step.MaxWait, or zero
+
 	hasLeft atomic.Bool // see message.Caller; written by the loop, read by anyone
 
 	// The loop owns the fields "receipts", "reply" and "callback" once the field "done" is set.
@@ -54,7 +58,7 @@ type call struct {
 	singlePush       [1]message.Push         // storage for a request with a single push
 	work             work                    // runs when all earlier calls have been answered
 	short            shortWork               // tried before call.work; nil if absent or already tried
-	busyReply        []byte                  // the reply if the pool's queue is full
+	busyReply        []byte                  // the reply if the work is refused
 	postReceiptsFunc func([]message.Receipt) // the method value call.postReceipts, allocated once
 	completeFunc     func(*loop)             // the method value call.complete, allocated once
 }
@@ -153,6 +157,9 @@ func (rq *requests) Abandon(l *loop, p *requestState) {
 	p.stopWaiting()
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
+			if !call.done {
+				call.reserved = 0 // The work has not started, so it has reserved nothing yet.
+			}
 			call.appendAnswer(nil, true) // The answer is discarded, but building it updates counters.
 			rq.endCall(l, call)
 		}
@@ -315,6 +322,9 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	call := rq.newCall(l)
 	call.conn, call.bytes, call.exclusive, call.rereads = c.id, n, true, n == 0
 	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
+	if do.MaxWait > 0 {
+		call.key, call.deadline = do.Key, time.Now().Add(do.MaxWait)
+	}
 	if call.short = do.Short; do.Ask != nil {
 		call.work, call.asks, call.reserved, call.short = do.Ask, true, 0, nil
 	}
@@ -341,11 +351,10 @@ func (rq *requests) startOldestWork(l *loop, p *requestState) {
 			call.complete(l)
 		}, len(reply) / resultBytesPerEffort}
 	}
-	refused := func(l *loop) { l.requests.refuseCall(l, p, call) }
 	if call.asks {
-		l.jobs.RunAsk(l, run, refused)
+		l.jobs.RunAsk(l, run, func(l *loop) { l.requests.RefuseCall(l, p, call) })
 	} else {
-		l.jobs.RunRead(l, call.conn, p, call.reserved, run, refused)
+		l.jobs.RunCall(l, p, call, run)
 	}
 }
 
@@ -355,7 +364,7 @@ func (rq *requests) startOldestWork(l *loop, p *requestState) {
 func (rq *requests) startShortWork(l *loop, p *requestState, call *call) {
 	short, work, reserved := call.short, call.work, call.reserved
 	call.short, call.work, call.reserved = nil, nil, reservationFor(ShortReply)
-	l.jobs.RunRead(l, call.conn, p, call.reserved, func(ctx context.Context) jobResult {
+	l.jobs.RunCall(l, p, call, func(ctx context.Context) jobResult {
 		reply, ok := short(ctx, nil)
 		return jobResult{func(l *loop) {
 			if ok || l.find(call.conn) == nil {
@@ -367,11 +376,11 @@ func (rq *requests) startShortWork(l *loop, p *requestState, call *call) {
 			call.work, call.reserved = work, reserved
 			l.requests.startOldestWork(l, p)
 		}, len(reply) / resultBytesPerEffort}
-	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
+	})
 }
 
-// refuseCall answers a call whose work the pool has rejected.
-func (rq *requests) refuseCall(l *loop, p *requestState, call *call) {
+// RefuseCall answers a call whose work will not run.
+func (rq *requests) RefuseCall(l *loop, p *requestState, call *call) {
 	if call.rereads {
 		// Close the connection. Otherwise Protocol.Read would get the request again and answer it a
 		// second time.

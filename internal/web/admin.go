@@ -54,12 +54,17 @@ func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Reques
 				return
 			}
 		}
+		r, release := l.withReservation(r)
+		defer release()
 		found, err := handle(w, r)
 		if err != nil {
+			release()
 			l.sendError(w, r, err)
 			return
 		}
-		sendJSON(w, http.StatusOK, found)
+		body := EncodeJSON(found)
+		release()
+		SendJSON(w, body)
 	})
 }
 

@@ -114,13 +114,16 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 // readPage waits for memory, and reads and encodes the page that starts at the given message ID. It
 // also returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64) (page []byte, last int64, err error) {
-	ctx, release, err := h.cfg.ReserveRead(ctx, h.callerAddress, maxPageBytes)
+	readCtx, release, err := h.cfg.ReserveRead(ctx, h.callerAddress, h.grant.Key(), maxPageBytes)
 	if err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
+		if ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", errCallerDisconnected, ctx.Err())
+		}
+		return nil, 0, err
 	}
 	defer release()
 	found, err := grant.Use(h.grant, grant.History, func(key string) ([]message.Message, error) {
-		return h.cfg.Keys.Range(ctx, key, from, h.lastID, false, 0, maxPageBytes)
+		return h.cfg.Keys.Range(readCtx, key, from, h.lastID, false, 0, maxPageBytes)
 	})
 	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); err != nil || len(found) == 0 {
 		return nil, 0, err

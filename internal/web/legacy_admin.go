@@ -122,18 +122,18 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 	push := message.Push{Payload: payload, Text: true, IdemKey: idempotencyKey}
 	// The pushes of all keys at once would take too much memory. The first pass only checks the
 	// lifetimes, so that a refused request pushes nothing.
-	for chunk := range slices.Chunk(keys, MaxBatchItems) {
+	for chunk := range keys.chunks() {
 		if err := l.setExpire(r, copyPushForKeys(chunk, push)); err != nil {
 			return nil, err
 		}
 	}
-	var failed []string
-	for chunk := range slices.Chunk(keys, MaxBatchItems) {
+	var failed []byte
+	for chunk := range keys.chunks() {
 		pushes := copyPushForKeys(chunk, push)
 		if err := l.setExpire(r, pushes); err != nil {
 			return nil, err
 		}
-		failed = append(failed, l.collectFailedKeys(r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))...)
+		failed = l.appendFailedKeys(failed, r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))
 	}
 	return encodeFailedKeys(failed), nil
 }
@@ -147,8 +147,9 @@ func (l *legacyAPI) parseManyInLoop(_ []byte, r *http1.Request) []message.Push {
 	if !ok || err != nil || !isPlainText(r) {
 		return nil
 	}
-	payload, keys, err := l.parseMany(r.Body)
+	payload, list, err := l.parseMany(r.Body)
 	idempotencyKey, ok := readIdempotencyKeyInLoop(r)
+	keys := strings.SplitN(string(list), ",", MaxBatchItems+1)
 	if err != nil || !ok || len(keys) > MaxBatchItems {
 		return nil
 	}
@@ -156,27 +157,27 @@ func (l *legacyAPI) parseManyInLoop(_ []byte, r *http1.Request) []message.Push {
 }
 
 func (l *legacyAPI) appendManyResponse(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
-	a := legacyResponse{status: http.StatusOK, data: encodeFailedKeys(l.collectFailedKeys(route, pushes, receipts))}
+	a := legacyResponse{status: http.StatusOK, data: encodeFailedKeys(l.appendFailedKeys(nil, route, pushes, receipts))}
 	return a.appendTo(dst), responseHeader{status: a.status, contentType: legacyContentType}
 }
 
-// collectFailedKeys returns the keys of those pushes that failed.
-func (l *legacyAPI) collectFailedKeys(route string, pushes []message.Push, receipts []message.Receipt) (failed []string) {
+// appendFailedKeys appends the keys of those pushes that failed as JSON, each after a comma.
+func (l *legacyAPI) appendFailedKeys(failed []byte, route string, pushes []message.Push, receipts []message.Receipt) []byte {
 	for i := range receipts {
 		if err := receipts[i].Err; err != nil {
 			l.reportError(route, err)
-			failed = append(failed, pushes[i].Key)
+			failed = appendJSONString(append(failed, ','), pushes[i].Key)
 		}
 	}
 	return failed
 }
 
 // encodeFailedKeys returns the response data that lists the failed keys, or nil if there are none.
-func encodeFailedKeys(failed []string) legacyData {
+func encodeFailedKeys(failed []byte) legacyData {
 	if failed == nil {
 		return nil
 	}
-	return literalData(EncodeJSON(map[string][]string{"fk": failed}))
+	return literalData(slices.Concat([]byte(`{"fk":[`), failed[1:], []byte("]}")))
 }
 
 // copyPushForKeys returns a copy of p for each key.
@@ -191,26 +192,19 @@ func copyPushForKeys(keys []string, p message.Push) []message.Push {
 
 // parseMany parses {"m":"JSON text","k":"k1,k2,…"} and does not retain body. It removes duplicate
 // keys.
-func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys []string, err error) {
-	var members map[string]string
+func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys keyList, err error) {
+	var members map[memberLetter]string
 	if json.Unmarshal(body, &members) != nil {
-		return nil, nil, BadBody("the body is not an object of strings")
+		return nil, "", BadBody("the body is not an object of strings")
 	}
-	if payload = []byte(members["m"]); !json.Valid(payload) {
-		return nil, nil, BadBody("m is not exactly one JSON value, as text")
+	if payload = []byte(members['m']); !json.Valid(payload) {
+		return nil, "", BadBody("m is not exactly one JSON value, as text")
 	}
-	seen := make(map[string]bool)
-	for key := range strings.SplitSeq(members["k"], ",") {
-		if key != "" && !seen[key] {
-			seen[key] = true
-			keys = append(keys, key)
-		}
-	}
-	if keys == nil {
-		return nil, nil, BadBody("k names no key")
+	if keys = keyList(members['k']).unique(); keys == "" {
+		return nil, "", BadBody("k names no key")
 	}
 	if maxBytes := l.cfg.Settings().MaxMessageBytes; len(payload) > maxBytes {
-		return nil, nil, fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(payload), maxBytes)
+		return nil, "", fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(payload), maxBytes)
 	}
 	return payload, keys, nil
 }

@@ -33,7 +33,7 @@ type Route struct {
 
 	// JSON handles a request, and returns an error or the value to send as JSON with the status
 	// 200. The request's context has a timeout. If the path has the wildcard {key}, its value has
-	// already been validated.
+	// already been validated. Only a GET request has memory for a large answer; see reservation.go.
 	JSON func(r *http.Request) (any, error)
 
 	// Serve is used instead of JSON by a route that writes its own response, such as a stream. It
@@ -63,7 +63,7 @@ func (l *listener) addRoute(rt Route) {
 	if rt.Serve != nil {
 		h = l.withErrorResponse(l.withCaller(rt.Serve))
 	} else {
-		handle := func(_ http.ResponseWriter, r *http.Request) (any, error) { return rt.JSON(r) }
+		handle := rt.serveInTurn
 		if rt.Audit != "" {
 			handle = l.withAudit(rt.Audit, handle)
 		}

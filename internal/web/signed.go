@@ -70,6 +70,9 @@ func (l *listener) addSignedRoute(method, path string, verify func(*SignedReques
 			return nil, err
 		}
 		markAuthenticated(r)
+		if err := ReserveAnswer(r, ""); err != nil {
+			return nil, err
+		}
 		return l.serveSigned(w, r, handle)
 	})})
 	if entry.isSigned = true; method == http.MethodPost {

@@ -126,7 +126,7 @@ type Config struct {
 	Level          *slog.LevelVar // the log level that /loglevel reads and sets
 
 	// ReserveRead is gateway.Gateway.ReserveRead. If it is nil, the memory for reads is unlimited.
-	ReserveRead func(ctx context.Context, from fair.Address, maxBytes int) (_ context.Context, release func(), err error)
+	ReserveRead func(ctx context.Context, from fair.Address, key string, maxBytes int) (_ context.Context, release func(), err error)
 
 	BodyBudget *BodyBudget // if nil, the memory for bodies is unlimited
 	Metrics    *Metrics
@@ -194,7 +194,7 @@ func (cfg *Config) setDefaults() {
 		cfg.Level = new(slog.LevelVar)
 	}
 	if cfg.ReserveRead == nil {
-		cfg.ReserveRead = func(ctx context.Context, _ fair.Address, _ int) (context.Context, func(), error) {
+		cfg.ReserveRead = func(ctx context.Context, _ fair.Address, _ string, _ int) (context.Context, func(), error) {
 			return ctx, func() {}, nil
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"gopush/internal/testkit"
 )
 
 // largeMessageBytes is more than a socket holds, and less than the default limits.
@@ -33,9 +31,9 @@ func sendOversizedInput(c *cell) {
 
 const (
 	maxMemoryBytes = 16 << 20
-	plannedBytes   = 2 * maxMemoryBytes // as docs/operate/run.md says
+	plannedBytes   = 2*maxMemoryBytes + 48<<20 // as docs/operate/run.md says
 	// stalledClients hold more than plannedBytes if each has its own copy of a large message.
-	stalledClients = 48
+	stalledClients = 110
 )
 
 // stallClients lets many clients ask for a large message without reading it.
@@ -53,7 +51,7 @@ func stallClients(c *cell) {
 		reader := r.admit(r.fill().newUser())
 		r.expectDelivery(reader, r.pushWith("", largeMessageBytes))
 	}
-	before := c.liveHeap()
+	before := c.node().PeakHeap()
 	for range stalledClients {
 		client := r.newUser()
 		if client.Stall(); isStored {
@@ -66,33 +64,15 @@ func stallClients(c *cell) {
 		r.pushWith("", largeMessageBytes)
 	}
 	c.check("memory", func() string {
-		if growth := c.measureGrowth(before); growth > plannedBytes {
-			return fmt.Sprintf("%d stalled clients take %d MiB", stalledClients, growth>>20)
+		c.awaitTime(time.Now().Add(shortWait))
+		c.node().AwaitQuietHeap()
+		growth := c.node().PeakHeap() - before
+		c.t.Logf("the peak of the heap has grown by %d MiB", growth>>20)
+		if growth > plannedBytes {
+			return fmt.Sprintf("%d stalled clients take up to %d MiB", stalledClients, growth>>20)
 		}
 		return ""
 	})
-}
-
-// measureGrowth returns by how many bytes the node's heap has grown. The node may not have handled
-// all requests yet, or need more memory while it does, so the function waits for the expected
-// result.
-func (c *cell) measureGrowth(before int) (growth int) {
-	c.awaitTime(time.Now().Add(shortWait))
-	testkit.Poll(func() bool {
-		growth = c.liveHeap() - before
-		return growth <= plannedBytes
-	})
-	return growth
-}
-
-// liveHeap returns the bytes of the node's heap after a garbage collection.
-func (c *cell) liveHeap() int {
-	testkit.DoHTTP(c.t, "GET", c.node().OpsURL("/debug/pprof/heap?gc=1"), "")
-	bytes, ok := c.node().Stat("memory")["heap_alloc"].(float64)
-	if !ok {
-		c.t.Fatal("the node does not report its heap")
-	}
-	return int(bytes)
 }
 
 // useUpShare lets one user store data in ever new keys, until the node refuses because of the

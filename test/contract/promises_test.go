@@ -144,7 +144,7 @@ func promises() []promise {
 			scenarios: []scenario{
 				{name: "oversized", run: sendOversizedInput, settings: settings{lines: "max_message_bytes = 4096"}},
 				{
-					name: "stalled", run: stallClients, isAlone: true, settings: settings{lines: fmt.Sprint("max_memory_bytes = ", maxMemoryBytes)},
+					name: "stalled", run: stallClients, isAlone: true, settings: settings{lines: fmt.Sprint("max_memory_bytes = ", maxMemoryBytes), hasDefaultGC: true},
 					applies: func(p *contract.Path) bool { return p.Kind == contract.Subscription || p.Kind == contract.Read },
 				},
 			},

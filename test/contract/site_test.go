@@ -29,6 +29,8 @@ type settings struct {
 	hasWebhook bool // the Pusher app has a webhook
 	hasEvents  bool // the backend gets events, and the pongs of Pusher users acknowledge
 	hasPeer    bool // see site.peer
+	// hasDefaultGC makes the node collect garbage as it does in production.
+	hasDefaultGC bool
 	// lacksWebPush turns Web Push off, so that the server API's unsubscribe does not need the
 	// store.
 	lacksWebPush bool
@@ -99,7 +101,11 @@ func (w *site) startNode(t *testing.T, dir string) {
 		flags = append(flags, w.push.Flags()...)
 		flags = append(flags, "--phone-app", w.phones.Apps())
 	}
-	w.node = testkit.StartNodeIn(t, dir, flags...)
+	program := []string{testkit.BinaryPath()}
+	if w.settings.hasDefaultGC {
+		program = []string{"env", "GOGC=100", testkit.BinaryPath()}
+	}
+	w.node = testkit.StartNodeWith(t, dir, program, flags...)
 }
 
 // configuration returns the configuration file. Its timeouts outlast the hooks that cells hold.

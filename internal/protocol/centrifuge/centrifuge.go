@@ -217,9 +217,13 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil, nil
 }
 
+// maxWait is how long a command may wait for its turn. By default, the SDKs give up after 5 seconds.
+const maxWait = 4 * time.Second
+
 // answerLater makes the gateway answer the command with the given ID with the result of work, which
 // may block.
 func (f format) answerLater(id uint32, do *gateway.Step, work func(context.Context) (*reply, error)) {
+	do.MaxWait = maxWait
 	do.Busy = f.appendAnswer(nil, id, nil, clients.ErrBusy)
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		answer, err := work(ctx)

@@ -96,12 +96,13 @@ func (p *Protocol) callStream(s gateway.Session, c *client, cmd *command, do *ga
 	call := streamCall{&p.cfg, c.format, cmd.ID, g, offset, s.ReadReport()}
 	switch {
 	case cmd.RPC.Method == readMethod:
-		do.Work, do.MaxReply = call.read, max(partBytes, s.Limits().MaxPendingBytes)
+		do.Work, do.MaxReply = call.read, max(partBytes, message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes))
 	case s.Limits().Namespaces.For(key).Streams.AllowsStop:
 		do.Work = call.stop
 	default:
 		return clients.Explained{Code: clients.ErrDenied, Cause: errStopDenied}
 	}
+	do.Key, do.MaxWait = key, maxWait
 	do.Busy = c.format.appendAnswer(nil, cmd.ID, nil, clients.ErrBusy)
 	return nil
 }

@@ -53,7 +53,7 @@ func (s *Server) read(r *request) error {
 		return errScript
 	}
 	largest := max(pageBytes, message.MaxStreamBatchBytes(s.cfg.Settings().MaxMessageBytes))
-	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), largest)
+	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), r.key, largest)
 	if err != nil {
 		return errBusy
 	}

@@ -232,15 +232,18 @@ func (l live) Gap(s gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, 
 			rd.end(s, do, nil)
 			return
 		}
-		l.check(rd, do, true)
+		l.check(s, rd, do, true)
 	})
 	return dst, true
 }
 
 // check asks the store whether a new request of the reader would be refused, and if so, ends the
 // response with that error. If mustEnd is set, it ends the response in any case.
-func (l live) check(rd *reader, do *gateway.Step, mustEnd bool) {
+func (l live) check(s gateway.Session, rd *reader, do *gateway.Step, mustEnd bool) {
 	key, streamID, offset := rd.key, rd.streamID, rd.offset
+	if mustEnd { // An idle reader is at the end of its stream, where a read finds no data.
+		do.MaxReply = message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes)
+	}
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		page, err := l.streams.Read(ctx, key, offset, 1)
 		if page.ID != 0 && page.ID != streamID {
@@ -261,9 +264,9 @@ func (l live) check(rd *reader, do *gateway.Step, mustEnd bool) {
 func (l live) checkIfIdle(s gateway.Session, rd *reader) {
 	if !rd.isActive && !rd.isQueued {
 		rd.isQueued = true
-		s.DoLater(func(_ gateway.Session, do *gateway.Step) {
+		s.DoLater(func(s gateway.Session, do *gateway.Step) {
 			if rd.isQueued = false; !rd.isDone {
-				l.check(rd, do, false)
+				l.check(s, rd, do, false)
 			}
 		})
 	}

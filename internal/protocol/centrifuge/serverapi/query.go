@@ -3,6 +3,7 @@ package serverapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"gopush/internal/peers"
@@ -48,12 +49,14 @@ func (a *API) presence(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	members, err := a.cfg.Presence.Members(c.ctx, key, maxListed)
-	byClient := make(map[string]*centrifuge.ClientInfo, len(members))
-	for i := range members {
-		byClient[members[i].Client] = centrifuge.NewClientInfo(&members[i])
-	}
-	return map[string]any{"presence": byClient}, err
+	return c.read(key, usualResultBytes, func() (any, error) {
+		members, err := a.cfg.Presence.Members(c.ctx, key, maxListed)
+		byClient := make(map[string]*centrifuge.ClientInfo, len(members))
+		for i := range members {
+			byClient[members[i].Client] = centrifuge.NewClientInfo(&members[i])
+		}
+		return map[string]any{"presence": byClient}, err
+	})
 }
 
 func (a *API) presenceStats(c *call) (any, error) {
@@ -73,14 +76,39 @@ func (a *API) history(c *call) (any, error) {
 	if err := a.checkHistoryKey(r.Channel); err != nil {
 		return nil, err
 	}
-	result, failure := a.cfg.Centrifuge.History(c.ctx, &r, web.MaxBatchBytes)
-	switch {
-	case failure == nil:
-		return result, nil
-	case failure.Code == codeLimit:
-		return nil, newError(codeLimit, "the messages have more than %d bytes; set a lower limit, and continue with since", web.MaxBatchBytes)
+	// Most histories are short, and a smaller reservation allows more of them at once.
+	for _, maxBytes := range []int{usualResultBytes, web.MaxBatchBytes} {
+		isTooLong := false
+		result, err := c.read(r.Channel, maxBytes, func() (any, error) {
+			result, failure := a.cfg.Centrifuge.History(c.ctx, &r, maxBytes)
+			if failure != nil {
+				isTooLong = failure.Code == codeLimit
+				return nil, fromProtocolError(failure)
+			}
+			return result, nil
+		})
+		if !isTooLong {
+			return result, err
+		}
 	}
-	return nil, fromProtocolError(failure)
+	return nil, newError(codeLimit, "the messages have more than %d bytes; set a lower limit, and continue with since", web.MaxBatchBytes)
+}
+
+// usualResultBytes is the size of the result for which a command first reserves memory.
+const usualResultBytes = 2 << 20
+
+// read waits for the memory for a result of maxBytes, and then builds and encodes the result.
+func (c *call) read(key string, maxBytes int, build func() (any, error)) (any, error) {
+	release, err := c.caller.ReserveRead(c.ctx, key, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	result, err := build()
+	if err != nil {
+		return nil, err
+	}
+	return json.RawMessage(web.EncodeJSON(result)), nil
 }
 
 // removeHistory deletes the messages of a key. The key keeps its last ID and its consumer groups.

@@ -1,0 +1,34 @@
+package testkit
+
+import "time"
+
+// PeakHeap returns the largest size that the node's heap has had, in bytes, including garbage. The
+// runtime never gives back address space, so no peak is too short to be seen.
+func (n *Node) PeakHeap() int {
+	n.T.Helper()
+	return n.memoryStat("heap_sys")
+}
+
+// AwaitQuietHeap waits until the node makes no more large allocations.
+func (n *Node) AwaitQuietHeap() {
+	n.T.Helper()
+	const period, quietBytes = 300 * time.Millisecond, 2 << 20
+	since, allocated := time.Now(), n.memoryStat("total_alloc")
+	Eventually(n.T, "the node stops allocating", func() bool {
+		if time.Since(since) < period {
+			return false
+		}
+		before := allocated
+		since, allocated = time.Now(), n.memoryStat("total_alloc")
+		return allocated-before < quietBytes
+	})
+}
+
+func (n *Node) memoryStat(name string) int {
+	n.T.Helper()
+	bytes, ok := n.Stat("memory")[name].(float64)
+	if !ok {
+		n.T.Fatalf("the node does not report %s", name)
+	}
+	return int(bytes)
+}

@@ -1,0 +1,78 @@
+package web
+
+import (
+	"context"
+	"net/http"
+)
+
+// Every GET request to a JSON route waits for its turn before it reads anything, and keeps the turn
+// until its answer is encoded. The connection then counts the answer until the caller has read it.
+// The routes need no code for this:
+//
+//   - A route for backends reserves memory when the API key has been checked.
+//   - A route for clients reserves memory when package clients grants access. So neither a refused
+//     client nor a slow hook holds any.
+//   - A route for operators must work while the memory is in use, so only the number of its
+//     concurrent requests is limited.
+
+// answerFactor is the size for which an answer is planned, as a multiple of the largest message.
+// An answer has a text both as a string and in base64.
+const answerFactor = 2
+
+// A reservation is the turn of one request. Only the request's goroutine uses it.
+type reservation struct {
+	listener *listener
+	release  func() // nil until the turn has begun
+}
+
+type reservationKey struct{}
+
+// withReservation returns a request for which ReserveAnswer works, and the function that ends the
+// reservation.
+func (l *listener) withReservation(r *http.Request) (_ *http.Request, release func()) {
+	if r.Method != http.MethodGet {
+		return r, func() {}
+	}
+	res := &reservation{listener: l}
+	return r.WithContext(context.WithValue(r.Context(), reservationKey{}, res)), func() {
+		if res.release != nil {
+			res.release()
+		}
+	}
+}
+
+// ReserveAnswer waits for the memory with which r reads from key and encodes its answer. It does
+// nothing if r already has that memory, or is not a GET request to a JSON route. The error wraps
+// message.ErrUnavailable.
+func ReserveAnswer(r *http.Request, key string) error { return awaitTurn(r, key, answerFactor) }
+
+// awaitTurn reserves memory for the given number of the largest messages, which may be 0.
+func awaitTurn(r *http.Request, key string, messages int) (err error) {
+	res, ok := r.Context().Value(reservationKey{}).(*reservation)
+	if !ok || res.release != nil {
+		return nil
+	}
+	l := res.listener
+	size := messages * max(l.cfg.Settings().MaxMessageBytes, maxPageBytes)
+	_, res.release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, size)
+	return err
+}
+
+// serveInTurn calls the JSON function of a route that needs an API key.
+func (rt Route) serveInTurn(_ http.ResponseWriter, r *http.Request) (_ any, err error) {
+	if rt.Backend {
+		err = ReserveAnswer(r, r.PathValue("key"))
+	} else {
+		err = awaitTurn(r, "\x00"+rt.Pattern, 0) // The prefix keeps the route apart from keys.
+	}
+	if err != nil {
+		return nil, err
+	}
+	return rt.JSON(r)
+}
+
+// ReserveRead is for a Route's Serve function. It calls Config.ReserveRead for the caller.
+func (c *Caller) ReserveRead(ctx context.Context, key string, maxBytes int) (release func(), err error) {
+	_, release, err = c.listener.cfg.ReserveRead(ctx, c.caller.address(), key, maxBytes)
+	return release, err
+}
