@@ -9,6 +9,10 @@
 # One "make check" links about 220 binaries. The least recently used ones are removed first.
 limit=300
 
+# Most runs of a tool end before they have allocated this much memory. They take a fifth less time
+# without collecting garbage. The limit is soft, so a tool that needs more memory still gets it.
+export GOGC=off GOMEMLIMIT=1GiB
+
 case $1 in
 */link) ;;
 *) exec "$@" ;;

@@ -7,6 +7,8 @@
 // the slowest packages and tests, and with the tests that did not run, grouped by reason. The
 // output of any other command is printed unchanged. The second form prints the time of every stage
 // that was run with the same flag -times. A stage that fails prints those times too.
+//
+// The file packages.go says which packages each stage tests, and in which order.
 package main
 
 import (
@@ -18,6 +20,7 @@ import (
 
 func main() {
 	var s stage
+	flag.StringVar(&s.packageSet, "packages", "", "append this `set` of packages to the command: quick, all, servers, alone, race or shortened")
 	flag.StringVar(&s.timesFile, "times", "", "add the time of the stage to this `file`")
 	flag.StringVar(&s.leftOutFile, "left-out", "", "list the tests that were left out in this `file`")
 	flag.StringVar(&s.onlyFile, "only", "", "run only the tests in this `file`, which -left-out has written")

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"gopush/internal/testkit/testenv"
@@ -28,7 +29,10 @@ type event struct {
 
 // report prints the results of tests as they arrive, and collects them for a summary.
 type report struct {
+	mu sync.Mutex // guards all fields while showProgress runs
+
 	w       io.Writer
+	running map[string]bool   // the packages whose tests are running
 	output  map[test][]string // output of the tests that are still running
 	passed  int
 	failed  []test
@@ -40,7 +44,7 @@ type report struct {
 func newReport(w io.Writer) *report {
 	return &report{
 		w: w, output: map[test][]string{}, leftOut: map[string][]test{}, skipped: map[string][]test{},
-		times: times{map[string]usage{}, map[test]time.Duration{}},
+		running: map[string]bool{}, times: times{map[string]usage{}, map[test]time.Duration{}},
 	}
 }
 
@@ -49,12 +53,7 @@ func (r *report) read(events io.Reader) error {
 	lines := bufio.NewReader(events)
 	for {
 		line, err := lines.ReadBytes('\n')
-		var e event
-		if json.Unmarshal(line, &e) == nil {
-			r.handle(e)
-		} else {
-			fmt.Fprintf(r.w, "%s", line)
-		}
+		r.handleLine(line)
 		if err == io.EOF {
 			return nil
 		}
@@ -64,11 +63,24 @@ func (r *report) read(events io.Reader) error {
 	}
 }
 
+func (r *report) handleLine(line []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var e event
+	if json.Unmarshal(line, &e) == nil {
+		r.handle(e)
+	} else {
+		fmt.Fprintf(r.w, "%s", line)
+	}
+}
+
 func (r *report) handle(e event) {
 	t := test{e.Package, e.Test}
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.w, e.Output)
+	case "start":
+		r.running[e.Package] = true
 	case "run", "cont":
 		// A test that hangs is reported even if it has printed nothing.
 		if _, ok := r.output[t]; !ok {
@@ -120,6 +132,7 @@ func (r *report) keepLateOutput(t test) {
 }
 
 func (r *report) endPackage(pkg test, result string) {
+	delete(r.running, pkg.Package)
 	output := r.output[pkg]
 	if result == "pass" && len(output) > 0 {
 		fmt.Fprint(r.w, output[len(output)-1]) // This is the line that begins with "ok".

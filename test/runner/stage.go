@@ -12,12 +12,13 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// stage is one command of the checks. The flags of the runner explain its files and its limit.
+// stage is one command of the checks. The flags of the runner explain its last fields.
 type stage struct {
 	name    string
 	command []string
 	out     io.Writer
 
+	packageSet                       string
 	timesFile, leftOutFile, onlyFile string
 	limit                            time.Duration
 }
@@ -33,8 +34,11 @@ func (s *stage) run() error {
 		flags = []string{"-run", patternOf(only)}
 	}
 	r, began := newReport(s.out), time.Now()
-	used, err := execute(r, s.withFlags(flags...))
+	used, err := s.execute(r, flags)
 	r.summarize()
+	if s.packageSet == quickSet {
+		printWrapped(s.out, `These packages were left out, and "make test QUICK=all" includes them:`, deferred)
+	}
 	if len(r.leftOut) > 0 {
 		fmt.Fprintln(s.out, s.hint())
 	}
@@ -55,6 +59,26 @@ func (s *stage) run() error {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	return nil
+}
+
+// execute runs the command of the stage with the given flags, and with the stage's packages.
+func (s *stage) execute(r *report, flags []string) (usage, error) {
+	argv := s.withFlags(flags...)
+	if s.packageSet == "" {
+		return execute(r, argv)
+	}
+	all, err := listPackages(argv[0])
+	if err != nil {
+		return usage{}, err
+	}
+	selected, err := all.selectSet(s.packageSet)
+	if err != nil {
+		return usage{}, err
+	}
+	fmt.Fprintf(s.out, "The stage %q compiles and tests %d of %d packages.\n", s.name, len(selected), len(all))
+	stop := r.showProgress(len(selected))
+	defer stop()
+	return execute(r, slices.Concat(argv, selected.arguments()))
 }
 
 // hint says how to run the tests that the stage has left out.

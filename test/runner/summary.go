@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -42,16 +43,21 @@ func (r *report) printTests(tests []test) {
 		byPackage[t.Package] = append(byPackage[t.Package], t.Name)
 	}
 	for _, pkg := range slices.Sorted(maps.Keys(byPackage)) {
-		line := "  " + pkg + ":"
-		for _, name := range collapseSubtests(byPackage[pkg]) {
-			if len(line)+1+len(name) > lineWidth {
-				fmt.Fprintln(r.w, line)
-				line = "   "
-			}
-			line += " " + name
-		}
-		fmt.Fprintln(r.w, line)
+		printWrapped(r.w, "  "+pkg+":", collapseSubtests(byPackage[pkg]))
 	}
+}
+
+// printWrapped prints a heading and names as a paragraph.
+func printWrapped(w io.Writer, heading string, names []string) {
+	line := heading
+	for _, name := range names {
+		if len(line)+1+len(name) > lineWidth {
+			fmt.Fprintln(w, line)
+			line = "   "
+		}
+		line += " " + name
+	}
+	fmt.Fprintln(w, line)
 }
 
 // collapseSubtests sorts test names, and replaces many subtests of one test by their number.

@@ -11,14 +11,16 @@ import (
 // seedVariable is the environment variable from which the library rapid takes its seed, too.
 const seedVariable = "RAPID_SEED"
 
-// Seeds returns how many of n seeds a random test should try. "make test-all" tries a quarter of
-// them, because it has tried all seeds of the quick tests before it runs them with the race
-// detector. For a slow test, the remaining seeds are repetitions.
+// Seeds returns how many of n seeds a random test should try. The environment variable RAPID_CHECKS
+// gives that number as a percentage, and is also the number of inputs that the library rapid tries.
+// "make test" tries a quarter. "make test-all" tries all seeds of the quick tests, and then a quarter
+// with the race detector. For a slow test, the remaining seeds are repetitions.
 func Seeds(n int) uint64 {
-	if os.Getenv(Variable) == All {
-		n = (n + 3) / 4
+	percent, err := strconv.Atoi(os.Getenv("RAPID_CHECKS"))
+	if err != nil || percent < 1 {
+		return uint64(n)
 	}
-	return uint64(n)
+	return uint64((n*percent + 99) / 100)
 }
 
 // Seed returns the seed for a random test, and logs it. The seed is the value of the environment

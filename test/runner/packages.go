@@ -1,0 +1,140 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// These lists say which stage tests a package, and in which order. Each entry is a folder of the
+// repository, and "/..." includes its subfolders. A package that no list names is tested by "make
+// test" and with the race detector.
+var (
+	// deferred has the packages that "make test" does not compile. "make test QUICK=all" and "make
+	// test-all" run their quick tests.
+	deferred = []string{
+		// Most tests of these packages need other programs or are slow.
+		"test/backends", "test/browser", "test/cluster", "test/contract", "test/deploy", "test/docs",
+		"test/limits", "test/postgres", "test/proof/...",
+		"internal/cluster/etcd", "internal/cluster/instore", "internal/cluster/zookeeper",
+		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
+		"internal/feature/outbox", "internal/feature/simulation",
+		// These packages are tools.
+		"gopushtest", "internal/testkit/...", "internal/tool/...", "test/runner",
+		// These packages are among the most expensive to compile and test.
+		"cmd/gopush", "internal/cluster", "internal/cluster/link", "internal/config", "internal/gateway",
+		"internal/node", "internal/protocol/redis/command", "internal/store/pebble",
+	}
+
+	// quickFirst begins the quick run. End-to-end tests, which mostly wait, alternate with tests that
+	// mostly compute.
+	quickFirst = []string{
+		"internal/gateway", "internal/store/pebble", "test/node", "internal/tool/bench", "test/apps",
+		"test/clients", "cmd/gopush", "test/admin", "internal/node", "test/access", "test/limits",
+	}
+
+	// withServers has the packages whose tests start servers, longest first. They run without the race
+	// detector, which the tests of the other packages apply to the same code.
+	withServers = []string{
+		"test/cluster", "test/proof", "test/browser", "test/clients", "test/limits", "test/apps",
+		"test/postgres", "test/docs", "test/contract", "test/node", "test/admin", "test/deploy",
+		"test/redis", "test/compat", "cmd/gopush", "test/access", "test/backends", "test/pusher",
+	}
+
+	// alone is like withServers, but no other package may run at the same time. The conformance suite
+	// of Durable Streams checks expiry times to within half a second.
+	alone = []string{"test/streams"}
+
+	// sequential has the packages that start no goroutines, so they do not need the race detector.
+	sequential = []string{
+		".", "internal/config", "internal/cluster/ring", "internal/namespace",
+		"internal/tool/centrifugo", "internal/wire/...",
+	}
+
+	// shortenedByRace has the packages that run fewer rounds with the race detector. They also run
+	// without it.
+	shortenedByRace = []string{"internal/store/pebble"}
+
+	// raceFirst begins the run with the race detector, so that its end does not wait for one of these
+	// packages. The tests of the registries mostly wait, so they alternate with others.
+	raceFirst = []string{
+		"internal/cluster/instore", "internal/gateway", "internal/cluster/zookeeper",
+		"internal/store/pebble", "internal/cluster/etcd", "internal/store/redis",
+		"internal/store/postgres", "internal/store/transfer", "internal/tool/bench",
+	}
+)
+
+// folders is a list of packages, each named by its folder in the repository.
+type folders []string
+
+// listPackages returns the packages with tests of the module in the current folder.
+func listPackages(goCommand string) (all folders, err error) {
+	const format = "{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}"
+	cmd := exec.Command(goCommand, "list", "-e", "-find", "-f", format, "./...")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the packages: %w", err)
+	}
+	for path := range strings.FieldsSeq(string(out)) {
+		all = append(all, strings.TrimPrefix(path, "./"))
+	}
+	return all, nil
+}
+
+// quickSet is the value of the flag -packages with which "make test" runs.
+const quickSet = "quick"
+
+// selectSet returns the packages that a value of the flag -packages stands for, in the order in
+// which their tests begin.
+func (f folders) selectSet(name string) (folders, error) {
+	switch name {
+	case quickSet:
+		return f.beginningWith(quickFirst).without(deferred), nil
+	case "all":
+		return f.beginningWith(quickFirst), nil
+	case "servers":
+		return f.only(slices.Concat(withServers, shortenedByRace, sequential)), nil
+	case "alone":
+		return f.only(alone), nil
+	case "race":
+		return f.beginningWith(raceFirst).without(slices.Concat(withServers, alone, sequential)), nil
+	case "shortened":
+		return f.only(shortenedByRace), nil
+	}
+	return nil, fmt.Errorf("no set of packages is named %q", name)
+}
+
+// only returns the packages that match a pattern, in the order of the patterns.
+func (f folders) only(patterns []string) (found folders) {
+	for _, pattern := range patterns {
+		root, hasSubfolders := strings.CutSuffix(pattern, "/...")
+		for _, folder := range f {
+			if folder == root || hasSubfolders && strings.HasPrefix(folder, root+"/") {
+				found = append(found, folder)
+			}
+		}
+	}
+	return found
+}
+
+// without returns the packages that match no pattern.
+func (f folders) without(patterns []string) folders {
+	excluded := f.only(patterns)
+	return slices.DeleteFunc(slices.Clone(f), func(folder string) bool { return slices.Contains(excluded, folder) })
+}
+
+// beginningWith returns all packages, with those that match a pattern in front.
+func (f folders) beginningWith(patterns []string) folders {
+	return append(f.only(patterns), f.without(patterns)...)
+}
+
+// arguments returns the packages in the form that the go command takes.
+func (f folders) arguments() (args []string) {
+	for _, folder := range f {
+		args = append(args, "./"+folder)
+	}
+	return args
+}

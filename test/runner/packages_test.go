@@ -1,0 +1,51 @@
+package main
+
+import (
+	"slices"
+	"testing"
+)
+
+func repositoryPackages(t *testing.T) folders {
+	t.Helper()
+	t.Chdir("../..")
+	all, err := listPackages("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func expectInSets(t *testing.T, all, want folders, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		selected, err := all.selectSet(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want = want.without(selected)
+	}
+	if len(want) > 0 {
+		t.Errorf("the sets %q lack the packages %q", names, want)
+	}
+}
+
+func TestListsNameExistingPackages(t *testing.T) {
+	all := repositoryPackages(t)
+	for _, pattern := range slices.Concat(deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
+		if len(all.only([]string{pattern})) == 0 {
+			t.Errorf("%s matches no package with tests", pattern)
+		}
+	}
+}
+
+// "make test-all" must run the quick tests of each package, and later its other tests.
+func TestStagesCoverEveryPackage(t *testing.T) {
+	all := append(repositoryPackages(t), "test/new", "internal/new")
+	expectInSets(t, all, all, "all")
+	expectInSets(t, all, all, "servers", "alone", "race")
+}
+
+func TestQuickSetHasTheEndToEndTestsOfEveryProtocol(t *testing.T) {
+	protocols := folders{"test/node", "test/clients", "test/apps", "test/redis", "test/pusher", "test/streams", "test/compat"}
+	expectInSets(t, repositoryPackages(t), protocols, quickSet)
+}

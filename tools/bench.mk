@@ -1,0 +1,68 @@
+# The benchmarks, and the servers with which they compare a node. The Makefile includes this file.
+
+COUNT ?= 10
+RUNS  ?= 3
+
+# The default is the release with which the tests check compatibility.
+RELEASE ?= $(firstword $(RELEASES))
+
+.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-release bench-app bench-render peers-deps
+
+bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
+	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
+
+measure: build bin/floor ## Run the main loads of "gopush bench" on a single node (about 10 minutes)
+	bin/gopush bench broadcast --runs 5 --subject floor,gopush --protocol tcp,ws
+	bin/gopush bench unicast --runs 5
+	bin/gopush bench unicast --runs 5 -n 64 -p 64 --expire 3600
+	bin/gopush bench mixed
+	bin/gopush bench resume
+	bin/gopush bench connect --subject floor,gopush --protocol tcp,ws
+	bin/gopush bench idle --protocol tcp,ws
+
+grow: build ## Measure whether a node slows down as its embedded store grows (about 10 minutes, 8 GiB of disk)
+	bin/gopush bench grow
+
+bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 45 minutes); ONLY=REGEXP selects loads
+	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
+
+bench-redis: build bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
+	bin/peers -runs $(RUNS) -only '^redis-' run
+
+bench-cluster: build bin/peers ## Run only the cluster part of bench-peers (about 4 minutes)
+	bin/peers -runs $(RUNS) -only '^cluster-' run
+
+bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis or PostgreSQL (about 5 minutes)
+	bin/peers -runs $(RUNS) -only '^keys-' run
+
+bench-release: RUNS = 5
+bench-release: build bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
+	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
+	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
+
+bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
+	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
+
+bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
+	bin/peers render
+
+peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
+	@sh tools/deps.sh peers
+
+bin/nats-server: tools/go.mod
+	$(GO) build -modfile=tools/go.mod -o $@ github.com/nats-io/nats-server/v2
+
+bin/durable-streams-reference: tools/durablestreams/package-lock.json | bin
+	npm ci --prefix tools/durablestreams --ignore-scripts --no-audit --no-fund --silent
+	ln -sf ../tools/durablestreams/serve.js $@
+	touch $@
+
+bin/durable-streams-caddy:
+	GOBIN=$(CURDIR)/bin $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
+	mv bin/caddy $@
+
+bin/gopush-release: FORCE | bin
+	GO="$(GO)" sh tools/build-commit.sh '$(RELEASE)' $@
+
+bin/floor: bench/floor.c | bin
+	$(CC) -O2 -Wall -Wextra -o $@ $<
