@@ -97,6 +97,7 @@ func thirdRelease(t *testing.T) release {
 func forEachRelease(t *testing.T, test func(t *testing.T, r release)) {
 	t.Parallel()
 	t.Run("latest", func(t *testing.T) { test(t, latestRelease(t)) })
+	t.Run("0.4.0", func(t *testing.T) { test(t, release{server.FourthRelease(t), []string{"alice"}}) })
 	t.Run("0.3.0", func(t *testing.T) { test(t, thirdRelease(t)) })
 }
 

@@ -31,6 +31,54 @@ func TestReleasedSDKWorksWithCurrentNode(t *testing.T) {
 	})
 }
 
+func TestInboxWorksAcrossVersionsOfSDKAndNode(t *testing.T) {
+	t.Parallel()
+	t.Run("released package", func(t *testing.T) {
+		forEachBrowser(t, func(t *testing.T, b *browser) {
+			checkInboxOnTwoPages(t, b, startSDKSiteFrom(t, releasedSDKProject(t)))
+		})
+	})
+	t.Run("released node", func(t *testing.T) {
+		forEachBrowser(t, func(t *testing.T, b *browser) {
+			s := startSDKSite(t)
+			s.node = testkit.StartNodeWith(t, t.TempDir(), []string{server.Released(t)}, s.flags...)
+			s.balancer.Target.Store(&s.node.Public[0])
+			checkInboxOnTwoPages(t, b, s)
+		})
+	})
+}
+
+// checkInboxOnTwoPages checks that a page follows versions, deletions and another page's changes.
+func checkInboxOnTwoPages(t *testing.T, b *browser, s *sdkSite) {
+	const script = `watch("inbox", gopush.inbox("news:1"))`
+	push := func(text, query string) string { return s.node.PushID("news:1", quoteJS(text), query) }
+	first, second := push("a", ""), push("b", "")
+	p := s.open(b.newTab(t), "ada", "", script)
+	other := s.open(p.newSibling(), "ada", "", script)
+	expectOnBoth := func(state string) {
+		t.Helper()
+		p.awaitState("inbox", state)
+		other.awaitState("inbox", state)
+	}
+	expectOnBoth("live [*b *a] unread=2")
+
+	p.evaluate(`inbox.mark([` + quoteJS(first) + `], "read")`)
+	p.evaluate(`inbox.mark([` + quoteJS(second) + `], "archived")`)
+	expectOnBoth("live [a] unread=0")
+	push("like1", "?replace=likes")
+	push("like2", "?replace=likes")
+	push("A", "?edit="+first)
+	expectOnBoth("live [*like2 A] unread=1")
+	p.evaluate("Promise.all([inbox.markSeen(), inbox.mute(true)])")
+	other.await("inbox.state.unseen === 0 && inbox.state.mutedUntil")
+
+	last := push("c", "")
+	expectOnBoth("live [*c *like2 A] unread=2")
+	s.ask("DELETE", "/v1/keys/news:1/messages?id="+last, "")
+	expectOnBoth("live [*like2 A] unread=1")
+	p.expectNoErrors()
+}
+
 // The check against the released package shows that the app uses nothing newer.
 func TestAppForReleasedSDKHasNoTypeErrors(t *testing.T) {
 	t.Parallel()
@@ -42,9 +90,9 @@ func TestAppForReleasedSDKHasNoTypeErrors(t *testing.T) {
 			"strict": true, "noEmit": true, "skipLibCheck": true, "types": [],
 			"jsx": "react-jsx", "target": "es2022", "module": "preserve"}}`))
 		runBuildTool(t, exec.Command("sh", "-ec", `
-			cp "$1" "$3"
+			cp "$1"/released-*.tsx "$3"
 			ln -s "$(cd "$2" && pwd)/node_modules" "$3"
-			"$3/node_modules/.bin/tsc" --project "$3"`, "sh", sdkProject+"/released-app.tsx", project, dir))
+			"$3/node_modules/.bin/tsc" --project "$3"`, "sh", sdkProject, project, dir))
 	}
 	t.Run("current", func(t *testing.T) { check(t, sdkProject) })
 	t.Run("released", func(t *testing.T) { check(t, releasedSDKProject(t)) })

@@ -14,25 +14,44 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
+// A cluster of the latest release has schedules, replacements, a mute and phones. It is upgraded,
+// returns to the release, and is upgraded again, while clients are connected and backends push.
+func TestFeaturesOfTheReleaseSurviveRollingUpgrades(t *testing.T) {
+	released := server.Released(t)
+	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
+		c := newUpgradedCluster(t, cfg)
+		load := c.startWithLoad(released, c.phones.Flags()...)
+		c.awaitFeatures()
+		c.createVersions()
+		c.createPhonesAndMute()
+		c.createSchedules()
+
+		c.upgrade()
+		c.expectPayloads("versions", "3", "4")
+		c.phones.Recover(phoneOf("cat"))
+		c.checkPhonesAndMuteAfterUpgrade()
+
+		c.restartAll(released, c.phones.Flags()...)
+		c.checkVersionsOnRelease()
+		c.expectWakeUp("room1", "ann")
+		c.expectNotifications("ann", "room2", "room1")
+
+		c.upgrade()
+		load.end()
+		load.checkMessages()
+		c.checkVersionsAfterUpgrade()
+		c.checkSchedulesAfterUpgrade()
+		c.expectNotifications("bob")
+	})
+}
+
 // A cluster of 0.4.0 is upgraded, gets schedules, replacements, a mute and phones, returns to
 // 0.4.0, and is upgraded again. Clients are connected and backends push all the time.
 func TestFeaturesSurviveRollingReturnToTheFourthRelease(t *testing.T) {
 	released := server.FourthRelease(t)
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		if cfg.Postgres != nil {
-			testenv.Repetition(t)
-		}
-		cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, testkit.PatientFlags("--events")
-		phones := testkit.StartPhoneServices(t)
-		c := &upgradedCluster{Cluster: testkit.NewCluster(t, cfg), phones: phones}
-		for _, m := range c.Members {
-			m.Binary = released
-		}
-		c.StartAll()
-		load := &rollingLoad{t: t, c: c.Cluster, pushed: make([][]int, 2)}
-		load.connect(6)
-		load.beginPushing()
-
+		c := newUpgradedCluster(t, cfg)
+		load := c.startWithLoad(released)
 		c.upgrade()
 		c.createVersions()
 		c.createPhonesAndMute()
@@ -61,6 +80,27 @@ type upgradedCluster struct {
 	scheduleStart time.Time // the scheduled payload N is due N seconds after this time
 }
 
+func newUpgradedCluster(t *testing.T, cfg testkit.ClusterConfig) *upgradedCluster {
+	if cfg.Postgres != nil {
+		testenv.Repetition(t)
+	}
+	cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, testkit.PatientFlags("--events")
+	phones := testkit.StartPhoneServices(t)
+	return &upgradedCluster{Cluster: testkit.NewCluster(t, cfg), phones: phones}
+}
+
+// startWithLoad starts all nodes with the given binary and flags, and then clients and backends.
+func (c *upgradedCluster) startWithLoad(binary string, flags ...string) *rollingLoad {
+	for _, m := range c.Members {
+		m.Binary, m.Flags = binary, flags
+	}
+	c.StartAll()
+	load := &rollingLoad{t: c.T, c: c.Cluster, pushed: make([][]int, 2)}
+	load.connect(6)
+	load.beginPushing()
+	return load
+}
+
 // restartAll restarts one node after another with the given binary and flags.
 func (c *upgradedCluster) restartAll(binary string, flags ...string) {
 	c.T.Helper()
@@ -74,10 +114,16 @@ func (c *upgradedCluster) restartAll(binary string, flags ...string) {
 	}
 }
 
-// upgrade installs the current version, and waits until no node takes another one for old.
+// upgrade installs the current version.
 func (c *upgradedCluster) upgrade() {
 	c.T.Helper()
 	c.restartAll(testkit.BinaryPath(), c.phones.Flags()...)
+	c.awaitFeatures()
+}
+
+// awaitFeatures waits until every node knows that the others run 0.5.0 or later.
+func (c *upgradedCluster) awaitFeatures() {
+	c.T.Helper()
 	for _, m := range c.Members {
 		testkit.Eventually(c.T, m.Name+" accepts the new features", func() bool { return m.TryPush("probe", "0", "?replace=a") == nil })
 	}

@@ -57,6 +57,15 @@ func TestStreamsSurviveTheUpgradeAndTheReturn(t *testing.T) {
 	})
 }
 
+func TestStreamsOfTheFourthReleaseSurviveTheUpgrade(t *testing.T) {
+	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+		old := testkit.StartNodeWith(t, t.TempDir(), []string{server.FourthRelease(t)}, store...)
+		offset := storeStreams(t, old)
+		open := expectStreams(t, old.Restart(store...), offset, "[2]")
+		expect(t, open.admin("POST", "3", producer("2")...), http.StatusOK, "")
+	})
+}
+
 func TestStreamsAreRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 	t.Parallel()
 	released, dir := server.Released(t), t.TempDir()

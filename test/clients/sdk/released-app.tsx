@@ -1,5 +1,5 @@
 // This app was written for version 0.4.0 of the package, and uses everything that version exports.
-// The tests check its types against that version and against the current one. It is never run.
+// The tests check its types against the latest release and the current version. It is never run.
 // Do not adapt it to a change in the package: a type error here means that users' apps break.
 
 import { connect, GopushError } from "gopush";
