@@ -67,6 +67,7 @@ func (a *inboxApp) start(binary, dir string) phoneNode {
 }
 
 func (a *inboxApp) storeData(n phoneNode) {
+	n.enrol("ann", "marks")
 	a.storeMarks(n.Node)
 	a.storeVersions(n.Node)
 	a.storePhones(n)
@@ -115,7 +116,7 @@ func (a *inboxApp) expectVersions(n *testkit.Node) {
 }
 
 func (a *inboxApp) storePhones(n phoneNode) {
-	a.mutedPhone = n.newPhone("android", "ann", "marks")
+	a.mutedPhone = n.newPhone("android", "ann")
 	a.phone = newMockPhone("ios")
 	a.phoneSecret = n.register("bob", a.phone.json())
 	n.enrol("bob", "marks")

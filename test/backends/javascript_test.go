@@ -95,7 +95,9 @@ func TestServerEntry(t *testing.T) {
 func TestReleasedServerEntry(t *testing.T) {
 	t.Parallel()
 	needPackage(t)
-	checkServerEntry(t, filepath.Join(server.ReleasedJavaScript(t), "sdk/js"), nil, "push", "users", "writer", "webhook")
+	dir := filepath.Join(server.ReleasedJavaScript(t), "sdk/js")
+	checkServerEntry(t, dir, nil, "push", "users", "writer", "webhook")
+	checkServerEntryThroughPublicAPI(t, dir)
 }
 
 // checkServerEntry runs the named test files of the package in dir, each with a new node. The map
@@ -119,12 +121,17 @@ func checkServerEntry(t *testing.T, dir string, manual map[string]string, names 
 func TestServerEntryThroughPublicAPI(t *testing.T) {
 	t.Parallel()
 	needPackage(t)
+	checkServerEntryThroughPublicAPI(t, packageDir)
+}
+
+// checkServerEntryThroughPublicAPI runs the tests of inboxes and phones of the package in dir.
+func checkServerEntryThroughPublicAPI(t *testing.T, dir string) {
 	flags := append(secretFlags(t), "--public-api", "--namespace", namespaces)
 	n := testkit.StartNode(t, append(flags, testkit.StartPhoneServices(t).Flags()...)...)
 	node := describeNode(n)
 	node["admin"], node["listener"] = n.PublicURL("/backend"), n.AdminURL("")
 	for _, name := range []string{"inbox", "phones"} {
-		runJavaScript(t, packageDir, name, map[string]any{"nodes": []any{node}})
+		runJavaScript(t, dir, name, map[string]any{"nodes": []any{node}})
 	}
 }
 

@@ -70,12 +70,18 @@ func TestMigrationBesideOldNode(t *testing.T) {
 	expectTrue(t, db, "SELECT lost = 0 FROM gopush.meta")
 }
 
-// The latest release has a role that cannot change the schema. It keeps delivering the outbox after
+// A released version has a role that cannot change the schema. It keeps delivering the outbox after
 // the migration, and a new node delivers the rows that wait when it stops.
 func TestOutboxOfReleasedVersionSurvivesTheUpgrade(t *testing.T) {
 	t.Parallel()
+	t.Run("latest", func(t *testing.T) { checkOutboxSurvivesUpgrade(t, server.Released(t)) })
+	t.Run("0.4.0", func(t *testing.T) { checkOutboxSurvivesUpgrade(t, server.FourthRelease(t)) })
+}
+
+func checkOutboxSurvivesUpgrade(t *testing.T, released string) {
+	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
-	released, role := server.Released(t), db.NewRole("secret")
+	role := db.NewRole("secret")
 	db.Exec(testkit.RunToEnd(t, exec.Command(released, "postgres", "sql", "--node-role", role)))
 	old := startProgram(t, released, db, "--postgres.outbox", "--postgres.url", db.URLFor(role, "secret"))
 	fillKeys(old, "before")
