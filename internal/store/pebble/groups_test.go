@@ -329,10 +329,11 @@ func idleHeapBytes(t *testing.T, s *pebble.Store) (size int64) {
 // heap must grow by less per group than a group's name and counters would need. The test measures
 // the heap, so it does not run in parallel.
 func TestIdleGroupsUseNoMemory(t *testing.T) {
-	testenv.Program(t, "cc") // Without cgo, the caches of Pebble are part of the heap.
+	testenv.Slow(t)
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
-	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
+	// Without cgo, the caches of Pebble are part of the heap, so they must be smaller than the limit.
+	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 256 << 10, MemTableBytes: 256 << 10})
 	e := store.Entry{Message: message.Message{ID: 4, Expires: message.Never}}
 	for k := range keys {
 		e.Key = keyName(k)

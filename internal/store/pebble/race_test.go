@@ -5,8 +5,8 @@ package pebble_test
 import "testing"
 
 // With the race detector, the tests of power failures and disk errors take ten times as long, and a
-// few rounds are enough to find a race. The full number of rounds runs in make test, without the
-// race detector.
+// few rounds are enough to find a race. The full number of rounds runs in make test-all, without
+// the race detector.
 const (
 	defaultLosses = 4
 	lossesInARow  = 4
@@ -18,5 +18,5 @@ const (
 // detector, because they have only one goroutine or measure the heap.
 func skipWithRaceDetector(t *testing.T) {
 	t.Helper()
-	t.Skip("make test runs it without the race detector")
+	t.Skip("make test-all runs it without the race detector")
 }
