@@ -20,6 +20,6 @@
 //	redis    Redis commands, libraries and tools
 //	streams  Durable Streams: the conformance suite, live readers, access and limits
 //
-// The folder proof checks the guarantees under injected faults, and runner prints the results of
-// "make test".
+// The folder proof checks the guarantees under injected faults, and runner selects the packages
+// of each stage of the checks and prints their results.
 package test
