@@ -85,8 +85,8 @@ func parseBatch(body []byte, namespaces *namespace.Table, idempotencyKey []byte)
 	if HasMoreElements(body, 2*MaxBatchItems, "payload") {
 		return nil, nil, errBatchTooLong
 	}
-	var b batch
-	if parseJSON(body, &b) != nil {
+	b, isSingle := parseSingle(body)
+	if !isSingle && parseJSON(body, &b) != nil {
 		var err error
 		if b, err = parseBatchItems(body); err != nil {
 			return nil, nil, err
