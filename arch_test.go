@@ -163,7 +163,7 @@ const (
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.
 	// A live reader of a stream has a subscription.
-	belowAGrant = `feature/inbox/scanner.go feature/usergroups protocol/centrifuge/history.go
+	belowAGrant = `feature/inbox/source.go feature/usergroups protocol/centrifuge/history.go
 		protocol/redis/command protocol/durablestreams/reader.go`
 )
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message/grant"
+	"gopush/internal/peers"
 )
 
 // openPositions creates n.positions. The gateway needs it, so it is opened before the gateway.
@@ -49,6 +51,10 @@ func (n *Node) openInbox() {
 		Nodes: n.peers(), Positions: n.positions, Store: n.storage.store, Messages: n.hub,
 		Removals: &n.access.removals, Now: n.faults.now(),
 		MaxKeyBytes: func() int { return int(n.settings.config().MaxKeyBytes) },
+		MaxStored:   func(key string) int { return cmp.Or(n.settings.maxStored(key), n.settings.config().MaxStoredPerKey) },
+
+		StoreTimeout:       time.Duration(n.settings.config().StoreTimeout),
+		ReplacesAtomically: func() bool { return len(peers.BeforeVersion6(n.peers())) == 0 },
 	})
 	n.inbox.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.inbox.Run)

@@ -3,6 +3,7 @@ package inbox
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"gopush/internal/feature/positions"
@@ -19,28 +20,49 @@ func (s *Service) Change(ctx context.Context, g grant.Grant, h message.Holder, c
 	if err := peers.RequireInbox(s.cfg.Nodes); err != nil {
 		return State{}, err
 	}
-	changed, err := grant.Use(g, grant.Subscribe, func(key string) (positions.Marks, error) { return s.marksFor(ctx, key, c) })
-	if err == nil && len(changed) > 0 {
-		err = s.cfg.Positions.SetMarks(ctx, g, h, changed, s.survey)
-	}
-	if err != nil {
-		return State{}, err
-	}
-	// Read the marks again, so that the last of several concurrent changes reports them all.
-	receipt, err := s.Status(ctx, g, h)
-	if err == nil && len(changed) > 0 {
-		s.announce(ctx, g.Key(), &receipt, notice{c.Client, c.Mark, changed.IDs()})
-	}
-	return receipt.inboxState(s.cfg.Now()), err
+	return grant.Use(g, grant.Subscribe, func(key string) (State, error) {
+		// Most users have few unread messages, so that this outline also serves for the counts.
+		n := need{after: math.MaxInt64, least: maxInboxMessages, limit: fullCount}
+		if len(c.IDs) > 0 {
+			n.after = int64(slices.Min(c.IDs)) - 1
+		}
+		o, err := s.outlineOf(ctx, key, n)
+		if err != nil {
+			return State{}, err
+		}
+		changed, err := s.marksFor(ctx, key, o, c)
+		if err == nil && len(changed) > 0 {
+			err = s.cfg.Positions.SetMarks(ctx, g, h, changed, s.survey)
+		}
+		if err != nil {
+			return State{}, err
+		}
+		// Read the marks now, so that the last of several concurrent changes reports them all.
+		marker, err := s.cfg.Positions.Load(ctx, g, h)
+		r := s.newReader(marker)
+		if n.after = r.floor; err == nil && !o.satisfies(n, r.now) {
+			o, err = s.outlineOf(ctx, key, n)
+		}
+		if err != nil {
+			return State{}, err
+		}
+		receipt, state := s.summarize(key, &r, &o, c.WantsForecast)
+		if len(changed) > 0 {
+			s.announce(ctx, key, &receipt, notice{c.Client, c.Mark, changed.IDs()})
+		}
+		return state, nil
+	})
 }
 
 // marksFor returns the marks that c sets.
-func (s *Service) marksFor(ctx context.Context, key string, c Change) (positions.Marks, error) {
+func (s *Service) marksFor(ctx context.Context, key string, o outline, c Change) (marks positions.Marks, err error) {
 	marks, now := positions.Marks{}, s.cfg.Now()
 	if c.Seen != nil {
-		id, err := s.cfg.Positions.CheckID(ctx, key, int64(*c.Seen))
-		if err != nil {
-			return nil, err
+		id := int64(*c.Seen)
+		if id > o.last {
+			if id, err = s.cfg.Positions.CheckID(ctx, key, id); err != nil {
+				return nil, err
+			}
 		}
 		marks.SetSeen(id)
 	}
@@ -55,37 +77,29 @@ func (s *Service) marksFor(ctx context.Context, key string, c Change) (positions
 		return marks, nil
 	}
 	kind, value := c.flag()
-	sc := s.counter.newScanner(key, fullCount, func(m *message.Message) bool {
-		if hasID(ids, m) {
-			marks.Set(kind, m.FirstID(), value, m.Expires)
+	o, err = s.withIDs(ctx, key, o, ids)
+	for e := range o.live(now.UnixMilli()) {
+		if e.isAmong(ids) {
+			marks.Set(kind, e.place(), value, time.UnixMilli(e.expires))
 		}
-		return true
-	})
-	if err := sc.scan(ctx, ids[0]-1, math.MaxInt64); err != nil {
-		return nil, err
 	}
-	return marks, sc.finishWith(ctx, ids)
+	return marks, err
 }
 
 // survey implements positions.Survey.
 func (s *Service) survey(ctx context.Context, key string, marker positions.Receipt) (func(int64) positions.MessageState, error) {
-	unmarked := Receipt{Receipt: marker}
+	o, err := s.outlineOf(ctx, key, need{limit: fullCount})
+	unmarked := s.newReader(marker)
 	states := map[int64]positions.MessageState{}
-	sc := s.counter.newScanner(key, fullCount, func(m *message.Message) bool {
-		states[m.FirstID()] = positions.MessageUnread
-		if unmarked.flagsOf(m).IsRead {
-			states[m.FirstID()] = positions.MessageRead
+	for e := range o.live(unmarked.now) {
+		states[e.place()] = positions.MessageUnread
+		if unmarked.isRead(e) {
+			states[e.place()] = positions.MessageRead
 		}
-		return true
-	})
-	if err := sc.scan(ctx, 0, math.MaxInt64); err != nil {
-		return nil, err
 	}
-	sc.emitEditsAfter(0)
-	info, err := s.cfg.Store.Info(ctx, key)
 	return func(id int64) positions.MessageState {
 		state, exists := states[id]
-		if !exists && (id > sc.cutAt || id < info.First) {
+		if !exists && (id > o.after || id < o.record.First) {
 			return positions.MessageMissing
 		}
 		return state

@@ -53,7 +53,10 @@ func newService(s store.Backend, now func() time.Time, isFull *atomic.Bool, limi
 		Nodes: nodes, Store: s, StoreTimeout: time.Minute, Now: now, Quota: fakeQuota{isFull},
 		Limits: func() positions.Limits { return limits },
 	})
-	return New(Config{Nodes: nodes, Positions: p, Store: s, Messages: s, Now: now})
+	return New(Config{
+		Nodes: nodes, Positions: p, Store: s, Messages: s, Now: now, StoreTimeout: time.Minute,
+		MaxStored: func(string) int { return 0 }, ReplacesAtomically: func() bool { return false },
+	})
 }
 
 func (f *fixture) now() time.Time { return time.Unix(1_800_000_000, f.elapsed.Load()) }

@@ -2,17 +2,24 @@
 // the user's read marker and marks, which package positions keeps. It lists pages, counts unread
 // messages, changes marks, and notifies the user's connections of the changes.
 //
-// Unread messages are counted by reading them, because counters would slow down every push and
-// would be wrong after messages expire.
+//	store ── source ──> outline of the key (shared, cached) ──┬──> counts, forecast
+//	package positions ──> read marker and marks (a reader) ───┴──> pager ──> payloads of one page
+//
+// No counts are stored, because they would slow down every push and would be wrong after messages
+// expire. Each request counts in an outline, which lists a key's messages without their payloads.
+// A cached outline is checked against the key's record for each request, so counts are never stale.
 package inbox
 
 import (
 	"context"
+	"hash/maphash"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/base/metric"
+	"gopush/internal/base/sleep"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -20,7 +27,8 @@ import (
 	"gopush/internal/store"
 )
 
-// Store is the part of store.Backend that the package uses.
+// Store is the part of store.Backend that the package uses. It may also implement
+// store.InboxReader.
 type Store interface {
 	Info(ctx context.Context, key string) (store.Info, error)
 }
@@ -39,13 +47,22 @@ type Config struct {
 	Removals    *grant.Removals  // may be nil
 	MaxKeyBytes func() int       // the maximum length of a key in the body of a request
 	Now         func() time.Time // nil means time.Now
+
+	StoreTimeout time.Duration
+	// MaxStored returns how many messages key may have, or 0 if there is no limit.
+	MaxStored func(key string) int
+	// ReplacesAtomically reports whether all nodes remove the old version of a message in the commit
+	// that stores the new one.
+	ReplacesAtomically func() bool
 }
 
 // Service serves the inboxes on one node. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	markers *markers
-	counter *counter
+	source  *source
+	cache   *cache
+	hasher  hasher
 }
 
 // New returns a Service. Call it before the cluster runs.
@@ -53,11 +70,21 @@ func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Service{cfg: cfg, markers: newMarkers(cfg.Nodes), counter: newCounter(cfg.Messages)}
+	return &Service{cfg: cfg, markers: newMarkers(cfg.Nodes), source: newSource(&cfg), cache: newCache(), hasher: hasher{maphash.MakeSeed()}}
 }
 
-// Run sends notices to the other nodes until ctx ends.
-func (s *Service) Run(ctx context.Context) { s.markers.run(ctx) }
+// Run does the background work until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.markers.run(ctx) })
+	for range sleep.Ticks(ctx, time.Minute) {
+		s.cache.sweep()
+	}
+	wg.Wait()
+}
+
+// now returns the time in Unix milliseconds.
+func (s *Service) now() int64 { return s.cfg.Now().UnixMilli() }
 
 // RegisterMetrics registers the metrics of s with reg.
 func (s *Service) RegisterMetrics(reg prometheus.Registerer) {

@@ -43,7 +43,7 @@ func (f *fixture) expectInbox(q Query, want ...int64) Page {
 func TestInboxReachesMessagesBeyondTheCountedOnes(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, make([]string, 2*fullCount+5)...)
-	// The first scan ends after 10,006, and the second one after 6.
+	// The counts end after 10,006.
 	f.expectChange("k", Change{Mark: "archived", IDs: []ID{1, 5, 6, 10_005, 10_006}}, nil)
 	f.expectInbox(Query{View: "archived"}, 10_006, 10_005, 6, 5, 1)
 	f.expectInbox(Query{IDs: []ID{2, 20_000, 10_005}}, 20_000, 10_005, 2)
@@ -56,12 +56,12 @@ func TestLargeEditsKeepTheirPayloadsAndPlaces(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, "", "", "")
 	for i := range int64(3) {
-		m := message.Message{Key: "k", ID: 4 + i, Prev: 3 + i, Expires: message.Never, Payload: make([]byte, maxEditBytes), Meta: &message.Meta{First: 1 + i}}
+		m := message.Message{Key: "k", ID: 4 + i, Prev: 3 + i, Expires: message.Never, Payload: make([]byte, maxInboxBytes), Meta: &message.Meta{First: 1 + i}}
 		if err := f.memory.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)
 		}
 	}
-	if last := f.expectInbox(Query{}, 3, 2, 1).Messages; len(last) != 1 || len(last[0].Payload) != maxEditBytes {
+	if last := f.expectInbox(Query{}, 3, 2, 1).Messages; len(last) != 1 || len(last[0].Payload) != maxInboxBytes {
 		t.Errorf("the last page has %d messages, and the first has %d bytes; want one whole edit", len(last), len(last[0].Payload))
 	}
 }

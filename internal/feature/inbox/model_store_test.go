@@ -3,6 +3,7 @@ package inbox
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,17 +33,23 @@ type modelStore struct {
 func openModelStore(t *testing.T, kind string) *modelStore {
 	s := new(modelStore)
 	s.clock.Store(time.Now().Truncate(time.Second).UnixNano())
+	s.Backend = openStore(t, kind, s.now, func(addr string) string { return addr })
+	return s
+}
+
+// openStore opens an empty store. The function "via" may replace the address of its server.
+func openStore(t *testing.T, kind string, now func() time.Time, via func(addr string) string) (s store.Backend) {
 	var err error
 	switch kind {
 	case "memory":
-		s.Backend = memory.New(memory.Config{Now: s.now})
+		s = memory.New(memory.Config{Now: now})
 	case "pebble":
-		s.Backend, err = pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: s.now})
+		s, err = pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: now})
 	case "redis":
-		s.Backend, err = redis.Open(redis.Config{Addresses: []string{server.StartRedis(t).Addr}, Now: s.now})
+		s, err = redis.Open(redis.Config{Addresses: []string{via(server.StartRedis(t).Addr)}, Now: now})
 	case "postgres":
 		db := server.SharedPostgres(t)
-		s.Backend, err = postgres.Open(postgres.Config{DB: pg.Config{URL: db.URL(), Schema: pg.Schema(db.Schema), MaxConnections: 4}, Now: s.now})
+		s, err = postgres.Open(postgres.Config{DB: pg.Config{URL: db.Via(via(db.Address())).URL(), Schema: pg.Schema(db.Schema), MaxConnections: 4}, Now: now})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -63,9 +70,43 @@ func (s *modelStore) PutItems(ctx context.Context, items []store.Item) error {
 }
 
 func (s *modelStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if interrupt := s.betweenPages; interrupt != nil && reverse && limit == laterPage {
+	if to != math.MaxInt64 {
+		s.interrupt()
+	}
+	return s.Backend.Range(ctx, key, from, to, reverse, min(limit, 7), maxBytes)
+}
+
+func (s *modelStore) interrupt() {
+	if interrupt := s.betweenPages; interrupt != nil {
 		s.betweenPages = nil
 		interrupt()
 	}
-	return s.Backend.Range(ctx, key, from, to, reverse, min(limit, 7), maxBytes)
+}
+
+// forNode returns s, with the methods of store.InboxReader if the real store has them.
+func (s *modelStore) forNode() store.Backend {
+	if shared, ok := s.Backend.(store.InboxReader); ok {
+		return sharedModelStore{s, shared}
+	}
+	return s
+}
+
+type sharedModelStore struct {
+	*modelStore
+	store.InboxReader
+}
+
+func (s sharedModelStore) ReadHeads(ctx context.Context, queries []store.HeadQuery) []store.Result[store.HeadPage] {
+	for i := range queries {
+		if queries[i].To != math.MaxInt64 {
+			s.interrupt()
+		}
+		queries[i].Limit = min(queries[i].Limit, 7)
+	}
+	return s.InboxReader.ReadHeads(ctx, queries)
+}
+
+func (s sharedModelStore) GetMessages(ctx context.Context, queries []store.MessageQuery) []store.Result[[]message.Message] {
+	s.interrupt()
+	return s.InboxReader.GetMessages(ctx, queries)
 }

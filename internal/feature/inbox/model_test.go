@@ -36,6 +36,7 @@ func TestInboxModel(t *testing.T) {
 			s, first := openModelStore(t, kind), testenv.Seed(t)
 			for i := range testenv.Seeds(seeds) {
 				m := &model{t: t, store: s, key: fmt.Sprint("seed-", first+i), rand: rand.New(rand.NewPCG(first+i, 0))}
+				m.isAtomic = i%2 == 1
 				m.run(200)
 			}
 		})
@@ -52,6 +53,8 @@ type model struct {
 	rand  *rand.Rand
 	nodes [2]*Service
 	step  int
+
+	isAtomic bool // old versions are deleted before the next read
 
 	items    []*modelItem // oldest first
 	last     int64        // the highest ID
@@ -128,7 +131,9 @@ func (m *model) restart() {
 	for i := range m.nodes {
 		skew := time.Duration(m.rand.IntN(9)-4) * time.Second
 		now := func() time.Time { return m.store.now().Add(skew) }
-		m.nodes[i] = newService(m.store, now, new(atomic.Bool), positions.Limits{Keep: 48 * time.Hour, MaxDevices: 3, MaxKeys: 100})
+		m.nodes[i] = newService(m.store.forNode(), now, new(atomic.Bool), positions.Limits{Keep: 48 * time.Hour, MaxDevices: 3, MaxKeys: 100})
+		m.nodes[i].cache.minEntries = pick(m, 0, 0, minCachedEntries)
+		m.nodes[i].cfg.ReplacesAtomically = func() bool { return m.isAtomic }
 		m.nodes[i].OnRead(m.applyNotice)
 	}
 }
@@ -165,6 +170,9 @@ func (m *model) append(it *modelItem) {
 	it.Key, it.Prev, it.ID = m.key, m.last, message.NextID(m.store.now(), m.last)
 	it.Payload, m.last = fmt.Append(nil, it.ID), it.ID
 	m.must(nil, m.store.Append(m.t.Context(), []store.Entry{{Message: it.Message, MaxStored: -1}})[0])
+	if m.isAtomic {
+		m.deleteOutdated()
+	}
 }
 
 func (m *model) push() {
@@ -338,7 +346,7 @@ func (m *model) remove() {
 
 func (m *model) check(user int) {
 	u, view := m.users[user], pick(m, "inbox", "unread", "archived", "all")
-	want := State{statusJSON{Acknowledged: message.FormatID(u.marker)}, bellJSON{Seen: message.FormatID(u.seen)}}
+	want := State{statusJSON: statusJSON{Acknowledged: message.FormatID(u.marker)}, bellJSON: bellJSON{Seen: message.FormatID(u.seen)}}
 	if u.mutedUntil.After(m.store.now()) {
 		want.MutedUntil = u.mutedUntil
 	}

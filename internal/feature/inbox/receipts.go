@@ -11,7 +11,7 @@ import (
 // A Receipt is a position with its counts.
 type Receipt struct {
 	positions.Receipt
-	// Unread is the number of stored messages that are neither read nor archived; see flagsOf.
+	// Unread is the number of stored messages that are neither read nor archived.
 	// Unseen is the number of those that are above both the position and the seen messages.
 	Unread, Unseen int
 	// MoreUnread means that Unread is only a lower bound, because there were too many messages.
@@ -48,9 +48,11 @@ func (s *Service) status(ctx context.Context, g grant.Grant, h message.Holder, l
 // describe returns r with its counts.
 func (s *Service) describe(ctx context.Context, g grant.Grant, r positions.Receipt, limit countLimit) (Receipt, error) {
 	return grant.Use(g, grant.Subscribe, func(key string) (Receipt, error) {
-		receipts := []Receipt{{Receipt: r}}
-		err := s.counter.count(ctx, key, receipts, limit)
-		return receipts[0], err
+		receipts, err := s.count(ctx, key, []positions.Receipt{r}, limit)
+		if err != nil {
+			return Receipt{}, err
+		}
+		return receipts[0], nil
 	})
 }
 
@@ -61,8 +63,6 @@ func (s *Service) List(ctx context.Context, q positions.Query) (receipts []Recei
 	if err != nil {
 		return nil, "", err
 	}
-	for _, r := range page.Receipts {
-		receipts = append(receipts, Receipt{Receipt: r})
-	}
-	return receipts, page.Next, s.counter.count(ctx, q.Key, receipts, fullCount)
+	receipts, err = s.count(ctx, q.Key, page.Receipts, fullCount)
+	return receipts, page.Next, err
 }

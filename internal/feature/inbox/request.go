@@ -62,6 +62,8 @@ type Query struct {
 	Before *ID    `json:"before"`
 	Limit  *int   `json:"limit"`
 	IDs    []ID   `json:"ids"`
+
+	WantsForecast bool `json:"-"` // the answer must have a Forecast
 }
 
 var errInboxLimit = fmt.Errorf("limit is a number from 0 to %d", maxInboxMessages)
@@ -86,7 +88,8 @@ type Change struct {
 	Seen *ID    `json:"seen"`
 	Mute *Mute  `json:"mute"`
 
-	Client string `json:"-"` // the ID of the connection that sent the request, or empty
+	Client        string `json:"-"` // the ID of the connection that sent the request, or empty
+	WantsForecast bool   `json:"-"` // the answer must have a Forecast
 }
 
 // Check returns an error for the client unless c is valid.

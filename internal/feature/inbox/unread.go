@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 
+	"gopush/internal/base/parallel"
 	"gopush/internal/feature/positions"
-	"gopush/internal/message"
 )
 
 // countLimit is the number of messages after which counting stops. It also stops when the messages
@@ -26,69 +25,113 @@ func (l countLimit) maxBytes() int {
 	return 64 << 20
 }
 
-// maxLongCounts limits the concurrent reads of pages after the first. Further reads wait.
-const maxLongCounts = 4
-
-// counter counts unread messages. It reads the messages instead of keeping numbers, so the result
-// is right after messages have expired or were deleted, and a push costs nothing.
-type counter struct {
-	store Messages
-	long  chan struct{} // semaphore for the reads of pages after the first
+// A reader applies a position and its marks to the entries of an outline, at one moment.
+type reader struct {
+	positions.Receipt
+	floor int64  // all messages up to this place are read
+	seen  int64  // all messages up to this place are seen
+	user  uint64 // the hash of the user
+	now   int64  // in Unix milliseconds
 }
 
-func newCounter(s Messages) *counter {
-	return &counter{store: s, long: make(chan struct{}, maxLongCounts)}
+func (s *Service) newReader(r positions.Receipt) reader {
+	return reader{
+		Receipt: r, user: s.hasher.hash(r.User), now: s.now(),
+		floor: min(r.Acknowledged, r.Marks.Below(positions.ReadMark, 0)),
+		seen:  max(r.Acknowledged, r.Marks.Seen()),
+	}
 }
 
-// count sets the number of unread messages in each receipt. It reads the messages only once.
-func (c *counter) count(ctx context.Context, key string, receipts []Receipt, limit countLimit) error {
-	if len(receipts) == 0 {
-		return nil
-	}
-	floors := make([]int64, len(receipts))
-	for i := range receipts {
-		floors[i] = receipts[i].floor()
-	}
-	sc := c.newScanner(key, limit, func(m *message.Message) bool {
-		id := m.FirstID()
-		for i, floor := range floors {
-			if id > floor { // In a large room, most members have read most messages.
-				receipts[i].tally(m, receipts[i].flagsOf(m))
-			}
+// isRead reports whether e is read. A message without a mark is read if the position has reached
+// it, or if the user has sent it.
+func (r *reader) isRead(e *entry) bool {
+	if len(r.Marks) > 0 {
+		if isRead, set := r.Marks.Read(e.place()); !set.IsZero() {
+			return isRead
 		}
-		return true
+	}
+	return e.place() <= r.Acknowledged || r.user != 0 && e.details != nil && e.details.sender == r.user
+}
+
+func (r *reader) flagsOf(e *entry) Flags { return Flags{r.isRead(e), r.Marks.IsArchived(e.place())} }
+
+// A weight says to which counts a message adds. The values are the digits of Forecast.Trims.
+type weight byte
+
+const (
+	notCounted weight = iota
+	onlyUnread
+	unreadAndUnseen
+)
+
+func (r *reader) weightOf(e *entry) weight {
+	switch {
+	case r.isRead(e) || len(r.Marks) > 0 && r.Marks.IsArchived(e.place()):
+		return notCounted
+	case e.place() <= r.seen:
+		return onlyUnread
+	}
+	return unreadAndUnseen
+}
+
+// count returns the receipt of r with its counts in o.
+func (r *reader) count(o *outline, limit countLimit) Receipt {
+	receipt := Receipt{Receipt: r.Receipt, MoreUnread: o.after > r.floor}
+	visited, size := 0, 0
+	for e := range o.live(r.now) {
+		if e.place() <= r.floor {
+			break
+		}
+		if visited == int(limit) || size > limit.maxBytes() {
+			receipt.MoreUnread = true
+			break
+		}
+		visited++
+		size += e.size
+		switch r.weightOf(e) {
+		case unreadAndUnseen:
+			receipt.Unread++
+			receipt.Unseen++
+		case onlyUnread:
+			receipt.Unread++
+		}
+	}
+	return receipt
+}
+
+// count returns the given positions in key with their counts.
+func (s *Service) count(ctx context.Context, key string, all []positions.Receipt, limit countLimit) ([]Receipt, error) {
+	if len(all) == 0 {
+		return nil, nil
+	}
+	readers := make([]reader, len(all))
+	n := need{after: math.MaxInt64, limit: limit}
+	for i := range all {
+		readers[i] = s.newReader(all[i])
+		n.after = min(n.after, readers[i].floor)
+	}
+	o, err := s.outlineOf(ctx, key, n)
+	if err != nil {
+		return nil, fmt.Errorf("count unread messages: %w", err)
+	}
+	receipts := make([]Receipt, len(all))
+	for i := range readers {
+		receipts[i] = readers[i].count(&o, limit)
+	}
+	return receipts, nil
+}
+
+// CountEach returns the number of unread messages of each read marker in the key with the same
+// index. The caller must have checked the users' access. The keys share their round trips.
+func (s *Service) CountEach(ctx context.Context, keys []string, markers []positions.Receipt) ([]int, error) {
+	const concurrentKeys = 128
+	counts := make([]int, len(keys))
+	err := parallel.Each(len(keys), concurrentKeys, func(i int) error {
+		receipts, err := s.count(ctx, keys[i], markers[i:i+1], fullCount)
+		if err == nil {
+			counts[i] = receipts[0].Unread
+		}
+		return err
 	})
-	if err := sc.scan(ctx, slices.Min(floors), math.MaxInt64); err != nil {
-		return fmt.Errorf("count unread messages: %w", err)
-	}
-	for i := range receipts {
-		receipts[i].MoreUnread = sc.cutAt > floors[i]
-	}
-	return nil
-}
-
-// floor returns an ID up to which all messages are read.
-func (r *Receipt) floor() int64 { return min(r.Acknowledged, r.Marks.Below(positions.ReadMark, 0)) }
-
-// flagsOf returns the state of m. A message without a mark is read if the position has reached it,
-// or if the user has sent it.
-func (r *Receipt) flagsOf(m *message.Message) Flags {
-	id := m.FirstID()
-	isRead := id <= r.Acknowledged || r.User != "" && m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == r.User
-	if len(r.Marks) == 0 {
-		return Flags{IsRead: isRead}
-	}
-	if own, set := r.Marks.Read(id); !set.IsZero() {
-		isRead = own
-	}
-	return Flags{isRead, r.Marks.IsArchived(id)}
-}
-
-// tally adds m to the counts of r.
-func (r *Receipt) tally(m *message.Message, flags Flags) {
-	if flags.isIn(viewUnread) {
-		if r.Unread++; m.FirstID() > max(r.Acknowledged, r.Marks.Seen()) {
-			r.Unseen++
-		}
-	}
+	return counts, err
 }

@@ -31,12 +31,13 @@ func TestUnreadCountsOnlyTheDataOfAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got := []Receipt{{}, {Receipt: positions.Receipt{Acknowledged: int64(appends + 1)}}}
+	markers := []positions.Receipt{{}, {Acknowledged: int64(appends + 1)}}
 	hub, err := channel.Open(t.Context(), channel.Config{Store: f.memory})
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = newCounter(hub).count(t.Context(), "k", got, shortCount)
+	f.service.source.messages = hub
+	got, err := f.service.count(t.Context(), "k", markers, shortCount)
 	if err != nil || got[0].Unread != appends || got[0].MoreUnread || got[1].Unread != 0 {
 		t.Errorf("got %+v, %v; want exactly %d unread at the start, and none after the last append", got, err, appends)
 	}

@@ -91,28 +91,28 @@ func (s *Service) save(ctx context.Context, at slot, p position, owned map[messa
 }
 
 // Load returns the position and the marks of h in the key of g, and renews them. It neither moves
-// nor creates a position.
+// nor creates a position. The marks may lack the times at which they were set.
 func (s *Service) Load(ctx context.Context, g grant.Grant, h message.Holder) (Receipt, error) {
 	if !h.IsReadMarker() { // A read marker is written as soon as it moves.
 		s.flusher.flushIfResponsive(ctx)
 	}
 	at := slot{g.Key(), h}
 	defer s.Hold(at.key, h.User)()
-	// Acknowledge moves the marker before it deletes marks. Read them in the opposite order, so that
-	// a message that was marked as read cannot look unread.
-	marks, err := s.registry.loadMarks(ctx, at)
+	var state markerState
+	var err error
+	if h.IsReadMarker() {
+		state, err = s.loadMarker(ctx, g, h, nil)
+	} else {
+		state.current, state.owned, err = s.loadGranted(ctx, g, h)
+	}
 	if err != nil {
 		return Receipt{}, err
 	}
-	current, owned, err := s.loadGranted(ctx, g, h)
-	if err != nil {
-		return Receipt{}, err
+	s.renew(at, state.owned)
+	if _, isStored := state.owned[h]; isStored {
+		s.registry.renewMarks(ctx, at, state.current, state.marks)
 	}
-	s.renew(at, owned)
-	if _, isStored := owned[h]; isStored {
-		s.registry.renewMarks(ctx, at, current, marks)
-	}
-	return newReceipt(h, current, marks), nil
+	return newReceipt(h, state.current, state.marks), nil
 }
 
 // CheckID returns the position that results from acknowledging id, or message.ErrNotIssued.

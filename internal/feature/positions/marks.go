@@ -32,8 +32,9 @@ type mark struct {
 	expires, until int64
 }
 
-// A MarkKind says what a mark is about.
-type MarkKind byte
+// A MarkKind says what a mark is about. It has the size of an ID, because a map hashes a markName
+// faster if it has no padding.
+type MarkKind int64
 
 // The exported kinds are those of the marks on single messages.
 const (
@@ -48,7 +49,7 @@ type markName struct {
 	id   int64 // the first ID of the message, or 0 if the mark concerns the whole key
 }
 
-const markNameBytes = 1 + 8
+const markNameBytes = store.MarkSuffixBytes
 
 // concurrentMarkReads is the number of users whose marks one request reads at the same time.
 const concurrentMarkReads = 8
@@ -57,7 +58,16 @@ func markSet(key string) string { return "inbox:" + key }
 
 func (n markName) itemName(h message.Holder) string {
 	owner, _ := ownerRange(h)
-	return owner + string(binary.BigEndian.AppendUint64([]byte{byte(n.kind)}, uint64(n.id)))
+	return owner + string(n.appendTo(nil))
+}
+
+func (n markName) appendTo(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, byte(n.kind)), uint64(n.id))
+}
+
+// parseMarkName decodes the first markNameBytes of b.
+func parseMarkName(b []byte) markName {
+	return markName{MarkKind(b[0]), int64(binary.BigEndian.Uint64(b[1:]))}
 }
 
 // Marks holds the marks of one user or token in one key. Its methods take first IDs.
@@ -69,7 +79,7 @@ func (ms Marks) add(it *store.Item) {
 		return
 	}
 	name, number := it.Name[len(it.Name)-markNameBytes:], func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
-	ms[markName{MarkKind(name[0]), number([]byte(name[1:]))}] = mark{
+	ms[parseMarkName([]byte(name))] = mark{
 		value: number(it.Value), version: it.Version, expires: it.ExpiresMilli(), until: number(it.Value[8:]),
 	}
 }
@@ -175,10 +185,15 @@ func (r *registry) saveMarks(ctx context.Context, at slot, marker position, mark
 	return r.cfg.Store.PutItems(ctx, append(r.appendItems(nil, at, marker, now), items...))
 }
 
+// freshUntil returns the Unix millisecond until which a mark must last to need no renewal.
+func (r *registry) freshUntil() int64 {
+	keep := r.cfg.Limits().Keep
+	return r.cfg.Now().Add(keep - keep/16).UnixMilli()
+}
+
 // staleMarks returns the marks that are due for renewal.
 func (r *registry) staleMarks(marks Marks) Marks {
-	keep := r.cfg.Limits().Keep
-	fresh := r.cfg.Now().Add(keep - keep/16).UnixMilli()
+	fresh := r.freshUntil()
 	return marks.filter(func(_ markName, m mark) bool { return m.expires < min(fresh, m.until) })
 }
 

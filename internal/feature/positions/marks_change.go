@@ -55,7 +55,11 @@ type Survey func(ctx context.Context, key string, marker Receipt) (stateOf func(
 func (s *Service) SetMarks(ctx context.Context, g grant.Grant, h message.Holder, changed Marks, survey Survey) error {
 	at := slot{g.Key(), h}
 	defer s.Hold(at.key, h.User)()
-	stored, err := s.registry.loadMarks(ctx, at)
+	state, err := s.loadMarker(ctx, g, h, changed)
+	stored := state.marks
+	if err == nil && state.markCount+len(changed) > MaxMarks {
+		stored, err = s.registry.loadMarks(ctx, at)
+	}
 	if err != nil {
 		return err
 	}
@@ -68,18 +72,18 @@ func (s *Service) SetMarks(ctx context.Context, g grant.Grant, h message.Holder,
 	if err := s.makeRoom(ctx, at, stored, changed, survey); err != nil {
 		return err
 	}
-	marker, owned, err := s.loadJoining(ctx, g, h)
-	if _, isStored := owned[h]; err == nil && !isStored {
-		err = s.registry.register(ctx, at, marker, len(owned) == 0)
+	err = s.join(ctx, g, h)
+	if _, isStored := state.owned[h]; err == nil && !isStored {
+		err = s.registry.register(ctx, at, state.current, len(state.owned) == 0)
 	}
 	if err = cmp.Or(err, g.Check(grant.Subscribe)); err != nil {
 		return err
 	}
-	return s.registry.saveMarks(ctx, at, marker, changed)
+	return s.registry.saveMarks(ctx, at, state.current, changed)
 }
 
 // makeRoom returns an error unless the limits allow the changed marks in addition to the stored
-// ones. A stored mark can always be changed.
+// ones. A stored mark can always be changed. Near the limit, "stored" must have all marks.
 func (s *Service) makeRoom(ctx context.Context, at slot, stored, changed Marks, survey Survey) error {
 	added := changed.filter(func(name markName, _ mark) bool { return stored[name] == mark{} })
 	if len(added) == 0 {

@@ -97,6 +97,7 @@ type Service struct {
 	writer     *writer
 	flusher    *flusher
 	holds      holds
+	readMarks  func(context.Context, store.MarkQuery) (store.MarkList, error)
 	removalLog *removalLog
 
 	started     time.Time
@@ -117,6 +118,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
 	s.started, s.lossAtStart = cfg.Now(), s.lastLoss()
 	s.registry = newRegistry(&s.cfg, &s.stats)
+	s.readMarks = newMarkReader(&s.cfg)
 	s.holds.byUser = map[string][]*hold{}
 	s.removalLog = newRemovalLog(&s.cfg, s.applyMissed)
 	s.removalCommand = peers.NewCommand(cfg.Nodes, "receipts-removal", s.stopLocalWrites)
@@ -213,10 +215,20 @@ func (s *Service) loadGranted(ctx context.Context, g grant.Grant, h message.Hold
 // loadJoining is like loadGranted, for a request that gives h a position.
 func (s *Service) loadJoining(ctx context.Context, g grant.Grant, h message.Holder) (position, map[message.Holder]record, error) {
 	current, owned, err := s.loadGranted(ctx, g, h)
-	if err == nil && h.User != "" && s.cfg.OnJoin != nil {
-		err = cmp.Or(s.cfg.OnJoin(ctx, g, h.User), g.Check(grant.Subscribe))
+	if err == nil {
+		err = s.join(ctx, g, h)
 	}
 	return current, owned, err
+}
+
+// join must be called before a request gives h a position. It fails if g has ended by then.
+func (s *Service) join(ctx context.Context, g grant.Grant, h message.Holder) error {
+	if h.User != "" && s.cfg.OnJoin != nil {
+		if err := s.cfg.OnJoin(ctx, g, h.User); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.CatchUp(ctx), g.Check(grant.Subscribe))
 }
 
 // load returns the current position in a slot, which may not have been written yet. It also returns

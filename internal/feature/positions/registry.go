@@ -74,13 +74,18 @@ func (r *registry) markChecked(at slot, now time.Time) {
 func (r *registry) loadOwned(ctx context.Context, at slot) (map[message.Holder]record, error) {
 	from, to := ownerRange(at.holder)
 	items, err := r.cfg.Store.ListItems(ctx, keySet(at.key), from, to, 0)
+	return recordsOf(items), err
+}
+
+// recordsOf decodes the items of positions.
+func recordsOf(items []store.Item) map[message.Holder]record {
 	owned := make(map[message.Holder]record, len(items))
 	for i := range items {
 		if h, ok := parseName(items[i].Name); ok {
 			owned[h] = recordOf(&items[i])
 		}
 	}
-	return owned, err
+	return owned
 }
 
 // appendItems appends the store item for a position to dst. If the position belongs to a user, it

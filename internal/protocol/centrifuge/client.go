@@ -15,6 +15,7 @@ type client struct {
 
 	wantsDeletions bool // the client has asked for the notices of deleted messages
 	readsStreams   bool // the client has asked for the parts of durable streams
+	countsInbox    bool // the client has asked for forecasts and expiries; see inboxOption
 
 	unanswered uint16      // the number of pings of any kind that the client has not answered
 	stream     *httpStream // state of the HTTP transport; nil for a WebSocket
@@ -46,7 +47,10 @@ func (c *client) Transport() (transport, protocol string) {
 
 // Encoding implements clients.Conn.
 func (c *client) Encoding() gateway.Encoding {
-	if c.readsStreams {
+	switch {
+	case c.countsInbox:
+		return expiryFormat{c.format, c.readsStreams}
+	case c.readsStreams:
 		return partFormat{format: c.format}
 	}
 	return c.format

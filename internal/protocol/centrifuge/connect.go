@@ -26,6 +26,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		return nil, invalid(err)
 	}
 	c.readsStreams = hasOption(request.Data, streamsOption)
+	c.countsInbox = hasOption(request.Data, inboxOption)
 	keepAlive := p.keepAliveFor(c, &request, identity)
 	request.NoPongs = keepAlive == noPongs
 	refreshAt, err := p.cfg.Clients.Identify(s, identity, &request, do)

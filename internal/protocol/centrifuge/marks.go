@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"gopush/internal/feature/inbox"
@@ -17,10 +18,32 @@ import (
 const (
 	// These methods of an rpc list and change an inbox. The node answers them without the rpc hook.
 	inboxMethod, markMethod = "gopush.inbox", "gopush.mark"
+	// inboxOption is a member of the data of a connect command. Such a client counts new messages
+	// itself, so it gets an inbox.Forecast with its counts, and the expiry of each message.
+	inboxOption = "gopush_inbox"
 
 	inboxEnvelope = 384 // maximum size of a page without its messages, in bytes
-	flagsEnvelope = 32  // maximum size of the flags of a message, in bytes
+	flagsEnvelope = 64  // maximum size of the flags and the expiry of a message, in bytes
 )
+
+// expiryFormat is the gateway.Encoding of the clients with inboxOption.
+type expiryFormat struct {
+	format
+	readsStreams bool
+}
+
+// Append implements gateway.Encoding. The expiry of an unstored message is 0.
+func (f expiryFormat) Append(dst []byte, key string, m *message.Message) []byte {
+	switch {
+	case f.readsStreams && m.Meta.StreamKind() != message.NoStream:
+		return partFormat{format: f.format}.Append(dst, key, m)
+	case f.isProtobuf():
+		return f.format.Append(dst, key, m)
+	}
+	push := append(m.AppendMsg(f.beginJSONPush(dst, key)), `,"expires":`...)
+	push = strconv.AppendInt(push, max(m.Expires.UnixMilli(), 0), 10)
+	return f.endJSONPush(push, len(dst), m)
+}
 
 // parseInboxCall parses and checks the data of an rpc. The key is a field of the request.
 func parseInboxCall(s gateway.Session, cmd *command, request interface{ Check() error }, key *string) error {
@@ -46,6 +69,7 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 		return err
 	}
 	report, maxBytes := s.ReadReport(), s.Limits().MaxPendingBytes
+	r.WantsForecast = c.countsInbox
 	do.MaxReply = maxBytes
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
 		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.Query)
@@ -67,6 +91,10 @@ func encodeInbox(page *inbox.Page, maxBytes int) []byte {
 	type row struct {
 		Publication
 		inbox.Flags
+		Expires int64 `json:"expires,omitempty"`
+	}
+	if page.Forecast != nil {
+		maxBytes -= len(web.EncodeJSON(page.Forecast))
 	}
 	rows := make([]row, 0, len(page.Messages))
 	for i, m := range page.Messages {
@@ -75,7 +103,10 @@ func encodeInbox(page *inbox.Page, maxBytes int) []byte {
 			page.Truncate(i)
 			break
 		}
-		rows = append(rows, row{pub, m.Flags})
+		rows = append(rows, row{Publication: pub, Flags: m.Flags})
+		if page.Forecast != nil {
+			rows[i].Expires = m.Expires.UnixMilli()
+		}
 	}
 	return message.EscapeLineBreaks(web.EncodeJSON(struct {
 		Messages []row `json:"messages"`
@@ -96,7 +127,7 @@ func (p *Protocol) mark(s gateway.Session, c *client, cmd *command, do *gateway.
 	if err != nil {
 		return err
 	}
-	r.Client = s.ClientID()
+	r.Client, r.WantsForecast = s.ClientID(), c.countsInbox
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
 		state, err := p.cfg.Receipts.Change(ctx, g, holder, r.Change)
 		if err != nil {

@@ -1,0 +1,145 @@
+package inbox
+
+import (
+	"container/list"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/message"
+)
+
+const (
+	// maxCacheBytes limits the cached outlines. Beyond it, the least recently used ones are dropped.
+	maxCacheBytes = 32 << 20
+	// maxIdleTime is how long an unused outline stays in the cache.
+	maxIdleTime = 5 * time.Minute
+	// Reading an outline with fewer entries than minCachedEntries costs no more than checking it.
+	minCachedEntries, maxCachedEntries = 32, 2 * int(fullCount)
+)
+
+// A cache lets the concurrent requests for a key share their reads, and keeps large outlines for
+// later requests. Each key has at most one read in progress, so a crowded key takes no more of the
+// store than any other key.
+type cache struct {
+	minEntries int
+
+	mu    sync.Mutex
+	keys  map[string]*cachedKey
+	idle  list.List // the keys without requests, most recently used first
+	bytes int       // the size of the idle keys
+}
+
+type cachedKey struct {
+	key   string
+	turn  chan struct{} // a lock that the requests get in the order of their arrival
+	reads atomic.Int64  // the number of reads that have begun
+
+	// These fields are guarded by turn.
+	outline outline
+	read    int64 // the number of the read that has returned the outline
+	bytes   int
+
+	// These fields are guarded by cache.mu.
+	requests int
+	element  *list.Element // in cache.idle
+	lastUse  time.Time
+}
+
+func newCache() *cache { return &cache{minEntries: minCachedEntries, keys: map[string]*cachedKey{}} }
+
+// get returns an outline from a read that began after the call. That is the read of another request
+// if its outline suffices. Otherwise get calls the function "read" with the cached outline or nil.
+func (c *cache) get(ctx context.Context, key string, suffices func(*outline) bool, read func(*outline) (outline, error)) (outline, error) {
+	k, earlierReads := c.enter(key)
+	defer c.leave(k)
+	select {
+	case k.turn <- struct{}{}:
+		defer func() { <-k.turn }()
+	case <-ctx.Done():
+		return outline{}, fmt.Errorf("%w: %w", message.ErrUnavailable, ctx.Err())
+	}
+	if k.read > earlierReads && suffices(&k.outline) {
+		return k.outline, nil
+	}
+	var cached *outline
+	if c.isWorthKeeping(&k.outline) {
+		cached = &k.outline
+	}
+	number := k.reads.Add(1)
+	o, err := read(cached)
+	if err == nil {
+		k.outline, k.read, k.bytes = o, number, len(key)+memoryOf(o.entries)
+	}
+	return o, err
+}
+
+// memoryOf returns the approximate size of a cached key with the given entries, in bytes.
+func memoryOf(entries []entry) int {
+	const keyBytes, entryBytes, detailsBytes = 448, 32, 24
+	size := keyBytes + cap(entries)*entryBytes
+	for i := range entries {
+		if entries[i].details != nil {
+			size += detailsBytes
+		}
+	}
+	return size
+}
+
+func (c *cache) isWorthKeeping(o *outline) bool {
+	return o.isCheckable && c.minEntries <= len(o.entries) && len(o.entries) <= maxCachedEntries
+}
+
+// enter registers a request for key, and returns the number of reads that began before it.
+func (c *cache) enter(key string) (k *cachedKey, earlierReads int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k = c.keys[key]; k == nil {
+		// The key may share its memory with a whole request.
+		k = &cachedKey{key: strings.Clone(key), turn: make(chan struct{}, 1)}
+		c.keys[k.key] = k
+	} else if k.requests == 0 {
+		c.idle.Remove(k.element)
+		c.bytes -= k.bytes
+	}
+	k.requests++
+	return k, k.reads.Load()
+}
+
+func (c *cache) leave(k *cachedKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k.requests--; k.requests > 0 {
+		return
+	}
+	if !c.isWorthKeeping(&k.outline) {
+		delete(c.keys, k.key)
+		return
+	}
+	k.element, k.lastUse = c.idle.PushFront(k), time.Now()
+	c.bytes += k.bytes
+	c.shrink()
+}
+
+// sweep drops the outlines that have been idle for too long.
+func (c *cache) sweep() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.shrink()
+}
+
+// shrink enforces maxCacheBytes and maxIdleTime. The caller holds c.mu.
+func (c *cache) shrink() {
+	for c.idle.Len() > 0 {
+		k := c.idle.Back().Value.(*cachedKey)
+		if c.bytes <= maxCacheBytes && time.Since(k.lastUse) < maxIdleTime {
+			return
+		}
+		c.idle.Remove(k.element)
+		c.bytes -= k.bytes
+		delete(c.keys, k.key)
+	}
+}

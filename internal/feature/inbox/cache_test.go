@@ -1,0 +1,104 @@
+package inbox
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/feature/positions"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+	"gopush/internal/store"
+)
+
+// hookedMessages calls a function before each read.
+type hookedMessages struct {
+	Messages
+	before func(key string)
+}
+
+func (h hookedMessages) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	h.before(key)
+	return h.Messages.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func TestCrowdSharesItsReadsAndDelaysNoOtherKey(t *testing.T) {
+	f := newFixture(t)
+	f.push("crowded", time.Hour, "")
+	f.push("other", time.Hour, "")
+	synctest.Test(t, func(t *testing.T) {
+		var reads atomic.Int64
+		release := make(chan struct{})
+		f.service.source.messages = hookedMessages{f.memory, func(key string) {
+			if key == "crowded" {
+				reads.Add(1)
+				<-release
+			}
+		}}
+		count := func(key string) {
+			if counts, err := f.service.CountEach(t.Context(), []string{key}, []positions.Receipt{{}}); err != nil || counts[0] != 1 {
+				t.Errorf("the count of %s is %v with the error %v, want 1", key, counts, err)
+			}
+		}
+		go count("crowded")
+		synctest.Wait()
+		for range 500 {
+			go count("crowded")
+		}
+		synctest.Wait()
+		count("other")
+		close(release)
+		synctest.Wait()
+		// The first read began before the other requests, so it is too old for them.
+		if n := reads.Load(); n != 2 {
+			t.Errorf("the crowd has caused %d reads, want 2", n)
+		}
+	})
+}
+
+func TestPageHasAMessageThatIsReplacedBeforeEachRead(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "", "")
+	last := int64(2)
+	f.service.source.messages = hookedMessages{f.memory, func(string) {
+		m := message.Message{Key: "k", ID: last + 1, Prev: last, Expires: message.Never, Meta: &message.Meta{Name: "n"}}
+		appendErr := f.memory.Append(t.Context(), []store.Entry{{Message: m}})[0]
+		if _, err := f.memory.Delete(t.Context(), "k", last); err != nil || appendErr != nil {
+			t.Fatal(err, appendErr)
+		}
+		last++
+	}}
+	page, err := f.service.Inbox(t.Context(), grant.ForBackend("k"), device("ann", ""), Query{})
+	if err != nil || len(page.Messages) != 2 || page.Messages[0].Name() != "n" || page.Unread != 2 {
+		t.Errorf("Inbox = %+v, %v; want one version of the named message, and the first message", page, err)
+	}
+}
+
+func TestCacheDropsTheLeastRecentlyUsedAndIdleOutlines(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, large := newCache(), outline{entries: make([]entry, fullCount), isCheckable: true}
+		isCached := func(key string) (found bool) {
+			_, _ = c.get(t.Context(), key, nil, func(cached *outline) (outline, error) {
+				found = cached != nil
+				return large, nil
+			})
+			return found
+		}
+		for i := range 200 {
+			if isCached(fmt.Sprint(i)) || isCached("used") != (i > 0) {
+				t.Fatalf("step %d: the cache has a new key, or lacks the key that is in use", i)
+			}
+		}
+		if size := len(c.keys) * memoryOf(large.entries); size > maxCacheBytes {
+			t.Errorf("the cache has %d bytes, want at most %d", size, maxCacheBytes)
+		}
+		time.Sleep(maxIdleTime)
+		if c.sweep(); len(c.keys) != 0 || c.bytes != 0 {
+			t.Errorf("the idle cache has %d keys and %d bytes, want none", len(c.keys), c.bytes)
+		}
+	})
+}

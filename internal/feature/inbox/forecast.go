@@ -1,0 +1,74 @@
+package inbox
+
+import (
+	"cmp"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// maxTrims is the number of messages whose trimming a Forecast describes.
+const maxTrims = 100
+
+// A Forecast lets a subscriber keep its counts exact while messages arrive, without asking the
+// node. docs/reference/centrifuge.md describes the members. Times are in Unix milliseconds.
+type Forecast struct {
+	User    string `json:"user,omitempty"`
+	Newest  string `json:"newest"`
+	Floor   string `json:"floor"`
+	Named   string `json:"named,omitempty"`
+	Now     int64  `json:"now"`
+	Expires int64  `json:"expires,omitempty"`
+
+	Room     *int   `json:"room,omitempty"`
+	Trims    string `json:"trims,omitempty"`
+	TrimsEnd string `json:"trims_end,omitempty"`
+}
+
+// forecast returns the Forecast that belongs to the counts of r in o.
+func (r *reader) forecast(o *outline, maxStored int) *Forecast {
+	floor, named := o.last, int64(0)
+	for e := range o.live(r.now) {
+		if e.place() <= r.floor {
+			break
+		}
+		if r.weightOf(e) != notCounted {
+			floor = min(floor, max(e.id-message.IDStep, 0))
+			if e.name() != 0 {
+				named = e.place()
+			}
+		}
+	}
+	f := &Forecast{User: r.User, Newest: message.FormatID(o.last), Floor: message.FormatID(floor), Now: r.now}
+	if named != 0 {
+		f.Named = message.FormatID(named)
+	}
+	// A full key loses the messages up to the floor first, and they do not change the counts.
+	var above []*entry
+	for e := range o.live(r.now) {
+		if e.id > floor {
+			above = append(above, e)
+			f.Expires = min(cmp.Or(f.Expires, e.expires), e.expires)
+		}
+	}
+	if maxStored > 0 && !o.record.IsStream {
+		r.addTrims(f, above, maxStored-len(above))
+	}
+	return f
+}
+
+// addTrims describes what new messages will displace. It reorders the entries. The room is negative
+// if the key's limit was lowered.
+func (r *reader) addTrims(f *Forecast, entries []*entry, room int) {
+	f.Room = new(max(room, 0))
+	if room < 0 || room >= maxTrims || len(entries) == 0 {
+		return
+	}
+	slices.Reverse(entries)
+	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
+	trims := make([]byte, min(len(entries), maxTrims))
+	for i := range trims {
+		trims[i] = '0' + byte(r.weightOf(entries[i]))
+	}
+	f.Trims, f.TrimsEnd = string(trims), message.FormatID(entries[len(trims)-1].id)
+}
