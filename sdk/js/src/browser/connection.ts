@@ -51,7 +51,7 @@ export class Connection {
     this.#network = new NetworkEvents(options.centrifuge?.networkEventTarget ?? globalThis);
     this.centrifuge = new Centrifuge(url, {
       ...options.centrifuge,
-      data: { device, ...options.data, deletions: true, gopush_streams: true },
+      data: { device, ...options.data, deletions: true, gopush_streams: true, gopush_inbox: true },
       networkEventTarget: this.#network as unknown as EventTarget,
       getToken: getToken ?? null,
     });

@@ -41,11 +41,13 @@ export class FeedFollower implements KeyListener {
 
   constructor(config: ListConfig) {
     this.config = config;
-    const report = (state: State, list?: List) =>
+    const report = (state: State, list?: List) => {
+      if (list && !config.signal.aborted) this.observe?.(list);
       config.set({
         ...state,
         ...(list && { ...this.toData(list), hasMore: !!list.next, hasGap: this.#hasGap }),
       });
+    };
     this.replica = new Replica<List>(
       (previous, isComplete) => this.#load(previous, isComplete),
       report,
@@ -81,6 +83,9 @@ export class FeedFollower implements KeyListener {
   protected toData(list: List): { messages: Message[] } {
     return { messages: placedMessages(list).reverse() };
   }
+
+  /** Is called after each change of the list. */
+  protected observe?(list: List): void;
 
   /** Loads the parts of the list that cannot be derived from new messages and notices. */
   protected update?(list: List, isFresh: boolean): Promise<List>;

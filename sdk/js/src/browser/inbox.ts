@@ -1,7 +1,8 @@
 import type { Connection } from "./connection.js";
 import { FeedFollower, type FeedData, type FeedOptions, type ListConfig } from "./feed.js";
+import { countLive, CountTimer } from "./forecast.js";
 import type { Notice } from "./key.js";
-import { addLive, covers, isBefore, merge, placedMessages, placeOf } from "./list.js";
+import { addLive, covers, isBefore, merge, placedMessages, placeOf, type Entry } from "./list.js";
 import type { Live, State } from "./live.js";
 import { isRead, maxIDs, predict, sendChange } from "./marks.js";
 import type { Change, Counts, InboxList, Mark, Outcome } from "./marks.js";
@@ -60,6 +61,10 @@ export const views: Record<InboxView, (message: InboxMessage) => boolean> = {
   archived: ({ isArchived }) => isArchived,
 };
 
+function has(list: InboxList, place: string): boolean {
+  return list.messages.some((message) => placeOf(message) === place);
+}
+
 export function createActions(
   key: string,
   inbox: Live<State<InboxData>>,
@@ -103,39 +108,64 @@ export class InboxFollower extends FeedFollower {
   readonly #predictsMarker: boolean;
   /** The places of the messages whose marks must be loaded. */
   readonly #outdated = new Set<string>();
+  /** Whether the counts must be loaded. */
+  #hasOldCounts = false;
+  readonly #countTimer = new CountTimer(() => this.#refresh());
   #muteTimer?: ReturnType<typeof setTimeout>;
 
   constructor(config: ListConfig, view?: InboxView) {
     super(config);
     this.#view = view ?? "inbox";
     this.#predictsMarker = !!view;
-    config.signal.addEventListener("abort", () => clearTimeout(this.#muteTimer));
+    config.signal.addEventListener("abort", () => {
+      clearTimeout(this.#muteTimer);
+      this.#countTimer.stop();
+    });
   }
 
-  override onMessage(message: Message): void {
+  override onMessage(message: Message, expires?: number): void {
     const place = placeOf(message);
+    const { isStale } = this.replica;
     // An edited or a missed message may have marks that exclude it from the view.
-    const mayHaveMarks =
-      this.config.connection.isCurrent && (message.firstId || this.replica.isStale);
-    this.replica.apply((list) =>
-      mayHaveMarks && !list.messages.some((other) => placeOf(other) === place)
-        ? list
-        : addLive(list, message),
-    );
-    this.#refresh([place]);
+    const mayHaveMarks = this.config.connection.isCurrent && (message.firstId || isStale);
+    this.replica.apply((list: InboxList) => {
+      const isLoaded = has(list, place);
+      const entry: Entry = { ...message, ...(expires !== undefined && { expires }) };
+      const user = list.counts!.forecast?.user;
+      if (!isLoaded && user && message.sender?.user === user) entry.isRead = true;
+      list = { ...list, counts: countLive(list, entry, this.#view !== "archived") };
+      return mayHaveMarks && !isLoaded ? list : addLive(list, entry);
+    });
+    // A message without an expiry comes from an older node, or only the node can count it.
+    if (isStale || expires === undefined || this.#lacks(place)) this.#refresh([place]);
+    else this.#refill();
   }
 
   override onNotice(notice: Notice): void {
+    if (notice.deleted) this.#hasOldCounts = true;
     super.onNotice(notice);
     if (notice.read) this.#refresh(notice.read.ids);
   }
 
-  onChange(change: Change, outcome: Outcome): void {
+  onChange(change: Change, outcome: Outcome, counts?: Counts): void {
+    if (counts && this.#mayAdopt(change, counts)) {
+      this.#watchMute(counts);
+      this.replica.apply((list) => ({ ...this.#predict(list, change), counts }));
+      this.#refill();
+      return;
+    }
     if (this.#isPredicted(change))
       this.replica.apply((list) => (outcome === "applied" ? this.#predict(list, change) : list));
     if (outcome === "applied") this.#refresh(change.ids); // The node notifies only the other connections.
     // A failed call may have taken effect. Its IDs are not loaded, because they may be invalid.
-    if (outcome === "failed" && this.#isPredicted(change)) this.replica.refresh(!!change.ids);
+    if (outcome === "failed" && this.#isPredicted(change)) {
+      this.#hasOldCounts = true;
+      this.replica.refresh(!!change.ids);
+    }
+  }
+
+  protected override observe(list: InboxList): void {
+    this.#countTimer.follow(list);
   }
 
   protected override toData(confirmed: InboxList): Omit<InboxData, "hasMore" | "hasGap"> {
@@ -144,7 +174,7 @@ export class InboxFollower extends FeedFollower {
       confirmed,
     );
     const { unread, unseen = unread, muted_until } = list.counts!;
-    const messages = placedMessages(list).map((message) => ({
+    const messages = placedMessages(list).map(({ expires: _, ...message }) => ({
       isArchived: false,
       ...message,
       isRead: isRead(message, list.counts!),
@@ -180,9 +210,12 @@ export class InboxFollower extends FeedFollower {
       ...list.messages.map(placeOf).filter((id) => pending.has(id)),
     ].filter((id) => covers(list, id));
     this.#outdated.clear();
+    const needsCounts = this.#hasOldCounts && !isFresh;
+    // A fresh list may be older than the latest notice, so the next load must still ask.
+    if (!isFresh) this.#hasOldCounts = false;
     if (!this.config.connection.isCurrent) return this.#loadMarker(list);
     if (ids.length > 0) list = await this.#loadMarks(list, ids);
-    else if (!isFresh) list = { ...list, counts: (await this.#ask({ limit: 0 })).counts };
+    else if (needsCounts) list = { ...list, counts: (await this.#ask({ limit: 0 })).counts };
     if (isFresh) return list;
     // Only the node knows which messages below the read marker are still marked as unread.
     const unread = list.messages.filter((message) => message.isRead === false).map(placeOf);
@@ -226,32 +259,61 @@ export class InboxFollower extends FeedFollower {
   }
 
   async #ask(query: object): Promise<InboxList> {
-    const { connection, key, signal } = this.config;
+    const { connection, key } = this.config;
     const { messages, next, ...counts } = await connection.rpc<Page>(
       "gopush.inbox",
       { key, ...query },
       "load",
     );
-    clearTimeout(this.#muteTimer);
-    if (counts.muted_until && !signal.aborted) {
-      // The node does not announce the end of a mute. This device's clock may be ahead of its own.
-      const delay = Math.abs(Date.parse(counts.muted_until) - Date.now());
-      this.#muteTimer = setTimeout(() => this.#refresh(), Math.min(delay, 2 ** 30));
-    }
+    this.#watchMute(counts);
     return {
       messages: messages.map((wire) => ({
         ...fromWire(key, wire),
         isRead: wire.read,
         isArchived: wire.archived,
+        expires: wire.expires,
       })),
       next,
       counts,
     };
   }
 
+  #watchMute(counts: Counts): void {
+    clearTimeout(this.#muteTimer);
+    if (counts.muted_until && !this.config.signal.aborted) {
+      // The node does not announce the end of a mute. This device's clock may be ahead of its own.
+      const delay = Math.abs(Date.parse(counts.muted_until) - Date.now());
+      this.#muteTimer = setTimeout(() => this.#refresh(), Math.min(delay, 2 ** 30));
+    }
+  }
+
+  /** Reports whether a message belongs to the loaded pages, but is not in the list. */
+  #lacks(place: string): boolean {
+    const list = this.replica.value!;
+    // A load in progress may add the page of the message, with its previous version.
+    return !has(list, place) && (covers(list, place) || this.replica.isLoading);
+  }
+
+  /** Reports whether the answer to a change has all that is needed to bring the list up to date. */
+  #mayAdopt({ ids = [] }: Change, { forecast }: Counts): boolean {
+    if (!forecast || this.replica.isStale || this.replica.isLoading) return false;
+    const current = (this.replica.value as InboxList).counts!.forecast;
+    return (
+      !!current && !isBefore(forecast.newest, current.newest) && !ids.some((id) => this.#lacks(id))
+    );
+  }
+
+  /** Loads older messages if some have left the view. */
+  #refill(): void {
+    const list = this.replica.value!;
+    if (list.next && this.toData(list).messages.length < this.config.pageSize)
+      this.replica.refresh(false);
+  }
+
   /** Loads the counts again, and the marks of the given messages. */
   #refresh(ids: string[] = []): void {
     ids.forEach((id) => this.#outdated.add(id));
+    this.#hasOldCounts = true;
     this.replica.refresh(false);
   }
 

@@ -8,8 +8,8 @@ import type {
 import type { Connection } from "./connection.js";
 import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
 import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
-import type { Change, Outcome } from "./marks.js";
-import { toMember, toMessage, type Member, type Message } from "./message.js";
+import type { Change, Counts, Outcome } from "./marks.js";
+import { toMember, toMessage, type Member, type Message, type Version } from "./message.js";
 import type { Part } from "./stream-content.js";
 
 /** A notice from the node: changed marks or counts, deleted messages, or a part of a stream. */
@@ -26,10 +26,10 @@ export interface KeyListener {
   isForStream?: boolean;
   /** Is called when the state changes. With the status "live", `hasGap` reports lost messages. */
   onState(state: State, hasGap: boolean): void;
-  onMessage?(message: Message): void;
+  onMessage?(message: Message, expires?: number): void;
   onNotice?(notice: Notice): void;
   /** Is called when this client begins a change of the inbox, and when the change has ended. */
-  onChange?(change: Change, outcome: Outcome): void;
+  onChange?(change: Change, outcome: Outcome, counts?: Counts): void;
   /** Is called for joins and leaves, which the node sends only if a listener has this method. */
   onMember?(member: Member, hasJoined: boolean): void;
 }
@@ -109,10 +109,10 @@ export class Key {
     this.#setState({ status: "live" }, hasGap);
   }
 
-  handlePublication(publication: PublicationContext): void {
+  handlePublication(publication: PublicationContext & Version): void {
     if (this.#position && publication.offset) this.#position.offset = publication.offset;
     const message = toMessage(publication);
-    this.emit((listener) => listener.onMessage?.(message));
+    this.emit((listener) => listener.onMessage?.(message, publication.expires));
   }
 
   handleMember(info: ClientInfo, hasJoined: boolean): void {

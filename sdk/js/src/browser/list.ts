@@ -7,6 +7,8 @@ export const maxMessages = 1000;
 export interface Entry extends Message {
   isRead?: boolean;
   isArchived?: boolean;
+  /** The expiry in Unix milliseconds, or 0 for an unstored message. Apps do not see it. */
+  expires?: number;
 }
 
 /** The newest messages of a key. Of each edited or replaced message, it has only one version. */

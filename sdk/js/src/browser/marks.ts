@@ -1,5 +1,6 @@
 import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
+import type { Forecast } from "./forecast.js";
 import { covers, isBefore, placeOf, type Entry, type List } from "./list.js";
 
 /** The number of messages that the node marks or lists in one request. */
@@ -24,6 +25,8 @@ export interface Counts {
   seen?: string;
   unseen?: number;
   muted_until?: string;
+  more_unread?: boolean;
+  forecast?: Forecast;
 }
 
 export interface InboxList extends List {
@@ -86,19 +89,20 @@ export async function sendChange(connection: Connection, change: Change): Promis
   changes.add(change);
   connection.emit(change.key, (listener) => listener.onChange?.(change, "pending"));
   let outcome: Outcome = "failed";
+  let counts: Counts | undefined;
   try {
-    await sent;
+    counts = await sent;
     outcome = "applied";
   } finally {
     changes.delete(change);
-    connection.emit(change.key, (listener) => listener.onChange?.(change, outcome));
+    connection.emit(change.key, (listener) => listener.onChange?.(change, outcome, counts));
   }
 }
 
 export type Outcome = "pending" | "applied" | "failed";
 
 /** Makes the calls for a change. The node applies the calls of a connection in order. */
-async function call(connection: Connection, change: Change): Promise<void> {
+async function call(connection: Connection, change: Change): Promise<Counts> {
   const method = change.id ? "gopush.ack" : "gopush.mark";
   const timeout = connection.options.centrifuge?.timeout ?? 5000;
   if (connection.state.status !== "live")
@@ -108,7 +112,7 @@ async function call(connection: Connection, change: Change): Promise<void> {
     throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
   const ids = change.ids && [...change.ids];
   const calls = [];
-  do calls.push(connection.rpc(method, { ...change, ids: ids?.splice(0, maxIDs) }));
+  do calls.push(connection.rpc<Counts>(method, { ...change, ids: ids?.splice(0, maxIDs) }));
   while (ids?.length);
-  await Promise.all(calls);
+  return (await Promise.all(calls)).at(-1)!;
 }

@@ -30,9 +30,10 @@ export interface Message<T = unknown, Info = unknown> {
 }
 
 /** The members that gopush adds to a publication of the Centrifuge protocol. */
-interface Version {
+export interface Version {
   name?: string;
   first_id?: string;
+  expires?: number;
 }
 
 /** A publication as the node sends it. */
@@ -44,18 +45,22 @@ export interface WirePublication
 /**
  * Makes a client pass on the members of Version. The SDK drops unknown members in a private method,
  * and has no public way to keep them. Tags cannot carry them, because any publisher may set tags.
+ * For that reason, package.json names an exact version of the SDK.
  */
 export function keepVersions(centrifuge: Centrifuge): void {
   const client = centrifuge as unknown as {
     _getPublicationContext(key: string, wire: Version): object;
   };
   const convert = client._getPublicationContext;
+  if (!convert)
+    throw new Error("gopush needs the version of centrifuge that its package.json names");
   client._getPublicationContext = (key, wire) => {
-    const { name, first_id } = wire;
+    const { name, first_id, expires } = wire;
     return Object.assign(
       convert.call(client, key, wire),
       name && { name },
       first_id && { first_id },
+      expires !== undefined && { expires },
     );
   };
 }

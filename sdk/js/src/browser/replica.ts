@@ -5,6 +5,14 @@ import { backoff, interrupted, loading, type State } from "./live.js";
 const loadInterval = 200;
 
 /**
+ * Returns the milliseconds to wait after the node has failed a number of loads in a row. An
+ * overloaded node fails the loads of many pages at once, so their retries must be far apart.
+ */
+function spread(failures: number): number {
+  return loadInterval + Math.random() * Math.min(2000 * 2 ** failures, 15000);
+}
+
+/**
  * A Replica keeps a copy of a remote value up to date. It loads the value only while the key is
  * subscribed, and applies the changes that arrive during a load to the result too. So no change is
  * lost, but a change may be applied to a value that already contains it.
@@ -36,6 +44,14 @@ export class Replica<Value> {
 
   get isStale(): boolean {
     return this.#isStale;
+  }
+
+  get isLoading(): boolean {
+    return !!this.#changes;
+  }
+
+  get value(): Value | undefined {
+    return this.#value;
   }
 
   /** Records the state of the key. If changes may have been missed, the value is loaded again. */
@@ -91,8 +107,10 @@ export class Replica<Value> {
       this.#failures = 0;
     } catch (error) {
       if (this.#changes !== changes) return;
-      if (this.#fail(error).temporary) this.#next = "complete";
-      delay = backoff(this.#failures++);
+      const { temporary, code } = this.#fail(error);
+      if (temporary) this.#next = "complete";
+      // Only the app's own load function fails with the code "load_failed".
+      delay = (code === "load_failed" ? backoff : spread)(this.#failures++);
     }
     this.#changes = undefined;
     this.#timer = setTimeout(() => this.#resume(), delay);
