@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/config"
 	"gopush/internal/feature/streams"
+	"gopush/internal/peers"
 	"gopush/internal/protocol/durablestreams"
 )
 
@@ -17,6 +18,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 	}
 	scheduler := n.newStreamScheduler(cfg)
 	sc.Schedule = scheduler.Add
+	sc.IgnoresNotes = func() bool { return len(peers.BeforeVersion6(n.peers())) > 0 }
 	service := streams.New(sc)
 	n.streamService = service
 	n.hub.SetStreams(service)

@@ -78,6 +78,9 @@ func (s *Service) expiry(ctx context.Context, key string, st *State) (time.Time,
 // hasExpired reports whether the stream r has expired. An old master may lack the append or the
 // renewal that has extended the stream's life, so an expiry is confirmed.
 func (s *Service) hasExpired(ctx context.Context, key string, r *record) (bool, error) {
+	if isDeleted, err := s.hasDeletionNote(ctx, key, r); isDeleted || err != nil {
+		return isDeleted, err
+	}
 	at, err := s.expiry(ctx, key, &r.State)
 	if err != nil || !isDue(at, s.cfg.Now()) {
 		return false, err
@@ -131,7 +134,11 @@ func (s *Service) Check(ctx context.Context, key string, workingSince time.Time,
 	if r.IsDeleted {
 		return r.State, now.Add(deletedCheckInterval), s.pruneForks(ctx, key, &r, id)
 	}
-	expiry, err := s.expiry(ctx, key, &r.State)
+	isDeleted, err := s.hasDeletionNote(ctx, key, &r)
+	expiry := now
+	if err == nil && !isDeleted {
+		expiry, err = s.expiry(ctx, key, &r.State)
+	}
 	if next = r.nextCheck(expiry, workingSince); err != nil || !isDue(next, now) {
 		return r.State, next, err
 	}

@@ -20,13 +20,14 @@ import (
 // fixture is one node. Its clock runs, and a test can also advance it.
 type fixture struct {
 	*streams.Service
-	t      testing.TB
-	ctx    context.Context
-	hub    *channel.Hub
-	store  *lossyStore
-	ahead  *atomic.Int64
-	limits streams.Limits
-	old    []string
+	t            testing.TB
+	ctx          context.Context
+	hub          *channel.Hub
+	store        *lossyStore
+	ahead        *atomic.Int64
+	limits       streams.Limits
+	ignoresNotes bool
+	old          []string
 }
 
 // lossyStore can be full, or lose the answer to an append. It has no epochs, so only
@@ -50,6 +51,9 @@ func (s *lossyStore) Healthy() error {
 }
 
 func (s *lossyStore) PutItems(ctx context.Context, items []store.Item) error {
+	if store.MayUseReserve(ctx) {
+		return s.Backend.PutItems(ctx, items)
+	}
 	if err := s.Healthy(); err != nil {
 		return err
 	}
@@ -106,7 +110,8 @@ func (f *fixture) start() *fixture {
 // newService returns a service that reads from backend, and writes through the fixture's hub.
 func (f *fixture) newService(backend store.Backend) *streams.Service {
 	return streams.New(streams.Config{
-		Store: backend, Publish: f.hub.Publish, Now: f.now,
+		IgnoresNotes: func() bool { return f.ignoresNotes },
+		Store:        backend, Publish: f.hub.Publish, Now: f.now,
 		Limits: func(string) streams.Limits { return f.limits }, Outdated: func() []string { return f.old },
 	})
 }

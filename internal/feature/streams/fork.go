@@ -178,6 +178,7 @@ func (s *Service) addFork(ctx context.Context, q *request) (State, error) {
 // removes the entry later.
 func (s *Service) removeFork(ctx context.Context, source string, f forkRef) {
 	if a, err := s.ask(ctx, source, &request{op: opRemoveFork, fork: f}); err == nil && a.isRemoved {
+		s.dropDeletionNote(ctx, source, &a.State)
 		s.cleanUp(ctx, source, &a)
 	}
 }

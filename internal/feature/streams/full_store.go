@@ -3,14 +3,55 @@ package streams
 // A full store may refuse the message with which the owner deletes a stream, and would then stay
 // full for ever. So the stream is removed from the store directly. Such a store refuses new streams
 // and forks too, so the key cannot be used again in the meantime. Live readers get no message.
+//
+// A stream with forks must keep its data. It gets a note instead, with which it counts as expired.
+// The leader then deletes it in the usual way when the store has room.
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
+
+// deletedSet holds these notes. A note stays for as long as the data of its stream.
+const deletedSet = "streams:deleted"
+
+// deletionNote has a hash as its name, because the key may belong to a user who is being erased.
+func deletionNote(key string, st *State) store.Item {
+	hash := sha256.Sum256([]byte(renewalName(key, st)))
+	return store.Item{Set: deletedSet, Name: string(hash[:16])}
+}
+
+// deleteByNote deletes a stream with forks from a full store.
+func (s *Service) deleteByNote(ctx context.Context, key string) error {
+	r, err := s.current(ctx, key)
+	if err != nil {
+		return err
+	}
+	if err := s.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{deletionNote(key, &r.State)}); err != nil {
+		return err
+	}
+	// This request fails while the store is full, but makes the owner drop its cached state.
+	_, _ = s.ask(ctx, key, &request{op: opCheck})
+	return s.cfg.Schedule(store.WithReserve(ctx), key, s.cfg.Now())
+}
+
+// hasDeletionNote reports whether deleteByNote has deleted the stream r.
+func (s *Service) hasDeletionNote(ctx context.Context, key string, r *record) (bool, error) {
+	if !r.hasForks || r.IsDeleted {
+		return false, nil
+	}
+	found, err := s.cfg.Store.GetItems(ctx, deletedSet, []string{deletionNote(key, &r.State).Name})
+	return err == nil && found[0] != nil, err
+}
+
+// dropDeletionNote follows the removal of a stream that had forks. A note that stays has no effect.
+func (s *Service) dropDeletionNote(ctx context.Context, key string, st *State) {
+	_ = s.cfg.Store.DeleteItems(ctx, []store.Item{deletionNote(key, st)})
+}
 
 // isStoreFull reports whether a request may have failed with err because the store is full.
 func (s *Service) isStoreFull(err error) bool {
@@ -44,6 +85,9 @@ func (s *Service) removeDirectly(ctx context.Context, key string) (removed bool,
 	}
 	if _, err = s.cfg.Store.Delete(ctx, key); err == nil && r.Origin.Key != "" {
 		s.removeIfGone(ctx, r.Origin.Key)
+	}
+	if err == nil && r.hasForks {
+		s.dropDeletionNote(ctx, key, &r.State)
 	}
 	return err == nil, err
 }

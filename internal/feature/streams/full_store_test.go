@@ -32,6 +32,29 @@ func TestFullStoreLosesADeletedSourceWithItsLastFork(t *testing.T) {
 	f.wantNoKeys()
 }
 
+func TestSourceStaysDeletedWhenTheStoreHasRoomAgain(t *testing.T) {
+	f := newFixture(t)
+	f.create("source", plainStream(), nil)
+	f.append("source", text("a"), nil)
+	f.create("fork", forkOf("source", streams.AtTail, 0), nil)
+	f.store.isFull.Store(true)
+	f.wantError("delete the source", f.Delete(f.ctx, "source"), nil)
+	_, err := f.State(f.ctx, "source")
+	f.wantError("describe the source", err, streams.ErrDeleted)
+
+	f.store.isFull.Store(false)
+	f.append("source", text("b"), streams.ErrDeleted)
+	if st, _, err := f.Check(f.ctx, "source", time.Time{}, nil); !st.IsDeleted || err != nil {
+		t.Errorf("Check = %+v, %v, want a deleted stream", st, err)
+	}
+	f.wantContent("fork", "a")
+	f.wantError("delete the fork", f.Delete(f.ctx, "fork"), nil)
+	f.wantNoKeys()
+	if n, err := f.store.CountItems(f.ctx, "streams:deleted"); n != 0 || err != nil {
+		t.Errorf("%d notes are left (%v), want none", n, err)
+	}
+}
+
 // The entries of the other streams come first in the schedule, and cannot be moved.
 func TestFullStoreLosesAnExpiredStreamBehindManyOthers(t *testing.T) {
 	runInBubble(t, "schedule", func(f *fixture) {

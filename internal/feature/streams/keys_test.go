@@ -9,8 +9,11 @@ import (
 
 func TestKeysOfStreamsWithoutForksCanAlwaysBeDeleted(t *testing.T) {
 	for obstacle, apply := range map[error]func(*fixture){
-		message.ErrUnavailable: func(f *fixture) { f.store.isFull.Store(true) },
-		message.ErrOldNodes:    func(f *fixture) { f.old = []string{"n2"} },
+		message.ErrUnavailable: func(f *fixture) {
+			f.store.isFull.Store(true)
+			f.ignoresNotes = true
+		},
+		message.ErrOldNodes: func(f *fixture) { f.old = []string{"n2"} },
 	} {
 		f := newFixture(t)
 		f.create("source", plainStream(), nil)

@@ -54,6 +54,8 @@ type Config struct {
 	// Outdated returns the names of the nodes that do not know streams. While there are any,
 	// streams cannot be changed.
 	Outdated func() []string
+	// IgnoresNotes reports whether some node runs a version before 0.6.0; see deleteByNote.
+	IgnoresNotes func() bool
 	// Schedule durably arranges that Check is called for key at the given time or later. It is
 	// called before the stream is created.
 	Schedule func(ctx context.Context, key string, at time.Time) error
@@ -138,7 +140,7 @@ func (s *Service) Stop(ctx context.Context, key string) (Result, error) {
 // Delete deletes a stream. If the stream has forks, its data stays until the last of them is
 // deleted, and its key gives ErrDeleted until then.
 //
-// A stream without forks can also be deleted while the store is full, and while the cluster has
+// Delete works in a full store. A stream without forks can also be deleted while the cluster has
 // outdated nodes, so that operators can go back to a version without streams.
 func (s *Service) Delete(ctx context.Context, key string) error {
 	a, err := s.ask(ctx, key, &request{op: opDelete})
@@ -148,6 +150,9 @@ func (s *Service) Delete(ctx context.Context, key string) error {
 	case s.isStoreFull(err) || errors.Is(err, message.ErrOldNodes):
 		if removed, err := s.removeDirectly(ctx, key); removed || err != nil {
 			return err
+		}
+		if s.isStoreFull(err) && (s.cfg.IgnoresNotes == nil || !s.cfg.IgnoresNotes()) {
+			return s.deleteByNote(ctx, key)
 		}
 	}
 	return err
