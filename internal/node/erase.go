@@ -79,7 +79,7 @@ func (n *Node) eraseKey(ctx context.Context, key string) error {
 	_, kickErr := n.keys.Kick(kickCtx, key)
 	removed, receiptsErr := n.positions.Remove(ctx, key, "")
 	_, messagesErr := n.keys.Delete(ctx, key)
-	if err := cmp.Or(tokensErr, receiptsErr, messagesErr, n.serverAPI.ForgetKey(ctx, key)); err != nil {
+	if err := cmp.Or(tokensErr, receiptsErr, messagesErr, n.positions.EraseTemporary(ctx, key), n.serverAPI.ForgetKey(ctx, key)); err != nil {
 		return fmt.Errorf("delete the personal key: %w", err)
 	}
 	if len(removed.Missing) > 0 { // Kick fails because of these nodes, too.

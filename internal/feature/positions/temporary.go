@@ -125,5 +125,18 @@ func (s *Service) ForgetTemporary(ctx context.Context, key string, h message.Hol
 	return errors.Join(err, s.cfg.Store.DeleteItems(ctx, []store.Item{newTemporaryItem(at, store.AnyVersion, s.cfg.Now())}))
 }
 
+// EraseTemporary deletes the positions of all temporary devices in a key that is being erased.
+func (s *Service) EraseTemporary(ctx context.Context, key string) error {
+	for {
+		items, err := s.cfg.Store.ListItems(ctx, temporarySetPrefix+key, "", "", batchSize)
+		if err != nil || len(items) == 0 {
+			return err
+		}
+		if err := s.cfg.Store.DeleteItems(ctx, items); err != nil {
+			return err
+		}
+	}
+}
+
 // Flush returns when the positions that this node has accepted before the call are in the store.
 func (s *Service) Flush(ctx context.Context) error { return s.writer.flush(ctx) }

@@ -63,6 +63,7 @@ type Webhooks struct {
 	dropLog                      pace.Throttle
 
 	flushAll peers.Question[struct{}, struct{}] // makes each node store its buffer
+	eraseAll peers.Question[string, struct{}]   // makes each node call eraseBuffered
 	flushing chan struct{}                      // holds a value while flush runs
 
 	mu       sync.Mutex                 // guards the following fields
@@ -92,6 +93,7 @@ func NewWebhooks(cfg WebhookConfig) *Webhooks {
 		buffered: map[string]int{}, counted: map[string]map[string]bool{}, failing: map[string]error{},
 	}
 	w.flushAll = peers.NewQuestion(cfg.Nodes, "pusher.flush", func(ctx context.Context, _ struct{}) ([]struct{}, error) { return nil, w.flush(ctx) })
+	w.eraseAll = peers.NewQuestion(cfg.Nodes, "pusher.erase", w.eraseBuffered)
 	w.tracker = occupancy.New(occupancy.Config{
 		Name: "pusher", Nodes: cfg.Nodes, Events: w, Items: cfg.Items, Grace: func() time.Duration { return webhookGrace },
 		Admit: cfg.Admit, Timeout: cfg.Timeout, Stats: &w.tracked, Log: cfg.Log,

@@ -7,20 +7,26 @@ import (
 	"slices"
 	"strings"
 
+	"gopush/internal/peers"
 	"gopush/internal/store"
 )
 
 // Erase deletes the client events of a user that wait for the webhook. The user's connections must
 // be closed already. Joins and leaves stay, because the backend needs them to know the members.
 func (w *Webhooks) Erase(ctx context.Context, user string) error {
-	appID, id := splitUser(user)
+	appID, _ := splitUser(user)
 	if w.cfg.Apps().ByID(appID) == nil {
 		return nil
 	}
-	// Nodes of version 0.4.0 do not know this question, so missing answers are ignored. The erasure
-	// has already noted the nodes that cannot be reached.
-	if _, _, err := w.flushAll.Ask(ctx, "", struct{}{}); err != nil {
+	// Older nodes do not know these questions, so missing answers are ignored. The erasure has
+	// already noted the nodes that cannot be reached.
+	if _, _, err := w.eraseAll.Ask(ctx, "", user); err != nil {
 		return err
+	}
+	for _, node := range peers.BeforeVersion6(w.cfg.Nodes) {
+		if _, _, err := w.flushAll.Ask(ctx, node, struct{}{}); err != nil {
+			return err
+		}
 	}
 	for from := ""; ; {
 		items, err := w.queue.list(ctx, appID, from, "")
@@ -28,14 +34,41 @@ func (w *Webhooks) Erase(ctx context.Context, user string) error {
 			return err
 		}
 		from = store.NameAfter(items[len(items)-1].Name)
-		items = slices.DeleteFunc(items, func(it store.Item) bool {
-			e := parseEvent(it)
-			return e.Name != clientEvent || e.UserID != id && !strings.HasSuffix(it.Name, senderSuffix(user))
-		})
+		items = slices.DeleteFunc(items, func(it store.Item) bool { return !isClientEventOf(user, it) })
 		if err := w.queue.delete(ctx, items); err != nil {
 			return err
 		}
 	}
+}
+
+// eraseBuffered drops the client events of user that this node has not stored yet. Storing them
+// first would fail in a full store.
+func (w *Webhooks) eraseBuffered(ctx context.Context, user string) ([]struct{}, error) {
+	select {
+	case w.flushing <- struct{}{}:
+		defer func() { <-w.flushing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.buffer = slices.DeleteFunc(w.buffer, func(it store.Item) bool {
+		isErased := isClientEventOf(user, it)
+		if isErased {
+			w.buffered[it.Set] -= itemOverhead + len(it.Value)
+		}
+		return isErased
+	})
+	return nil, nil
+}
+
+func isClientEventOf(user string, it store.Item) bool {
+	appID, id := splitUser(user)
+	if it.Set != webhookSet(appID) {
+		return false
+	}
+	e := parseEvent(it)
+	return e.Name == clientEvent && (e.UserID == id || strings.HasSuffix(it.Name, senderSuffix(user)))
 }
 
 // senderSuffix returns the end of the names of the items that a signed-in user has caused. The
