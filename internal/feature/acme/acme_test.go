@@ -107,3 +107,19 @@ func TestHandshakesShareReadsButSeeANewChallenge(t *testing.T) {
 		}
 	})
 }
+
+func TestFullStoreDoesNotStopOrders(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		items := memory.New(memory.Config{MaxBytes: 1})
+		defer items.Close()
+		if err := items.PutItems(t.Context(), []store.Item{{Set: "filler"}}); err != nil || items.Healthy() == nil {
+			t.Fatalf("the store is not full after a write with the error %v", err)
+		}
+		runFor(t, 10*time.Second, open(t, items))
+		m := open(t, items)
+		if err := m.shareChallenge(t.Context(), []byte("{}")); err != nil || m.record.Version != 1 {
+			t.Errorf("sharing a challenge returns %v, and the record is %+v, want that of one attempt", err, m.record)
+		}
+	})
+}
