@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/contract"
 	"gopush/internal/testkit/server"
@@ -28,6 +30,8 @@ type settings struct {
 	store      storeKind
 	hasWebhook bool // the Pusher app has a webhook
 	hasEvents  bool // the backend gets events, and the pongs of Pusher users acknowledge
+	hasOutbox  bool
+	getsFull   bool // see inFullStore
 	hasPeer    bool // see site.peer
 	// hasDefaultGC makes the node collect garbage as it does in production.
 	hasDefaultGC bool
@@ -55,6 +59,8 @@ type site struct {
 	push        *testkit.PushService
 	phones      *testkit.PhoneServices
 	storeProxy  *testkit.FaultProxy
+	redis       *redis.Client // bypasses storeProxy; nil with a peer or another store
+	outbox      *outbox
 
 	settings settings
 	file     string // the configuration
@@ -70,10 +76,21 @@ func startSite(t *testing.T, s settings) *site {
 		return w
 	}
 	if s.store == inRedis {
-		w.storeProxy = testkit.NewFaultProxy(t, server.StartRedis(t).Addr)
+		addr := server.StartRedis(t).Addr
+		w.storeProxy = testkit.NewFaultProxy(t, addr)
+		w.redis = redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: -1})
+		t.Cleanup(func() { w.redis.Close() })
+	}
+	if s.hasOutbox {
+		w.outbox = startOutbox(t)
 	}
 	testkit.WriteFile(t, w.file, w.configuration())
 	w.startNode(t, t.TempDir())
+	if s.hasOutbox {
+		db := w.outbox.db
+		db.WaitFor("SELECT to_regclass('" + db.Schema + ".outbox') IS NOT NULL")
+		db.WaitFor("SELECT store <> '' FROM " + db.Schema + ".outbox_reader")
+	}
 	return w
 }
 
@@ -127,6 +144,9 @@ hooks.rpc = "%[2]s/rpc"
 events = %[3]t
 %s
 `, testkit.JWTSecret, w.hooks.url, s.hasEvents, s.lines)
+	if s.hasOutbox {
+		fmt.Fprintf(&b, "postgres.outbox = true\npostgres.url = %q\npostgres.schema = %q\n", w.outbox.db.URL(), w.outbox.db.Schema)
+	}
 	switch s.store {
 	case inMemory:
 		b.WriteString("store = \"memory\"\n")
@@ -194,6 +214,10 @@ func (w *site) holdStore() { w.storeProxy.Hold() }
 
 func (w *site) releaseStore() {
 	w.storeProxy.Release()
+	w.awaitStore()
+}
+
+func (w *site) awaitStore() {
 	testkit.Eventually(w.node.T, "the store accepts pushes", func() bool { return w.node.TryPush(w.newKey("probe"), "1", "") == nil })
 }
 
