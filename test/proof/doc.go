@@ -25,8 +25,8 @@
 //     gets a higher ID.
 //   - A client gets a gap notice for every message that it missed, and no gap notice without a
 //     cause.
-//   - Of the messages that replace each other, only the newest stays in the store. A client may miss
-//     the others, and that is no cause for a gap notice.
+//   - Of the messages that replace or edit each other, only the newest stays in the store. A client
+//     may miss the others, and that is no cause for a gap notice.
 //   - After the last fault, each client receives new messages over its existing connection.
 //   - No client gets a reply that would make it stop reconnecting.
 //   - Every acknowledged push with wake_after is covered by an event that names the user who did
@@ -93,8 +93,8 @@
 // epochs, after which a request of its former epoch must be refused. Each stream is then closed,
 // and a further append must be refused.
 //
-// Pusher and streams are left out in the runs with a node older than 0.4.0, and in those with
-// failovers of Redis that do not wait for replicas.
+// Pusher and streams are left out in the runs with a node older than 0.4.0. Publishers replace
+// messages from 0.5.0 on, and also edit them from 0.6.0 on, except in the runs that lose data.
 //
 // # Gap notices
 //
@@ -163,14 +163,15 @@
 // # Runs that lose data
 //
 // In "restores from backups", the embedded store is replaced by an earlier backup. In the runs
-// named "lost data", three nodes keep running during one of these faults. Such a run fails unless
+// named "lost data", the store of three nodes has one of these faults. Such a run fails unless
 // the checker finds lost messages.
 //
 //   - PostgreSQL fails over to an asynchronous standby that was stopped for up to four seconds.
 //   - Redis restarts without its data.
-//   - Redis restarts with an earlier copy of its files. Redis does not report that, so the run only
-//     counts the losses, duplicates and gaps of ordinary keys and Pusher channels. It checks the
-//     streams, all of which have a producer.
+//   - Redis restarts with an earlier copy of its files. In one run, the nodes are down meanwhile.
+//
+// The runs with a Redis Cluster or a Sentinel "that does not wait" have the same checks. Their
+// failovers may lose the messages that are pushed during the fault.
 //
 // No client may miss a message without a gap notice. Each stream has one writer, which is either a
 // producer that sends lost appends again, or a writer without producer headers. Every reader must

@@ -57,6 +57,7 @@ type push struct {
 	expire          int  // lifetime in seconds; 0 means unstored
 	idempotencyKey  string
 	name            string        // the name under which the push replaces others, or ""
+	edits           int64         // the ID of the message that the push edits, or 0
 	startedAt       time.Duration // time just before the first attempt
 	ackedAt         time.Duration // time just after the first acknowledgement
 	attempts        int

@@ -26,14 +26,20 @@ func networkCases() (all []testCase) {
 		{"network, static", true, network.Setup{}, allFaults},
 		{"network, Redis Cluster that waits", false, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1, WaitReplicas: 1}, (*network.Network).Failovers},
 		{"network, Redis Cluster that does not wait", true, network.Setup{Registry: network.Etcd, Shards: 3, Replicas: 1}, (*network.Network).Failovers},
+		{"network, Sentinel that does not wait", true, network.Setup{Registry: network.Store, Sentinels: 3, Replicas: 1}, (*network.Network).Failovers},
 	} {
-		all = append(all, testCase{name: n.name, long: n.long, unavailable: lab.CheckPrerequisites(), start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+		mayLose := n.setup.WaitReplicas < n.setup.Replicas
+		all = append(all, testCase{name: n.name, long: n.long, restores: mayLose, unavailable: lab.CheckPrerequisites(), start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			n.setup.Binary, n.setup.Dir = binary, dir
 			cluster, err := network.New(n.setup)
 			if err != nil {
 				return proof.Config{}, err
 			}
-			return proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster), WakeUps: true}, nil
+			cfg := proof.Config{Topology: cluster.Topology, Faults: n.faults(cluster), WakeUps: !mayLose}
+			if mayLose {
+				cfg.FaultInterval = 6 * time.Second // Only the messages between the faults must survive.
+			}
+			return cfg, nil
 		}})
 	}
 	return slices.Concat(all, manyKeysCases(), takeoverCases(), firewallCases())

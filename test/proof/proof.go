@@ -27,6 +27,8 @@ type Config struct {
 	Pusher bool
 	// Replaces adds pushers whose messages replace earlier ones. The faults must lose no data.
 	Replaces bool
+	// Edits adds pushers that edit messages. It needs Replaces.
+	Edits bool
 	// Streams adds writers and readers of Durable Streams.
 	Streams bool
 	// LosesData must be set with Pusher or Streams if the faults lose stored data.

@@ -35,7 +35,7 @@ type testCase struct {
 
 	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
 	losesMessages bool
-	// restores means that the faults replace the store with an earlier backup.
+	// restores means that the faults may take the store back to an earlier state.
 	restores bool
 	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
 	scenarioInterval time.Duration
@@ -131,13 +131,14 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 		tc.scenarioInterval = max(tc.scenarioInterval, 8*time.Second)
 	}
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
-	// Older nodes know neither Pusher nor streams. The checker cannot tell when a failover of Redis
-	// has lost data.
 	cfg.LosesData = tc.losesMessages || tc.restores
-	if cfg.Access == nil && (cfg.LosesData || cfg.Topology.LossReason == "") && isAtLeast(t, cfg.Topology, 4) {
+	// Older nodes know neither Pusher nor streams.
+	if cfg.Access == nil && isAtLeast(t, cfg.Topology, 4) {
 		cfg.Pusher, cfg.Streams = true, true
 	}
 	cfg.Replaces = cfg.Streams && !cfg.LosesData && isAtLeast(t, cfg.Topology, 5)
+	// In version 0.5.0, an edit that races a replacement can remove both messages.
+	cfg.Edits = cfg.Replaces && isAtLeast(t, cfg.Topology, 6)
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
 	if cfg.Access == nil {
 		cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))

@@ -22,6 +22,11 @@ func pushV1(ctx context.Context, p *pusher, n *Node, _ *keyLog, m *push) (id int
 // pushV1WithQuery is like pushV1, and appends further parameters, each of which begins with "&".
 func (p *pusher) pushV1WithQuery(ctx context.Context, n *Node, m *push, query string) (id int64, err error) {
 	target := fmt.Sprintf("http://%s/v1/push/%s?expire=%d%s", n.Admin, url.PathEscape(m.key.name), m.expire, query)
+	return p.pushV1To(ctx, target, m)
+}
+
+// pushV1To is like pushV1 for a complete URL.
+func (p *pusher) pushV1To(ctx context.Context, target string, m *push) (id int64, err error) {
 	status, body, err := p.post(ctx, target, m)
 	if err != nil {
 		return 0, err

@@ -9,9 +9,11 @@ import (
 // namesPerKey is the number of names under which the pushers replace the messages of a key.
 const namesPerKey = 3
 
+func sharedName(m *push) string { return fmt.Sprint("name-", m.number%namesPerKey) }
+
 func replacingProtocol() *pushProtocol {
 	return &pushProtocol{name: "HTTP v1 with replace", idempotent: true, storedOnly: true, push: func(ctx context.Context, p *pusher, n *Node, _ *keyLog, m *push) (int64, error) {
-		m.name = fmt.Sprint("name-", m.number%namesPerKey)
+		m.name = sharedName(m)
 		return p.pushV1WithQuery(ctx, n, m, "&replace="+m.name)
 	}}
 }
@@ -25,6 +27,9 @@ func (r *run) newReplacingPushers() (all []*pusher) {
 		p := r.newPusher(firstNumber+i, replacingProtocol())
 		p.nextKey = func() *keyLog { return randomKey(keys, p.rng) }
 		all = append(all, p)
+		if r.cfg.Edits {
+			all = append(all, r.newEditor(2*firstNumber+i, keys))
+		}
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -60,7 +61,8 @@ func (l *Ledger) restoredBetween(from, to time.Duration) bool {
 		if f.kind == emptyName {
 			return from <= f.to
 		}
-		return (f.kind == restoreName || f.kind == lossyFailoverName) && f.from <= to && from <= f.to
+		isRestore := strings.HasPrefix(f.kind, restoreName) || f.kind == lossyFailoverName || strings.HasSuffix(f.kind, laggingSuffix)
+		return isRestore && f.from <= to && from <= f.to
 	})
 }
 

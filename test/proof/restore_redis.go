@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"gopush/internal/base/parallel"
 	"gopush/internal/base/sleep"
 	"gopush/internal/testkit/server"
 )
@@ -19,6 +20,11 @@ const emptyName = "restart of Redis without its data"
 // RestoreRedis is like RestoreBackup for the Redis server of NewCluster, whose files are in dir.
 // The nodes keep running.
 func RestoreRedis(dir string) FaultKind { return newRedisLoss(restoreName, dir) }
+
+const unwatchedRestoreName = restoreName + " while no node runs"
+
+// RestoreRedisWithoutNodes is like RestoreRedis, but the nodes are killed before the restore.
+func RestoreRedisWithoutNodes(dir string) FaultKind { return newRedisLoss(unwatchedRestoreName, dir) }
 
 // EmptyRedis is like RestoreRedis, but the server starts again without any data.
 func EmptyRedis(dir string) FaultKind { return newRedisLoss(emptyName, dir) }
@@ -55,11 +61,21 @@ func (f redisLoss) Inject(context.Context) error {
 }
 
 func (f redisLoss) Heal(ctx context.Context) error {
+	var stopped []*Node
+	if f.name == unwatchedRestoreName {
+		stopped = f.nodes
+	}
+	for _, n := range stopped {
+		n.Kill()
+	}
 	f.redis.Kill()
 	if err := errors.Join(os.RemoveAll(f.data), os.Rename(f.backup(), f.data)); err != nil {
 		return err
 	}
 	if err := f.redis.StartWithRetries(ctx); err != nil {
+		return err
+	}
+	if err := parallel.Each(len(stopped), len(f.nodes), func(i int) error { return stopped[i].StartWithRetries(ctx) }); err != nil {
 		return err
 	}
 	for _, n := range f.nodes {
@@ -68,4 +84,30 @@ func (f redisLoss) Heal(ctx context.Context) error {
 		}
 	}
 	return sleep.For(ctx, precautionTime)
+}
+
+const (
+	laggingSuffix = ", whose replica may lag"
+	// maxReplicationLag is how long before a fault a message may have been acknowledged that the
+	// replica lacks.
+	maxReplicationLag = 500 * time.Millisecond
+)
+
+// WithLaggingReplica marks a kind of fault of a Redis master as one that may lose the messages that
+// are pushed while it lasts. The checker treats it like a restore, so clients must get gap notices.
+func WithLaggingReplica(kind FaultKind) FaultKind {
+	newFault := kind.New
+	kind.Name += laggingSuffix
+	kind.New = func(t *Topology, rng *rand.Rand) Fault { return laggingFailover{newFault(t, rng)} }
+	return kind
+}
+
+type laggingFailover struct{ Fault }
+
+func (f laggingFailover) Inject(ctx context.Context) error {
+	return errors.Join(sleep.For(ctx, maxReplicationLag), f.Fault.Inject(ctx))
+}
+
+func (f laggingFailover) Heal(ctx context.Context) error {
+	return errors.Join(f.Fault.Heal(ctx), sleep.For(ctx, precautionTime))
 }

@@ -9,23 +9,27 @@ import (
 	"gopush/test/proof"
 )
 
-// redisLossCases returns the runs in which Redis loses data while the nodes keep running.
+// redisLossCases returns the runs in which Redis loses data.
 func redisLossCases() []testCase {
-	start := func(name, lossReason string, fault func(dir string) proof.FaultKind) startFunc {
+	start := func(name string, fault func(dir string) proof.FaultKind) startFunc {
 		return func(t *testing.T, binary, dir string) (proof.Config, error) {
 			testenv.Program(t, "redis-server")
 			topology, err := proof.NewCluster(binary, dir, "store")
 			if err == nil {
-				topology.Name, topology.LossReason = topology.Name+", "+name, lossReason
+				topology.Name += ", " + name
 			}
 			return proof.Config{Topology: topology, FaultInterval: 8 * time.Second, Faults: []proof.FaultKind{fault(dir)}}, err
 		}
 	}
 	return []testCase{
-		{name: "lost data, Redis is emptied", long: true, losesMessages: true, scenarioInterval: 15 * time.Second, start: start("emptied", "", proof.EmptyRedis)},
+		{name: "lost data, Redis is emptied", long: true, losesMessages: true, scenarioInterval: 15 * time.Second, start: start("emptied", proof.EmptyRedis)},
 		{
 			name: "lost data, Redis is restored", long: true, losesMessages: true, scenarioInterval: 15 * time.Second,
-			start: start("restored from backups", "Redis does not report that its data is older than before", proof.RestoreRedis),
+			start: start("restored from backups", proof.RestoreRedis),
+		},
+		{
+			name: "lost data, no node watches Redis", long: true, losesMessages: true, scenarioInterval: 15 * time.Second,
+			start: start("restored while no node runs", proof.RestoreRedisWithoutNodes),
 		},
 	}
 }

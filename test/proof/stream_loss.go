@@ -27,7 +27,7 @@ func (l *streamLoad) writeAlone(ctx context.Context, s *streamLog) {
 	s.startedAt = l.r.ledger.now()
 	w := soleWriter{
 		producer: &producer{streamLoad: l, stream: s, rng: l.r.newRNG("writer", s.index)},
-		isPlain:  s.index%2 == 0 && l.r.cfg.Topology.LossReason == "",
+		isPlain:  s.index%2 == 0,
 	}
 	if w.send(ctx, http.MethodPut, &streamAppend{}) == nil {
 		return

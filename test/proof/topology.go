@@ -32,9 +32,6 @@ type Topology struct {
 	// OutboxURL is the URL of a PostgreSQL database whose outbox the nodes read. If it is set, some
 	// pushers use the outbox.
 	OutboxURL string
-	// LossReason is the reason why this topology may lose acknowledged messages. If it is set, losses
-	// are counted but do not fail the run.
-	LossReason string
 	// VanishReason is the reason why an unacknowledged message may be read from the store and later
 	// disappear. If it is empty, that is not allowed.
 	VanishReason string

@@ -182,10 +182,6 @@ func (c *keyChecker) observe(id int64, number int, prev int64, observer string) 
 }
 
 func (c *keyChecker) addFinding(b Violation, format string, args ...any) {
-	if c.r.cfg.Topology.LossReason != "" && b != Corrupted && b != Refused {
-		c.countAllowed(b)
-		return
-	}
 	c.report.addFinding(Finding{b, fmt.Sprintf("%q: ", c.key.name) + fmt.Sprintf(format, args...)})
 }
 

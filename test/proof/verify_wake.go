@@ -12,10 +12,6 @@ func (r *run) checkWakeUps(report *Report) {
 	for _, c := range r.wake.conversations {
 		events := r.wake.events[c.key]
 		addFinding := func(v Violation, format string, args ...any) {
-			if r.cfg.Topology.LossReason != "" {
-				report.Allowed[v]++
-				return
-			}
 			report.addFinding(Finding{v, fmt.Sprintf("%q: %s; the events are %v", c.key, fmt.Sprintf(format, args...), events)})
 		}
 		report.Checks["wake-ups"] += len(c.pushed)

@@ -43,12 +43,16 @@ func (n *Network) Failovers() []proof.FaultKind {
 // failoverKind returns a kind of fault that affects the server that is master of a random shard at
 // the time of injection.
 func (n *Network) failoverKind(name string, newFault func(n *Network, master int) proof.Fault) proof.FaultKind {
-	return proof.FaultKind{
+	kind := proof.FaultKind{
 		Name: name, MinDuration: 500 * time.Millisecond, MaxDuration: maxDuration,
 		New: func(_ *proof.Topology, rng *rand.Rand) proof.Fault {
 			return &failoverFault{n: n, name: name, shard: rng.IntN(max(1, n.setup.Shards)), newFault: newFault}
 		},
 	}
+	if n.setup.WaitReplicas < n.setup.Replicas {
+		return proof.WithLaggingReplica(kind)
+	}
+	return kind
 }
 
 type failoverFault struct {

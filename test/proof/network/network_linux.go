@@ -96,7 +96,7 @@ func (n *Network) build() error {
 		return err
 	}
 	n.Topology = &proof.Topology{
-		Name: n.name(), Dial: n.dial, APIKey: apiKey, LossReason: n.lossReason(),
+		Name: n.name(), Dial: n.dial, APIKey: apiKey,
 		VanishReason: n.vanishReason(), Expose: n.expose,
 		Close: func() error { n.lab.Close(); return nil },
 	}
@@ -175,14 +175,6 @@ func (n *Network) name() string {
 		store += fmt.Sprintf(", %d ms away", n.setup.StoreDelay.Milliseconds())
 	}
 	return fmt.Sprintf("network of three nodes, %s, %s", registry, store)
-}
-
-// lossReason returns the value for Topology.LossReason.
-func (n *Network) lossReason() string {
-	if n.setup.WaitReplicas < n.setup.Replicas {
-		return "Redis acknowledges a write before its replicas have it, and a replica may be promoted"
-	}
-	return ""
 }
 
 // vanishReason returns the value for Topology.VanishReason.
