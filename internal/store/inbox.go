@@ -123,6 +123,6 @@ type MarkQuery struct {
 type MarkList struct {
 	Plain     []byte // the suffixes of the plain marks, one after the other
 	Marks     []Item // the other marks
-	Count     int    // the number of all marks, which may include expired ones
+	Count     int    // at least the number of all marks
 	Positions []Item
 }

@@ -38,10 +38,14 @@ local function scan(to, count)
     local fitting = math.floor((ENOUGH - total) * #heads / (total + 1))
     local step = math.min(count - #heads, fitting + 4, 64)
     local page = call('XREVRANGE', S, from, to, 'COUNT', step)
-    for _, e in ipairs(page) do
-      local ms, seq = match(e[1], '^(%d+)%-(%d+)$')
-      local size, meta = bytes(e), e[2][11] and headMeta(e[2][11]) or ''
-      heads[#heads + 1] = pack('>I6I2I8I4I2c0', ms, seq, field(e, 'x'), size, #meta, meta)
+    -- This loop takes the fields by their positions, because it runs for every message.
+    local done = #heads
+    for i = 1, #page do
+      local entry, fields = page[i][1], page[i][2]
+      local dash = byte(entry, 14) == 45 and 14 or entry:find('-', 1, true)
+      local size, meta = #fields[10], ''
+      if fields[11] then size, meta = size + fields[12], headMeta(fields[11]) end
+      heads[done + i] = pack('>I6I2I8I4I2c0', sub(entry, 1, dash - 1), sub(entry, dash + 1), fields[4], size, #meta, meta)
       total = total + size
     end
     if #page > 0 then from = '(' .. page[#page][1] end

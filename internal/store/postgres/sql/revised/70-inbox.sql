@@ -123,7 +123,7 @@ SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_prefix bytea; v_length integer; v_low bytea; v_high bytea; v_only bytea; v_fresh bigint;
-    v_others tid[];
+    v_name bytea; v_others tid[];
 BEGIN
     FOR q IN 1 .. cardinality(p_prefixes) LOOP
         v_prefix := p_prefixes[q]; v_length := length(v_prefix);
@@ -131,21 +131,32 @@ BEGIN
         v_high := gopush.name_head_v1(v_prefix || '\xff'::bytea);
         v_only := nullif(p_only[q], ''); v_fresh := p_fresh[q];
 
-        SELECT count(*),
-               string_agg(substr(i.head || i.tail, v_length + 1), '') FILTER (WHERE i.is_plain),
-               array_agg(i.ctid) FILTER (WHERE NOT i.is_plain AND (v_only IS NULL
-                   OR position(substr(i.head || i.tail, v_length + 1) IN v_only) > 0))
-        INTO version, value, v_others
-        FROM (
-            SELECT i.ctid, i.head, i.tail,
-                   v_only IS NULL AND i.value >= '\x0000000000000001' AND i.value < '\x0000000000000002'
-                   AND (i.expires >= v_fresh OR int8send(i.expires) >= substr(i.value, 9)) AS is_plain
-            FROM gopush.items i
-            WHERE i.set_name = p_mark_sets[q] AND i.head BETWEEN v_low AND v_high
-                AND (v_length <= 1024 OR substr(i.head || i.tail, 1, v_length) = v_prefix)
-                AND i.expires > p_now
-            OFFSET 0
-        ) i;
+        IF v_only IS NULL THEN
+            SELECT count(*), string_agg(i.suffix, '') FILTER (WHERE i.is_plain),
+                   array_agg(i.ctid) FILTER (WHERE NOT i.is_plain)
+            INTO version, value, v_others
+            FROM (
+                SELECT i.ctid, substr(i.head || i.tail, v_length + 1) AS suffix,
+                       i.value >= '\x0000000000000001' AND i.value < '\x0000000000000002'
+                       AND (i.expires >= v_fresh OR int8send(i.expires) >= substr(i.value, 9))
+                       AS is_plain
+                FROM gopush.items i
+                WHERE i.set_name = p_mark_sets[q] AND i.head BETWEEN v_low AND v_high
+                    AND (v_length <= 1024 OR substr(i.head || i.tail, 1, v_length) = v_prefix)
+                    AND i.expires > p_now
+                OFFSET 0
+            ) i;
+        ELSE
+            SELECT count(*), NULL, NULL INTO version, value, v_others FROM gopush.items i
+            WHERE i.set_name = p_mark_sets[q] AND i.head BETWEEN v_low AND v_high;
+            FOR v_start IN 1 .. length(v_only) BY 9 LOOP
+                v_name := v_prefix || substr(v_only, v_start, 9);
+                RETURN QUERY
+                SELECT v_name, i.version, i.value, i.expires, q, 'm' FROM gopush.items i
+                WHERE i.set_name = p_mark_sets[q] AND i.head = gopush.name_head_v1(v_name)
+                    AND i.tail_hash = gopush.name_tail_hash_v1(v_name) AND i.expires > p_now;
+            END LOOP;
+        END IF;
         expires := 0; query := q; part := 's';
         RETURN NEXT;
 
