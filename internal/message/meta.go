@@ -27,7 +27,10 @@ type Meta struct {
 	// Expires is the expiry that an edit keeps, in Unix milliseconds. Package versions sets it, and
 	// it takes the place of Push.Expire.
 	Expires int64
-	Phone   string // options for the services that notify phones, as JSON; clients never get them
+	// KeepsTags means that an edit has copied its tags from the version before it. Nodes before 0.6.0
+	// ignore it.
+	KeepsTags bool
+	Phone     string // options for the services that notify phones, as JSON; clients never get them
 
 	Wake WakeMark // set by the hub; nodes before 0.6.0 ignore it
 }
@@ -62,6 +65,7 @@ const (
 	metaPhone       = 12
 	metaExpires     = 13 // 8 bytes, big-endian
 	metaWake        = 14 // one byte
+	metaKeepsTags   = 15 // empty
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -104,6 +108,10 @@ func (m *Meta) Encode(dst []byte) []byte {
 	if m.Wake != WakesByNamespace {
 		dst = append(dst, metaWake, 1, byte(m.Wake))
 	}
+	if m.KeepsTags {
+		dst = append(dst, metaKeepsTags, 0)
+	}
+	// The tags must come last, because the scripts of stores compare the rest of the encoding.
 	if len(m.Tags) == 0 {
 		return dst
 	}
@@ -151,6 +159,8 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				return nil, ErrMeta
 			}
 			m.Wake = WakeMark(encoded[at-1])
+		case metaKeepsTags:
+			m.KeepsTags = true
 		case metaTagValue:
 			if m.Tags == nil {
 				m.Tags = map[string]string{}

@@ -1,8 +1,11 @@
 package message
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -53,6 +56,37 @@ func (m *Message) FirstID() int64 {
 		return m.Meta.First
 	}
 	return m.ID
+}
+
+// AsEditOf returns the edit p with everything that it keeps from the current version of its message.
+// The edit may have been built from an earlier version before.
+func (p *Push) AsEditOf(current *Message) Push {
+	old := cmp.Or(current.Meta, new(Meta))
+	edit := *p
+	edit.GID, edit.Expire, edit.WakeAfter = current.GID, math.MaxInt64, NoWake
+	// The options for phones are not inherited, because they can contain the old text.
+	edit.Meta = &Meta{
+		Sender: old.Sender, Name: old.Name, Wake: old.Wake, First: current.FirstID(), Expires: current.Expires.UnixMilli(),
+		Tags: p.Meta.Tags, Phone: p.Meta.Phone,
+	}
+	if p.Meta.KeepsTags || len(p.Meta.Tags) == 0 {
+		edit.Meta.Tags, edit.Meta.KeepsTags = old.Tags, true
+	}
+	return edit
+}
+
+// FitsEdited reports whether an edit with the Meta m would be the same if it were built from the given
+// version, which may be nil. Among the versions with one first ID, only the tags can make it differ.
+func (m *Meta) FitsEdited(current *Message) bool {
+	if current == nil || current.FirstID() != m.First {
+		return false
+	}
+	return !m.KeepsTags || maps.Equal(m.Tags, cmp.Or(current.Meta, new(Meta)).Tags)
+}
+
+// NoMessageError returns the error for an edit of the given ID, whose message is missing.
+func NoMessageError(id int64) error {
+	return fmt.Errorf("%w: %s has expired, was deleted, or is not of this key", ErrNoMessage, FormatID(id))
 }
 
 // HasVersions reports whether one of the pushes replaces or edits a message.

@@ -6,6 +6,7 @@ import "time"
 // reloaded, and may be called while other methods are running.
 type Backend interface {
 	Store
+	Versions
 	Groups
 	Tokens
 	IDLimits

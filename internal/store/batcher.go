@@ -22,7 +22,9 @@ type Batcher struct {
 
 	batch          *Batch
 	objects, bytes int
-	pending        []PendingRecord // the entries of the current key that are in no part yet
+	pending        []PendingRecord   // the entries of the current key that are in no part yet
+	lineage        Lineage           // of the current key, without the runs that are in a part
+	seriesByID     map[int64][]int64 // lineage.Series, by the last ID of each
 }
 
 // NewBatcher returns a Batcher that passes each batch to emit, which may keep it.
@@ -44,7 +46,7 @@ func (b *Batcher) AddKey(key string, info Info, groups []GroupRecord, pending []
 		b.bytes += len(g.Name)
 	}
 	slices.SortFunc(pending, func(x, y PendingRecord) int { return cmp.Compare(x.ID, y.ID) })
-	b.pending = pending
+	b.pending, b.seriesByID = pending, nil
 	return nil
 }
 
@@ -64,6 +66,7 @@ func (b *Batcher) AddMessage(m message.Message) error {
 	}
 	part.Messages = append(part.Messages, m)
 	b.count(m.Size())
+	b.addSeries(part, &m)
 	b.movePending(part, m.ID)
 	return nil
 }

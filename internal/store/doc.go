@@ -15,6 +15,7 @@
 //   - A record ([Info]) with the key's last ID and counts. The record outlives the messages, so
 //     that an ID is never used twice and a client can be told that it has missed something.
 //   - The hashes of recent idempotency keys, each with the ID of its message ([IdemHash]).
+//   - Which of its messages have replaced which others ([Versions]).
 //   - Consumer groups ([Groups]) and the hashes of subscribers' tokens ([Tokens]).
 //   - In a shared store, the registered [Owner]: the node that last claimed the key. It locks
 //     out the other nodes, as [OwnedError] describes.
@@ -32,9 +33,9 @@
 //
 // # Interfaces
 //
-// Every store implements [Backend], which includes [Store], [IDLimits], [Groups], [Tokens] and
-// [Items]. [Traits] describes what kind of store it is. All other interfaces are found by type
-// assertion:
+// Every store implements [Backend], which includes [Store], [Versions], [IDLimits], [Groups],
+// [Tokens] and [Items]. [Traits] describes what kind of store it is. All other interfaces are found
+// by type assertion:
 //
 //	implement         if the store                                 otherwise
 //	Epochs            is shared (required then)                    nodes can lose messages
@@ -83,7 +84,8 @@
 //  2. Implement [Store], [IDLimits], [Tokens] and [Items], and [Epochs] if the store is shared. Take the
 //     clock as a parameter, so that tests can set it.
 //  3. Implement [Groups]. Package [gopush/internal/store/groups] has the rules of consumer groups,
-//     and needs only a transaction on one group from the store.
+//     and needs only a transaction on one group from the store. Package
+//     [gopush/internal/store/lineage] does the same for [Versions].
 //  4. Implement the rest of [Backend], and [Server] if the store is shared. Run the tests of
 //     package [gopush/internal/store/storetest] against the real database.
 //  5. Implement [Source] and [Target] if the store is durable, and test them with storetest.RunCopy.

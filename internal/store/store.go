@@ -28,6 +28,11 @@ type Entry struct {
 	// Owner is the process that appends; see [Epochs]. If it is nil, ownership is not checked. All
 	// entries of a key in one call have the same Owner.
 	Owner *Owner
+	// Replaces makes Append remove the older version of the message, as [Versions] describes. It may be
+	// set only if Meta.IsVersion is true. If the entry is stored, Append sets Replaced to the version
+	// that it has removed, if there was one.
+	Replaces bool
+	Replaced Version
 }
 
 // Limit returns the number of messages that the key may have after e, given the store's
@@ -121,7 +126,7 @@ type Store interface {
 	//   - *OwnedError: the entry's Owner may not write to the key; see [Epochs].
 	//   - The error of [Entry.CheckStream]: the entry does not fit the kind of its key.
 	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or ID is not
-	//     above that ID.
+	//     above that ID, or the entry is an outdated edit; see [Versions].
 	//   - ErrUnavailable: the entry was not stored.
 	//   - ErrUnknown: the entry may or may not be stored.
 	//

@@ -18,6 +18,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/groups"
+	"gopush/internal/store/lineage"
 )
 
 // retention is how long a key's record is kept after the time of its last ID, its last append, and
@@ -65,9 +66,10 @@ type Store struct {
 	closed           bool
 	lastSweep        time.Time
 	table            table
-	sweepPosition    int64 // number of the record that was swept last
-	highestRemovedID int64 // highest last ID of all removed records
-	bytes            int64 // sum of sizeOf over all messages
+	sweepPosition    int64                   // number of the record that was swept last
+	highestRemovedID int64                   // highest last ID of all removed records
+	bytes            int64                   // the size of all messages, and of all rows in lineages
+	lineages         map[string][]lineageRow // by key; only keys with versions have an entry
 	idemKeys         idemKeys
 	items            itemTable
 	tokens           map[string]map[[32]byte]token
@@ -110,7 +112,7 @@ func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, created: message.IDAt(now), lastSweep: now,
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
-		owners: map[string]claim{},
+		owners: map[string]claim{}, lineages: map[string][]lineageRow{},
 	}
 	s.Rules = groups.NewRules(s.begin)
 	return s
@@ -214,6 +216,10 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 		s.table.add(r)
 	}
 	before := r.bytes
+	if e.Replaces && !lineage.Replace(&lineageTx{s, r, now}, e) {
+		s.bytes += int64(r.bytes - before)
+		return fmt.Errorf("edit %d in %q, which has changed: %w", e.Meta.First, e.Key, store.ErrOrder)
+	}
 	r.add(&e.Message)
 	r.last = e.ID
 	r.added++
@@ -320,6 +326,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 // deleteKey deletes the key of r as a whole.
 func (s *Store) deleteKey(r *record) {
 	r.dropAll()
+	s.sweepLineage(r)
 	s.table.setExists(r, false)
 	r.groups, r.isStream = nil, false
 }
@@ -409,7 +416,7 @@ func (s *Store) Close() error {
 	defer s.mu.Unlock()
 	s.closed = true
 	s.table, s.tokens, s.limits, s.owners, s.idemKeys = table{}, nil, nil, nil, idemKeys{}
-	s.items = itemTable{}
+	s.items, s.lineages = itemTable{}, nil
 	return nil
 }
 
@@ -475,6 +482,7 @@ func (s *Store) sweepRecords(now time.Time, limit int) {
 			r.limitTo(s.cfg.MaxStoredPerKey, now)
 		}
 		s.bytes += int64(r.bytes - before)
+		s.sweepLineage(r)
 		until := cutoffIfFull
 		if len(r.groups) > 0 {
 			until = cutoff

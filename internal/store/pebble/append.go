@@ -127,6 +127,11 @@ func (s *messageStore) putEntry(c *commit, e *store.Entry, chainErr error) (resu
 	if e.Meta.StreamKind() == message.StreamEnd {
 		return nil, c.endStream(r, e.ID)
 	}
+	if e.Replaces {
+		if isAccepted, err := c.replace(r, e); err != nil || !isAccepted {
+			return fmt.Errorf("edit %d in %q, which has changed: %w", e.Meta.First, e.Key, store.ErrOrder), err
+		}
+	}
 	limit := e.Limit(int(s.maxStored.Load()))
 	if err := c.enforceLimit(r, messageLimit(int64(limit), int64(e.Trim.Keep))); err != nil {
 		return nil, err

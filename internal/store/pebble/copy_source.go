@@ -15,6 +15,7 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/lineage"
 )
 
 // exporter implements Status and Export of store.Source.
@@ -239,7 +240,7 @@ func (e *exporter) Export(_ context.Context, b *store.Batcher) error {
 }
 
 func (e *exporter) exportKeys(b *store.Batcher) error {
-	var k keyReader
+	k := keyReader{reader: e.reader}
 	for prefix, iter := range map[byte]**pebbledb.Iterator{messagePrefix: &k.messages, groupPrefix: &k.groups, consumerPrefix: &k.consumers, pendingPrefix: &k.pending} {
 		var err error
 		if *iter, err = newPrefixIter(e.reader, []byte{prefix}); err != nil {
@@ -259,6 +260,7 @@ func (e *exporter) exportKeys(b *store.Batcher) error {
 
 // keyReader reads the data of one key after another, with an iterator for each kind of entry.
 type keyReader struct {
+	reader                               pebbledb.Reader
 	messages, groups, consumers, pending *pebbledb.Iterator
 	payloads                             arena
 }
@@ -271,6 +273,10 @@ func (k *keyReader) export(b *store.Batcher, r *record) error {
 	info := store.Info{Last: r.last, Added: r.added, Since: r.since, Exists: r.exists == 1, IsStream: r.isStream}
 	if err := b.AddKey(r.key, info, groups, pending); err != nil || r.count == 0 {
 		return err
+	}
+	tx := &lineageTx{key: r.key, snapshot: k.reader}
+	if b.SetLineage(lineage.Export(tx)); tx.err != nil {
+		return fmt.Errorf("versions of %q: %w", r.key, tx.err)
 	}
 	return visitPrefix(k.messages, appendKeyed(nil, messagePrefix, r.key), func(name, value []byte) error {
 		m, err := decodeMessage(idOf(name), value)

@@ -9,6 +9,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
 	"gopush/internal/store"
+	"gopush/internal/store/lineage"
 )
 
 // target is a store that receives a copy. Its writes bypass the journal, because an interrupted
@@ -153,6 +154,9 @@ func (c *commit) importPart(part *store.KeyPart) (err error) {
 		m := &part.Messages[i]
 		r.first, r.count, r.earliest = cmp.Or(r.first, m.ID), r.count+1, min(r.earliest, m.Expires.UnixMilli())
 		err = errors.Join(err, c.putMessage(part.Key, m))
+	}
+	for i := range part.Series {
+		err = errors.Join(err, c.changeLineage(r, func(w lineage.Writer) { lineage.Import(w, &part.Series[i]) }))
 	}
 	return errors.Join(err, setRecord(c.batch, r), c.importGroups(part))
 }

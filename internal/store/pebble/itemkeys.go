@@ -21,7 +21,9 @@ const (
 )
 
 // isItemName reports whether a pebble key belongs to an item or to the expiry index.
-func isItemName(name []byte) bool { return len(name) > 1 && string(name[:2]) == itemPrefix[:2] }
+func isItemName(name []byte) bool {
+	return bytes.HasPrefix(name, []byte(itemPrefix)) || bytes.HasPrefix(name, []byte(itemExpiryPrefix))
+}
 
 // appendItemKey appends the pebble key of an item to b. With an empty name, that is the prefix of
 // all items of the set.

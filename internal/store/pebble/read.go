@@ -15,10 +15,7 @@ import (
 // Range implements store.Store.
 func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (found []message.Message, err error) {
 	err = s.readMessages(ctx, key, from, to, func(iter *pebbledb.Iterator, count int) error {
-		if limit <= 0 || limit > count {
-			limit = count
-		}
-		found, err = s.collect(ctx, iter, key, reverse, limit, maxBytes)
+		found, err = s.collect(ctx, iter, key, reverse, count, limit, maxBytes)
 		return err
 	})
 	if err != nil {
@@ -70,8 +67,11 @@ func (s *messageStore) RangeDurable(ctx context.Context, key string, from int64,
 const initialRangeCapacity = 16
 
 // collect reads the unexpired messages from iter, within the given limits on their number and total
-// size.
-func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+// size. There may be more messages than expected, because iter is newer than the key's record.
+func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, expected, limit, maxBytes int) ([]message.Message, error) {
+	if limit > 0 {
+		expected = min(expected, limit)
+	}
 	first, next := iter.First, iter.Next
 	if reverse {
 		first, next = iter.Last, iter.Prev
@@ -91,8 +91,8 @@ func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key
 		if maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			return found, nil
 		}
-		if len(found) == cap(found) {
-			found = growRange(found, limit, bytes, maxBytes)
+		if len(found) == cap(found) && len(found) < expected {
+			found = growRange(found, expected, bytes, maxBytes)
 		}
 		m.Key, m.Payload = key, payloads.clone(m.Payload)
 		if found = append(found, m); len(found) == limit {

@@ -127,7 +127,7 @@ func (s *messageStore) removeInSteps(ctx context.Context, remove func(*commit) (
 	}
 }
 
-// markKeyDeleted marks key as nonexistent and removes its groups.
+// markKeyDeleted marks key as nonexistent and removes its groups and its lineage.
 func (c *commit) markKeyDeleted(key string) error {
 	r, err := c.record(key)
 	if err != nil || r.exists == 0 {
@@ -135,7 +135,7 @@ func (c *commit) markKeyDeleted(key string) error {
 	}
 	r.exists, r.isStream = 0, false
 	c.markChanged(r)
-	return c.destroyGroups(r)
+	return errors.Join(c.sweepLineage(r), c.destroyGroups(r))
 }
 
 // trim removes the oldest messages of key until no ID is below minID and the number of messages

@@ -207,6 +207,9 @@ func (c *commit) sweep(all []keyRemoval) error {
 		if err := c.removeExpired(r, &d); err != nil {
 			return err
 		}
+		if err := c.sweepLineage(r); err != nil {
+			return err
+		}
 		if d.isComplete && r.count > 0 && r.last == d.last {
 			r.earliest = d.earliest
 			c.markChanged(r)

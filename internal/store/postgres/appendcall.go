@@ -22,9 +22,10 @@ const noLimit = math.MaxInt64 / 2
 // The entries are sorted by key, and the "place" of an entry is its index in that order. The "name"
 // of an entry is a hash of its key and its idempotency key.
 type appendCall struct {
-	entries []store.Entry
-	order   []int            // the indexes of the entries, sorted by key
-	uses    map[[16]byte]int // for each name, the first place in order that has it
+	entries     []store.Entry
+	order       []int            // the indexes of the entries that the call stores, sorted by key
+	hasVersions bool             // the call is for append_versions_v1
+	uses        map[[16]byte]int // for each name, the first place in order that has it
 
 	// These slices have an element for each key.
 	keys, owners                         [][]byte
@@ -39,23 +40,20 @@ type appendCall struct {
 	names                                      []pgtype.UUID // nil if no entry has an idempotency key
 }
 
-func newAppendCall(entries []store.Entry, maxStored int, now int64) *appendCall {
-	c := &appendCall{entries: entries, order: make([]int, len(entries))}
-	for i := range c.order {
-		c.order[i] = i
-	}
+// build sorts c.order, and computes the arguments.
+func (c *appendCall) build(maxStored int, now int64) {
+	entries := c.entries
 	slices.SortFunc(c.order, func(a, b int) int {
 		return cmp.Or(strings.Compare(entries[a].Key, entries[b].Key), a-b)
 	})
-	for start, end := 0, 0; start < len(entries); start = end {
-		for end < len(entries) && c.entry(end).Key == c.entry(start).Key {
+	for start, end := 0, 0; start < len(c.order); start = end {
+		for end < len(c.order) && c.entry(end).Key == c.entry(start).Key {
 			c.addName(end)
 			end++
 		}
 		c.addKey(start, end, now)
 		c.addEntries(start, end, maxStored, now)
 	}
-	return c
 }
 
 // entry returns the entry at place i of the sorted order.
@@ -66,7 +64,7 @@ func (c *appendCall) span(k int) (start, end int) {
 	if k+1 < len(c.starts) {
 		return int(c.starts[k]) - 1, int(c.starts[k+1]) - 1
 	}
-	return int(c.starts[k]) - 1, len(c.entries)
+	return int(c.starts[k]) - 1, len(c.order)
 }
 
 // addName adds the name under which the idempotency key of entry i is stored, if it has one.
@@ -76,7 +74,7 @@ func (c *appendCall) addName(i int) {
 		return
 	}
 	if c.names == nil {
-		c.names, c.uses = make([]pgtype.UUID, len(c.entries)), map[[16]byte]int{}
+		c.names, c.uses = make([]pgtype.UUID, len(c.order)), map[[16]byte]int{}
 	}
 	hash := e.IdemHash()
 	sum := sha256.Sum256(append(hash[:], e.Key...))
@@ -139,7 +137,9 @@ func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
 	for i := start; i < end; i++ {
 		e := c.entry(i)
 		expires := e.Expires.UnixMilli()
-		if expires > now {
+		if c.hasVersions {
+			keep, minID = noLimit, 0 // The server trims after each entry.
+		} else if expires > now {
 			keep++ // earlier limits do not apply to this entry
 		}
 		if limit := e.Limit(maxStored); limit > 0 {
@@ -166,6 +166,15 @@ func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
 }
 
 func (c *appendCall) args(now, idempotencyExpires int64) []any {
+	if c.hasVersions {
+		replaces := column(c.order, func(i int) bool { return c.entries[i].Replaces })
+		return []any{
+			now, idempotencyExpires,
+			c.keys, c.starts, c.counts, c.prevs, c.earliest, c.owners, c.epochs, c.generations,
+			replaces, c.mids, c.expires, c.gids, c.sizes, c.forms, c.payloads, c.metas,
+			c.keeps, c.minIDs, c.names,
+		}
+	}
 	return []any{
 		now, idempotencyExpires,
 		c.keys, c.starts, c.counts, c.prevs, c.earliest, c.owners, c.epochs, c.generations,

@@ -165,6 +165,7 @@ type exportedKey struct {
 	info    store.Info
 	groups  []store.GroupRecord
 	pending []store.PendingRecord
+	lineage store.Lineage
 }
 
 func (s *source) exportKeys(ctx context.Context, b *store.Batcher) error {
@@ -174,6 +175,9 @@ func (s *source) exportKeys(ctx context.Context, b *store.Batcher) error {
 			return err
 		}
 		if err := s.readGroups(ctx, page); err != nil {
+			return err
+		}
+		if err := s.readLineages(ctx, page); err != nil {
 			return err
 		}
 		if err := s.exportPage(ctx, b, page); err != nil {
@@ -238,6 +242,7 @@ func (s *source) exportPage(ctx context.Context, b *store.Batcher, page []*expor
 		for ; added < n && err == nil; added++ {
 			k := page[added]
 			err = b.AddKey(k.key, k.info, k.groups, k.pending)
+			b.SetLineage(k.lineage)
 		}
 		return err
 	}

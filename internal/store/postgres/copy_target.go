@@ -12,10 +12,12 @@ const (
 	// The role of a node may lack the right to truncate, which is much faster than deleting.
 	clearSQL = `DO $$ BEGIN
 		TRUNCATE gopush.messages, gopush.pending, gopush.consumers, gopush.groups, gopush.keys,
-			gopush.idempotency, gopush.tokens;
+			gopush.idempotency, gopush.tokens, gopush.lineages, gopush.series, gopush.series_chunks, gopush.runs;
 	EXCEPTION WHEN insufficient_privilege THEN
 		DELETE FROM gopush.messages; DELETE FROM gopush.keys;
 		DELETE FROM gopush.idempotency; DELETE FROM gopush.tokens;
+		DELETE FROM gopush.lineages; DELETE FROM gopush.series;
+		DELETE FROM gopush.series_chunks; DELETE FROM gopush.runs;
 	END $$`
 	clearItemsSQL = "DELETE FROM gopush.items WHERE set_name <> $1"
 
@@ -114,6 +116,7 @@ func (t *target) SetBounds(ctx context.Context, b store.Bounds) error {
 // Import implements store.Target. A batch is one transaction.
 func (t *target) Import(ctx context.Context, b *store.Batch) error {
 	all := append(t.keyStatements(b.Keys), groupStatements(b.Keys)...)
+	all = append(all, t.seriesStatements(b.Keys)...)
 	if idem := b.IdemKeys; len(idem) > 0 {
 		all = append(all, pg.Statement{SQL: importIdemKeysSQL, Args: []any{
 			column(idem, func(r store.IdemRecord) []byte { digest := r.Digest(); return digest[:] }),

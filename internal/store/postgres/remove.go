@@ -11,7 +11,7 @@ import (
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (removed int, err error) {
 	if len(ids) == 0 {
-		err = s.db.Write(ctx, pg.Into(&removed), "SELECT removed FROM gopush.delete_keys_v1($1, $2)", [][]byte{[]byte(key)}, s.now())
+		err = s.db.Write(ctx, pg.Into(&removed), "SELECT removed FROM gopush.delete_keys_v2($1, $2)", [][]byte{[]byte(key)}, s.now())
 	} else {
 		err = s.removeUnlessStream(ctx, &removed, "gopush.delete_messages_v1($1, $3, $2)", key, ids)
 	}
@@ -23,7 +23,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (removed i
 
 // DeleteKeys implements store.Store. It deletes all keys in one commit.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
-	if err := s.db.Write(ctx, pg.Into(&existed), "SELECT existed FROM gopush.delete_keys_v1($1, $2)", toBytes(keys), s.now()); err != nil {
+	if err := s.db.Write(ctx, pg.Into(&existed), "SELECT existed FROM gopush.delete_keys_v2($1, $2)", toBytes(keys), s.now()); err != nil {
 		return 0, fmt.Errorf("delete %d keys: %w", len(keys), err)
 	}
 	return existed, nil

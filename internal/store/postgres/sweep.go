@@ -81,7 +81,8 @@ func (s *Store) sweep(ctx context.Context, from int64) error {
 	keys, keysErr := s.sweepAll(ctx, "SELECT gopush.sweep_keys_v1($1, $2, $3, $4)", from, now, sweepKeys, sweepMessagesPerKey)
 	s.sweeper.keys.Add(keys)
 	_, namesErr := s.sweepAll(ctx, "SELECT gopush.sweep_idempotency_v1($1, $2, $3)", from, now, sweepNames)
-	if err := errors.Join(keysErr, namesErr, s.sweepItems(ctx, from), s.sweepTokens(ctx, from)); err != nil {
+	_, lineagesErr := s.sweepAll(ctx, "SELECT gopush.sweep_lineages_v1($1, $2, $3)", from, now, sweepKeys)
+	if err := errors.Join(keysErr, namesErr, lineagesErr, s.sweepItems(ctx, from), s.sweepTokens(ctx, from)); err != nil {
 		return fmt.Errorf("sweep: %w", err)
 	}
 	s.sweeper.finished.Store(now)

@@ -38,6 +38,9 @@ func (s *messageStore) appendCall(parts []part, entries []store.Entry) scriptCal
 			if len(entries[i].IdemKey) > 0 {
 				names = append(names, s.keyspace.idemName(&entries[i]))
 			}
+			if entries[i].Replaces {
+				names = append(names, s.keyspace.name(versionsKind, p.key))
+			}
 		}
 	}
 	return scriptCall{appendScript, names, args}
@@ -58,6 +61,9 @@ func appendEntryArgs(args []string, e *store.Entry) []string {
 // formatOptions returns the last script argument of an entry.
 func formatOptions(e *store.Entry) string {
 	b := append(make([]byte, 0, 64), formatBool(len(e.IdemKey) > 0)...)
+	if e.Replaces {
+		b[0] += 2
+	}
 	b = append(strconv.AppendInt(append(b, ' '), int64(e.Trim.Keep), 10), ' ')
 	if e.Trim.MinID > 0 {
 		b = append(b, formatStreamID(e.Trim.MinID)...)
@@ -81,6 +87,8 @@ type appendOutcome struct {
 	// duplicates has two values for each entry whose idempotency key was used before: the entry's
 	// position in the part, counted from 1, and the ID of the message that was stored first.
 	duplicates []int64
+	// replaced has four values for each entry that has replaced a version; see lua/append.lua.
+	replaced []int64
 }
 
 const allStored = maxCallMessages
@@ -104,13 +112,21 @@ func parseAppendOutcome(r *rueidis.RedisMessage) appendOutcome {
 	if err != nil {
 		return appendOutcome{err: err}
 	}
-	return appendOutcome{stored: int(values[0]), last: values[1], duplicates: values[2:]}
+	end := 2
+	for end+4 <= len(values) && values[end] < 0 {
+		end += 4
+	}
+	return appendOutcome{stored: int(values[0]), last: values[1], replaced: values[2:end], duplicates: values[end:]}
 }
 
 // setResults writes the error of each entry of p to results. In a stored entry whose Prev is
 // store.AnyPrev, it sets Prev to the ID that was the key's last before the script ran.
 func (a appendOutcome) setResults(results []error, p *part, entries []store.Entry) {
 	for n, i := range p.entries {
+		if len(a.replaced) > 0 && a.replaced[0] == -int64(n+1) {
+			entries[i].Replaced = store.Version{ID: a.replaced[2], First: a.replaced[3]}
+			a.replaced = a.replaced[4:]
+		}
 		switch e := &entries[i]; {
 		case a.err != nil:
 			results[i] = fmt.Errorf("append to %q: %w", p.key, a.err)

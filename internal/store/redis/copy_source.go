@@ -251,6 +251,10 @@ func (s *source) exportKeys(ctx context.Context, b *store.Batcher, names []strin
 	if err != nil {
 		return err
 	}
+	lineages, err := s.readLineages(ctx, keys)
+	if err != nil {
+		return err
+	}
 	for i, key := range keys {
 		groups, pending, err := parseExportedGroups(groupReplies[i])
 		if err := cmp.Or(infos[i].Err, err); err != nil {
@@ -259,6 +263,7 @@ func (s *source) exportKeys(ctx context.Context, b *store.Batcher, names []strin
 		if err := b.AddKey(key, infos[i].Value, groups, pending); err != nil {
 			return err
 		}
+		b.SetLineage(lineages[i])
 		if infos[i].Value.Length > 0 {
 			if err := s.exportMessages(ctx, b, key, excerpts[i]); err != nil {
 				return err

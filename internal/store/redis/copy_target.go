@@ -91,6 +91,7 @@ func (t *target) Import(ctx context.Context, b *store.Batch) error {
 	}
 	return cmp.Or(
 		firstError(runMultiKey(ctx, t.redis, b.Keys, countFittingKeyParts, t.importCall)),
+		t.importSeries(ctx, b.Keys),
 		t.putIdemKeys(ctx, b.IdemKeys),
 		firstError(t.redis.runBatch(ctx, tokens)),
 		t.store.PutItems(ctx, b.Items))

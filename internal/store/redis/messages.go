@@ -134,7 +134,7 @@ func (s *messageStore) DeleteKeys(ctx context.Context, keys []string) (existed i
 	for batch := range slices.Chunk(keys, maxBatchKeys) {
 		calls, times := make([]scriptCall, len(batch)), s.data.timeArgs()
 		for i, key := range batch {
-			calls[i] = scriptCall{deleteKeyScript, s.keyspace.names(key), times}
+			calls[i] = scriptCall{deleteKeyScript, s.keyspace.namesWithVersions(key), times}
 		}
 		for i, reply := range s.redis.runBatch(ctx, calls) {
 			r := parseResult(reply, func(m rueidis.RedisMessage) (int64, error) { return m.AsInt64() }, "delete", batch[i])
@@ -153,7 +153,7 @@ func (s *messageStore) Trim(ctx context.Context, key string, keep int, minID int
 }
 
 func (s *messageStore) remove(ctx context.Context, action string, sc script, key string, args ...string) (int, error) {
-	reply, err := s.redis.runScript(ctx, sc, s.keyspace.names(key), append(s.data.timeArgs(), args...)...)
+	reply, err := s.redis.runScript(ctx, sc, s.keyspace.namesWithVersions(key), append(s.data.timeArgs(), args...)...)
 	if err != nil {
 		return 0, fmt.Errorf("%s %q: %w", action, key, err)
 	}

@@ -40,7 +40,7 @@ local KEYS, ARGV = {}, {}
 for i = 2, #all do
   if i <= all[1] + 1 then KEYS[i - 1] = all[i] else ARGV[i - 1 - all[1]] = all[i] end
 end
-local redis = { call = function(command, ...)
+local redis = { sha1hex = server.sha1hex, call = function(command, ...)
   if command ~= 'DEL' then return server.call(command, ...) end
   local n = 0
   for _, name in ipairs({ ... }) do n = n + server.call('DEL', name) end

@@ -106,7 +106,7 @@ func (f *fixture) copyTo(target *fixture, fromKind, toKind Copyable, maxBatches 
 const longKey = 3000
 
 var (
-	copiedKeys = []string{"k", "long", "large", "meta", "}odd {key}*", "deleted", "expired", "only a group", "idem", "stream", "unknown"}
+	copiedKeys = []string{"k", "long", "large", "meta", "}odd {key}*", "deleted", "expired", "only a group", "idem", "stream", "versions", "unknown"}
 	copiedSets = []string{testSet, "}odd\x00\xff", "large set"}
 )
 
@@ -133,6 +133,7 @@ func (f *fixture) fillForCopy() {
 		f.mustAppend(entries...)
 	}
 	f.fillGroupsForCopy()
+	f.fillVersionsForCopy()
 	f.mustDelete("deleted")
 	f.mustDelete("idem", idOf(0))
 	f.mustDelete("k", idOf(0), idOf(2), idOf(6))
@@ -203,6 +204,7 @@ func (f *fixture) writeAfterCopy() {
 	f.wantResults([]store.Entry{f.entry("deleted", 2, -1, time.Hour)}, "order")
 	f.wantErrors(f.s.Append(f.ctx, []store.Entry{f.entry("stream", 2, 1, time.Hour)}), message.ErrStream)
 	f.mustAppend(f.entry("deleted", 2, 1, time.Hour), f.limitedEntry("long", longKey, longKey-10), f.streamPart(2, message.StreamNext))
+	f.mustAppend(f.named("versions", len(copiedVersions)+2, "abcd")...)
 	f.wantDelivered("h", "idle", 0, 7)
 	n, err := f.s.Ack(f.ctx, "long", "g", idOf(5), idOf(longKey-1))
 	f.wantCount("Ack", n, err, 2)
@@ -255,6 +257,7 @@ func (f *fixture) describeData() (lines []string) {
 			f.describeGroups(key, add)
 		}
 	}
+	f.describeVersions(add)
 	for _, set := range copiedSets {
 		items, err := f.s.ListItems(f.ctx, set, "", "", 0)
 		add(set, err)

@@ -26,7 +26,7 @@ type Config struct {
 // Open opens the store in cfg.Dir, or an empty store if there is none. The tests close it.
 type Open func(t *testing.T, cfg Config) Store
 
-// Run tests that the stores that open returns keep the contract of store.Store,
+// Run tests that the stores that open returns keep the contract of store.Store, store.Versions,
 // store.Groups, store.Tokens, store.Items and store.IDLimits, and of store.Epochs,
 // store.RecordBatcher and store.BacklogBatcher where they have them.
 func Run(t *testing.T, open Open) {
@@ -36,6 +36,7 @@ func Run(t *testing.T, open Open) {
 	maps.Copy(tests, itemTests())
 	maps.Copy(tests, metaTests())
 	maps.Copy(tests, streamTests())
+	maps.Copy(tests, versionTests())
 	maps.Copy(tests, map[string]func(*testing.T, Open){
 		"append/one by one":             testAppendOneByOne,
 		"append/order":                  testAppendChecksOrder,

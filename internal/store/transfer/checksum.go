@@ -23,12 +23,13 @@ const (
 	IdemKeys
 	Tokens
 	Items
+	Series
 	kinds
 )
 
 // String returns the name of the kind, in the plural.
 func (k Kind) String() string {
-	return [kinds]string{"keys", "messages", "consumer groups", "consumers", "pending entries", "idempotency keys", "tokens", "records of features"}[k]
+	return [kinds]string{"keys", "messages", "consumer groups", "consumers", "pending entries", "idempotency keys", "tokens", "records of features", "lists of versions"}[k]
 }
 
 // Counts has the number of objects of each Kind.
@@ -134,6 +135,11 @@ func (c *checksum) addPart(part *store.KeyPart) {
 		addObject(c, Messages, m.Expires, fields{
 			[3]string{part.Key}, [5]int64{m.ID, m.Prev, expires, int64(m.GID), int64(m.Form)}, [2]uint64{c.hash(m.Payload), c.hash(c.buffer)},
 		})
+	}
+	// The runs are left out, because they move to another series if one expires during the copy.
+	for _, r := range part.Series {
+		ids := c.hash(fmt.Append(nil, r.IDs))
+		addObject(c, Series, r.Expires, fields{names: [3]string{part.Key, r.Series}, data: [2]uint64{ids}})
 	}
 	// The time of delivery is left out, because Redis keeps it relative to its own clock.
 	for _, p := range part.Pending {

@@ -1,25 +1,27 @@
 -- Appends entries to one or more keys.
 --
--- KEYS: for each key, the six Redis keys of record.lua, and then the Redis keys that hold the
---   idempotency keys of its entries.
+-- KEYS: for each key, the six Redis keys of record.lua, and then for each of its entries the Redis key
+--   of its idempotency key, if it has one, and V of versions.lua, if it replaces a version.
 -- ARGV: now, since, the maximum number of messages per key (0: no limit), the idempotency window in
 --   ms, and then for each key:
 --   - the owner that appends ('': the owner is not checked)
 --   - the number of entries, negated if the entry before the first one was refused
 --   - for each entry: message ID, ID of the previous stored message ('': any), expiry time, gid,
 --     form, payload, stream ID, options
--- The options are '' or "IDEM KEEP MINID LIMIT META". IDEM is 1 if the entry has an idempotency
--- key. KEEP is the number of messages to keep (0: all, negative: none). The others may be empty.
+-- The options are '' or "FLAGS KEEP MINID LIMIT META". FLAGS is the sum of 1 if the entry has an
+-- idempotency key, and 2 for store.Entry.Replaces. KEEP is the number of messages to keep (0: all,
+-- negative: none). The others may be empty.
 -- MINID is the lowest stream ID to keep. LIMIT replaces the maximum number of messages. META is the
 -- value of the entry's field for its metadata, followed by the name of that field.
 --
 -- Reply: one of these elements for each key:
---   - The key's previous last message ID, if all entries were stored.
+--   - The key's previous last message ID, if all entries were stored and none has replaced a version.
 --   - { -1, epoch }, if the key has another owner.
 --   - { number of entries stored, previous last message ID, ... }, followed for each duplicate by
 --     its position (from 1) and the message ID that was stored first. Once an entry is not stored,
 --     no later entry is stored. The previous last message ID is -1 if the first entry does not fit
---     the kind of the key (store.Entry.CheckStream).
+--     the kind of the key (store.Entry.CheckStream). Before the duplicates, each entry that has
+--     replaced a version has its negated position twice, and the ID and first ID of that version.
 --   - An error, if the key's data cannot be used. The other keys are not affected.
 
 local KEYS, ARGV = KEYS, ARGV
@@ -52,11 +54,20 @@ end
 
 -- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
 -- reports whether the entry was stored. limit and meta are from the options, and may be nil.
--- hasStream is true if the stream S is known to exist.
-local function put(i, limit, meta, hasStream)
+-- hasStream is true if the stream S is known to exist. If V is not nil, put removes the older
+-- version, and describes it in a second result.
+local function put(i, limit, meta, hasStream, V)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
+  local replaced
+  if V then
+    -- The limit of the entry before may remove the older version.
+    if hasStream and most > 0 and rec.early then cap(most) end
+    local isAccepted
+    isAccepted, replaced = openVersions(V).replace(m, match(meta, '^%d+(.*)$'), ARGV[i + 2] + 0)
+    if not isAccepted then return false end
+  end
   local isNew = not rec
   if isNew then make(m) end
   local rec = rec -- a local is faster than an upvalue
@@ -86,7 +97,7 @@ local function put(i, limit, meta, hasStream)
     add(ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   end
   rec.last, rec.added = m, rec.added + 1
-  return true
+  return true, replaced
 end
 
 -- trim removes older messages as an entry's options request. It reports whether the options request
@@ -123,9 +134,10 @@ local function append(owner, from, to, k, refused)
   local before, stored, trimmed, reply = rec and rec.last or ZERO, 0, false, nil
   local lastKind
   for i = from, to, ENTRY do
-    local idem, keep, min, limit, meta, name
-    if ARGV[i + 7] ~= '' then idem, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
-    if idem == '1' then name, k = KEYS[k], k + 1 end
+    local flags, keep, min, limit, meta, name, V, isStored, replaced
+    if ARGV[i + 7] ~= '' then flags, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
+    if flags == '1' or flags == '3' then name, k = KEYS[k], k + 1 end
+    if flags == '2' or flags == '3' then V, k = KEYS[k], k + 1 end
     local first = name and firstMid(name)
     local kind = meta and streamKind(meta) or 0
     if first then
@@ -133,8 +145,16 @@ local function append(owner, from, to, k, refused)
       reply[#reply + 1], reply[#reply + 2] = (i - from) / ENTRY + 1, first
     elseif i == from and not refused and not fits(kind) then
       refused, before = true, -1
-    elseif not refused and put(i, limit, meta, stored > 0) then
+    elseif not refused then
+      isStored, replaced = put(i, limit, meta, stored > 0, V)
+    end
+    if isStored then
       stored, lastKind = stored + 1, kind
+      if replaced then
+        reply = reply or { 0, before }
+        local n = #reply
+        reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = -stored, -stored, replaced.id, replaced.first
+      end
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then
         call('SET', name, format('%s %d', ARGV[i], now + window), 'PX', format('%d', window + MINUTE))
@@ -144,7 +164,7 @@ local function append(owner, from, to, k, refused)
     end
   end
   if stored > 0 then finish(stored, trimmed, lastKind) end
-  if not refused then return before end
+  if not refused and not reply then return before end
   reply = reply or { 0, before }
   reply[1] = stored
   return reply
@@ -160,7 +180,7 @@ while ARGV[a] do
   n, k = n + 1, k + 6
   replies[n] = reply
   for i = a + 1 + ENTRY, to, ENTRY do
-    if ARGV[i] ~= '' and ARGV[i]:sub(1, 1) == '1' then k = k + 1 end
+    if ARGV[i] ~= '' then k = k + math.ceil(ARGV[i]:sub(1, 1) / 2) end -- one for each flag
   end
   a = to + 1
 end

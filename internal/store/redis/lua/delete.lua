@@ -1,6 +1,6 @@
 -- Deletes messages of a key.
 --
--- KEYS: as in record.lua.
+-- KEYS: as in record.lua, and V of versions.lua.
 -- ARGV: now, since, and then the stream IDs to delete. Without IDs, the script deletes all messages
 --   and groups of the key.
 -- Reply: the number of unexpired messages that were deleted, or -1 if the key must stay whole.
@@ -15,6 +15,6 @@ if #ARGV == 2 then
   deleteKey()
 end
 for i = 3, #ARGV do n = n + call('XDEL', S, ARGV[i]) end
-removed()
+removed(KEYS[7])
 save()
 return n

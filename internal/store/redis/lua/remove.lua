@@ -33,11 +33,13 @@ local function cap(n)
 end
 
 -- removed updates the record and cleans up S and X. It must be called after messages were removed.
-local function removed()
+-- V is the Redis key of versions.lua, and may be nil.
+local function removed(V)
   local left = call('XLEN', S)
   if left == 0 then
     if rec.groups == 0 then call('DEL', S) end
     call('DEL', X)
+    if V then call('DEL', V) end
     rec.early, rec.x, rec.sd, rec.rd = false, 0, 0, 0
   elseif rec.early then
     local early = call('ZCARD', X)

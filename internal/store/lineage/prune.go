@@ -1,0 +1,75 @@
+package lineage
+
+import "time"
+
+// Whenever a key has got pruneInterval more rows, a replacement examines up to pruneRows runs and as
+// many series. So outdated rows leave faster than new ones arrive, and no commit takes long.
+const (
+	pruneInterval = 32
+	pruneRows     = 3 * pruneInterval
+)
+
+// prune removes some of the rows that describe lost messages.
+func (s *state) prune(w Writer) {
+	s.added = 0
+	for _, name := range nextNames(w, seriesPrefix, &s.seriesCursor) {
+		if currentOf(w, w.Row(name)) == nil {
+			deleteSeries(w, name[1:])
+		}
+	}
+	for _, name := range nextNames(w, runPrefix, &s.runCursor) {
+		if last := decodeID(name[1:]); last > s.adopted && !hasSuccessor(w, last) {
+			w.DeleteRow(name)
+		}
+	}
+}
+
+// nextNames returns the names of the next rows to examine, and advances the cursor.
+func nextNames(r Reader, prefix string, cursor *int64) (names []string) {
+	for name := range r.Rows(prefix, encodeID(*cursor)) {
+		if len(names) == pruneRows {
+			*cursor = decodeID(name[1:])
+			return names
+		}
+		names = append(names, name)
+	}
+	*cursor = 0
+	return names
+}
+
+// hasSuccessor reports whether the message that directly followed the given ID is still stored.
+func hasSuccessor(r Reader, id int64) bool {
+	for m := range r.MessagesAfter(id) {
+		return m.Prev == id
+	}
+	return false
+}
+
+// Clear removes all rows of a key.
+func Clear(w Writer) {
+	if w.Row(stateName) != nil {
+		deleteRows(w, "")
+	}
+}
+
+// ClearIfExpired removes all rows of a key if all its versions have expired.
+func ClearIfExpired(w Writer, now time.Time) {
+	if s := readState(w); s.indexed > 0 && s.expires <= now.UnixMilli() {
+		deleteRows(w, "")
+	}
+}
+
+func deleteSeries(w Writer, hash string) {
+	w.DeleteRow(seriesPrefix + hash)
+	deleteRows(w, chunkPrefix+hash)
+}
+
+func deleteRows(w Writer, prefix string) {
+	var names []string
+	for name := range w.Rows(prefix, "") {
+		names = append(names, name)
+	}
+	for i := len(names) - 1; i >= 0; i-- { // A sorted slice shrinks fastest from its end.
+		w.DeleteRow(names[i])
+	}
+}

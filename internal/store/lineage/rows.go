@@ -1,0 +1,99 @@
+package lineage
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"gopush/internal/store"
+)
+
+const (
+	stateName    = "a"
+	chunkPrefix  = "c"
+	runPrefix    = "r"
+	seriesPrefix = "s"
+)
+
+// state is the row that every key with versions has.
+type state struct {
+	indexed int64 // all versions up to this ID are in their series
+	adopted int64 // see store.Lineage
+	expires int64 // no version expires after this time, in Unix milliseconds
+	added   int64 // the number of series and runs that were added since the last pruning
+	// The next pruning continues at the rows whose names, after the prefix, begin with these numbers.
+	runCursor, seriesCursor int64
+}
+
+func readState(r Reader) state {
+	var n [6]int64
+	copy(n[:], r.Row(stateName))
+	return state{n[0], n[1], n[2], n[3], n[4], n[5]}
+}
+
+func (s *state) save(w Writer) {
+	w.PutRow(stateName, []int64{s.indexed, s.adopted, s.expires, s.added, s.runCursor, s.seriesCursor})
+}
+
+func hashOf(series string) string {
+	sum := sha256.Sum256([]byte(series))
+	return string(sum[:16])
+}
+
+func encodeID(id int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+
+func decodeID(s string) int64 {
+	var b [8]byte
+	copy(b[:], s)
+	return int64(binary.BigEndian.Uint64(b[:]))
+}
+
+func runName(last int64) string { return runPrefix + encodeID(last) }
+
+// lastOf returns the last of the IDs, or 0.
+func lastOf(ids []int64) int64 {
+	if len(ids) == 0 {
+		return 0
+	}
+	return ids[len(ids)-1]
+}
+
+func putChunk(w Writer, hash string, ids []int64) {
+	w.PutRow(chunkPrefix+hash+encodeID(lastOf(ids)), ids)
+}
+
+// Export returns the lineage of a key. It reads no messages.
+func Export(r Reader) (l store.Lineage) {
+	if r.Row(stateName) == nil {
+		return l
+	}
+	l.Adopted = readState(r).adopted
+	for name, row := range r.Rows(runPrefix, "") {
+		l.Runs = append(l.Runs, store.Run{Before: row[0], Last: decodeID(name[1:])})
+	}
+	for name, row := range r.Rows(seriesPrefix, "") {
+		var ids []int64
+		for _, chunk := range r.Rows(chunkPrefix+name[1:], "") {
+			ids = append(ids, chunk...)
+		}
+		if len(row) > 1 {
+			l.Series = append(l.Series, append(ids, row[1:]...))
+		}
+	}
+	return l
+}
+
+// Import stores the next series of a key that is being copied.
+func Import(w Writer, r *store.SeriesRecord) {
+	hash := hashOf(r.Series)
+	full, newest := r.Chunks()
+	for _, chunk := range full {
+		putChunk(w, hash, chunk)
+	}
+	w.PutRow(seriesPrefix+hash, append([]int64{r.IDs[0]}, newest...))
+	for _, run := range r.Runs {
+		w.PutRow(runName(run.Last), []int64{run.Before})
+	}
+	s := readState(w)
+	s.indexed, s.adopted, s.expires = lastOf(newest), r.Adopted, max(s.expires, r.Expires.UnixMilli())
+	s.save(w)
+}
