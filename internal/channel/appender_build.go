@@ -127,18 +127,22 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored in
 	if p.dropsMeta {
 		meta = nil
 	}
-	if meta.IsVersion() {
+	if p.marksWake {
+		meta = meta.WithWakeMark(p.push.WakeAfter)
+	}
+	if meta.IsVersion() && !p.replaces {
 		maxStored = -1 // The limit is applied when the older version has been removed.
 	}
 	b.entries = append(b.entries, store.Entry{
-		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner, MaxStored: maxStored,
+		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner, MaxStored: maxStored, Replaces: p.replaces,
 		Message: message.Message{
 			Key: p.push.Key, ID: p.id, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
 			Meta: meta,
 		},
 	})
 	if p.wakeAfter > 0 {
-		b.deadlines = append(b.deadlines, message.Deadline{Key: p.push.Key, ID: p.id, Delay: p.wakeAfter})
+		isBulk := len(p.call.receipts) >= message.BulkPushes
+		b.deadlines = append(b.deadlines, message.Deadline{Key: p.push.Key, ID: p.id, Delay: p.wakeAfter, IsBulk: isBulk})
 	}
 	if p.arrived.Before(b.oldestPush) {
 		b.oldestPush = p.arrived

@@ -38,22 +38,19 @@ func (a *appender) setDelay(p *pendingPush) (err error) {
 // the rest. A deadline or an item without a message is harmless.
 func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, deadlines []message.Deadline) []error {
 	s := h.cfg.Store
-	var items []store.Item
-	for i := range entries {
-		if entries[i].Meta.IsVersion() && h.versions != nil {
-			items = h.versions.AppendItems(items, &entries[i].Message)
-		}
-	}
-	if len(deadlines)+len(items) == 0 {
+	items, err := h.itemsOfVersions(ctx, entries)
+	if err == nil && len(deadlines)+len(items) == 0 {
 		return s.Append(ctx, entries)
 	}
-	if both, ok := s.(store.ItemAppender); ok {
+	if both, ok := s.(store.ItemAppender); ok && err == nil {
 		if len(deadlines) > 0 {
 			items = append(a.deadlines.ToItems(deadlines), items...)
 		}
 		return both.AppendWithItems(ctx, entries, items)
 	}
-	err := a.saveAhead(ctx, s, deadlines, items)
+	if err == nil {
+		err = a.saveAhead(ctx, s, deadlines, items)
+	}
 	if err == nil {
 		return s.Append(ctx, entries)
 	}
@@ -62,7 +59,7 @@ func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, dea
 		failed[d.Key] = true
 	}
 	for i := range entries {
-		if entries[i].Meta.IsVersion() {
+		if needsItems(&entries[i]) {
 			failed[entries[i].Key] = true
 		}
 	}
@@ -98,7 +95,7 @@ func appendExcept(ctx context.Context, s store.Store, entries []store.Entry, fai
 			continue
 		}
 		if results[i] = stored[next]; results[i] == nil {
-			entries[i].Prev = others[next].Prev
+			entries[i] = others[next]
 		}
 		next++
 	}

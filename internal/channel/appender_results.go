@@ -2,6 +2,7 @@ package channel
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,22 +34,29 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 	return touched | h.reschedule(w.location), false
 }
 
-// resolveConflict emits the messages that another node has stored for the channel's key, and then
-// lets the waiting pushes go on.
+// resolveConflict removes the reason why the store has refused the first waiting push of a channel,
+// and then lets the pushes go on.
 func (a *appender) resolveConflict(h *Hub, at location) {
-	h.Stats.Conflicts.Add(1)
 	ctx, cancel := h.loader.contextFor(h, at)
 	defer cancel()
+	if !h.rebuildEdit(ctx, at) {
+		a.emitForeign(ctx, h, at)
+	}
+	at.bucket.mu.Lock()
+	touched := h.reschedule(at)
+	at.bucket.mu.Unlock()
+	h.Flush(touched)
+}
+
+// emitForeign emits the messages that another node has stored for the channel's key.
+func (a *appender) emitForeign(ctx context.Context, h *Hub, at location) {
+	h.Stats.Conflicts.Add(1)
 	at.bucket.mu.Lock()
 	from, isConclusive := at.channel.lastStored, h.loader.isReadConclusive(h, at.channel, nil)
 	at.bucket.mu.Unlock()
 	// The error can be ignored. If the other node's messages cannot be read now, the store refuses
 	// this node's next append to the key too, and resolveConflict runs again.
 	_ = h.loader.readMissed(ctx, h, at, from, isConclusive)
-	at.bucket.mu.Lock()
-	touched := h.reschedule(at)
-	at.bucket.mu.Unlock()
-	h.Flush(touched)
 }
 
 // completePushes applies the store's answers to the pushes of w, in order. It returns true for
@@ -150,6 +158,9 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 		h.relays.nonOwnerWrites.add(c.key)
 	default:
 		h.relays.recentKeys.add(c.key, p.arrived)
+	}
+	if old := e.Replaced; old.ID != 0 {
+		h.onRemove(c.key, old.ID, old.First)
 	}
 	if w.emitsLater {
 		p.acknowledge(e.ID, true, c.allSubscribers())

@@ -87,6 +87,9 @@ func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err e
 // The function must not block. OnRemove must be called before the hub is used.
 func (h *Hub) OnRemove(f func(key string, ids ...int64)) { h.onRemove = f }
 
+// NoteRemoved calls the function of OnRemove for messages that were deleted without the hub.
+func (h *Hub) NoteRemoved(key string, ids ...int64) { h.onRemove(key, ids...) }
+
 // Keys lists keys that exist, as Store.Keys does.
 func (h *Hub) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	return h.cfg.Store.Keys(ctx, prefix, cursor, limit)

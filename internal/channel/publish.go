@@ -45,6 +45,8 @@ type pendingPush struct {
 	// acknowledged in order.
 	isDuplicate bool
 	dropsMeta   bool  // the message is stored without its Meta; see Config.HasOldNodes
+	replaces    bool  // see store.Entry.Replaces
+	marksWake   bool  // the stored message gets a message.WakeMark
 	requeues    int32 // how often the push went back into the channel's queue to be tried again
 }
 
@@ -132,7 +134,9 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 		p.fail(err)
 		return 0
 	}
-	p.dropsMeta = p.push.Meta != nil && !needsInbox && !p.isOfStream() && h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes()
+	p.dropsMeta = p.push.Meta != nil && !needsInbox && !p.isOfStream() && h.hasOldNodes()
+	p.marksWake = p.push.WakeAfter != 0 && !p.push.Meta.IsEdit() && !p.dropsMeta && !h.hasOldNodes()
+	p.replaces = p.push.Meta.IsVersion() && h.versions != nil && !h.versions.UsesItems()
 	hash := h.table.hash(p.push.Key)
 	b := h.table.bucketOf(hash)
 	b.mu.Lock()
@@ -158,6 +162,8 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	}
 	return touched
 }
+
+func (h *Hub) hasOldNodes() bool { return h.cfg.HasOldNodes != nil && h.cfg.HasOldNodes() }
 
 // needsNoChannel reports whether a message that is never stored can be pushed without using the
 // key's channel c. That is so if c is nil, or has neither subscribers nor work in progress.

@@ -3,9 +3,7 @@ package channel
 import (
 	"context"
 	"math"
-	"time"
 
-	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -71,20 +69,15 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 			return Page{}, err
 		}
 	}
-	// A relay may have to wait until the owner has sent the version that has overtaken the read.
-	for pause := time.Duration(0); ; pause += time.Millisecond {
-		p, last, err := h.readMissedPage(ctx, key, id, first)
-		if err != nil {
-			return Page{}, err
-		}
-		if again, err := h.isOvertaken(ctx, key, last, &p); !again {
-			h.countPage(&p, first)
-			return p, err
-		}
-		if err := sleep.For(ctx, pause); err != nil {
-			return Page{}, err
-		}
+	p, last, err := h.readMissedPage(ctx, key, id, first)
+	if err == nil {
+		err = h.rereadIfOvertaken(ctx, key, id, last, first, &p)
 	}
+	if err != nil {
+		return Page{}, err
+	}
+	h.countPage(&p, first)
+	return p, nil
 }
 
 // readMissedPage reads a page for Resume. It also returns the ID of the last missed message.

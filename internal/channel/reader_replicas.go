@@ -22,7 +22,14 @@ func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64
 	if _, ok := r.store.(store.Replicated); !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
 		return nil
 	}
-	return store.ConfirmStored(ctx, r.store, key, last)
+	err := store.ConfirmStored(ctx, r.store, key, last)
+	if err == store.ErrStaleRead {
+		// A message that is replaced constantly is always gone when it is read.
+		if isReplaced, _ := h.IsReplaced(ctx, key, last); isReplaced {
+			return nil
+		}
+	}
+	return err
 }
 
 // confirmedInfo is like Store.Info, but a failover can no longer lose the key's last message. So

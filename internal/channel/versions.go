@@ -2,8 +2,12 @@ package channel
 
 import (
 	"context"
+	"fmt"
+	"math"
 	"slices"
+	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -14,8 +18,13 @@ import (
 
 // Versions knows which messages were replaced or edited; see package feature/versions.
 type Versions interface {
-	// AppendItems appends the items that must be stored before the version m. It must not block.
-	AppendItems(dst []store.Item, m *message.Message) []store.Item
+	// UsesItems reports whether versions must be stored as in gopush 0.5.0, which means with items and
+	// without store.Entry.Replaces. It must not block.
+	UsesItems() bool
+	// PrepareItems returns the items that must then be stored before the versions.
+	PrepareItems(ctx context.Context, versions []*message.Message) ([]store.Item, error)
+	// Current returns the current version of the message with the given ID, or nil.
+	Current(ctx context.Context, key string, id int64) (*message.Message, error)
 	// SkipReplaced lowers the field Prev of the messages, which are those after the given ID.
 	SkipReplaced(ctx context.Context, key string, found []message.Message, after int64) error
 	IsReplaced(ctx context.Context, key string, id int64) (bool, error)
@@ -54,8 +63,69 @@ func (h *Hub) isOvertaken(ctx context.Context, key string, last int64, p *Page) 
 	if n := len(p.Messages); h.versions == nil || !p.Gap || last == 0 || n > 0 && p.Messages[n-1].ID == last {
 		return false, nil
 	}
-	if info, err := h.reader.info(ctx, key); err != nil || info.Last <= last {
-		return false, err
+	// The record in a local store may follow its messages a moment later.
+	if h.cfg.Store.Traits().Shared {
+		if info, err := h.reader.info(ctx, key); err != nil || info.Last <= last {
+			return false, err
+		}
 	}
 	return h.IsReplaced(ctx, key, last)
+}
+
+// rereadIfOvertaken replaces p if isOvertaken reports that. The arguments are those of findGap.
+//
+// While a message is replaced constantly, the version that the hub has last emitted is always gone
+// when a read arrives. So this read has no end, and the hub then catches up with its result.
+func (h *Hub) rereadIfOvertaken(ctx context.Context, key string, id, last int64, first bool, p *Page) error {
+	if isOvertaken, err := h.isOvertaken(ctx, key, last, p); !isOvertaken {
+		return err
+	}
+	found, err := h.reader.readPage(ctx, key, id)
+	found, err = h.visibleAfter(ctx, key, id, found[:min(len(found), pageMessages)], err)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	newest := found[len(found)-1].ID
+	upTo := max(p.UpTo, newest)
+	*p = newPage(found, id, math.MaxInt64, last, p.Since)
+	if first {
+		err = h.reader.findGap(ctx, key, id, last, p.Since, p)
+	}
+	if p.UpTo = upTo; err != nil {
+		return err
+	}
+	return h.awaitEmitted(ctx, key, newest)
+}
+
+// awaitEmitted waits until the hub has emitted the messages of key up to the given ID.
+func (h *Hub) awaitEmitted(ctx context.Context, key string, id int64) error {
+	for pause := time.Millisecond; ; pause += time.Millisecond {
+		if upTo, _, _, err := h.reader.resumeBounds(ctx, h, key); err != nil || upTo >= id {
+			return err
+		}
+		if err := sleep.For(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+func needsItems(e *store.Entry) bool { return e.Meta.IsVersion() && !e.Replaces }
+
+// itemsOfVersions returns the items that must be stored before the entries. Its error wraps
+// store.ErrUnavailable.
+func (h *Hub) itemsOfVersions(ctx context.Context, entries []store.Entry) ([]store.Item, error) {
+	var versions []*message.Message
+	for i := range entries {
+		if needsItems(&entries[i]) {
+			versions = append(versions, &entries[i].Message)
+		}
+	}
+	if len(versions) == 0 || h.versions == nil {
+		return nil, nil
+	}
+	items, err := h.versions.PrepareItems(ctx, versions)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the older version was not read: %v", store.ErrUnavailable, err)
+	}
+	return items, nil
 }

@@ -62,7 +62,7 @@ func (k *keyService) publishNow(ctx context.Context, pushes []message.Push) []me
 // whole key, which may be a stream.
 func (k *keyService) Delete(ctx context.Context, key string, ids ...int64) (deleted int, err error) {
 	if len(ids) > 0 {
-		deleted, err = k.versions.Delete(ctx, k.hub, key, ids...)
+		deleted, err = k.versions.Delete(ctx, key, ids...)
 	} else if deleted, err = k.streams.DeleteMessages(ctx, k.hub, key); err == nil {
 		err = k.versions.ForgetKey(ctx, key)
 	}
@@ -76,7 +76,10 @@ func (k *keyService) DeleteKeys(ctx context.Context, keys []string) (int, error)
 	for _, key := range keys {
 		k.report(key, nil, existed, err)
 	}
-	return existed, err
+	if err != nil {
+		return existed, err
+	}
+	return existed, k.versions.ForgetKeys(ctx, keys)
 }
 
 // Trim removes the oldest messages of a key.
@@ -109,4 +112,15 @@ func (k *keyService) Kick(ctx context.Context, key string, tags ...uint64) (int,
 		return closed, message.MissingNodes(missing)
 	}
 	return closed, nil
+}
+
+// redisKeys is the keyService as Redis commands see it.
+type redisKeys struct{ *keyService }
+
+// Delete deletes only the entries that XDEL names. A worker deletes the entry that it has handled, and
+// must still get a version that has replaced that entry meanwhile.
+func (k redisKeys) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	deleted, err := k.versions.DeleteExactly(ctx, key, ids...)
+	k.report(key, ids, deleted, err)
+	return deleted, err
 }

@@ -70,7 +70,7 @@ func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
 		return nil
 	}
 	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().Namespaces, idempotencyKey)
-	if err != nil || len(bad) > 0 || slices.ContainsFunc(pushes, needsHandler) {
+	if err != nil || len(bad) > 0 || slices.ContainsFunc(pushes, l.needsHandler) {
 		return nil // readBatch parses the request again, and reports any error.
 	}
 	return pushes

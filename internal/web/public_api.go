@@ -78,7 +78,7 @@ func (l *listener) returnToLoop(w http.ResponseWriter, r *http.Request, pushes [
 	if !ok || l.takeBack == nil || r.ProtoMajor != 1 {
 		return
 	}
-	if r.ContentLength < 0 || r.ContentLength > maxSimplePushBytes || slices.ContainsFunc(pushes, needsHandler) {
+	if r.ContentLength < 0 || r.ContentLength > maxSimplePushBytes || slices.ContainsFunc(pushes, l.needsHandler) {
 		return
 	}
 	state.simplePushes = state.earlierSimplePushes + 1

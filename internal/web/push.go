@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -114,7 +115,7 @@ func parseTags(values []string) (*message.Meta, error) {
 func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
 	push := message.Push{Expire: namespace.DefaultLifetime}
-	if !parseOptionsInLoop(r.Query, &push) {
+	if !parseOptionsInLoop(r.Query, &push) || l.needsHandler(push) {
 		return nil
 	}
 	key, ok := l.decodeKey(encoded)
@@ -131,8 +132,8 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	return []message.Push{push}
 }
 
-// parseOptionsInLoop sets the fields of push that the parameters "expire" and "wake_after" give. ok
-// is false if the query has anything else.
+// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and "replace"
+// give. ok is false if the query has anything else.
 func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	for len(query) > 0 {
 		var pair []byte
@@ -143,6 +144,12 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 			push.Expire, err = parseExpire(string(value))
 		case string(name) == "wake_after" && push.WakeAfter == 0:
 			push.WakeAfter, err = parseWakeAfter(string(value))
+		// net/http refuses a semicolon in a query.
+		case string(name) == "replace" && push.Meta == nil && !bytes.ContainsRune(value, ';'):
+			push.Meta = new(message.Meta)
+			if push.Meta.Name, err = url.QueryUnescape(string(value)); err == nil {
+				err = message.CheckName(push.Meta.Name)
+			}
 		default:
 			return false
 		}

@@ -111,9 +111,14 @@ func CheckName(parameter, value string) error {
 	return nil
 }
 
-// needsHandler reports whether an event loop must leave p to net/http. Scheduling, replacing and
-// editing block, and an edit also needs another right and an entry in the audit log.
-func needsHandler(p message.Push) bool { return p.Schedule != nil || p.Meta.IsVersion() }
+// needsHandler reports whether an event loop must leave p to net/http. Scheduling and editing block,
+// and an edit also needs another right and an entry in the audit log.
+func (l *listener) needsHandler(p message.Push) bool {
+	if p.Schedule != nil || p.Meta.IsEdit() {
+		return true
+	}
+	return p.Meta.IsVersion() && (l.cfg.CanReplaceInLoop == nil || !l.cfg.CanReplaceInLoop())
+}
 
 // checkEditRight returns an error if one of the pushes is an edit, and the sender of r lacks the
 // right admin.

@@ -82,6 +82,13 @@ func (s *crashingStore) ListItems(ctx context.Context, set, from, to string, lim
 	return s.Backend.ListItems(ctx, set, from, to, limit)
 }
 
+func (s *crashingStore) SkipReplaced(ctx context.Context, key string, ids []int64) ([]int64, error) {
+	if err := s.do(nil); err != nil {
+		return nil, err
+	}
+	return s.Backend.SkipReplaced(ctx, key, ids)
+}
+
 func (s *crashingStore) Info(ctx context.Context, key string) (store.Info, error) {
 	if err := s.do(nil); err != nil {
 		return store.Info{}, err
@@ -97,6 +104,20 @@ type fixture struct {
 	clock *clock
 	store *crashingStore
 	hub   *channel.Hub
+	nodes nodes
+}
+
+// nodes is a cluster that a node of gopush 0.5.0 can join and leave.
+type nodes struct {
+	peers.Single
+	hasOldNode atomic.Bool
+}
+
+func (n *nodes) BeforeVersion6() []string {
+	if n.hasOldNode.Load() {
+		return []string{"old"}
+	}
+	return nil
 }
 
 func newFixture(t *testing.T, backend store.Backend, c *clock) *fixture {
@@ -117,7 +138,8 @@ func newFixture(t *testing.T, backend store.Backend, c *clock) *fixture {
 
 func (f *fixture) newService(skew time.Duration) *versions.Service {
 	return versions.New(versions.Config{
-		Store: f.store, Nodes: peers.Single{}, Remove: f.store.Delete, OnDelete: func(string, ...int64) {}, MaxStored: func(string) int { return maxStored },
+		Store: f.store, Nodes: &f.nodes, Remove: f.store.Delete, MaxStored: func(string) int { return maxStored },
+		OnRemove: func(string, ...int64) {}, OnDelete: func(string, ...int64) {},
 		Timeout: time.Minute, Now: func() time.Time { return f.clock.now().Add(skew) }, Log: slog.New(slog.DiscardHandler),
 	})
 }

@@ -2,78 +2,73 @@ package versions
 
 import (
 	"context"
+	"slices"
 
 	"gopush/internal/base/promise"
 	"gopush/internal/message"
 )
 
-// tombstones maps the ID of a replaced message to the field prev of its record. It maps the ID of a
-// message that is known not to be replaced to itself.
-type tombstones map[int64]int64
-
-func (t tombstones) add(r record) {
-	if r.isReplaced {
-		t[r.id] = r.prev
-	}
+// A hole is a place in a page where messages are missing.
+type hole struct {
+	floor int64            // the ID before the hole
+	next  *message.Message // the message after the hole, whose Prev is missing
 }
 
-func (s *Service) getTombstones(ctx context.Context, key string, ids []int64) (tombstones, error) {
-	known := make(tombstones, len(ids))
-	for _, id := range ids {
-		known[id] = id
+func missingIDs(holes []hole) []int64 {
+	ids := make([]int64, len(holes))
+	for i, h := range holes {
+		ids[i] = h.next.Prev
 	}
-	records, err := s.getRecords(ctx, key, ids)
-	for _, r := range records {
-		known.add(r)
-	}
-	return known, err
-}
-
-// skip follows tombstones from id, and returns the first ID that has none or is not above floor.
-// The messages on the way were all stored at one time, so the key's limit bounds their number.
-func (s *Service) skip(ctx context.Context, key string, known tombstones, id, floor int64) (int64, error) {
-	const maxPage = 1024
-	for page := 1; id > floor; id = known[id] {
-		if _, isKnown := known[id]; !isKnown {
-			items, err := s.cfg.Store.ListItems(ctx, setOf(key), recordName(id), recordName(floor), page)
-			if err != nil {
-				return id, err
-			}
-			known[id], page = id, min(4*page, maxPage)
-			for i := range items {
-				r, _ := parseRecord(&items[i])
-				known.add(r)
-			}
-		}
-		if known[id] == id {
-			break
-		}
-	}
-	return id, nil
+	return ids
 }
 
 // SkipReplaced lowers the field Prev of the messages so that it skips replaced messages. The
 // argument "found" holds the stored messages of key after the given ID, oldest first.
 func (s *Service) SkipReplaced(ctx context.Context, key string, found []message.Message, after int64) error {
-	var missing []int64
+	var holes []hole
 	for i, floor := 0, after; i < len(found); i, floor = i+1, found[i].ID {
 		if found[i].Prev > floor {
-			missing = append(missing, found[i].Prev)
+			holes = append(holes, hole{floor, &found[i]})
 		}
 	}
-	known, err := s.getTombstones(ctx, key, missing)
-	for i, floor := 0, after; i < len(found) && err == nil; i, floor = i+1, found[i].ID {
-		m := &found[i]
-		if !promise.LossesBesideVersions.IsKept() && known[m.Prev] != m.Prev {
-			m.Prev = min(m.Prev, floor)
+	// In one hole, the replacements that the store knows can alternate with those in items.
+	for len(holes) > 0 {
+		skipped, err := s.cfg.Store.SkipReplaced(ctx, key, missingIDs(holes))
+		if err != nil {
+			return err
 		}
-		m.Prev, err = s.skip(ctx, key, known, m.Prev, floor)
+		if holes = narrow(holes, skipped); len(holes) == 0 {
+			break
+		}
+		skipped, err = s.skipTombstones(ctx, key, holes)
+		if err != nil || slices.Equal(skipped, missingIDs(holes)) {
+			return err
+		}
+		holes = narrow(holes, skipped)
 	}
-	return err
+	return nil
+}
+
+// narrow gives the message after each hole a new Prev, and returns the holes that remain.
+func narrow(holes []hole, prevs []int64) (remaining []hole) {
+	for i, h := range holes {
+		if !promise.LossesBesideVersions.IsKept() && prevs[i] < h.next.Prev {
+			prevs[i] = h.floor
+		}
+		if h.next.Prev = prevs[i]; prevs[i] > h.floor {
+			remaining = append(remaining, h)
+		}
+	}
+	return remaining
 }
 
 // IsReplaced reports whether a later version has replaced the message with the given ID.
 func (s *Service) IsReplaced(ctx context.Context, key string, id int64) (bool, error) {
-	known, err := s.getTombstones(ctx, key, []int64{id})
-	return known[id] != id, err
+	next := []message.Message{{Prev: id}}
+	if err := s.SkipReplaced(ctx, key, next, id-1); err != nil || next[0].Prev < id {
+		return err == nil, err
+	}
+	// The store may have forgotten the run, and still know the series.
+	current, err := s.read(ctx, key, id)
+	return current != nil && current.ID != id, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -32,11 +33,7 @@ func decodeID(s string) int64 { return int64(binary.BigEndian.Uint64([]byte(s[:i
 
 // seriesOf identifies the series of m by a hash of its name, or else of its first ID.
 func seriesOf(m *message.Message) string {
-	name := m.Name()
-	if name == "" {
-		name = "\x00" + encodeID(m.FirstID()) // No name has a control character.
-	}
-	sum := sha256.Sum256([]byte(name))
+	sum := sha256.Sum256([]byte(store.SeriesOf(m)))
 	return string(sum[:seriesBytes])
 }
 
@@ -144,4 +141,27 @@ func (r record) job(key string) store.Item {
 func (s *Service) AppendItems(dst []store.Item, m *message.Message) []store.Item {
 	r := recordOf(m)
 	return append(dst, r.item(m.Key), r.indexEntry(m.Key), r.job(m.Key))
+}
+
+// followItems returns the current version according to the items. The message m has the given ID, and
+// is nil if it is missing. The caller must have read it first, because a tombstone is written before
+// its message is deleted.
+func (s *Service) followItems(ctx context.Context, key string, id int64, m *message.Message) (*message.Message, error) {
+	records, err := s.getRecords(ctx, key, []int64{id})
+	if err != nil || len(records) == 0 || m == nil && !records[0].isReplaced {
+		return m, err
+	}
+	// If no listed version is stored, a push may just have replaced them, so list them again.
+	for listed := []int64(nil); ; {
+		x, err := s.readIndex(ctx, key, records[0].series)
+		if err != nil || id <= x.fence || slices.Equal(x.ids, listed) {
+			return nil, err
+		}
+		for _, version := range slices.Backward(x.ids) {
+			if m, err := s.read(ctx, key, version); err != nil || m != nil && seriesOf(m) == x.series && m.FirstID() > x.fence {
+				return m, err
+			}
+		}
+		listed = x.ids
+	}
 }

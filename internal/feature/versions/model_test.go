@@ -27,16 +27,19 @@ import (
 //   - A client that resumes sees a gap if, and only if, a message after its position is lost.
 //   - The ID of any version leads to the current one, as the deadline of a wake-up needs.
 //   - A plain push causes no additional call of the store.
+//
+// A node of gopush 0.5.0 is in the cluster never, at first, or all the time.
 func TestVersionsMatchTheModel(t *testing.T) {
 	t.Parallel()
-	for kind, keys := range map[string]int{"memory": 40, "pebble": 6, "redis": 4, "postgres": 4} {
+	for kind, keys := range map[string]int{"memory": 90, "pebble": 9, "redis": 6, "postgres": 6} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			c := new(clock)
 			f, rng := newFixture(t, openStore(t, kind, c), c), rand.New(rand.NewPCG(testenv.Seed(t), uint64(kind[1]+kind[2])))
 			for i := range keys {
 				f.key = fmt.Sprint("key-", i)
-				(&model{fixture: f, rng: rng, deletedUpTo: map[string]int64{}}).run(40)
+				m := &model{fixture: f, rng: rng, deletedUpTo: map[string]int64{}, upgradeAt: []int{0, 15, steps}[i%3]}
+				m.run()
 			}
 		})
 	}
@@ -79,11 +82,15 @@ type model struct {
 	all         []version        // every message that was ever stored, in order
 	deletedUpTo map[string]int64 // the key's last ID when a series was last deleted
 	steps       []string
+	upgradeAt   int // the step before which the last node of gopush 0.5.0 leaves
 }
 
-const briefLifetime = 10 * time.Minute
+const (
+	steps         = 40
+	briefLifetime = 10 * time.Minute
+)
 
-func (m *model) run(steps int) {
+func (m *model) run() {
 	actions := []struct {
 		name string
 		do   func()
@@ -98,7 +105,8 @@ func (m *model) run(steps int) {
 		{"loss", func() { []func(){m.delete, m.delete, m.trim, m.expire}[m.rng.IntN(4)]() }},
 	}
 	m.pushPlain()
-	for range steps {
+	for step := range steps {
+		m.nodes.hasOldNode.Store(step < m.upgradeAt)
 		a := actions[m.rng.IntN(len(actions))]
 		m.steps = append(m.steps, a.name)
 		a.do()
@@ -108,8 +116,9 @@ func (m *model) run(steps int) {
 	}
 	m.checkResume(0)
 	m.store.late = nil
-	_, err := m.Delete(m.t.Context(), m.hub, m.key)
-	if m.must(err); m.countItems("versions:key:"+m.key) > 0 {
+	_, err := m.hub.Delete(m.t.Context(), m.key)
+	m.must(err)
+	if m.must(m.ForgetKeys(m.t.Context(), []string{m.key})); m.countItems("versions:key:"+m.key) > 0 {
 		m.fail("the deleted key still has items")
 	}
 }
@@ -146,8 +155,15 @@ func (m *model) add(r message.Receipt, v version) {
 	m.t.Helper()
 	m.must(r.Err)
 	v.id, v.first, v.series, v.fate = r.ID, cmp.Or(v.first, r.ID), cmp.Or(v.series, fmt.Sprint(r.ID)), kept
-	m.end(replaced, func(old version) bool { return old.series == v.series })
+	isOlder := func(old version) bool { return old.series == v.series }
+	if !m.UsesItems() && !slices.ContainsFunc(m.kept(), isOlder) {
+		m.deletedUpTo[v.series] = v.id - 1 // The series begins anew.
+	}
+	m.end(replaced, isOlder)
 	m.all = append(m.all, v)
+	if !m.UsesItems() {
+		m.keepNewest(maxStored)
+	}
 }
 
 // current returns the version to which v leads, or the zero value.
@@ -261,7 +277,7 @@ func (m *model) delete() {
 		m.deletedUpTo[v.series] = m.all[len(m.all)-1].id
 		m.end(lost, func(c version) bool { return c.series == v.series })
 	}
-	n, err := m.Delete(m.t.Context(), m.hub, m.key, v.id)
+	n, err := m.Delete(m.t.Context(), m.key, v.id)
 	if m.must(err); n != before-len(m.kept()) {
 		m.fail("deleting %d has removed %d messages", v.id, n)
 	}

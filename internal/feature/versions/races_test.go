@@ -42,24 +42,86 @@ func newInterruptedFixture(t *testing.T) (*fixture, *interruptedStore) {
 	return newFixture(t, s, new(clock)), s
 }
 
-func TestReplacingDuringAResumeCausesNoGap(t *testing.T) {
+func withAndWithoutOldNode(t *testing.T, test func(*testing.T, *fixture, *interruptedStore)) {
+	for name, hasOldNode := range map[string]bool{"one commit": false, "items": true} {
+		t.Run(name, func(t *testing.T) {
+			f, s := newInterruptedFixture(t)
+			f.nodes.hasOldNode.Store(hasOldNode)
+			test(t, f, s)
+		})
+	}
+}
+
+func TestEditFailsIfItsMessageIsDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
 	f, s := newInterruptedFixture(t)
-	after, current := f.push(nil), f.push(&message.Meta{Name: "a"})
-	s.beforeRange = func() { current = f.push(&message.Meta{Name: "a"}) }
-	page, err := f.hub.Resume(t.Context(), f.key, after, true)
-	if f.must(err); page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
-		t.Errorf("the page is %+v, want only the message %d, directly after %d", page, current, after)
+	id := f.push(nil)
+	var err error
+	s.beforeAppend = func() { _, err = f.hub.Trim(t.Context(), f.key, 0, 0) }
+	r := f.publish(f.newPush(&message.Meta{First: id}), f.newPush(nil))
+	if f.must(err); !errors.Is(r[0].Err, message.ErrNoMessage) || !errors.Is(r[1].Err, message.ErrSkipped) || len(f.stored()) > 0 {
+		t.Errorf("the receipts are %+v and the store has %v, want ErrNoMessage, ErrSkipped and nothing", r, f.stored())
 	}
+}
+
+// Each edit is outdated when its turn comes, and there are more of them than a push may be repeated.
+func TestOwnerRebuildsOutdatedEdits(t *testing.T) {
+	t.Parallel()
+	f, _ := newInterruptedFixture(t)
+	replacement := f.newPush(&message.Meta{Name: "a"})
+	edit := f.newPush(&message.Meta{First: f.push(replacement.Meta)})
+	pushes := slices.Repeat([]message.Push{replacement, edit.AsEditOf(&f.stored()[0])}, 100)
+	receipts := f.hub.Publish(t.Context(), pushes)
+	for _, r := range receipts {
+		f.must(r.Err)
+	}
+	if got, want := f.stored(), receipts[len(pushes)-2].ID; len(got) != 1 || got[0].FirstID() != want {
+		t.Errorf("the store has %v, want only an edit of %d", got, want)
+	}
+	if n := f.hub.Stats.Conflicts.Load(); n != 0 {
+		t.Errorf("the hub counts %d conflicts with other nodes, want none", n)
+	}
+}
+
+func TestResumeEndsAlthoughEveryReadIsOvertaken(t *testing.T) {
+	t.Parallel()
+	f, s := newInterruptedFixture(t)
+	reads := 0
+	var replace func()
+	replace = func() {
+		if reads++; reads > 10 {
+			t.Fatal("the resume keeps reading")
+		}
+		f.push(&message.Meta{Name: "a"})
+		s.beforeRange = replace
+	}
+	replace()
+	page, err := f.hub.Resume(t.Context(), f.key, 0, true)
+	if f.must(err); page.Gap || !page.Last || len(page.Messages) != 1 {
+		t.Errorf("the page is %+v, want one version and no gap", page)
+	}
+}
+
+func TestReplacingDuringAResumeCausesNoGap(t *testing.T) {
+	t.Parallel()
+	withAndWithoutOldNode(t, func(t *testing.T, f *fixture, s *interruptedStore) {
+		after, current := f.push(nil), f.push(&message.Meta{Name: "a"})
+		s.beforeRange = func() { current = f.push(&message.Meta{Name: "a"}) }
+		page, err := f.hub.Resume(t.Context(), f.key, after, true)
+		if f.must(err); page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
+			t.Errorf("the page is %+v, want only the message %d, directly after %d", page, current, after)
+		}
+	})
 }
 
 func TestEditDoesNotRestoreAMessageThatIsDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
 	for _, meta := range []*message.Meta{nil, {Name: "a"}} {
 		f, s := newInterruptedFixture(t)
+		f.nodes.hasOldNode.Store(true)
 		id := f.push(meta)
 		var err error
-		s.beforeAppend = func() { _, err = f.Delete(t.Context(), f.hub, f.key, id) }
+		s.beforeAppend = func() { _, err = f.Delete(t.Context(), f.key, id) }
 		f.push(&message.Meta{First: id})
 		if f.must(err); len(f.stored()) > 0 {
 			t.Errorf("the store has %v, want nothing", f.stored())
@@ -71,6 +133,7 @@ func TestLeaderWaitsForALateMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, s := newInterruptedFixture(t)
+		f.nodes.hasOldNode.Store(true)
 		go f.Run(t.Context())
 		f.push(&message.Meta{Name: "a"})
 		s.beforeAppend = func() { time.Sleep(5 * time.Minute) }
@@ -84,49 +147,53 @@ func TestLeaderWaitsForALateMessage(t *testing.T) {
 
 func TestBatchIsAppliedInOrder(t *testing.T) {
 	t.Parallel()
-	f, _ := newInterruptedFixture(t)
-	id := f.push(&message.Meta{Name: "a"})
-	r := f.publish(f.newPush(&message.Meta{Name: "a"}), f.newPush(&message.Meta{First: id}), f.newPush(&message.Meta{First: 2}), f.newPush(nil))
-	if got := f.stored(); len(got) != 1 || got[0].ID != r[1].ID || got[0].FirstID() != r[0].ID {
-		t.Errorf("the store has %v, want only the edit of the replacement: %+v", got, r)
-	}
-	if !errors.Is(r[2].Err, message.ErrNoMessage) || !errors.Is(r[3].Err, message.ErrSkipped) {
-		t.Errorf("the receipts are %+v, want ErrNoMessage and ErrSkipped at the end", r)
-	}
+	withAndWithoutOldNode(t, func(t *testing.T, f *fixture, _ *interruptedStore) {
+		id := f.push(&message.Meta{Name: "a"})
+		r := f.publish(f.newPush(&message.Meta{Name: "a"}), f.newPush(&message.Meta{First: id}), f.newPush(&message.Meta{First: 2}), f.newPush(nil))
+		if got := f.stored(); len(got) != 1 || got[0].ID != r[1].ID || got[0].FirstID() != r[0].ID {
+			t.Errorf("the store has %v, want only the edit of the replacement: %+v", got, r)
+		}
+		if !errors.Is(r[2].Err, message.ErrNoMessage) || !errors.Is(r[3].Err, message.ErrSkipped) {
+			t.Errorf("the receipts are %+v, want ErrNoMessage and ErrSkipped at the end", r)
+		}
+	})
 }
 
 func TestResumeSkipsManyVersionsInFewReads(t *testing.T) {
 	t.Parallel()
-	f, _ := newInterruptedFixture(t)
-	var pushes []message.Push
-	for i := range 12_000 {
-		pushes = append(pushes, f.newPush(&message.Meta{Name: fmt.Sprint(i % 3)}))
-	}
-	for batch := range slices.Chunk(pushes, 100) {
-		f.publish(batch...)
-	}
-	calls := f.store.calls
-	page, err := f.hub.Resume(t.Context(), f.key, 0, true)
-	if f.must(err); page.Gap || len(page.Messages) != 3 || f.store.calls-calls > 1 {
-		t.Errorf("the page is %+v after %d reads of tombstones, want three messages after one read", page, f.store.calls-calls)
-	}
+	withAndWithoutOldNode(t, func(t *testing.T, f *fixture, _ *interruptedStore) {
+		var pushes []message.Push
+		for i := range 12_000 {
+			pushes = append(pushes, f.newPush(&message.Meta{Name: fmt.Sprint(i % 3)}))
+		}
+		for batch := range slices.Chunk(pushes, 100) {
+			f.publish(batch...)
+		}
+		calls := f.store.calls
+		page, err := f.hub.Resume(t.Context(), f.key, 0, true)
+		if f.must(err); page.Gap || len(page.Messages) != 3 || f.store.calls-calls > 1+len(f.nodes.BeforeVersion6()) {
+			t.Errorf("the page is %+v after %d reads, want three messages after one read of each kind", page, f.store.calls-calls)
+		}
+	})
 }
 
 func TestReplacedMessagesOfABatchEvictNothing(t *testing.T) {
 	t.Parallel()
-	f, _ := newInterruptedFixture(t)
-	oldest := f.push(nil)
-	likes := slices.Repeat([]message.Push{f.newPush(&message.Meta{Name: "a"})}, maxStored)
-	f.publish(append(likes, f.newPush(nil))...)
-	if got := f.stored(); len(got) != 3 || got[0].ID != oldest {
-		t.Errorf("the store has %d messages, want both plain messages and one version", len(got))
-	}
+	withAndWithoutOldNode(t, func(t *testing.T, f *fixture, _ *interruptedStore) {
+		oldest := f.push(nil)
+		likes := slices.Repeat([]message.Push{f.newPush(&message.Meta{Name: "a"})}, maxStored)
+		f.publish(append(likes, f.newPush(nil))...)
+		if got := f.stored(); len(got) != 3 || got[0].ID != oldest {
+			t.Errorf("the store has %d messages, want both plain messages and one version", len(got))
+		}
+	})
 }
 
 func TestTombstonesExpireWhileTheirNameStaysInUse(t *testing.T) {
 	t.Parallel()
 	c := new(clock)
 	f := newFixture(t, memory.New(memory.Config{Now: c.now}), c)
+	f.nodes.hasOldNode.Store(true)
 	p := f.newPush(&message.Meta{Name: "a"})
 	for range 100 {
 		c.ahead.Add(int64(p.Expire/4 + time.Second))

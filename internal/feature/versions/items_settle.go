@@ -78,6 +78,9 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 		return 0, err
 	}
 	for _, x := range w.indexes {
+		if err := w.keepAdopted(ctx, x, stored); err != nil {
+			return 0, err
+		}
 		p.add(w.key, x, stored)
 	}
 	if err := w.saveRecords(ctx, &p); err != nil {
@@ -99,6 +102,25 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 		p.obsolete = append(p.obsolete, j.job(w.key))
 	}
 	return removed, w.cfg.Store.DeleteItems(ctx, p.obsolete)
+}
+
+// keepAdopted takes the newest version that the store itself has replaced out of x, so that its index
+// entry stays. Only that entry leads from the older tombstones to the current version.
+func (w *settlement) keepAdopted(ctx context.Context, x *index, stored map[int64]record) error {
+	for i, id := range slices.Backward(x.ids) {
+		if stored[id].series == x.series {
+			break
+		}
+		current, err := w.read(ctx, w.key, id)
+		if err != nil {
+			return err
+		}
+		if current != nil && seriesOf(current) == x.series {
+			x.ids = slices.Delete(x.ids, i, i+1)
+			break
+		}
+	}
+	return nil
 }
 
 // trim applies the key's limit after the given number of messages was removed. The hub appends
@@ -188,5 +210,5 @@ func (w *settlement) saveRecords(ctx context.Context, p *plan) error {
 		}
 		items = append(items, r.item(w.key))
 	}
-	return w.cfg.Store.PutItems(ctx, items)
+	return w.cfg.Store.PutItems(store.WithReserve(ctx), items) // A full store must not keep the old text.
 }

@@ -1,0 +1,64 @@
+package channel
+
+import (
+	"context"
+
+	"gopush/internal/message"
+)
+
+// The node that receives an edit builds it from the current version of its message. If that message
+// changes before the edit is stored, the store refuses the edit like a wrong Prev. The key's owner then
+// builds it again. The key's other pushes wait meanwhile, so they cannot overtake the edit again.
+
+// rebuildEdit reports whether the first waiting push of a channel is an outdated edit. If so, it has
+// built that edit again, or has failed it because its message is gone.
+func (h *Hub) rebuildEdit(ctx context.Context, at location) bool {
+	c := at.channel
+	at.bucket.mu.Lock()
+	p := c.firstWaitingEdit()
+	at.bucket.mu.Unlock()
+	if p == nil {
+		return false
+	}
+	current, err := h.versions.Current(ctx, c.key, p.push.Meta.First)
+	if err != nil || p.push.Meta.FitsEdited(current) {
+		return false
+	}
+	caller := p.call.from
+	at.bucket.mu.Lock()
+	c.updateEdits(p.push.Meta.First, current)
+	at.bucket.mu.Unlock()
+	h.Flush(caller)
+	return true
+}
+
+// firstWaitingEdit returns the first waiting push if that is an edit that the store checks, and
+// otherwise nil. The caller holds the bucket's lock.
+func (c *Channel) firstWaitingEdit() *pendingPush {
+	if !c.hasWaitingPushes() {
+		return nil
+	}
+	if p := c.extra.queue[0]; p.replaces && p.push.Meta.IsEdit() && !p.isDuplicate {
+		return p
+	}
+	return nil
+}
+
+// updateEdits builds the waiting edits of the message with the given first ID from its current
+// version. If that is nil, it fails the first waiting push. The caller holds the bucket's lock.
+func (c *Channel) updateEdits(first int64, current *message.Message) {
+	x := c.extra
+	for _, p := range x.queue[1:] {
+		p.requeues = max(p.requeues-1, 0) // These pushes were refused only because of the edit.
+	}
+	if current == nil {
+		x.queue[0].fail(message.NoMessageError(first))
+		x.queue = x.queue[1:]
+		return
+	}
+	for _, p := range x.queue {
+		if p.push.Meta.IsEdit() && p.push.Meta.First == first {
+			p.push = new(p.push.AsEditOf(current))
+		}
+	}
+}

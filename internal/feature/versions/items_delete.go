@@ -1,0 +1,127 @@
+package versions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/store"
+)
+
+// deleteByItems deletes the series that the items know for the IDs. The messages with these IDs must be
+// deleted already. It returns the number of further messages that it has deleted.
+func (s *Service) deleteByItems(ctx context.Context, key string, ids []int64) (deleted int, err error) {
+	records, err := s.getRecords(ctx, key, ids)
+	if err != nil || len(records) == 0 {
+		return deleted, err
+	}
+	w, err := s.load(ctx, key, records)
+	if err != nil {
+		return deleted, err
+	}
+	if deleted, err = w.deleteAdopted(ctx); err != nil {
+		return deleted, err
+	}
+	if err := s.cfg.Store.PutItems(ctx, w.raiseFences()); err != nil {
+		return deleted, err
+	}
+	// An edit may have been stored before the fence, so read the indexes again.
+	if w, err = s.load(ctx, key, records); err != nil {
+		return deleted, err
+	}
+	var p plan
+	for _, r := range records {
+		p.remove = append(p.remove, r.first)
+	}
+	removed, err := w.settle(ctx, p)
+	return deleted + removed, err
+}
+
+// deleteAdopted deletes the current versions to which the tombstones among w.jobs lead. The indexes do
+// not list such a version if the store has adopted its series.
+func (w *settlement) deleteAdopted(ctx context.Context) (int, error) {
+	ids := make([]int64, len(w.jobs))
+	err := parallel.Each(len(ids), maxParallel, func(i int) error {
+		if !w.jobs[i].isReplaced {
+			return nil
+		}
+		current, err := w.followItems(ctx, w.key, w.jobs[i].id, nil)
+		if current != nil {
+			ids[i] = current.ID
+		}
+		return err
+	})
+	if ids = slices.DeleteFunc(ids, func(id int64) bool { return id == 0 }); err != nil || len(ids) == 0 {
+		return 0, err
+	}
+	deleted, err := w.deleteStored(ctx, w.key, ids, true)
+	if len(deleted) > 0 {
+		w.cfg.OnDelete(w.key, ids...)
+	}
+	return len(deleted), err
+}
+
+// raiseFences marks the series of w as deleted, and returns the items that record this. A repeated
+// deletion does not affect the messages that have got the same name since the first one.
+func (w *settlement) raiseFences() (items []store.Item) {
+	bySeries := map[string]*index{}
+	for _, x := range w.indexes {
+		bySeries[x.series] = x
+	}
+	for _, r := range w.jobs {
+		if x := bySeries[r.series]; r.first > x.fence {
+			x.fence, x.expires = w.info.Last, later(x.expires, r.expires)
+			items = append(items, x.fenceItem(w.key), r.job(w.key))
+			w.cfg.OnDelete(w.key, r.id, r.first)
+		}
+	}
+	return items
+}
+
+// ForgetKeys calls ForgetKey for those of the deleted keys that have items.
+func (s *Service) ForgetKeys(ctx context.Context, keys []string) error {
+	const page = 512
+	for keys := range slices.Chunk(keys, page) {
+		spans := make([]store.Span, len(keys))
+		for i, key := range keys {
+			spans[i] = store.Span{Set: setOf(key), Limit: 1}
+		}
+		found, err := s.cfg.Store.ReadItems(ctx, spans)
+		if err != nil {
+			return err
+		}
+		err = parallel.Each(len(keys), maxParallel, func(i int) error {
+			if len(found[i]) == 0 {
+				return nil
+			}
+			return s.ForgetKey(ctx, keys[i])
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ForgetKey removes the items of a deleted key, except those of messages that were pushed since.
+func (s *Service) ForgetKey(ctx context.Context, key string) error {
+	const page = 1024
+	for from := ""; ; {
+		items, err := s.cfg.Store.ListItems(ctx, setOf(key), from, "", page)
+		if err != nil || len(items) == 0 {
+			return err
+		}
+		info, err := s.cfg.Store.Info(ctx, key)
+		if err != nil {
+			return err
+		}
+		for i := range items {
+			items[i].Version = cmp.Or(info.First, info.Last+1) - 1
+		}
+		if err := s.cfg.Store.DeleteItems(ctx, items); err != nil {
+			return err
+		}
+		from = store.NameAfter(items[len(items)-1].Name)
+	}
+}
