@@ -25,7 +25,13 @@ func checkInboxDataAcrossVersions(t *testing.T, from, to string) {
 		n := app.start(from, dir)
 		app.storeData(n)
 		n.Kill()
-		app.expectData(app.start(to, dir))
+		n = app.start(to, dir)
+		app.expectData(n)
+
+		// The removed versions cause no gap notice.
+		stored := n.StoredMessages("versions")
+		subscriber := n.Subscribe("versions", signUserJWT(t, "ann"), "1", "0")
+		testkit.ExpectResumed(t, subscriber, 0, stored[0].ID, stored[1].ID)
 	})
 }
 
@@ -109,10 +115,8 @@ func (a *inboxApp) expectVersions(n *testkit.Node) {
 	n.Push("versions", "5", "?replace=a")
 	n.Push("versions", "6", "?edit="+a.editedID)
 	expectVersions(n, "versions", "5", "6")
-	// The edited message keeps its mark, and the removed versions cause no gap notice.
+	// The edited message keeps its mark.
 	expectInbox(a.t, inboxURL(n, "versions", "ann")+"&view=unread", "", "5 1/1")
-	stored := n.StoredMessages("versions")
-	testkit.ExpectResumed(a.t, n.Subscribe("versions", signUserJWT(a.t, "ann"), "1", "0"), 0, stored[0].ID, stored[1].ID)
 }
 
 func (a *inboxApp) storePhones(n phoneNode) {

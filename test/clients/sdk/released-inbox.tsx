@@ -101,7 +101,7 @@ export const App = ({ user }: Pick<ProviderProps, "user">) => (
   </GopushProvider>
 );
 
-const backend = new server.Gopush({ url: "http://127.0.0.1:6970", appendInterval: 0.1 });
+const backend = new server.Gopush({ url: "http://127.0.0.1:6970" });
 
 export async function replaceAndSchedule(key: string, note: Note): Promise<unknown[]> {
   const { id } = await backend.push(key, note, { replace: "likes", phone: { expo: {} } });
@@ -135,7 +135,8 @@ export async function manageInboxAndPhones(key: string, user: string): Promise<u
   ];
 }
 
-export async function stopAndRead(writer: server.StreamWriter<Note>): Promise<string | undefined> {
+export async function stopAndRead(): Promise<string | undefined> {
+  const writer = await backend.createStream<Note>("answer:1", { appendInterval: 0.1 });
   await writer.stop();
   const page: server.StreamPage<Note> = await backend.readStream<Note>("answer:1", { offset: "-1" });
   return page.isUpToDate ? (page.end ?? page.chunks[0].text) : page.next;
