@@ -187,6 +187,10 @@ type Config struct {
 	// CloseClients before it returns true again. The event loops call it often, so it must be quick.
 	// It may be nil.
 	MayServe func() bool
+
+	// OnMemoryPressure is called often while the connections use more than half of their memory. It
+	// must not block, and may be nil.
+	OnMemoryPressure func()
 	// Origins reports whether a WebSocket handshake with this Origin header is allowed from this
 	// caller. It is not called for handshakes without the header. If it is nil, all origins are
 	// allowed.

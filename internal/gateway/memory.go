@@ -137,8 +137,14 @@ func (mg *memoryGuard) Remove(c *conn) {
 func (mg *memoryGuard) Enforce(l *loop, budget int) (more bool) {
 	l.removeEnded() // Remove ended connections first, because that frees their memory.
 	changed := mg.Ledger.Publish() || mg.recheck
-	if mg.recheck = false; changed && l.g.memory.Used() > l.g.memory.Limit() {
-		more = mg.CloseLargest(l, l.g.memory.Limit(), budget)
+	if mg.recheck = false; changed {
+		used, limit := l.g.memory.Used(), l.g.memory.Limit()
+		if used > limit/2 && l.g.cfg.OnMemoryPressure != nil {
+			l.g.cfg.OnMemoryPressure()
+		}
+		if used > limit {
+			more = mg.CloseLargest(l, limit, budget)
+		}
 	}
 	if l.catchUp.HasWaiting() {
 		more = l.catchUp.ContinueWaiting(l, budget) || more

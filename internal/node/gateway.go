@@ -23,6 +23,9 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	if lease := n.storage.lease; lease != nil {
 		gc.MayServe = lease.IsHeld
 	}
+	if n.program.FreesMemory {
+		gc.OnMemoryPressure = new(garbageLimiter).notePressure
+	}
 	guard := n.access.guard
 	gc.Issuer, gc.Guard, gc.Authorize, gc.AuthorizeToken = guard.Authority, guard, guard.Authorize, guard.AuthorizeSecret
 	gc.Extend, gc.Revocations, gc.Removals = guard.Tokens.Extend, guard.Tokens.Revocations, &n.access.removals

@@ -16,7 +16,8 @@ type Program struct {
 	Profiles http.Handler
 	// OpenEtcd opens a registry in etcd. Importing etcd's client adds handlers to the default mux.
 	OpenEtcd func(EtcdConfig) (Registry, error)
-	// FreesMemory allows the node to force garbage collections after a burst of connections.
+	// FreesMemory allows the node to force garbage collections after a burst of connections, and
+	// to collect more often while memory is short.
 	FreesMemory bool
 }
 

@@ -2,6 +2,13 @@ package testkit
 
 import "time"
 
+// PeakProgram returns the program for StartNodeWith of a test that calls PeakHeap. The node collects
+// garbage as often as in production, but pauses meanwhile. On a busy machine, a concurrent
+// collection can fall behind by any amount.
+func PeakProgram() []string {
+	return []string{"env", "GOGC=100", "GODEBUG=gcstoptheworld=2", BinaryPath()}
+}
+
 // PeakHeap returns the largest size that the node's heap has had, in bytes, including garbage. The
 // runtime never gives back address space, so no peak is too short to be seen.
 func (n *Node) PeakHeap() int {

@@ -31,9 +31,9 @@ func sendOversizedInput(c *cell) {
 
 const (
 	maxMemoryBytes = 16 << 20
-	plannedBytes   = 2*maxMemoryBytes + 48<<20 // as docs/operate/run.md says
+	plannedBytes   = 2*maxMemoryBytes + 16<<20 // with cache_bytes, as docs/operate/run.md says
 	// stalledClients hold more than plannedBytes if each has its own copy of a large message.
-	stalledClients = 110
+	stalledClients = 72
 )
 
 // stallClients lets many clients ask for a large message without reading it.

@@ -16,14 +16,14 @@ import (
 
 const (
 	peakClients = 150
-	plannedPeak = 2*16<<20 + 48<<20 // as docs/operate/run.md says
+	plannedPeak = 2*32<<20 + 16<<20 // with cache_bytes, as docs/operate/run.md says
 )
 
 func startPeakNode(t *testing.T, flags ...string) *testkit.Node {
 	t.Helper()
 	testenv.Slow(t)
 	t.Parallel()
-	return testkit.StartNode(t, append(flags, "--max-memory-bytes", "16MiB")...)
+	return testkit.StartNodeWith(t, t.TempDir(), testkit.PeakProgram(), append(flags, "--max-memory-bytes", "32MiB")...)
 }
 
 func expectPlannedPeak(n *testkit.Node, load func()) {
