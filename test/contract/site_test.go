@@ -120,7 +120,7 @@ func (w *site) startNode(t *testing.T, dir string) {
 	}
 	program := []string{testkit.BinaryPath()}
 	if w.settings.hasDefaultGC {
-		program = []string{"env", "GOGC=100", testkit.BinaryPath()}
+		program = testkit.PeakProgram()
 	}
 	w.node = testkit.StartNodeWith(t, dir, program, flags...)
 }
