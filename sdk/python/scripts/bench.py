@@ -1,0 +1,143 @@
+"""Measures the package against a real node. See docs/internals/benchmarks.md."""
+
+import argparse
+import asyncio
+import inspect
+import multiprocessing
+import resource
+import socket
+import statistics
+import sys
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
+from functools import partial
+from urllib.parse import urlsplit
+
+import httpx2
+
+from gopush import AsyncGopush
+from gopush.testing import Node
+
+ROUNDS = 10
+PUSHES_PER_ROUND = 100
+ANSWERS = 200
+CHUNKS_PER_SECOND = 50
+
+
+async def cpu_time(push: Callable[[], object]) -> float:
+    """Return this process's CPU time for one push, in microseconds."""
+    start = time.process_time()
+    for _ in range(PUSHES_PER_ROUND):
+        result = push()
+        if inspect.isawaitable(result):
+            result = await result
+        if isinstance(result, httpx2.Response):
+            result.raise_for_status()
+    return (time.process_time() - start) / PUSHES_PER_ROUND * 1e6
+
+
+async def compare_pushes(node: Node) -> None:
+    """Compare each client with a bare request on an open connection, in alternating rounds."""
+    data = {"text": "Your order has shipped.", "order": 4711}
+    url = f"{node.admin_url}/v1/push/inbox:%2342"
+    headers = {"Authorization": f"Bearer {node.api_key}"}
+    pairs = [
+        (node.backend, httpx2.Client(headers=headers, trust_env=False)),
+        (
+            AsyncGopush(node.admin_url, api_key=node.api_key),
+            httpx2.AsyncClient(headers=headers, trust_env=False),
+        ),
+    ]
+    for client, http in pairs:
+        ours, bare = [], []
+        for _ in range(ROUNDS):
+            ours.append(await cpu_time(partial(client.push, "inbox:#42", data)))
+            bare.append(await cpu_time(partial(http.post, url, json=data)))
+        push, request = statistics.median(ours), statistics.median(bare)
+        name = type(client).__name__
+        print(f"{name}: {push:.0f} us, bare request: {request:.0f} us, ratio: {push / request:.2f}")
+
+
+def delay_responses(listener: socket.socket, port: int, delay: float) -> None:
+    """Run a proxy that makes the node slow."""
+
+    async def copy(source: asyncio.StreamReader, to: asyncio.StreamWriter, delay: float) -> None:
+        with suppress(ConnectionError):
+            while data := await source.read(1 << 16):
+                await asyncio.sleep(delay)
+                to.write(data)
+        to.close()
+
+    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        from_node, to_node = await asyncio.open_connection("127.0.0.1", port)
+        await asyncio.gather(copy(reader, to_node, 0), copy(from_node, writer, delay))
+
+    async def serve() -> None:
+        server = await asyncio.start_server(relay, sock=listener, backlog=ANSWERS)
+        await server.serve_forever()
+
+    asyncio.run(serve())
+
+
+async def model(chunks: int, size: int) -> AsyncIterator[str]:
+    start = time.monotonic()
+    for n in range(chunks):
+        await asyncio.sleep(start + n / CHUNKS_PER_SECOND - time.monotonic())
+        yield str(n).rjust(size)
+
+
+def peak_mebibytes() -> int:
+    unit = 1 if sys.platform == "darwin" else 1024
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit >> 20
+
+
+async def write_answers(gopush: AsyncGopush, chunks: int, size: int) -> None:
+    writers = await asyncio.gather(
+        *(gopush.create_stream(f"answer:{n}", type="text") for n in range(ANSWERS))
+    )
+    start, start_cpu = time.monotonic(), time.process_time()
+    answers = asyncio.gather(*(writer.write_all(model(chunks, size)) for writer in writers))
+    memory = [peak_mebibytes()]
+    while not answers.done():
+        await asyncio.wait([answers], timeout=2)
+        memory.append(peak_mebibytes())
+    print(
+        f"{time.monotonic() - start:.1f} s, of which CPU: {time.process_time() - start_cpu:.1f} s"
+    )
+    print("peak memory in MiB, every 2 s:", *memory)
+    await answers
+    await gopush.aclose()
+
+
+def measure_answers(node: Node, args: argparse.Namespace) -> None:
+    chunks = args.seconds * CHUNKS_PER_SECOND
+    listener = socket.create_server(("127.0.0.1", 0), backlog=ANSWERS)
+    arguments = (listener, urlsplit(node.admin_url).port, args.delay)
+    multiprocessing.Process(target=delay_responses, args=arguments, daemon=True).start()
+    gopush = AsyncGopush(f"http://127.0.0.1:{listener.getsockname()[1]}", api_key=node.api_key)
+    asyncio.run(write_answers(gopush, chunks, args.size))
+    expected = "".join(str(n).rjust(args.size) for n in range(chunks))
+    for n in range(ANSWERS):
+        if "".join(node.backend.iter_stream(f"answer:{n}")) != expected:
+            sys.exit(f"answer {n} differs from what its model has yielded")
+    print(f"all {ANSWERS * chunks} chunks were stored once and in order")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("benchmark", choices=["push", "answers"])
+    parser.add_argument("--binary", default="gopush", help="the program of the node")
+    parser.add_argument("--seconds", type=int, default=20, help="the length of each answer")
+    parser.add_argument("--size", type=int, default=5, help="the bytes of each chunk")
+    parser.add_argument("--delay", type=float, default=0, help="the seconds that a response takes")
+    args = parser.parse_args()
+    with Node(binary=args.binary) as node:
+        if args.benchmark == "push":
+            asyncio.run(compare_pushes(node))
+        else:
+            measure_answers(node, args)
+
+
+if __name__ == "__main__":
+    main()

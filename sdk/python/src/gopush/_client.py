@@ -1,0 +1,124 @@
+"""The blocking client. Its methods are the functions in _calls."""
+
+from collections.abc import Callable, Iterator
+from functools import wraps
+from typing import Concatenate, ParamSpec, TypeVar
+
+from ._base_client import BaseClient
+from ._calls import devices, inboxes, keys, pushes, streams, users
+from ._producer import Producer
+from ._session import Session
+from ._steps import Pages, Steps
+from ._transport import Transport
+from ._writer import StreamWriter
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def _method(
+    call: Callable[Concatenate[Session, P], Steps[T]],
+) -> Callable[Concatenate["Gopush", P], T]:
+    @wraps(call)
+    def method(self: "Gopush", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._transport.run(call(self._session, *args, **kwargs))
+
+    return method
+
+
+def _iterator(
+    call: Callable[Concatenate[Session, P], Pages[T]],
+) -> Callable[Concatenate["Gopush", P], Iterator[T]]:
+    @wraps(call)
+    def method(self: "Gopush", /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
+        read_page = call(self._session, *args, **kwargs)
+        cursor = None
+        while True:
+            items, cursor = self._transport.run(read_page(cursor))
+            yield from items
+            if not cursor:
+                return
+
+    return method
+
+
+def _writer(
+    call: Callable[Concatenate[Session, P], Steps[Producer]],
+) -> Callable[Concatenate["Gopush", P], StreamWriter]:
+    @wraps(call)
+    def method(self: "Gopush", /, *args: P.args, **kwargs: P.kwargs) -> StreamWriter:
+        producer = self._transport.run(call(self._session, *args, **kwargs))
+        return StreamWriter(producer, self._transport)
+
+    return method
+
+
+class Gopush(BaseClient[Transport]):
+    """A backend's blocking client. Threads and forked workers may share it.
+
+    Its methods repeat a request that fails temporarily, and then raise a GopushError.
+    """
+
+    _transport_class = Transport
+
+    def __enter__(self) -> "Gopush":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the connections. A later call opens new ones."""
+        self._transport.close()
+
+    push = _method(pushes.push)
+    schedule = _method(pushes.schedule)
+    push_batch = _method(pushes.push_batch)
+
+    messages = _method(keys.messages)
+    iter_messages = _iterator(keys.iter_messages)
+    delete_messages = _method(keys.delete_messages)
+    delete_all_messages = _method(keys.delete_all_messages)
+    scheduled = _method(keys.scheduled)
+    iter_scheduled = _iterator(keys.iter_scheduled)
+    cancel_schedule = _method(keys.cancel_schedule)
+    cancel_all_schedules = _method(keys.cancel_all_schedules)
+    key_info = _method(keys.key_info)
+    presence = _method(keys.presence)
+    iter_presence = _iterator(keys.iter_presence)
+    disconnect_key = _method(keys.disconnect_key)
+    register_token = _method(keys.register_token)
+    revoke_token = _method(keys.revoke_token)
+    revoke_all_tokens = _method(keys.revoke_all_tokens)
+
+    user = _method(users.user)
+    users_online = _method(users.users_online)
+    disconnect_user = _method(users.disconnect_user)
+    revoke_user = _method(users.revoke_user)
+    erase_user = _method(users.erase_user)
+
+    inbox = _method(inboxes.inbox)
+    iter_inbox = _iterator(inboxes.iter_inbox)
+    change_inbox = _method(inboxes.change_inbox)
+    mark_read = _method(inboxes.mark_read)
+    unread = _method(inboxes.unread)
+    receipts = _method(inboxes.receipts)
+    iter_receipts = _iterator(inboxes.iter_receipts)
+    remove_receipts = _method(inboxes.remove_receipts)
+
+    phones = _method(devices.phones)
+    register_phone = _method(devices.register_phone)
+    remove_phone = _method(devices.remove_phone)
+    remove_all_phones = _method(devices.remove_all_phones)
+    import_phones = _method(devices.import_phones)
+    test_phones = _method(devices.test_phones)
+    web_push = _method(devices.web_push)
+    iter_web_push = _iterator(devices.iter_web_push)
+    remove_web_push = _method(devices.remove_web_push)
+
+    create_stream = _writer(streams.create_stream)
+    append_to_stream = _method(streams.append_to_stream)
+    read_stream = _method(streams.read_stream)
+    iter_stream = _iterator(streams.iter_stream)
+    stop_stream = _method(streams.stop_stream)
+    delete_stream = _method(streams.delete_stream)

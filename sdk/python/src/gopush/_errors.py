@@ -1,0 +1,86 @@
+"""The package's errors, and the rules for repeating a request after them.
+
+All errors can be pickled, because job queues pass them between processes.
+"""
+
+from typing import Literal
+
+from .schemas import BatchResult
+
+
+class GopushError(Exception):
+    """A request has failed.
+
+    Attributes:
+        code: A code of the HTTP API, "unreachable" or "bad_response". The code "unknown" means that
+            the request may or may not have been applied.
+        status: The HTTP status. It is None without a response, and if one message was refused.
+        retry_after: The seconds that the node has asked to wait before the next attempt.
+    """
+
+    def __init__(
+        self, code: str, message: str, status: int | None = None, retry_after: float | None = None
+    ) -> None:
+        super().__init__(code, message)
+        self.code = code
+        self.message = message
+        self.status = status
+        self.retry_after = retry_after
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.message}"
+
+
+class BatchError(GopushError):
+    """Messages of a batch have failed. The code is that of the first failure.
+
+    Attributes:
+        results: The result or the error of each message, in order.
+    """
+
+    def __init__(self, results: list[BatchResult | GopushError]) -> None:
+        errors = [result for result in results if isinstance(result, GopushError)]
+        message = f"{len(errors)} of {len(results)} messages have failed: {errors[0].message}"
+        super().__init__(errors[0].code, message, errors[0].status)
+        self.results = results
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self.results,)
+
+
+class WebhookError(Exception):
+    """A webhook cannot be trusted. Answer it with the status 400."""
+
+    def __init__(
+        self,
+        code: Literal["bad_headers", "bad_timestamp", "bad_signature", "bad_body"],
+        message: str,
+    ) -> None:
+        super().__init__(code, message)
+        self.code = code
+        self.message = message
+
+    def __str__(self) -> str:
+        return self.message
+
+
+def had_no_effect(error: GopushError) -> bool:
+    """Report whether a request that must not be applied twice may be repeated."""
+    return error.code in ("unreachable", "unavailable", "busy", "no_node")
+
+
+def is_temporary(error: GopushError) -> bool:
+    """Report whether another attempt of the same request may succeed."""
+    return error.code == "unknown" or had_no_effect(error)
+
+
+def combine(earlier: GopushError | None, later: GopushError) -> GopushError:
+    """Return the error to report after two attempts of one request.
+
+    If the earlier attempt may have been applied, a temporary failure of the later attempt does not
+    prove that nothing was done.
+    """
+    proves_nothing = is_temporary(later) or later.code == "skipped"
+    if earlier and earlier.code == "unknown" and proves_nothing:
+        return earlier
+    return later

@@ -1,0 +1,35 @@
+import subprocess
+
+import pytest
+from support import fails_with
+
+from gopush import Gopush
+from gopush.testing import Node
+
+
+@pytest.fixture
+def gopush_settings(pytestconfig, tmp_path, monkeypatch):
+    """The file of "gopush init", as an editor on Windows saves it, without its secret files."""
+    subprocess.run([pytestconfig.getoption("gopush_binary"), "init"], cwd=tmp_path, check=True)
+    (tmp_path / "jwt-secret").unlink()
+    (tmp_path / "api-keys").unlink()
+    monkeypatch.setenv("GOPUSH_STORE", "a value that the node would refuse")
+    return "\ufeff" + (tmp_path / "gopush.toml").read_text().replace("\n", "\r\n")
+
+
+def test_fixture_runs_the_apps_settings_with_its_own_data(gopush_node, tmp_path):
+    Gopush().push("inbox:#42", "hello")
+    assert gopush_node.wait_for_messages("inbox:#42")[0]["data"] == "hello"
+    with pytest.raises(AssertionError, match="has 1 stored messages, want 2"):
+        gopush_node.wait_for_messages("inbox:#42", 2, timeout=0)
+    with fails_with("api_key_missing"):
+        Gopush(api_key="").push("inbox:#42", "hello")
+    assert not (tmp_path / "gopush-data").exists()
+    gopush_node.close()
+
+
+def test_failed_start_names_its_cause(pytestconfig, tmp_path):
+    with pytest.raises(RuntimeError, match="engine"):
+        Node('engine = "steam"', binary=pytestconfig.getoption("gopush_binary"))
+    with pytest.raises(FileNotFoundError, match="--gopush-binary"):
+        Node(binary=tmp_path / "missing")
