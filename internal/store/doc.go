@@ -49,8 +49,9 @@
 //	RecordBatcher     needs a round trip for each call             one call for each key
 //	BacklogBatcher    needs a round trip for each call             two or more calls for each resume
 //	MessageBatcher    needs a round trip for each call             one call for each key
+//	InboxReader       needs a round trip for each call             counts read whole messages
 //
-// The three batch interfaces affect only speed, and are independent of each other. Begin without
+// The last four interfaces affect only speed, and are independent of each other. Begin without
 // them. A database whose reads see only transactions that are as durable as an acknowledged commit
 // needs neither DurableReader nor Replicated.
 //

@@ -33,6 +33,7 @@ func Run(t *testing.T, open Open) {
 	tests := groupTests()
 	maps.Copy(tests, duplicateTests())
 	maps.Copy(tests, epochTests())
+	maps.Copy(tests, inboxTests())
 	maps.Copy(tests, itemTests())
 	maps.Copy(tests, metaTests())
 	maps.Copy(tests, streamTests())
