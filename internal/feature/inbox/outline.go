@@ -136,7 +136,7 @@ func (o *outline) addOlder(older []entry, after int64) {
 // Stored messages never change, so only removals can outdate an entry. Some removals are evident:
 // those below the key's first message and, if isAtomic is set, those of replaced versions. If these
 // account for the key's new length, then there were no others.
-func (o *outline) addNewer(newer outline, isAtomic bool) {
+func (o *outline) addNewer(newer outline, isAtomic bool, now int64) {
 	old, record := o.record, newer.record
 	if record == old && len(newer.entries) == 0 {
 		return
@@ -144,9 +144,12 @@ func (o *outline) addNewer(newer outline, isAtomic bool) {
 	entries := slices.Concat(newer.entries, o.entries)
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.id < record.First })
 	growth := len(entries) - len(o.entries)
+	// A store need not remove an expired version when it stores the next one.
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.name() != 0 && e.expires <= now })
+	withOldVersions := len(entries)
 	entries = currentVersions(entries)
 	if isAtomic {
-		growth = len(entries) - len(o.entries)
+		growth -= withOldVersions - len(entries)
 	}
 	o.isCheckable = o.isCheckable && newer.isCheckable &&
 		record.Since == old.Since && record.Last >= old.Last &&

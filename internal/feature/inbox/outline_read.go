@@ -52,7 +52,7 @@ func (s *Service) catchUp(ctx context.Context, key string, o outline, limit coun
 	if err != nil || newer.after > o.last {
 		return newer, err
 	}
-	o.addNewer(newer, s.cfg.ReplacesAtomically())
+	o.addNewer(newer, s.cfg.ReplacesAtomically(), s.now())
 	return o, nil
 }
 
