@@ -170,6 +170,9 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	if c.listeners() > 0 || h.emitter.patterns.matches(c.key) {
 		// copy the message, because the sinks keep it and the next append reuses the memory of e
 		posted := e.Message
+		if p.push.Trim != (message.Trim{}) {
+			posted.Meta = posted.Meta.WithTrims()
+		}
 		m = &posted
 	}
 	touched, subscribers := h.emitter.emit(c, m)

@@ -33,6 +33,9 @@ type Meta struct {
 	Phone     string // options for the services that notify phones, as JSON; clients never get them
 
 	Wake WakeMark // set by the hub; nodes before 0.6.0 ignore it
+	// Trims means that the push has also trimmed its key, as XADD with MAXLEN does. The hub sets it
+	// only in the message that it emits, so it is never stored. Nodes before 0.6.0 ignore it.
+	Trims bool
 }
 
 // Sender identifies the client that published a message. The node sets it from the client's
@@ -66,6 +69,7 @@ const (
 	metaExpires     = 13 // 8 bytes, big-endian
 	metaWake        = 14 // one byte
 	metaKeepsTags   = 15 // empty
+	metaTrims       = 16 // empty
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -110,6 +114,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 	}
 	if m.KeepsTags {
 		dst = append(dst, metaKeepsTags, 0)
+	}
+	if m.Trims {
+		dst = append(dst, metaTrims, 0)
 	}
 	// The tags must come last, because the scripts of stores compare the rest of the encoding.
 	if len(m.Tags) == 0 {
@@ -161,6 +168,8 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 			m.Wake = WakeMark(encoded[at-1])
 		case metaKeepsTags:
 			m.KeepsTags = true
+		case metaTrims:
+			m.Trims = true
 		case metaTagValue:
 			if m.Tags == nil {
 				m.Tags = map[string]string{}
@@ -222,3 +231,16 @@ func (m *Message) Size() int { return len(m.Payload) + m.Meta.Size() }
 
 // Size returns the number of bytes with which p counts towards limits: its payload and its Meta.
 func (p *Push) Size() int { return len(p.Payload) + p.Meta.Size() }
+
+// onlyTrims saves an allocation for each message without other metadata.
+var onlyTrims = &Meta{Trims: true}
+
+// WithTrims returns a Meta that is like m, but has Trims set. m may be nil.
+func (m *Meta) WithTrims() *Meta {
+	if m == nil {
+		return onlyTrims
+	}
+	changed := *m
+	changed.Trims = true
+	return &changed
+}

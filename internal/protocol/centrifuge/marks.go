@@ -32,12 +32,13 @@ type expiryFormat struct {
 	readsStreams bool
 }
 
-// Append implements gateway.Encoding. The expiry of an unstored message is 0.
+// Append implements gateway.Encoding. The expiry of an unstored message is 0. A message whose push
+// has also trimmed its key gets no expiry, which tells the client to ask for the counts.
 func (f expiryFormat) Append(dst []byte, key string, m *message.Message) []byte {
 	switch {
 	case f.readsStreams && m.Meta.StreamKind() != message.NoStream:
 		return partFormat{format: f.format}.Append(dst, key, m)
-	case f.isProtobuf():
+	case f.isProtobuf() || m.Meta != nil && m.Meta.Trims:
 		return f.format.Append(dst, key, m)
 	}
 	push := append(m.AppendMsg(f.beginJSONPush(dst, key)), `,"expires":`...)

@@ -3,7 +3,9 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { createRequire } from "node:module";
+import { createConnection } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Centrifuge } from "centrifuge";
 import { connect } from "gopush";
@@ -59,6 +61,16 @@ async function request(method, path, body) {
 
 const push = (key, query = "") => request("POST", `/v1/push/${key}?${query}`, "1");
 const list = (key) => request("GET", `/v1/keys/${key}/inbox?user=ada&view=all`);
+
+/** Pushes a message and trims the key in one command, which only the Redis protocol can do. */
+async function pushAndTrim(key, length) {
+  const words = ["XADD", key, "MAXLEN", `${length}`, "*", "msg", "1"];
+  const { port, hostname } = new URL(adminURL);
+  const socket = createConnection(port, hostname);
+  socket.write(`*${words.length}\r\n${words.map((w) => `$${w.length}\r\n${w}\r\n`).join("")}`);
+  assert.match(`${await once(socket, "data")}`, /^\$\d/);
+  socket.destroy();
+}
 
 /** Opens a client with one inbox for each of the options. It records its calls, or refuses them. */
 async function openDevice(key, ...options) {
@@ -125,6 +137,8 @@ async function testCallsOfOnePage(key) {
   await inbox.mark([id], "read");
   await expectCalls("a click", "gopush.mark");
   assert.ok(inbox.state.messages.every((message) => !("expires" in message)));
+  await pushAndTrim(key, 5);
+  await expectCalls("a push that trims", "gopush.inbox");
   device.client.close();
 }
 
@@ -162,6 +176,7 @@ async function testRandomSteps(key) {
     push: () => push(key),
     replace: () => push(key, `replace=${pick([..."aabcde"])}`),
     edit: async () => push(key, `edit=${await anyID()}`),
+    trim: () => pushAndTrim(key, 10),
     unstored: () => push(key, "expire=0"),
     publish: () => begin(pick(devices).client.publish(key, 1)),
     delete: async () => backend.deleteMessages(key, [await anyID()]),

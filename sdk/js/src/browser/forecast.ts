@@ -1,6 +1,9 @@
 import { covers, isBefore, placeOf, type Entry } from "./list.js";
 import { isRead, type Counts, type InboxList } from "./marks.js";
 
+/** The number of messages at which the node stops counting. */
+const maxCount = 10000;
+
 /**
  * A node sends a forecast with its counts, so that a page can count new messages without asking
  * again. Times are in Unix milliseconds by the node's clock.
@@ -44,7 +47,7 @@ export function countLive(list: InboxList, message: Entry, hasAllUnread: boolean
   if (!expires) return counts; // The message is not stored, or only the node can count it.
   forecast.newest = message.id;
   forecast.expires = Math.min(forecast.expires ?? expires, expires);
-  if (counts.more_unread) {
+  if (counts.more_unread || counts.unread >= maxCount) {
     forecast.isUncertain = true;
     return counts;
   }
