@@ -31,6 +31,11 @@ func measureInboxes(r *rig, users int) {
 		})
 	}
 	r.measure("open a page", users, func() { r.each(users, func(i int) { pages[i].open() }) })
+	r.measureEach("open it again", users, func(i int) {
+		pages[i].close()
+		pages[i] = r.newPage(r.user(i), r.inbox(i))
+		pages[i].open()
+	})
 	notify("notification", "")
 	r.measureEach("open the bell", users, func(i int) { pages[i].openBell() })
 	r.measureEach("click", users, func(i int) { pages[i].click() })

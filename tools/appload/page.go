@@ -120,7 +120,11 @@ func (p *page) subscribe() bool {
 	if p.connects.Load() > 0 {
 		resume = fmt.Sprintf(`,"subs":{%q:{"recover":true,"offset":%d,"epoch":"g"}}`, p.key, p.last.Load())
 	}
-	got := p.ask(`"connect":{"token":%q,"data":{"deletions":true,"gopush_streams":true},"name":"js"%s}`, p.rig.signToken(p.user), resume)
+	data := `"deletions":true,"gopush_streams":true`
+	if !p.rig.oldPages {
+		data += `,"gopush_inbox":true`
+	}
+	got := p.ask(`"connect":{"token":%q,"data":{%s},"name":"js"%s}`, p.rig.signToken(p.user), data, resume)
 	if got == nil {
 		return false
 	}

@@ -18,20 +18,23 @@ func (p *page) notify(options string) {
 func (p *page) newestID() string { return strconv.Quote(formatID(p.last.Load())) }
 
 // openBell marks all messages as seen.
-func (p *page) openBell() { p.change("mark", `"seen":`+p.newestID(), `"limit":0`) }
+func (p *page) openBell() { p.mark(`"seen":`+p.newestID(), `"limit":0`) }
 
 // click marks the newest message as read.
 func (p *page) click() {
 	ids := `"ids":[` + p.newestID() + `]`
-	p.change("mark", `"mark":"read",`+ids, ids)
+	p.mark(`"mark":"read",`+ids, ids)
 }
 
 // readAll moves the read marker to the newest message.
-func (p *page) readAll() { p.change("ack", `"id":`+p.newestID(), `"limit":0`) }
+func (p *page) readAll() {
+	p.mustCall("ack", `"id":`+p.newestID())
+	p.mustCall("inbox", `"limit":0`)
+}
 
-// change makes a call that changes the inbox. The package of 0.5.0 then sends the given query.
-func (p *page) change(method, data, query string) {
-	p.mustCall(method, data)
+// mark calls gopush.mark. The package of 0.5.0 then sends the given query.
+func (p *page) mark(data, query string) {
+	p.mustCall("mark", data)
 	if p.rig.oldPages {
 		p.mustCall("inbox", query)
 	}
