@@ -188,9 +188,12 @@ case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
 esac
 case ${1:-tests} in
+lint | tests) sh "$(dirname "$0")/../sdk/python/tasks.sh" deps ;;
+esac
+case ${1:-tests} in
 metro) modules test/clients/metro "React Native and Metro" ;;
 site) modules tools/site "VitePress" ;;
-lint) modules tools/js "ESLint, TypeScript and the checks of npm packages" ;;
+lint) modules tools/js "Prettier, ESLint, TypeScript and the checks of npm packages" ;;
 tests)
 	modules test/clients/node "ioredis, node-redis and other libraries for backends"
 	modules test/clients/centrifuge "centrifuge-js"

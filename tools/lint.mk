@@ -5,22 +5,22 @@ TOOL := $(GO) tool -modfile=tools/go.mod
 # These packages have files with the build tag "proof".
 PROOF := ./internal/testkit/fault ./internal/node
 
-lint: stages ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, Prettier, ESLint, tsc and the checks of the npm package
+lint: stages ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
 	@$(STAGE) lint-format $(MAKE) --no-print-directory lint-format
-	@$(MAKE) --no-print-directory -j3 OVERLAP=1 BESIDE_LINT=$(BESIDE_LINT) stage-lint-staticcheck stage-lint-site stage-lint-package
+	@$(MAKE) --no-print-directory -j3 OVERLAP=1 BESIDE_LINT=$(BESIDE_LINT) stage-lint-staticcheck stage-lint-site stage-lint-package stage-lint-python
 
 # Most linters use one core, so their stages overlap as far as these rules allow. "make check"
 # installs the dependencies of the tests meanwhile.
 ifdef OVERLAP
 stage-lint-staticcheck: stage-lint-vet
-stage-lint-site stage-lint-js: stage-lint-deps
+stage-lint-site stage-lint-js stage-lint-python: stage-lint-deps
 # The released versions reuse the packages that go vet has compiled.
 stage-deps: stage-lint-deps stage-lint-vet
 # Packing the npm package deletes and rebuilds the files that these stages read.
 stage-lint-package: stage-lint-js $(BESIDE_LINT)
 endif
 
-.PHONY: lint lint-format lint-vet lint-staticcheck lint-deps lint-site lint-js lint-package
+.PHONY: lint lint-format lint-vet lint-staticcheck lint-deps lint-site lint-js lint-package lint-python
 
 lint-format:
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
@@ -58,3 +58,6 @@ lint-js: lint-deps
 lint-package: lint-deps
 	tools/js/node_modules/.bin/publint --strict sdk/js
 	tools/js/node_modules/.bin/attw --pack sdk/js
+
+lint-python: lint-deps
+	sh sdk/python/tasks.sh lint
