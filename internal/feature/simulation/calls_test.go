@@ -42,7 +42,7 @@ func (p *process) drawFate(to link, what string) fate {
 	f := fate{there: 1 + upTo(r, maxLatency), back: 1 + upTo(r, maxLatency)}
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	if p.isDead {
+	if p.isDead || to == toPushService && p.w.isServiceDown {
 		f.isLost, f.err = true, errRefused
 	} else if r.Float64() < p.w.lossRates[to] {
 		f = pick(r, []fate{

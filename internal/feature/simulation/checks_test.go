@@ -26,8 +26,10 @@ func (w *world) check() []string {
 	c.checkWebhook()
 	c.checkVisits()
 	c.checkWakeUps()
-	c.checkWebPush()
+	c.checkNotifications()
 	c.checkRemoval()
+	c.checkReminders()
+	c.checkStreams()
 	return c.broken
 }
 
@@ -139,20 +141,24 @@ func (c *checker) checkWakeUps() {
 // coveredIDs is how far beyond the ID of its message a wake-up may reach.
 const coveredIDs = int64(wakeAfter / message.IDTick)
 
-// checkWebPush is like checkWakeUps, for notifications. A notification names only the first of its
+// checkNotifications is like checkWakeUps, for notifications. A notification names only the first of its
 // messages that the user has not acknowledged.
-func (c *checker) checkWebPush() {
+func (c *checker) checkNotifications() {
 	for user, m := range c.missed {
-		covers := func(n notification) bool {
-			return n.user == user && n.key == m.key && n.id+coveredIDs >= m.id
-		}
-		// A newer notification replaces one that is waiting, and is dropped if its message is deleted.
-		isReplaced := slices.ContainsFunc(c.deleted, func(d messageName) bool { return d.key == m.key && d.id > m.id })
-		if !isReplaced && !slices.ContainsFunc(c.notifications, covers) {
-			c.failf("no notification is lost", "%s is not notified of %v", user, m)
+		for _, device := range []string{inBrowser, onPhone} {
+			covers := func(n notification) bool {
+				return n.user == user && n.device == device && n.key == m.key && n.id+coveredIDs >= m.id
+			}
+			if !slices.ContainsFunc(c.notifications, covers) {
+				c.failf("no notification is lost", "%s is not notified of %v %s", user, m, device)
+			}
 		}
 	}
 	for _, n := range c.notifications {
+		isShown := func(m message.Message) bool { return m.Key == n.key && m.ID == n.id && mayWake(&m, n.user) }
+		if !slices.ContainsFunc(c.messages, isShown) {
+			c.failf("no other message is shown", "%s is notified of %v", n.user, n.messageName)
+		}
 		// The deadline of an earlier message may have caused the notification.
 		isCovered := slices.ContainsFunc(c.messages, func(m message.Message) bool { return m.Key == n.key && m.ID < n.id && m.ID+coveredIDs >= n.id })
 		if !isCovered && c.isAcknowledgedInTime(n.user, n.messageName) {

@@ -15,10 +15,13 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/events/keeper"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/occupancy"
 	"gopush/internal/feature/positions"
+	"gopush/internal/feature/schedule"
+	"gopush/internal/feature/streams"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/gateway"
@@ -39,12 +42,16 @@ type features struct {
 	wake      *wake.Service
 	webPush   *webpush.Service
 
+	schedules    *schedule.Service
+	streams      *streams.Service
+	streamChecks *streams.Scheduler
+
 	removals  *grant.Removals
 	authority *authority.Authority
 }
 
 func (f *features) backgroundTasks() []func(context.Context) {
-	return []func(context.Context){f.users.Run, f.positions.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.wake.Run, f.webPush.Run}
+	return []func(context.Context){f.users.Run, f.positions.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.wake.Run, f.webPush.Run, f.schedules.Run, func(ctx context.Context) { f.streamChecks.Run(ctx, f.streams) }}
 }
 
 // keep is the lifetime of all data that must not expire during a run.
@@ -66,6 +73,7 @@ func (p *process) open() (err error) {
 	}
 	client := &http.Client{Transport: receivers{p}}
 	p.openEvents(s, client, log)
+	p.openTimers(s, log)
 	return p.openWakeUps(s, client, log)
 }
 
@@ -136,6 +144,7 @@ func (p *process) openWakeUps(s remoteStore, client *http.Client, log *slog.Logg
 		Settings:  always(webpush.Settings{Timeout: 2 * time.Second, TTL: keep, Keep: keep, MaxPerUser: 10}),
 		Authority: p.authority, Acknowledged: p.readHighestPosition, AddResults: p.wake.AddResults,
 	})
+	p.webPush.SetApps([]*provider.App{p.newApp()})
 	p.wake.SetNotifier(p.webPush)
 	p.hub.SetDeadlines(p.wake)
 	p.users.OnRevoke(p.webPush.RemoveUser)
@@ -158,9 +167,12 @@ func (p *process) readHighestPosition(ctx context.Context, key string, owner mes
 	return highest, err
 }
 
-// register gives user a position and a Web Push subscription in key.
+// register gives user a phone, and a position and a Web Push subscription in key.
 func (p *process) register(ctx context.Context, key, user string) error {
 	if _, err := p.positions.Position(ctx, grant.OnBehalfOf(user, key, p.removals), message.Holder{User: user, Device: "phone"}); err != nil {
+		return err
+	}
+	if err := p.registerPhone(ctx, user); err != nil {
 		return err
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/v1/webpush/"+key, strings.NewReader(p.w.browser.subscription(user)))

@@ -12,15 +12,18 @@ import (
 // history records what has happened, for the checks.
 type history struct {
 	// What the clients and the backend have done.
-	visits  []*visit
-	pushes  []pushed // those that were acknowledged
-	acks    []*acknowledgement
-	removal removal
+	visits    []*visit
+	pushes    []pushed // those that were acknowledged
+	acks      []*acknowledgement
+	removal   removal
+	reminders []reminder
+	abandoned []string // the keys of streams
 
 	// What the store has done. It includes the calls whose callers have got an error.
 	messages []message.Message // those of the rooms
 	events   []event
 	deleted  []messageName
+	reminded map[string][]time.Time // when each reminder was stored
 
 	// What the receivers have got.
 	requests      []webhookRequest
@@ -82,8 +85,13 @@ func (e *event) covers(user string, m messageName) bool {
 func (w *world) noteStored(m message.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if m.Key != events.Key {
+	if m.Key == reminderKey {
+		name := string(m.Payload)
+		w.history.reminded[name] = append(w.history.reminded[name], time.Now())
+	} else if slices.Contains(rooms, m.Key) {
 		w.history.messages = append(w.history.messages, m)
+	}
+	if m.Key != events.Key {
 		return
 	}
 	e := event{storedAs: m.ID}
@@ -113,9 +121,9 @@ func (h *history) missed(yield func(string, messageName) bool) {
 	for _, stored := range h.messages {
 		m := messageName{stored.Key, stored.ID}
 		for _, user := range members {
-			isSender := stored.Meta != nil && stored.Meta.Sender.User == user
+			isDue := mayWake(&stored, user) && string(stored.Payload) != shortLived
 			mayHaveIt := slices.ContainsFunc(h.acks, func(a *acknowledgement) bool { return a.reaches(user, m) })
-			if !isSender && !mayHaveIt && !h.isDeleted(m) && !h.removal.concerns(user, m.key) && !yield(user, m) {
+			if isDue && !mayHaveIt && !h.isDeleted(m) && !h.removal.concerns(user, m.key) && !yield(user, m) {
 				return
 			}
 		}
@@ -142,4 +150,10 @@ func (h *history) isAcknowledgedInTime(user string, m messageName) bool {
 	return ok && slices.ContainsFunc(h.acks, func(a *acknowledgement) bool {
 		return a.reaches(user, m) && !a.confirmed.IsZero() && a.confirmed.Before(began.Add(wakeAfter))
 	})
+}
+
+// mayWake reports whether m is meant to wake user.
+func mayWake(m *message.Message, user string) bool {
+	isSender := m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == user
+	return !isSender && string(m.Payload) != silent
 }

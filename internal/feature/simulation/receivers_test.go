@@ -67,9 +67,15 @@ func (w *world) receiveEvents(from *process, body []byte) error {
 // notification is a request that the push service has accepted.
 type notification struct {
 	messageName
-	user  string
-	began time.Time
+	user, device string
+	began        time.Time
 }
+
+// Each member has both kinds of device.
+const (
+	inBrowser = "in the browser"
+	onPhone   = "on the phone"
+)
 
 func (w *world) receiveNotification(from *process, user string, body []byte, began time.Time) error {
 	text, err := w.browser.decrypt(body)
@@ -81,10 +87,13 @@ func (w *world) receiveNotification(from *process, user string, body []byte, beg
 		return err
 	}
 	id, _ := message.ParseID(content.ID)
-	n := notification{messageName{content.Key, id}, user, began}
-	w.logf("%s is notified of %v by %s", user, n.messageName, from.name)
-	w.locked(func() { w.history.notifications = append(w.history.notifications, n) })
+	w.noteNotification(from, notification{messageName{content.Key, id}, user, inBrowser, began})
 	return nil
+}
+
+func (w *world) noteNotification(from *process, n notification) {
+	w.logf("%s is notified of %v %s by %s", n.user, n.messageName, n.device, from.name)
+	w.locked(func() { w.history.notifications = append(w.history.notifications, n) })
 }
 
 // browser has the keys that all subscriptions share.

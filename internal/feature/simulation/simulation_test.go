@@ -5,9 +5,9 @@
 //	faults ────> crashes, drains, stalls, new leaders, and calls that are lost or late
 //	checks <──── what the workload, the store and the receivers have done
 //
-// A process has the real hub, events log, keeper, occupancy, webhook, wake-ups, Web Push, receipts
-// and users. The members of the cluster, its links and the clients are simulated. The outbox is
-// left out, because it needs PostgreSQL.
+// A process has the real hub, events log, keeper, occupancy, webhook, wake-ups, notifications of
+// browsers and phones, schedules, streams, positions and users. The members of the cluster, its links
+// and the clients are simulated. The outbox is left out, because it needs PostgreSQL.
 //
 // To run many seeds:
 //
@@ -75,6 +75,9 @@ func simulate(t *testing.T, seed uint64) {
 	busy.Go(w.runWorkload)
 	busy.Go(w.runFaults)
 	busy.Wait()
+	if r := w.newRandom("outage"); r.IntN(2) == 0 {
+		w.pushDuringOutage(r)
+	}
 	w.logf("the faults have ended")
 	for end := time.Now().Add(recoveryTime); time.Now().Before(end) && !w.isSettled(); {
 		time.Sleep(grace)
@@ -111,10 +114,13 @@ type world struct {
 	lossRates map[link]float64    // the share of the calls that have a fault
 	history   history
 	trace     []string
+
+	isServiceDown bool // the push service refuses all requests
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, seed: seed, browser: newBrowser(t), processes: map[string]*process{}, lossRates: map[link]float64{}}
+	w.history.reminded = map[string][]time.Time{}
 	// The numbers of occupancy's events depend on the period of ten minutes. Begin shortly before its
 	// end.
 	time.Sleep(10*time.Minute - upTo(w.newRandom("start"), 3*busyTime))

@@ -109,6 +109,13 @@ func (s remoteStore) ListItems(ctx context.Context, set, from, to string, limit 
 	return callStore(ctx, s, "ListItems "+set, func(ctx context.Context) ([]store.Item, error) { return s.Store.ListItems(ctx, set, from, to, limit) })
 }
 
+func (s remoteStore) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
+	if len(spans) == 0 {
+		return nil, nil
+	}
+	return callStore(ctx, s, "ReadItems "+spans[0].Set, func(ctx context.Context) ([][]store.Item, error) { return s.Store.ReadItems(ctx, spans) })
+}
+
 func (s remoteStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	return callStore(ctx, s, "Range "+key, func(ctx context.Context) ([]message.Message, error) {
 		return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)

@@ -44,7 +44,9 @@ func (w *world) runWorkload() {
 	wg.Go(func() { w.repeat("visit", 500*time.Millisecond, w.visit) })
 	wg.Go(func() { w.repeat("push", 700*time.Millisecond, w.push) })
 	wg.Go(func() { w.repeat("acknowledge", 600*time.Millisecond, w.acknowledge) })
-	wg.Go(func() { w.repeat("delete", 10*time.Second, w.deleteMessage) })
+	wg.Go(func() { w.repeat("delete", 3*time.Second, w.deleteMessage) })
+	wg.Go(func() { w.repeat("remind", time.Second, w.remind) })
+	wg.Go(func() { w.repeat("stream", 3*time.Second, w.abandonStream) })
 	wg.Go(func() { w.remove(w.newRandom("remove")) })
 	wg.Wait()
 }
@@ -62,6 +64,12 @@ func (w *world) visit(r *rand.Rand) {
 	v.end()
 }
 
+// These are the payloads of the messages that must not affect the notifications of their neighbours.
+const (
+	shortLived = `"expires soon after its deadline"`
+	silent     = `"wakes nobody"`
+)
+
 // push pushes a message to a room, on a node that believes that it owns the room. A push that fails
 // is not repeated, but its message may have been stored.
 func (w *world) push(r *rand.Rand) {
@@ -69,6 +77,12 @@ func (w *world) push(r *rand.Rand) {
 	if push.Payload = []byte(`"from the backend"`); r.IntN(3) == 0 {
 		sender := pick(r, members)
 		push.Payload, push.Meta = fmt.Appendf(nil, `"from %s"`, sender), &message.Meta{Sender: &message.Sender{User: sender}}
+	}
+	switch r.IntN(8) {
+	case 0, 1:
+		push.Payload, push.Expire = []byte(shortLived), wakeAfter+time.Millisecond+upTo(r, time.Second)
+	case 2:
+		push.Payload, push.WakeAfter = []byte(silent), message.NoWake
 	}
 	entry := w.process(pick(r, nodeNames))
 	if entry == nil {
