@@ -1,0 +1,142 @@
+// Package jobs runs all work that is due at certain times: deadlines, notifications, scheduled pushes
+// and the timeouts of streams.
+//
+// A queue is a set of items whose names begin with their times. A feature stores the items and supplies
+// a handler. On the leader, the Runner finds the due items, passes them to the handler in pages, stores
+// the follow-up items, deletes the finished ones, and reports delays. An item is deleted last, so any
+// node can take over, and a handler must be safe to repeat.
+//
+// # Lanes
+//
+// A queue is served in three lanes, which are ranges of its names. Each lane has its own scans and its
+// own limit on the jobs in progress, so no lane waits for another one, and none can starve.
+//
+//	│ bulk             │ backlog                   │ prompt     │ not due yet
+//	1970               1987                        boundary     now
+//
+// A feature puts a due job into the bulk lane by naming it with BulkTime. The backlog is usually empty.
+// The prompt lane moves the boundary to leave jobs to it: crowds of jobs with the same time, and the old
+// jobs of a queue that is behind. Nodes before 0.6.0 know no lanes, and serve the same set from its front.
+package jobs
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/base/sleep"
+	"gopush/internal/peers"
+	"gopush/internal/store"
+)
+
+// A Queue describes a set of jobs and their handler.
+type Queue struct {
+	// Name is the queue's label in metrics. Several queues may share it.
+	Name   string
+	Set    string
+	Leader string // the name whose leader does the work
+	Times  TimeCode
+	Now    func() time.Time // nil means time.Now
+
+	// Handle works on a page of due jobs, and sets their results. After an error, the jobs stay, and
+	// the lane begins again with its oldest job a second later.
+	Handle   func(ctx context.Context, p *Page) error
+	PageSize int
+	// MaxJobs returns how many jobs of a lane may be in progress. If it is nil, a lane handles one page
+	// after the other.
+	MaxJobs func() int
+	HasBulk bool // the feature uses BulkTime
+	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
+	RestIfUnsaved time.Duration
+	// Overdue is the lag at which Status reports a problem.
+	Overdue time.Duration
+
+	// IsOn reports whether the jobs can be handled. Otherwise they wait. It may be nil.
+	IsOn func() bool
+	// Observe is called concurrently with the outcome of each call that the runner makes to the store
+	// for this queue. It may be nil.
+	Observe func(error)
+}
+
+// Config configures a Runner. All fields are required.
+type Config struct {
+	Items store.Items // each call must have a timeout
+	Nodes peers.Nodes
+	Log   *slog.Logger
+}
+
+// A Runner serves queues. It is safe for concurrent use.
+type Runner struct {
+	cfg   Config
+	added chan struct{} // capacity 1; signals that Run must start new queues
+
+	mu     sync.Mutex
+	queues []*queue // only grows
+}
+
+// New returns a Runner. Call Run to start it.
+func New(cfg Config) *Runner { return &Runner{cfg: cfg, added: make(chan struct{}, 1)} }
+
+// Add adds a queue, before or while the runner runs. No two queues may have the same set.
+func (r *Runner) Add(q Queue) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queues = append(r.queues, newQueue(r, q))
+	sleep.Signal(r.added)
+}
+
+func (r *Runner) allQueues() []*queue {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.queues
+}
+
+// Run serves the queues that this node leads. It returns when ctx and all handlers have ended.
+func (r *Runner) Run(ctx context.Context) {
+	var lanes sync.WaitGroup
+	for started := 0; ctx.Err() == nil; {
+		for _, q := range r.allQueues()[started:] {
+			started++
+			for _, l := range q.lanes {
+				lanes.Go(func() { l.run(ctx) })
+			}
+		}
+		select {
+		case <-r.added:
+		case <-ctx.Done():
+		}
+	}
+	lanes.Wait()
+}
+
+// Notice tells the runner of items that this node has stored, so that it need not wait for its next
+// scan. It ignores items that are not jobs.
+func (r *Runner) Notice(items []store.Item) {
+	for _, q := range r.allQueues() {
+		q.notice(items)
+	}
+}
+
+// AwaitPages returns when this node has handled the jobs of the given sets that it had begun to read
+// before the call. The only error is that of ctx.
+func (r *Runner) AwaitPages(ctx context.Context, sets ...string) error {
+	var scans []chan struct{}
+	for _, q := range r.allQueues() {
+		if slices.Contains(sets, q.Set) {
+			q.mu.Lock()
+			scans = slices.AppendSeq(scans, maps.Keys(q.scans))
+			q.mu.Unlock()
+		}
+	}
+	for _, done := range scans {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/base/sleep"
+	"gopush/internal/peers"
+	"gopush/internal/store"
+)
+
+const (
+	// PollInterval is how often the leader looks for jobs that other nodes have added.
+	PollInterval = time.Second
+	// minPause is the least time between two passes, except after Notice. It lets jobs accumulate into
+	// pages.
+	minPause = 100 * time.Millisecond
+	// rewindInterval is how often a pass begins at the front of its lane. Other passes skip the part
+	// that was emptied, because deleted items slow down the stores. A job that another node has written
+	// after it was due may therefore wait for this long.
+	rewindInterval = 5 * time.Second
+)
+
+// A lane serves a range of a queue in passes. A pass visits each job that was due at its start once.
+type lane struct {
+	queue   *queue
+	wake    chan struct{} // capacity 1; ends a pause
+	freed   chan struct{} // capacity 1; signals that jobs have ended
+	workers sync.WaitGroup
+	rewound time.Time // only run uses it
+
+	// queue.mu guards the following fields.
+	start      string // the name at which the next pass begins
+	inProgress int
+	waiting    delay           // the next job that the pass has not started, and why the lane cannot read it
+	kept       delay           // the oldest job that this pass has kept
+	keptBefore delay           // the same for the last complete pass
+	resting    map[*delay]bool // the kept jobs that passes skip during their rest
+	hadJobs    bool
+}
+
+func (l *lane) run(ctx context.Context) {
+	peers.Lead(ctx, l.queue.runner.cfg.Nodes, l.queue.Leader, peers.Duty{Work: l.work, StandBy: l.standBy, Wake: l.wake})
+	l.workers.Wait()
+}
+
+func (l *lane) locked(f func()) {
+	l.queue.mu.Lock()
+	defer l.queue.mu.Unlock()
+	f()
+}
+
+// include makes the next pass begin at once, at the latest at the given name. The caller holds queue.mu.
+func (l *lane) include(name string) {
+	l.start = min(l.start, name)
+	sleep.Signal(l.wake)
+}
+
+// idlePause returns the pause of a lane without jobs. Only the prompt lane gets jobs from other nodes,
+// and it wakes the other lanes when the node begins to work.
+func (l *lane) idlePause() time.Duration {
+	switch l {
+	case l.queue.prompt:
+		return PollInterval
+	case l.queue.bulk:
+		return 2 * rewindInterval // A former leader may still add jobs.
+	}
+	return time.Hour
+}
+
+func (l *lane) standBy(context.Context) time.Duration {
+	l.rewound = time.Time{}
+	l.locked(func() {
+		l.waiting, l.kept, l.keptBefore = delay{}, delay{}, delay{}
+		l.queue.boundary = l.queue.front
+	})
+	return l.idlePause()
+}
+
+// work makes one pass, and returns the pause before the next one.
+func (l *lane) work(ctx context.Context) time.Duration {
+	if !l.queue.mayWork(ctx) {
+		return l.standBy(ctx)
+	}
+	pause, err := l.pass(ctx)
+	if err != nil {
+		l.noteFailure(ctx, err)
+		return PollInterval
+	}
+	l.locked(func() {
+		if !l.kept.since.IsZero() && l.queue.MaxJobs == nil {
+			pause = PollInterval
+		}
+		l.waiting, l.kept, l.keptBefore = delay{}, delay{}, l.kept
+	})
+	return pause
+}
+
+// nameAfter returns the name that follows the lane's jobs that are due at t.
+func (l *lane) nameAfter(t time.Time) string {
+	if l == l.queue.bulk {
+		t = BulkTime(t)
+	}
+	return l.queue.Times.after(t)
+}
+
+// beginPass returns the range of names for a pass. The result "to" is empty if the range has no end.
+func (l *lane) beginPass(now time.Time) (from, to string) {
+	q := l.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l == q.prompt && l.rewound.IsZero() && q.HasBulk {
+		q.bulk.include("")
+	}
+	if time.Since(l.rewound) > rewindInterval {
+		l.start, l.rewound = "", time.Now()
+	}
+	from, l.start = l.start, l.nameAfter(now.Add(-PollInterval))
+	switch l {
+	case q.bulk:
+		return from, q.front
+	case q.backlog:
+		return max(from, q.front), q.boundary
+	}
+	return max(from, q.boundary), ""
+}
+
+func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
+	q, now := l.queue, l.queue.Now()
+	from, to := l.beginPass(now)
+	if l == q.backlog && to == q.front {
+		return l.idlePause(), nil
+	}
+	first, err := l.list(ctx, from, to, 1)
+	if err == nil && len(first) == 0 {
+		if l == q.backlog {
+			q.endBacklog(to)
+		}
+		return l.idlePause(), nil
+	}
+	if err == nil {
+		from = first[0].Name
+	}
+	l.locked(func() { l.start, l.hadJobs = min(l.start, from), l.hadJobs || err == nil })
+	if err != nil {
+		return 0, err
+	}
+	if l != q.backlog {
+		to = l.nameAfter(now)
+	}
+	if from >= to {
+		return min(max(q.Times.Due(from).Sub(now), minPause), PollInterval), nil
+	}
+	for from < to && err == nil && q.mayWork(ctx) {
+		from, err = l.scan(ctx, from, to)
+	}
+	return minPause - max(q.Now().Sub(now), 0), err
+}
+
+func (l *lane) list(ctx context.Context, from, to string, limit int) ([]store.Item, error) {
+	items, err := l.queue.runner.cfg.Items.ListItems(ctx, l.queue.Set, from, to, limit)
+	l.queue.observe(ctx, err)
+	if err != nil {
+		return nil, fmt.Errorf("read the jobs that are due: %w", err)
+	}
+	return items, nil
+}
+
+// scan reads the first jobs of a range, and starts them. It returns where the rest of the range begins.
+func (l *lane) scan(ctx context.Context, from, to string) (next string, err error) {
+	q := l.queue
+	var pages sync.WaitGroup
+	active, endScan := q.beginScan()
+	defer l.workers.Go(func() {
+		pages.Wait()
+		endScan()
+	})
+	limit := q.PageSize
+	if q.MaxJobs != nil {
+		limit = max(limit, q.MaxJobs())
+	}
+	items, err := l.list(ctx, from, to, limit)
+	if err != nil {
+		return "", err
+	}
+	next = to
+	if len(items) == limit {
+		next = store.NameAfter(items[limit-1].Name)
+	}
+	items = slices.DeleteFunc(items, func(it store.Item) bool { return active[it.Name] })
+	if l == q.prompt {
+		var rest string
+		items, rest = q.divide(items, len(items) == limit)
+		next = cmp.Or(rest, next)
+	}
+	for len(items) > 0 && err == nil {
+		p := l.takePage(ctx, items)
+		if p == nil {
+			return to, nil
+		}
+		items = items[len(p.Jobs):]
+		if q.MaxJobs == nil {
+			err = l.handle(ctx, p)
+		} else {
+			pages.Go(func() { _ = l.handle(ctx, p) }) // The jobs have the error.
+		}
+	}
+	return next, err
+}

@@ -1,0 +1,66 @@
+package jobs
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// A TimeCode is the way in which the names of a queue's items begin with their times. The byte order of
+// the names is the order of the times. There are several codes, because released versions use them.
+type TimeCode int
+
+// These are the time codes.
+const (
+	Millis     TimeCode = iota // Unix milliseconds in 8 bytes, big-endian
+	HexMillis                  // Unix milliseconds in 12 hexadecimal digits
+	MessageIDs                 // a message ID in 8 bytes, big-endian
+)
+
+const hexDigits = 12
+
+// Prefix returns the start of the name of a job that is due at t. It rounds down to a millisecond.
+func (c TimeCode) Prefix(t time.Time) string {
+	number := max(t.UnixMilli(), 0)
+	switch c {
+	case HexMillis:
+		return fmt.Sprintf("%0*x", hexDigits, number)
+	case MessageIDs:
+		number = message.IDAt(time.UnixMilli(number))
+	}
+	return string(binary.BigEndian.AppendUint64(nil, uint64(number)))
+}
+
+// after returns the name that follows all jobs that are due at t.
+func (c TimeCode) after(t time.Time) string { return c.Prefix(t.Add(time.Millisecond)) }
+
+// Due returns when the job with the given name is due, in whichever lane it is.
+func (c TimeCode) Due(name string) time.Time {
+	var prefix [8]byte
+	copy(prefix[:], name)
+	milli := int64(binary.BigEndian.Uint64(prefix[:]))
+	switch c {
+	case HexMillis:
+		milli, _ = strconv.ParseInt(name[:min(len(name), hexDigits)], 16, 64) // It is 0 for a damaged name.
+	case MessageIDs:
+		milli = message.IDTime(milli).UnixMilli()
+	}
+	if milli < endOfBulk {
+		milli *= bulkDivisor
+	}
+	return time.UnixMilli(milli)
+}
+
+// The times of the bulk lane are divided by bulkDivisor. Until the year 2248, that keeps them below
+// endOfBulk, which is a day of 1987 in Unix milliseconds.
+const (
+	bulkDivisor = 16
+	endOfBulk   = 1 << 39
+)
+
+// BulkTime returns the time for the name of a job in the bulk lane that is due at t. The job may begin a
+// few milliseconds early. A node before 0.6.0 would begin it at once.
+func BulkTime(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli() / bulkDivisor) }
