@@ -48,12 +48,18 @@ func (s *Sender) readBatch(ctx context.Context, after int64) (*batch, error) {
 	}
 	b := &batch{after: after, last: after, oldest: time.Now()}
 	if len(found) == 0 {
-		b.addLoss(events.Removed, upTo)
-		return b, nil
+		lost, err := events.LastLost(ctx, s.cfg.Store, after, upTo)
+		b.addLoss(events.Removed, lost)
+		b.last = upTo
+		return b, err
 	}
 	b.oldest = message.IDTime(found[0].ID)
 	for _, m := range found {
-		if b.addLoss(events.Removed, m.Prev); len(b.events) >= limit {
+		lost, err := events.LastLost(ctx, s.cfg.Store, b.last, m.Prev)
+		if err != nil {
+			return nil, err
+		}
+		if b.addLoss(events.Removed, lost); len(b.events) >= limit {
 			break
 		}
 		b.add(&m)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/message"
 )
 
 // deletion says that a message may have been deleted. The ID 0 stands for the messages before the
@@ -107,10 +108,28 @@ func (r *round) withdrawTexts(ctx context.Context, ids []int64) error {
 			continue
 		}
 		e := parseEvent(&stored[0])
+		current := r.findLaterVersion(ctx, e)
 		e.dropText()
-		r.withdraw(&w, e, r.mayCoverStored(ctx, e))
+		if current != nil {
+			e.setText(current)
+			w.moved = append(w.moved, events.MovedItem(&stored[0]))
+		}
+		r.withdraw(&w, e, current != nil || r.mayCoverStored(ctx, e))
 	}
 	return r.apply(ctx, &w)
+}
+
+// findLaterVersion returns the message that has replaced the text of e, or nil. It also returns nil if all
+// readers have got e, and if the key cannot be read, which must not keep the old text in the store.
+func (r *round) findLaterVersion(ctx context.Context, e event) *message.Message {
+	if r.cfg.Current == nil || e.id <= r.readers.done {
+		return nil
+	}
+	m, err := r.cfg.Current(ctx, e.text("key"), e.messageID("message"))
+	if err != nil || m == nil || m.ID == e.textID() {
+		return nil
+	}
+	return m
 }
 
 func (r *round) mayCoverStored(ctx context.Context, e event) bool {

@@ -63,7 +63,7 @@ func (x *index) add(m *message.Message) {
 	c, size := &x.chunks[len(x.chunks)-1], int64(len(m.Payload)+eventOverhead)
 	c.last, c.bytes, x.last, x.bytes = m.ID, c.bytes+size, m.ID, x.bytes+size
 	if e := parseEvent(m); e.hasText() {
-		x.texts = append(x.texts, text{m.ID, e.messageID("message"), hashKey(e.text("key"))})
+		x.texts = append(x.texts, text{m.ID, e.textID(), hashKey(e.text("key"))})
 	}
 }
 

@@ -72,8 +72,15 @@ func (r *round) warnGroups(ctx context.Context, minID int64) error {
 		if err != nil {
 			return err
 		}
+		lost := r.info.Last
+		if len(next) > 0 {
+			lost = next[0].Prev
+		}
+		if lost, err = events.LastLost(ctx, r.cfg.Store, g.Last, lost); err != nil {
+			return err
+		}
 		// A group that begins at 0 has missed nothing before the first stored event.
-		isMissing := g.Last > 0 && (len(next) == 0 || next[0].Prev > g.Last)
+		isMissing := g.Last > 0 && lost > g.Last
 		if !isMissing && (len(next) == 0 || next[0].ID >= minID) {
 			continue
 		}

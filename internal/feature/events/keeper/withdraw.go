@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"gopush/internal/feature/events"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // event is a stored event, with its JSON members. The manual describes them.
@@ -42,9 +44,23 @@ func (e event) hasText() bool {
 }
 
 func (e event) dropText() {
-	for _, name := range []string{"msg", "preview", "tags", "sender"} {
+	for _, name := range []string{"msg", "preview", "tags", "sender", "version"} {
 		delete(e.members, name)
 	}
+}
+
+// textID returns the ID of the stored message whose text e has.
+func (e event) textID() int64 { return cmp.Or(e.messageID("version"), e.messageID("message")) }
+
+// setText makes e describe m, which is a later version of its message. Call dropText first.
+func (e event) setText(m *message.Message) {
+	shown := max(e.messageID("message"), m.FirstID())
+	text, _ := json.Marshal(struct { // Such a value can always be encoded and decoded.
+		Message string `json:"message"`
+		Last    string `json:"last"`
+		events.Details
+	}{message.FormatID(shown), message.FormatID(max(shown, e.messageID("last"))), events.Describe(m)})
+	_ = json.Unmarshal(text, &e.members)
 }
 
 // toCopy converts e to an event that can be stored again. The copy keeps the ID, so that a backend
@@ -64,6 +80,7 @@ func (e event) toCopy() events.Event {
 type withdrawal struct {
 	ids    []int64
 	copies []event
+	moved  []store.Item // see events.MovedItem
 }
 
 // withdraw adds e to w. If isNeeded is true and a reader may not have got e, the present members of
@@ -81,6 +98,9 @@ func (r *round) apply(ctx context.Context, w *withdrawal) error {
 	}
 	if err := r.storeCopies(ctx, w.copies); err != nil {
 		return err
+	}
+	if len(w.moved) > 0 {
+		_ = r.cfg.Store.PutItems(ctx, w.moved) // A failure only causes a needless events.lost.
 	}
 	if _, err := r.cfg.Store.Delete(ctx, events.Key, w.ids...); err != nil {
 		return fmt.Errorf("delete events: %w", err)
