@@ -129,7 +129,7 @@ var onlyNamedBy = map[string]string{
 	".Affect":                          "access/authority message/grant",
 	// These places hold credentials, so they describe clients.
 	"grant.Claim grant.Backend grant.Signed auth.AssumedPass gateway.JoinGrant .JoinGrant .Claim.IsListed": `access/authority
-		message/grant clients gateway feature/notify/webpush/credential.go
+		message/grant clients gateway feature/notify/devices/credential.go feature/notify/audience/access.go
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
@@ -163,7 +163,8 @@ const (
 		protocol/durablestreams/write.go`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.
 	// A live reader of a stream has a subscription.
-	belowAGrant = `feature/inbox/source.go feature/usergroups protocol/centrifuge/history.go
+	belowAGrant = `feature/notify/messages.go feature/notify/send/message.go
+		feature/inbox/source.go feature/usergroups protocol/centrifuge/history.go
 		protocol/redis/command protocol/durablestreams/reader.go`
 )
 

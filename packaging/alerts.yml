@@ -304,6 +304,26 @@ groups:
             "gopush top" names the cause. Repair the store or the link to the other node, or give all nodes the same version. No scheduled push is lost.
           manual: docs/features/schedule.md#failures
 
+      - alert: GopushScheduleDropped
+        expr: gopush_schedule_dropped == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Scheduled pushes were dropped at {{ $labels.instance }}'
+          description: >-
+            The log names each push. Correct the setting that refused it, and push it again.
+          manual: docs/features/schedule.md#failures
+
+      - alert: GopushJobsOverdue
+        expr: gopush_jobs_overdue == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Timed work is overdue at {{ $labels.instance }}'
+          description: >-
+            "gopush top" names the queue and the cause. Repair the store, the link to the other node or the push service. The work waits in the store, and none is lost.
+          manual: docs/reference/failures.md#the-leader
+
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
         for: 5m

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/why"
+	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
@@ -79,7 +80,7 @@ func notificationsOf(r *wake.Report) (all []why.Notification) {
 	return all
 }
 
-func withResult(n why.Notification, r *wake.Result) why.Notification {
+func withResult(n why.Notification, r *notify.Result) why.Notification {
 	if n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error; r.Error != "" {
 		n.State = why.Failed
 	}

@@ -1,8 +1,6 @@
 package node
 
-import (
-	"gopush/internal/admin"
-)
+import "gopush/internal/admin"
 
 // openAdmin creates n.admin, which serves the routes for operators. Call it before the gateway and
 // the cluster run.
@@ -11,7 +9,7 @@ func (n *Node) openAdmin() {
 	n.monitor.quota = n.quota
 	cfg := admin.Config{
 		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal, Schedules: n.schedules,
-		HasPhoneApps: func() bool { return len(n.webPush.Apps()) > 0 },
+		HasPhoneApps: func() bool { return len(n.devices.Apps()) > 0 },
 		Receipts:     n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 		LastLoss: n.storage.losses.lastLoss,

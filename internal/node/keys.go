@@ -41,7 +41,7 @@ func (n *Node) connectKeys() {
 	k.schedules, k.versions, k.streams = n.schedules, n.versions, n.streamService
 	k.onDelete = func(key string, ids ...int64) {
 		n.deletions.Report(key, ids...)
-		n.webPush.UpdateBadges(key)
+		n.sender.UpdateBadges(key)
 	}
 	if n.member == nil {
 		k.unreachable = func(ctx context.Context) []string { return cluster.Unreachable(ctx, n.processes(), n.name) }

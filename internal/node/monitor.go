@@ -13,8 +13,9 @@ import (
 	"gopush/internal/admin/health"
 	"gopush/internal/channel"
 	"gopush/internal/config/certs"
+	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/gateway"
@@ -39,7 +40,8 @@ type monitor struct {
 	events   *backendEvents
 	wake     *wake.Stats
 	schedule *schedule.Stats
-	webPush  *webpush.Service
+	sender   *send.Service
+	jobs     *jobs.Runner
 	outbox   *outbox.Stats
 	quota    *quota.Limiter
 	hooks    *hooks.Client
@@ -122,8 +124,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_certificate_missing", m.acme.checkIssued)
 	metrics.AddFailure("gopush_acme_failing", m.acme.checkOrders)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.Err)
-	metrics.AddFailure("gopush_webpush_failing", m.webPush.Err)
-	metrics.AddFailure("gopush_phone_failing", m.webPush.PhoneErr)
+	metrics.AddFailure("gopush_webpush_failing", m.sender.Err)
+	metrics.AddFailure("gopush_phone_failing", m.sender.PhoneErr)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
 	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
 	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)
@@ -131,6 +133,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_events_delayed", m.events.occupancyStats.Err)
 	metrics.AddFailure("gopush_wake_overdue", m.wake.Err)
 	metrics.AddFailure("gopush_schedule_overdue", m.schedule.Err)
+	metrics.AddFailure("gopush_schedule_dropped", m.schedule.DropErr)
+	metrics.AddFailure("gopush_jobs_overdue", m.checkJobs)
 	metrics.AddFailure("gopush_outbox_delayed", m.outbox.Err)
 	metrics.AddFailure("gopush_client_share_used_up", func() error { return m.quota.Report().ExplainShares(health.FormatBytes) })
 	metrics.AddFailure("gopush_client_space_used_up", func() error { return m.quota.Report().ExplainRefusal(health.FormatBytes) })

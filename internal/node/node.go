@@ -36,8 +36,10 @@ import (
 	"gopush/internal/config/certs"
 	"gopush/internal/feature/deletions"
 	"gopush/internal/feature/inbox"
+	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notify/devices"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/presence"
@@ -95,7 +97,10 @@ type Node struct {
 	deletions     *deletions.Service
 	wake          *wake.Service
 	schedules     *schedule.Service
-	webPush       *webpush.Service
+	jobs          *jobs.Runner
+	devices       *devices.Service
+	sender        *send.Service
+	notifying     notifying
 	streamService *streams.Service
 	streams       *durablestreams.Server
 	tokens        *auth.Tokens   // nil if auth = none
@@ -156,6 +161,9 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	n.openRecords(cfg)
+	if err = n.openDevices(cfg); err != nil {
+		return err
+	}
 	n.openPositions(cfg)
 	n.openInbox()
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
@@ -168,8 +176,12 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain, hooks: n.access.hooks,
 	}
+	n.openJobs(cfg)
 	n.openVersions(cfg)
 	n.openEvents(cfg)
+	if err = n.openSender(cfg); err != nil {
+		return err
+	}
 	n.openWake(cfg)
 	n.openStreams(cfg)
 	n.openSchedules(cfg)
@@ -180,9 +192,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		auditDir = cfg.Data
 	}
 	n.audit = openAuditLog(auditDir, n.name, n.log)
-	if err = n.openWebPush(cfg); err != nil {
-		return err
-	}
 	rc := n.redisConfig()
 	rc.UserGroups = n.openUserGroups(cfg)
 	n.redis = command.New(rc)

@@ -8,7 +8,6 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/positions"
-	"gopush/internal/message/grant"
 	"gopush/internal/peers"
 )
 
@@ -20,12 +19,8 @@ func (n *Node) openPositions(cfg *config.Config) {
 			c := n.settings.config()
 			return positions.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
 		},
-		Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
+		Devices: n.devices, Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
 	}
-	rc.RemoveWebPush = func(ctx context.Context, key, user string) (int, error) {
-		return n.webPush.RemoveFromKey(ctx, key, user) // n.webPush is opened later
-	}
-	rc.OnJoin = func(ctx context.Context, g grant.Grant, user string) error { return n.webPush.Join(ctx, g, user) }
 	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later
 	}

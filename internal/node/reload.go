@@ -28,7 +28,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 		return err
 	}
 	n.http.useCertificates(read)
-	n.webPush.SetApps(apps)
+	n.sender.SetApps(apps)
 	n.level.Set(cfg.LogLevel)
 	namespaces := newNamespaces(&cfg)
 	n.gateway.SetLimits(newGatewayLimits(&cfg, namespaces))

@@ -14,7 +14,7 @@ import (
 func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
-	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.inbox.Routes(), n.webPush.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
+	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.inbox.Routes(), n.devices.Routes(), n.sender.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
 	routes = append(routes, n.streams.AdminRoutes(ln)...)
 	routes = append(routes, n.schedules.Routes()...)
 	// A subscription reveals payloads, so it needs the admin right.
@@ -39,7 +39,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 		pusher.HealthRoute(),
 	}
 	routes = append(routes, n.inbox.InboxRoutes(admit.InboxReader, admit.Subscriber)...)
-	return slices.Concat(routes, n.inbox.PublicRoutes(admit.Subscriber), n.webPush.PublicRoutes(admit.Subscriber), n.webPush.PhoneRoutes(admit.User), n.pusherRoutes(), n.streams.PublicRoutes(ln))
+	return slices.Concat(routes, n.inbox.PublicRoutes(admit.Subscriber), n.devices.PublicRoutes(admit.Subscriber), n.devices.PhoneRoutes(admit.User), n.pusherRoutes(), n.streams.PublicRoutes(ln))
 }
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {

@@ -14,12 +14,12 @@ func (n *Node) openSchedules(cfg *config.Config) {
 	n.schedules = schedule.New(schedule.Config{
 		Items: timed.Items(n.storage.store, time.Duration(cfg.StoreTimeout)), Nodes: n.peers(), Publish: n.keys.publishNow, Check: n.hub.CheckPush,
 		CancelInOutbox:    n.cancelInOutbox,
+		Jobs:              n.jobs,
 		IdempotencyWindow: func() time.Duration { return time.Duration(n.settings.config().IdempotencyWindow) },
 		Now:               n.faults.now(), Log: partLogger(n.log, "schedule"),
 	})
 	n.schedules.Stats.Register(n.metrics)
 	n.monitor.schedule = &n.schedules.Stats
-	n.tasks = append(n.tasks, n.schedules.Run)
 }
 
 func (n *Node) eraseSchedules(ctx context.Context, user string) error {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"time"
 
 	"gopush/internal/config"
@@ -22,7 +21,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 	service := streams.New(sc)
 	n.streamService = service
 	n.hub.SetStreams(service)
-	n.tasks = append(n.tasks, func(ctx context.Context) { scheduler.Run(ctx, service) })
+	scheduler.Serve(n.jobs, service)
 	n.streams = durablestreams.New(durablestreams.Config{
 		Streams: service, Gateway: n.gateway, Settings: n.settings.web.Load, Admit: n.httpClients().StreamReader,
 		OnRead: n.recordHistoryRead, Now: n.faults.now(),
@@ -32,7 +31,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 
 func (n *Node) newStreamScheduler(cfg *config.Config) *streams.Scheduler {
 	sc := streams.SchedulerConfig{
-		Items: n.storage.store, Nodes: n.peers(), Timeout: 2 * time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "streams"),
+		Items: n.storage.store, Nodes: n.peers(), Timeout: 2 * time.Duration(cfg.StoreTimeout), Now: n.faults.now(),
 	}
 	if cfg.HasEvents() {
 		sc.AppendEvents = n.events.log.Append

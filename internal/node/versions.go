@@ -19,5 +19,6 @@ func (n *Node) openVersions(cfg *config.Config) {
 		Timeout:   2 * time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "versions"),
 	})
 	n.hub.SetVersions(n.versions)
-	n.tasks = append(n.tasks, n.versions.Run, n.deletions.Run)
+	n.versions.Serve(n.jobs)
+	n.tasks = append(n.tasks, n.deletions.Run)
 }

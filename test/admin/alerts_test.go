@@ -63,6 +63,8 @@ func alertCases() []alertCase {
 		{"GopushHookFails", "15m", "16m", seriesHistory{"gopush_hook_failing": "0x10 1x10"}},
 		{"GopushWakeOverdue", "15m", "16m", seriesHistory{"gopush_wake_overdue": "0x10 1x10"}},
 		{"GopushScheduleOverdue", "15m", "16m", seriesHistory{"gopush_schedule_overdue": "0x10 1x10"}},
+		{"GopushScheduleDropped", "15m", "16m", seriesHistory{"gopush_schedule_dropped": "0x10 1x10"}},
+		{"GopushJobsOverdue", "15m", "16m", seriesHistory{"gopush_jobs_overdue": "0x10 1x10"}},
 		{"GopushOutboxDelayed", "15m", "16m", seriesHistory{"gopush_outbox_delayed": "0x10 1x10"}},
 		{"GopushOutboxRejected", "15m", "16m", seriesHistory{"gopush_outbox_rejected_rows": "0x10 3x10"}},
 		{"GopushEventsDelayed", "15m", "16m", seriesHistory{"gopush_events_delayed": "0x10 1x10"}},

@@ -135,6 +135,14 @@ func rules() []rule {
 			atLevel(Warning, detectFailure("gopush_schedule_overdue", "Scheduled pushes are overdue at {node}")),
 			"Repair the store or the link to the other node, or give all nodes the same version. No scheduled push is lost.",
 		}, {
+			"schedule_dropped", 0,
+			atLevel(Warning, detectFailure("gopush_schedule_dropped", "Scheduled pushes were refused when they were due, and dropped at {node}")),
+			"The log names each push. Correct the setting that refused it, and push it again. The problem is shown for a day.",
+		}, {
+			"jobs_overdue", 0,
+			atLevel(Warning, detectFailure("gopush_jobs_overdue", "Timed work is overdue at {node}")),
+			"Repair the store, the link to the other node or the push service. The work waits in the store, and none is lost.",
+		}, {
 			"outbox_delayed", 0,
 			atLevel(Warning, detectFailure("gopush_outbox_delayed", "Messages from the PostgreSQL outbox are delayed at {node}")),
 			"Repair the database, the store or the link to the other node. The messages wait in the database, and none is lost.",

@@ -97,7 +97,7 @@ func TestMarksLastWhileTheyAreUsed(t *testing.T) {
 		"subscribing": func(f *fixture) { f.expectPosition("k", device("ann", "phone"), 0) },
 		"reading":     func(f *fixture) { f.expectAck(device("ann", ""), 1, 1, 0) },
 		"waking": func(f *fixture) {
-			_, _ = f.positions.Dismissals(f.t.Context(), &message.Message{Key: "k", ID: 2}, []message.Holder{{User: "ann"}})
+			_, _ = f.positions.Dismissals(f.t.Context(), []positions.DismissalQuery{{Key: "k", FirstID: 2, Owners: []message.Holder{{User: "ann"}}}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

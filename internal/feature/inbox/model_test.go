@@ -371,10 +371,11 @@ func (m *model) check(user int) {
 	}
 	it := pick(m, m.items...)
 	m.checkPages(user, Query{IDs: []ID{ID(pick(m, it.ID, it.FirstID()))}}, want, []*modelItem{it})
-	found, err := m.node().cfg.Positions.Dismissals(m.t.Context(), &it.Message, []message.Holder{holderOfModel(0), holderOfModel(1), holderOfModel(2)})
+	query := positions.DismissalQuery{Key: it.Key, FirstID: it.FirstID(), Owners: []message.Holder{holderOfModel(0), holderOfModel(1), holderOfModel(2)}}
+	found, err := m.node().cfg.Positions.Dismissals(m.t.Context(), []positions.DismissalQuery{query})
 	m.must(nil, err)
 	isMuted := message.IDTime(it.FirstID()).Before(u.mutedUntil)
-	m.expect("dismissed", found[user].IsDismissed, isMuted || it.FirstID() <= u.seen || it.readMark[user] == "read" || it.flags[user].IsArchived)
+	m.expect("dismissed", found[0][user].IsDismissed, isMuted || it.FirstID() <= u.seen || it.readMark[user] == "read" || it.flags[user].IsArchived)
 }
 
 // checkPages reads all pages of q. Sometimes a message is edited in the middle of a request.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"gopush/internal/base/metric"
 )
 
 // A delay says since when a job has been due, and why it is not done. Both fields may be zero.
@@ -108,8 +110,11 @@ func (r *Runner) Err(except ...string) error {
 	return nil
 }
 
-// RegisterMetrics registers the lag of the present and future queues.
-func (r *Runner) RegisterMetrics(reg prometheus.Registerer) {
+// RegisterMetrics registers the lag of the present and future queues, and a metric for the given
+// call of Err.
+func (r *Runner) RegisterMetrics(reg prometheus.Registerer, overdue func() error) {
+	metric.Failing(reg, "gopush_jobs_overdue",
+		"1 if notifications, checks of streams or other jobs are overdue. Deadlines and scheduled pushes have their own metrics.", overdue)
 	const help = "For how long the oldest job of each queue has been due. Only the leader reports more than 0."
 	lag := prometheus.NewDesc("gopush_jobs_lag_seconds", help, []string{"queue"}, nil)
 	reg.MustRegister(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) {

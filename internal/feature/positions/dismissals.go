@@ -8,7 +8,7 @@ import (
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
-	"gopush/internal/store/timed"
+	"gopush/internal/store"
 )
 
 // dismissalsPerRead is the number of users whose marks for a message are read together.
@@ -26,52 +26,89 @@ func (ms Marks) Dismisses(id int64) bool {
 	return isRead || ms.IsArchived(id) || id <= max(ms.Seen(), ms.MuteEnd())
 }
 
-// Dismissals returns the Dismissal of m for each of the users or tokens, in order. It limits the
-// time of each call of the store itself.
-func (s *Service) Dismissals(ctx context.Context, m *message.Message, owners []message.Holder) ([]Dismissal, error) {
-	items, set, id := timed.Items(s.cfg.Store, s.cfg.StoreTimeout), markSet(m.Key), m.FirstID()
-	if len(owners) > 1 {
-		if first, err := items.ListItems(ctx, set, "", "", 1); err != nil || len(first) == 0 {
-			return make([]Dismissal, len(owners)), err
+// A DismissalQuery asks whether users or tokens have dismissed a message.
+type DismissalQuery struct {
+	Key     string
+	FirstID int64 // see message.Message.FirstID
+	Owners  []message.Holder
+}
+
+// A wantedDismissal is one owner of a query, in a key that has marks.
+type wantedDismissal struct {
+	slot
+	id     int64
+	result *Dismissal
+}
+
+// Dismissals returns a Dismissal for each owner of each query, in order. It limits the time of each
+// call of the store itself.
+func (s *Service) Dismissals(ctx context.Context, queries []DismissalQuery) ([][]Dismissal, error) {
+	var probes []store.Span
+	probeOf := map[string]int{}
+	for _, q := range queries {
+		if _, isKnown := probeOf[q.Key]; !isKnown {
+			probeOf[q.Key] = len(probes)
+			probes = append(probes, store.Span{Set: markSet(q.Key), Limit: 1})
 		}
 	}
-	var all []Dismissal
-	wanted := []markName{{kind: muteMark}, {kind: seenMark}, {ReadMark, id}, {ArchivedMark, id}}
-	for part := range slices.Chunk(owners, dismissalsPerRead) {
-		var names []string
-		for _, owner := range part {
-			for _, name := range wanted {
-				names = append(names, name.itemName(owner))
-			}
+	firstMarks, err := s.pageItems().ReadItems(ctx, probes)
+	if err != nil {
+		return nil, fmt.Errorf("read marks: %w", err)
+	}
+	all := make([][]Dismissal, len(queries))
+	var wanted []wantedDismissal
+	for i, q := range queries {
+		all[i] = make([]Dismissal, len(q.Owners))
+		if len(firstMarks[probeOf[q.Key]]) == 0 {
+			continue
 		}
-		found, err := items.GetItems(ctx, set, names)
-		if err != nil {
+		for n, owner := range q.Owners {
+			wanted = append(wanted, wantedDismissal{slot{q.Key, owner}, q.FirstID, &all[i][n]})
+		}
+	}
+	for part := range slices.Chunk(wanted, dismissalsPerRead) {
+		if err := s.readDismissals(ctx, part); err != nil {
 			return nil, fmt.Errorf("read marks: %w", err)
 		}
-		var inUse []message.Holder
-		for i, owner := range part {
-			marks := Marks{}
-			for _, it := range found[i*len(wanted):][:len(wanted)] {
-				marks.add(it)
-			}
-			all = append(all, Dismissal{marks.Dismisses(id), max(marks.Seen(), marks.MuteEnd())})
-			if s.registry.staleMarks(marks).MuteEnd() >= id {
-				inUse = append(inUse, owner)
-			}
-		}
-		s.renewMutes(ctx, m.Key, inUse)
 	}
 	return all, nil
 }
 
+func (s *Service) readDismissals(ctx context.Context, wanted []wantedDismissal) error {
+	const kinds = 4
+	var names []store.ItemName
+	for _, w := range wanted {
+		for _, name := range [kinds]markName{{kind: muteMark}, {kind: seenMark}, {ReadMark, w.id}, {ArchivedMark, w.id}} {
+			names = append(names, store.ItemName{Set: markSet(w.key), Name: name.itemName(w.holder)})
+		}
+	}
+	found, err := store.LookUp(ctx, s.pageItems(), names)
+	if err != nil {
+		return err
+	}
+	var inUse []slot
+	for i, w := range wanted {
+		marks := Marks{}
+		for _, it := range found[i*kinds:][:kinds] {
+			marks.add(it)
+		}
+		*w.result = Dismissal{marks.Dismisses(w.id), max(marks.Seen(), marks.MuteEnd())}
+		if s.registry.staleMarks(marks).MuteEnd() >= w.id {
+			inUse = append(inUse, w.slot)
+		}
+	}
+	s.renewMutes(ctx, inUse)
+	return nil
+}
+
 // renewMutes keeps mutes from expiring while they prevent wake-ups, even if their users never look
 // at the key again. It ignores errors, because the next wake-up tries again.
-func (s *Service) renewMutes(ctx context.Context, key string, owners []message.Holder) {
+func (s *Service) renewMutes(ctx context.Context, owners []slot) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
 	defer cancel()
 	_ = parallel.Each(len(owners), maxStoreCalls, func(i int) error {
-		h := slot{key, owners[i]}.owner()
-		_, err := s.Load(ctx, grant.OnBehalfOf(h.User, key, s.cfg.Removals), h)
+		h := owners[i].owner()
+		_, err := s.Load(ctx, grant.OnBehalfOf(h.User, owners[i].key, s.cfg.Removals), h)
 		return err
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -67,46 +66,6 @@ func (s *Service) List(ctx context.Context, q Query) (Page, error) {
 		err = s.registry.addMarks(ctx, q.Key, page.Receipts)
 	}
 	return page, err
-}
-
-// UserPosition is the highest of a user's positions in a key: those of the devices, and the read
-// marker. An empty User stands for all tokens without a user together.
-type UserPosition struct {
-	User string
-	ID   int64 // 0 if the user has a device that has not acknowledged anything
-}
-
-// Highest returns for each key, in order, the users who have a position in it. It calls Sync once,
-// and reads many keys concurrently, so callers should pass some thousand keys at a time.
-func (s *Service) Highest(ctx context.Context, keys []string) ([][]UserPosition, error) {
-	if err := s.Sync(ctx); err != nil {
-		return nil, fmt.Errorf("save positions: %w", err)
-	}
-	all := make([][]UserPosition, len(keys))
-	err := parallel.Each(len(keys), maxStoreCalls, func(i int) error {
-		return s.scan(ctx, keys[i], func(items []store.Item) error {
-			all[i] = appendHighest(all[i], items)
-			return nil
-		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read positions: %w", err)
-	}
-	return all, nil
-}
-
-func appendHighest(users []UserPosition, items []store.Item) []UserPosition {
-	for i := range items {
-		switch h, ok := parseName(items[i].Name); {
-		case !ok:
-		case len(users) > 0 && users[len(users)-1].User == h.User:
-			last := &users[len(users)-1]
-			last.ID = max(last.ID, items[i].Version)
-		default:
-			users = append(users, UserPosition{h.User, items[i].Version})
-		}
-	}
-	return users
 }
 
 // scan calls visit for each page of the items of key.

@@ -27,6 +27,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/access/quota"
+	"gopush/internal/feature/notify/devices"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/peers"
@@ -72,16 +73,12 @@ type Config struct {
 	AppOf func(key string) (id, prefix string)
 	// Quota decides whether a user or token may add a position.
 	Quota Quota
-	// RemoveWebPush removes the Web Push subscriptions that user has for key, or all those of key if
-	// user is empty, and returns their number. Only Remove needs it.
-	RemoveWebPush func(ctx context.Context, key, user string) (int, error)
+	// Devices learns when users leave and join keys. Only Remove requires it.
+	Devices *devices.Service
 	// Detach records in Removals that user is removed from key, or from all keys if key is empty. It
 	// also stops the user's present subscriptions from calling Confirm. Both fields may be nil.
 	Detach   func(ctx context.Context, key, user string) error
 	Removals *grant.Removals
-	// OnJoin is called under Hold before a user subscribes with a device, acknowledges or marks. Its
-	// error fails that request. It may be nil.
-	OnJoin func(ctx context.Context, g grant.Grant, user string) error
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging
@@ -223,8 +220,8 @@ func (s *Service) loadJoining(ctx context.Context, g grant.Grant, h message.Hold
 
 // join must be called before a request gives h a position. It fails if g has ended by then.
 func (s *Service) join(ctx context.Context, g grant.Grant, h message.Holder) error {
-	if h.User != "" && s.cfg.OnJoin != nil {
-		if err := s.cfg.OnJoin(ctx, g, h.User); err != nil {
+	if h.User != "" && s.cfg.Devices != nil {
+		if err := s.cfg.Devices.Join(ctx, g, h.User); err != nil {
 			return err
 		}
 	}

@@ -103,8 +103,8 @@ func TestPositionsOutlastAnOutageAndAreWrittenAtShutdown(t *testing.T) {
 	f, phone := newFixture(t), device("ann", "phone")
 	f.failsWrites.Store(true)
 	f.service.Confirm("k", phone, 5)
-	if _, err := f.service.Highest(t.Context(), []string{"k"}); !errors.Is(err, message.ErrUnavailable) {
-		t.Errorf("Highest during an outage: %v, want ErrUnavailable", err)
+	if err := f.service.Sync(t.Context()); !errors.Is(err, message.ErrUnavailable) {
+		t.Errorf("Sync during an outage: %v, want ErrUnavailable", err)
 	}
 	f.expectPosition("k", phone, 5)
 	f.failsWrites.Store(false)
@@ -165,9 +165,21 @@ func TestHighestAndForgetCoverLargeRooms(t *testing.T) {
 	}
 	f.service.Confirm("k", message.Holder{Token: 1, Device: "d"}, 7)
 	f.service.Confirm("k", message.Holder{Token: 2, Device: "d"}, 6)
-	got, err := f.service.Highest(t.Context(), []string{"k", "none", "room"})
+	got, err := make([][]UserPosition, 3), f.service.Sync(t.Context())
+	for i, key := range []string{"k", "none", "room"} {
+		for q := (UserQuery{Key: key, Limit: 100}); ; {
+			pages, err := f.service.Users(t.Context(), []UserQuery{q})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got[i] = append(got[i], pages[0].Users...)
+			if q.From = pages[0].Next; q.From == "" {
+				break
+			}
+		}
+	}
 	if err != nil || !reflect.DeepEqual(got, [][]UserPosition{{{"", 7}}, nil, room}) {
-		t.Fatalf("Highest = %.200v, %v", fmt.Sprint(got), err)
+		t.Fatalf("Users = %.200v, %v", fmt.Sprint(got), err)
 	}
 	if n, err := f.service.Forget(t.Context(), "room", ""); n != 3*batchSize || err != nil {
 		t.Errorf("Forget = %d, %v; want %d", n, err, 3*batchSize)

@@ -48,7 +48,7 @@ func (s *Service) Remove(ctx context.Context, key, user string) (done Removed, e
 		return Removed{}, err
 	}
 	// A user with a Web Push subscription would still be woken, and would get the key's messages.
-	if done.DeletedWebPush, err = s.cfg.RemoveWebPush(ctx, key, user); err != nil {
+	if done.DeletedWebPush, err = s.cfg.Devices.RemoveFromKey(ctx, key, user); err != nil {
 		return Removed{}, err
 	}
 	done.Deleted, err = s.Forget(ctx, key, user)

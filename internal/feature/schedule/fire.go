@@ -5,180 +5,164 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
-	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
-	"gopush/internal/peers"
 	"gopush/internal/store"
-	"gopush/internal/store/itemqueue"
 )
 
 const (
-	// The leader fires the jobs in pages. A page ends when it reaches either limit.
-	pageJobs  = 1024
-	pageBytes = 4 << 20
-	// postponement is how far the entry of a failed push moves back if it delays other entries.
-	postponement = 5 * time.Second
+	pageJobs = 1024
+	// partBytes is the size of the pushes at which a page is divided.
+	partBytes = 4 << 20
 )
 
-// Run fires the jobs that are due while this node is the leader. It returns when ctx ends.
-func (s *Service) Run(ctx context.Context) {
-	peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: s.standBy})
+// A firing is an attempt to push one job.
+type firing struct {
+	entry *jobs.Job // gets the result
+	id    jobID
+	name  string // of the job's item
+	size  int
+
+	job      *job // nil if the job is gone or was replaced
+	hasFired bool // the job is to be pushed
 }
 
-func (s *Service) standBy(context.Context) time.Duration {
-	s.Stats.dueSince.Store(nil)
-	s.queue.Rewind()
-	return itemqueue.PollInterval
+func newFiring(entry *jobs.Job) *firing {
+	f := &firing{entry: entry}
+	f.id, f.name, f.size = decodeEntry(&entry.Item)
+	return f
 }
 
-// work calls fireDue, and reports its failures.
-func (s *Service) work(ctx context.Context) time.Duration {
-	pause, err := s.fireDue(ctx)
-	if err == nil || ctx.Err() != nil {
-		s.Stats.failure.Store(nil)
-		return pause
-	}
-	if s.Stats.failure.Swap(&err) == nil && s.Stats.lag() > 0 {
-		s.cfg.Log.Warn("scheduled pushes are delayed", "err", err)
-	}
-	return itemqueue.PollInterval
+// key returns the key of the job, or "" if its entry is malformed.
+func (f *firing) key() string {
+	_, rest, _ := strings.Cut(f.name, "\x00")
+	key, _, _ := strings.Cut(rest, "\x00")
+	return key
 }
 
-// A page is a batch of entries that are due. The slices have one element for each entry.
-type page struct {
-	entries  []store.Item
-	jobs     []*job  // nil if the job is gone or was replaced
-	hasFired []bool  // the job is to be pushed
-	failures []error // why the push must be repeated
-	isFull   bool    // further entries may be due
+// keep leaves the entry in the queue for another attempt.
+func (f *firing) keep(cause error) { f.entry.Keep, f.entry.Err = true, cause }
+
+// handlePage fires the jobs of a page of entries.
+func (s *Service) handlePage(ctx context.Context, p *jobs.Page) (err error) {
+	pending := make([]*firing, len(p.Jobs))
+	for i, entry := range p.Jobs {
+		pending[i] = newFiring(entry)
+	}
+	if p.IsAhead {
+		if pending, err = s.addOvertaken(ctx, pending); err != nil {
+			return err
+		}
+	}
+	blocked := map[string]error{} // the keys whose further pushes must wait for one that has failed
+	for len(pending) > 0 && err == nil {
+		n := 0
+		for size := 0; n < len(pending) && size < partBytes; n++ {
+			size += pending[n].size
+		}
+		err = s.fire(ctx, pending[:n], blocked)
+		pending = pending[n:]
+	}
+	return err
 }
 
-// fireDue fires one page of jobs, and returns the pause before the next page.
-func (s *Service) fireDue(ctx context.Context) (pause time.Duration, err error) {
-	entries, pause, err := s.queue.Scan(ctx, s.cfg.Now(), pageJobs)
-	if err != nil {
-		return 0, err
+// fire pushes jobs, and deletes those that need no further attempt. The runner then deletes their entries.
+func (s *Service) fire(ctx context.Context, all []*firing, blocked map[string]error) error {
+	if err := s.claim(ctx, all); err != nil {
+		return err
 	}
-	if s.measureLag(entries); len(entries) == 0 {
-		return pause, nil
+	s.push(ctx, all, blocked)
+	var ended []store.Item
+	for _, f := range all {
+		if f.job != nil && !f.entry.Keep {
+			ended = append(ended, f.job.reference())
+		}
+		f.job = nil // Free the payload.
 	}
-	p, err := s.claim(ctx, entries)
-	if err != nil {
-		return 0, err
-	}
-	if s.push(ctx, p); p.isFull {
-		pause = 0
-	}
-	return pause, cmp.Or(s.finish(ctx, p), cmp.Or(p.failures...))
+	return s.cfg.Items.DeleteItems(ctx, ended)
 }
 
-// measureLag records since when the first of the entries has been due. Postponed entries are still
-// overdue, so the record stays until they have had their next attempt.
-func (s *Service) measureLag(entries []store.Item) {
-	switch now := s.cfg.Now(); {
-	case now.Before(s.postponedUntil.Add(postponement)):
-	case len(entries) == 0:
-		s.Stats.dueSince.Store(nil)
-	default:
-		s.Stats.dueSince.Store(new(time.Now().Add(itemqueue.DueTime(&entries[0]).Sub(now))))
-	}
-}
-
-// claim decides the outcomes of as many entries as fit into a page, and reads their jobs.
-func (s *Service) claim(ctx context.Context, entries []store.Item) (*page, error) {
-	var claims []store.Item
-	var ids, names []string
-	n, total := 0, 0
-	for ; n < len(entries) && total < pageBytes; n++ {
-		id, name, size := decodeEntry(&entries[n])
-		claims, total = append(claims, s.outcome(id, fired)), total+size
-		ids, names = append(ids, claims[n].Name), append(names, name)
+// claim decides the outcomes of jobs, and reads the jobs.
+func (s *Service) claim(ctx context.Context, all []*firing) error {
+	claims, ids, names := make([]store.Item, len(all)), make([]string, len(all)), make([]string, len(all))
+	for i, f := range all {
+		claims[i], ids[i], names[i] = s.outcome(f.id, fired), string(f.id[:]), f.name
 	}
 	if err := s.cfg.Items.PutItems(ctx, claims); err != nil {
-		return nil, err
+		return err
 	}
 	outcomes, err := s.cfg.Items.GetItems(ctx, outcomeSet, ids)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	items, err := s.cfg.Items.GetItems(ctx, jobSet, names)
-	p := &page{entries[:n], make([]*job, n), make([]bool, n), make([]error, n), n == pageJobs || n < len(entries)}
 	for i, it := range items {
 		if it == nil {
 			continue
 		}
 		switch j, err := decodeJob(it); {
 		case err != nil:
-			p.failures[i] = err
+			all[i].keep(err)
 		case outcomes[i] == nil:
-			p.failures[i] = errors.New("the store has lost a write")
-		case string(j.id[:]) == ids[i]:
-			p.jobs[i], p.hasFired[i] = j, outcomes[i].Version == fired
+			all[i].keep(errors.New("the store has lost a write"))
+		case j.id == all[i].id:
+			all[i].job, all[i].hasFired = j, outcomes[i].Version == fired
 		}
 	}
-	return p, err
+	return err
 }
 
-// push pushes the jobs that have fired, and records the temporary failures in p.
-func (s *Service) push(ctx context.Context, p *page) {
-	pushes, indexes := make([]message.Push, 0, len(p.jobs)), make([]int, 0, len(p.jobs))
-	for i, j := range p.jobs {
-		if p.hasFired[i] {
-			push := j.Push
-			push.Schedule, push.IdemKey = nil, j.id[:]
-			pushes, indexes = append(pushes, push), append(indexes, i)
+// push pushes the jobs that have fired, and keeps the entries of those that fail for now.
+func (s *Service) push(ctx context.Context, all []*firing, blocked map[string]error) {
+	var pushes []message.Push
+	var pushed []*firing
+	for _, f := range all {
+		if cause := blocked[f.key()]; f.hasFired && cause != nil {
+			f.keep(cause)
+		} else if f.hasFired {
+			push := f.job.Push
+			push.Schedule, push.IdemKey = nil, f.id[:]
+			pushes, pushed = append(pushes, push), append(pushed, f)
 		}
 	}
 	if len(pushes) == 0 {
 		return
 	}
 	ctx = message.WithoutWaiting(ctx) // Jobs wait for a new owner in the queue.
-	isBlocked := map[string]bool{}
 	for n, r := range s.cfg.Publish(ctx, pushes) {
-		i, key := indexes[n], pushes[n].Key
+		f, key := pushed[n], pushes[n].Key
 		// An invalid push makes other pushes of its call fail too, so each of them is tried alone.
-		if r.Err != nil && !isBlocked[key] && (message.IsPermanent(r.Err) || errors.Is(r.Err, message.ErrSkipped)) {
-			r = s.cfg.Publish(ctx, pushes[n:n+1])[0]
+		if blocked[key] == nil && r.Err != nil && (message.IsPermanent(r.Err) || errors.Is(r.Err, message.ErrSkipped)) {
+			r = s.pushAlone(ctx, pushes[n])
 		}
 		switch {
 		case r.Err == nil:
 			if !r.Duplicate {
 				s.Stats.Pushed.Add(1)
 			}
-		case message.IsPermanent(r.Err) && !isBlocked[key]:
-			s.Stats.Rejected.Add(1)
-			s.cfg.Log.Error("a scheduled push was refused, and is dropped", "key", key, "schedule", p.jobs[i].Schedule.Name, "err", r.Err)
+		case message.IsPermanent(r.Err) && blocked[key] == nil:
+			s.Stats.noteRejection(r.Err)
+			s.cfg.Log.Error("a scheduled push was refused, and is dropped", "key", key, "schedule", f.job.Schedule.Name, "err", r.Err)
 		default:
-			p.failures[i], isBlocked[key] = fmt.Errorf("push to %q: %w", key, r.Err), true
+			blocked[key] = cmp.Or(blocked[key], fmt.Errorf("push to %q: %w", key, r.Err))
+			f.keep(blocked[key])
 		}
 	}
 }
 
-// finish deletes the jobs and entries that need no further attempt. The entries of failed pushes
-// keep their order, unless they would keep the leader from reaching other entries.
-func (s *Service) finish(ctx context.Context, p *page) error {
-	var ended []*job
-	var handled, postponed []store.Item
-	retryAt := s.cfg.Now().Add(postponement)
-	for i, entry := range p.entries {
-		switch {
-		case p.failures[i] != nil && !p.isFull:
-			continue
-		case p.failures[i] != nil:
-			s.postponedUntil = retryAt
-			id, _, _ := decodeEntry(&entry)
-			moved := id.entry(retryAt, confirmed)
-			moved.Value = entry.Value
-			postponed = append(postponed, moved)
-		case p.jobs[i] != nil:
-			ended = append(ended, p.jobs[i])
-		}
-		handled = append(handled, store.Item{Set: entrySet, Name: entry.Name, Version: entry.Version})
+// pushAlone pushes p. If its wake-up has become impossible since it was scheduled, for example because
+// the node no longer has a phone app, the message is stored without that.
+func (s *Service) pushAlone(ctx context.Context, p message.Push) message.Receipt {
+	r := s.cfg.Publish(ctx, []message.Push{p})[0]
+	if !errors.Is(r.Err, message.ErrWakeAfter) {
+		return r
 	}
-	if err := s.cfg.Items.PutItems(ctx, postponed); err != nil {
-		return err
+	if s.warnings.Allow(time.Minute) {
+		s.cfg.Log.Warn("a scheduled push is stored without its wake-up", "key", p.Key, "err", r.Err)
 	}
-	return s.remove(ctx, ended, handled)
+	p.WakeAfter = message.NoWake
+	return s.cfg.Publish(ctx, []message.Push{p})[0]
 }

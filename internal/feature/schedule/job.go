@@ -7,15 +7,20 @@ import (
 	"strings"
 	"time"
 
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
 	"gopush/internal/store"
-	"gopush/internal/store/itemqueue"
+)
+
+// EntrySet is the queue of package jobs that has the entries, and QueueName is its name.
+const (
+	EntrySet  = "schedule:queue"
+	QueueName = "schedules"
 )
 
 // Each kind of item has one set for all keys, so that one call reads the items of many keys.
 const (
 	jobSet     = "schedule:jobs"
-	entrySet   = "schedule:queue"
 	outcomeSet = "schedule:outcomes"
 	requestSet = "schedule:requests"
 
@@ -112,9 +117,19 @@ func decodeJob(it *store.Item) (*job, error) {
 	}}, err
 }
 
+func decodeJobs(items []store.Item) (all []*job, err error) {
+	all = make([]*job, len(items))
+	for i := range items {
+		if all[i], err = decodeJob(&items[i]); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
 // entry returns an item of the queue without its value. Its name is the given time and the ID.
 func (id jobID) entry(at time.Time, version int64) store.Item {
-	return store.Item{Set: entrySet, Name: itemqueue.TimePrefix(at) + string(id[:]), Version: version}
+	return store.Item{Set: EntrySet, Name: jobs.Millis.Prefix(at) + string(id[:]), Version: version}
 }
 
 // entry adds the value, which is the size of the push in 4 bytes and the name of the job's item.

@@ -34,11 +34,9 @@ func (s *Service) eachPage(ctx context.Context, names span, visit func([]*job) e
 		if err != nil || len(items) == 0 {
 			return err
 		}
-		jobs := make([]*job, len(items))
-		for i := range items {
-			if jobs[i], err = decodeJob(&items[i]); err != nil {
-				return err
-			}
+		jobs, err := decodeJobs(items)
+		if err != nil {
+			return err
 		}
 		if err := visit(jobs); err != nil || len(items) < batchJobs {
 			return err

@@ -85,15 +85,14 @@ func (m *model) lead(a *actor, skew time.Duration) {
 		return a.call(func(bool) error { return m.append(p) })
 	})
 	for m.backends > 0 {
-		s.queue.Rewind()
-		s.work(m.t.Context())
+		_ = s.fireDue(m.t.Context()) // The store fails on purpose.
 	}
 }
 
 func (m *model) checkPromises(keys []string) {
 	m.advance(time.Hour)
-	must(m.newService(m.store, 0, m.append).fireDue(m.t.Context()))
-	if n := must(m.store.CountItems(m.t.Context(), entrySet)); n != 0 {
+	must(0, m.newService(m.store, 0, m.append).fireDue(m.t.Context()))
+	if n := must(m.store.CountItems(m.t.Context(), EntrySet)); n != 0 {
 		m.t.Errorf("%d entries remain in the queue", n)
 	}
 	counts := map[string]int{}

@@ -28,11 +28,13 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/base/pace"
 	"gopush/internal/base/parallel"
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
-	"gopush/internal/store/itemqueue"
 )
 
 const (
@@ -49,6 +51,7 @@ const (
 type Config struct {
 	Items store.Items // each call must have a timeout
 	Nodes peers.Nodes
+	Jobs  *jobs.Runner
 
 	// Publish pushes messages now, and returns a receipt for each, like channel.Hub.Publish.
 	Publish func(ctx context.Context, pushes []message.Push) []message.Receipt
@@ -66,16 +69,18 @@ type Config struct {
 type Service struct {
 	Stats Stats
 
-	cfg Config
-
-	// Only Run uses the following fields.
-	queue          itemqueue.Scanner
-	postponedUntil time.Time
+	cfg      Config
+	warnings pace.Throttle
 }
 
-// New returns a Service. Call Run to start it.
+// New returns a Service, and adds its queue to the runner.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, queue: itemqueue.Scanner{Items: cfg.Items, Set: entrySet}}
+	s := &Service{cfg: cfg}
+	s.Stats.runner = cfg.Jobs
+	cfg.Jobs.Add(jobs.Queue{
+		Name: QueueName, Set: EntrySet, Leader: events.Key, Now: cfg.Now, Handle: s.handlePage, PageSize: pageJobs, Overdue: overdueAfter,
+	})
+	return s
 }
 
 // A change is a push with a Schedule that is being stored, or that cancels other pushes.

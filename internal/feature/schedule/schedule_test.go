@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -33,44 +32,12 @@ func TestBatchIsAppliedInOrderAndLeavesNothingBehind(t *testing.T) {
 	mustPublish(t, s, newPush("k", "a", "cancelled"), message.Push{Key: "k", Schedule: &message.Schedule{Cancels: true}},
 		newPush("k", "z", "1"), newPush("k", "b", "replaced"), newPush("k", "b", "2"), first, repeat)
 	w.now = w.now.Add(time.Second)
-	must(s.fireDue(t.Context()))
+	must(0, s.fireDue(t.Context()))
 	if got := w.stored("k"); !slices.Equal(got, []string{"1", "2", "3"}) {
 		t.Errorf("stored %q, want 1, 2 and 3", got)
 	}
-	if n := must(w.store.CountItems(t.Context(), jobSet)) + must(w.store.CountItems(t.Context(), entrySet)); n != 1 {
+	if n := must(w.store.CountItems(t.Context(), jobSet)) + must(w.store.CountItems(t.Context(), EntrySet)); n != 1 {
 		t.Errorf("%d items remain, want only the counter", n)
-	}
-}
-
-func TestFailingKeyDelaysNoOtherKey(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, "memory")
-	failures := map[string]error{"down": message.ErrUnreachable, "invalid": message.ErrTooLarge}
-	s := w.newService(w.store, 0, func(p message.Push) error {
-		if err := failures[string(p.Payload)]; err != nil {
-			return err
-		}
-		return w.append(p)
-	})
-	for range pageJobs {
-		mustPublish(t, s, newPush("down", "", "down"))
-	}
-	mustPublish(t, s, newPush("k", "", "invalid"), newPush("k", "", "valid"))
-	w.now = w.now.Add(2 * overdueAfter)
-	if s.work(t.Context()); !errors.Is(s.Stats.Err(), message.ErrUnreachable) {
-		t.Errorf("Stats.Err() = %v, want the cause of the delay", s.Stats.Err())
-	}
-	s.work(t.Context())
-	if got := w.stored("k"); !slices.Equal(got, []string{"valid"}) || s.Stats.Rejected.Load() != 1 {
-		t.Errorf("stored %q and rejected %d, want the valid push and 1", got, s.Stats.Rejected.Load())
-	}
-	clear(failures)
-	for range 2 {
-		w.now = w.now.Add(postponement)
-		s.work(t.Context())
-	}
-	if n := s.Stats.Pushed.Load(); n != pageJobs+1 || s.Stats.Err() != nil {
-		t.Errorf("after the failure, pushed %d with the error %v, want %d", n, s.Stats.Err(), pageJobs+1)
 	}
 }
 

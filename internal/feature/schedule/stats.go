@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/base/metric"
+	"gopush/internal/feature/jobs"
 )
 
 // overdueAfter is how long a push may be due before Stats.Err reports an error.
@@ -17,26 +18,33 @@ const overdueAfter = time.Minute
 type Stats struct {
 	Scheduled, Cancelled, Pushed, Rejected atomic.Int64
 
-	dueSince atomic.Pointer[time.Time] // when the oldest entry became due, or nil if none is due
-	failure  atomic.Pointer[error]     // the error of the leader's last step, or nil
+	runner        *jobs.Runner
+	lastRejection atomic.Pointer[rejection]
 }
 
-func (s *Stats) lag() time.Duration {
-	if since := s.dueSince.Load(); since != nil {
-		return time.Since(*since)
-	}
-	return 0
+// rejectionShown is how long a dropped push is a problem in the status.
+const rejectionShown = 24 * time.Hour
+
+type rejection struct {
+	at    time.Time
+	cause error
+}
+
+func (s *Stats) noteRejection(cause error) {
+	s.Rejected.Add(1)
+	s.lastRejection.Store(&rejection{time.Now(), cause})
 }
 
 // Err returns an error with the cause if scheduled pushes are overdue, and otherwise nil.
-func (s *Stats) Err() error {
-	if s.lag() < overdueAfter {
+func (s *Stats) Err() error { return s.runner.Status(QueueName).Err }
+
+// DropErr returns an error with the cause if this node has recently dropped a scheduled push.
+func (s *Stats) DropErr() error {
+	last := s.lastRejection.Load()
+	if last == nil || time.Since(last.at) > rejectionShown {
 		return nil
 	}
-	if failure := s.failure.Load(); failure != nil {
-		return *failure
-	}
-	return fmt.Errorf("the node is still working on pushes that were due %v ago", s.lag().Round(time.Second))
+	return fmt.Errorf("%d so far, the last one at %s: %w", s.Rejected.Load(), last.at.UTC().Format(time.RFC3339), last.cause)
 }
 
 // Register registers the metrics.
@@ -45,6 +53,7 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	metric.Counter(reg, "gopush_schedule_cancelled_total", "Scheduled pushes that this node has cancelled.", &s.Cancelled)
 	metric.Counter(reg, "gopush_schedule_pushed_total", "Scheduled pushes that this node has pushed when they were due.", &s.Pushed)
 	metric.Counter(reg, "gopush_schedule_rejected_total", "Scheduled pushes that were refused when they were due, and were dropped. The log has the reasons.", &s.Rejected)
-	metric.Gauge(reg, "gopush_schedule_lag_seconds", "For how long the oldest scheduled push has been due. Only the leader reports more than 0.", func() float64 { return s.lag().Seconds() })
+	metric.Gauge(reg, "gopush_schedule_lag_seconds", "For how long the oldest scheduled push has been due. Only the leader reports more than 0.", func() float64 { return s.runner.Status(QueueName).Lag.Seconds() })
 	metric.Failing(reg, "gopush_schedule_overdue", "1 if scheduled pushes have been due for a minute without being stored.", s.Err)
+	metric.Failing(reg, "gopush_schedule_dropped", "1 if this node has dropped a scheduled push within the last day, because it was refused when it was due.", s.DropErr)
 }

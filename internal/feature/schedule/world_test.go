@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
@@ -94,6 +95,7 @@ func (w *world) advance(d time.Duration) {
 func (w *world) newService(items store.Items, skew time.Duration, push func(message.Push) error) *Service {
 	return New(Config{
 		Items: items, Nodes: peers.Single{}, Log: slog.New(slog.DiscardHandler),
+		Jobs:              jobs.New(jobs.Config{Items: items, Nodes: peers.Single{}, Log: slog.New(slog.DiscardHandler)}),
 		Now:               func() time.Time { return w.readClock().Add(skew) },
 		Check:             func(*message.Push) error { return nil },
 		IdempotencyWindow: func() time.Duration { return 24 * time.Hour },
@@ -109,6 +111,26 @@ func (w *world) newService(items store.Items, skew time.Duration, push func(mess
 			return receipts
 		},
 	})
+}
+
+// fireDue does for all due entries what the runner does for a page.
+func (s *Service) fireDue(ctx context.Context) error {
+	entries, err := s.cfg.Items.ListItems(ctx, EntrySet, "", jobs.Millis.Prefix(s.cfg.Now().Add(time.Millisecond)), 0)
+	p := jobs.NewPage(entries)
+	if err == nil {
+		err = s.handlePage(ctx, p)
+	}
+	if err == nil {
+		_, err = jobs.Save(ctx, s.cfg.Items, p.Jobs)
+	}
+	return err
+}
+
+// run runs s in the background. Call it in a bubble of package synctest.
+func (w *world) run(s *Service) {
+	var running sync.WaitGroup
+	running.Go(func() { s.cfg.Jobs.Run(w.t.Context()) })
+	w.t.Cleanup(running.Wait)
 }
 
 // append stores the message of p, unless the store knows its idempotency key.

@@ -167,7 +167,7 @@ func (c *checker) checkNotifications() {
 	}
 }
 
-// confirmationAge is how long before a request package webpush may have read the subscription. The
+// confirmationAge is how long before a request package send may have read the subscription. The
 // request has begun with that read.
 const confirmationAge = 250 * time.Millisecond
 

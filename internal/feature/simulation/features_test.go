@@ -15,7 +15,12 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/events/keeper"
+	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/occupancy"
@@ -28,6 +33,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
+	"gopush/internal/store/timed"
 )
 
 // features holds the real code of a process. This file connects it as package node does.
@@ -40,18 +46,20 @@ type features struct {
 	webhook   *webhook.Sender
 	keeper    *keeper.Keeper
 	wake      *wake.Service
-	webPush   *webpush.Service
+	jobs      *jobs.Runner
+	webPush   *webpush.Protocol
+	devices   *devices.Service
+	sender    *send.Service
 
-	schedules    *schedule.Service
-	streams      *streams.Service
-	streamChecks *streams.Scheduler
+	schedules *schedule.Service
+	streams   *streams.Service
 
 	removals  *grant.Removals
 	authority *authority.Authority
 }
 
 func (f *features) backgroundTasks() []func(context.Context) {
-	return []func(context.Context){f.users.Run, f.positions.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.wake.Run, f.webPush.Run, f.schedules.Run, func(ctx context.Context) { f.streamChecks.Run(ctx, f.streams) }}
+	return []func(context.Context){f.users.Run, f.positions.Run, f.occupancy.Run, f.webhook.Run, f.keeper.Run, f.webPush.Run, f.sender.Run, f.jobs.Run}
 }
 
 // keep is the lifetime of all data that must not expire during a run.
@@ -72,35 +80,38 @@ func (p *process) open() (err error) {
 		return err
 	}
 	client := &http.Client{Transport: receivers{p}}
+	if err := p.openDevices(s, client, log); err != nil {
+		return err
+	}
+	p.openPositions(s, log)
+	p.jobs = jobs.New(jobs.Config{Items: timed.Items(s, 4*storeTimeout), Nodes: p.nodes, Log: log})
 	p.openEvents(s, client, log)
 	p.openTimers(s, log)
-	return p.openWakeUps(s, client, log)
+	p.openWakeUps(s, log)
+	return nil
 }
 
 func (p *process) openUsers(s remoteStore, log *slog.Logger) (err error) {
-	removals := new(grant.Removals)
-	p.removals = removals
+	p.removals = new(grant.Removals)
 	p.users, err = users.Open(p.ctx, users.Config{
-		Nodes: p.nodes, Store: s, IsShared: true, StoreTimeout: storeTimeout, Removals: removals, Log: log,
+		Nodes: p.nodes, Store: s, IsShared: true, StoreTimeout: storeTimeout, Removals: p.removals, Log: log,
 		RevocationsKeep: always(keep), LastSeenKeep: always(time.Duration(0)),
 	})
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+func (p *process) openPositions(s remoteStore, log *slog.Logger) {
 	p.positions = positions.New(positions.Config{
-		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Quota: (*quota.Limiter)(nil), Removals: removals, Log: log,
-		Limits: always(positions.Limits{Keep: keep, MaxDevices: 10, MaxKeys: 10}),
-		RemoveWebPush: func(ctx context.Context, key, user string) (int, error) {
-			return p.webPush.RemoveFromKey(ctx, key, user)
-		},
+		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Quota: (*quota.Limiter)(nil), Removals: p.removals, Log: log,
+		Limits:  always(positions.Limits{Keep: keep, MaxDevices: 10, MaxKeys: 10}),
+		Devices: p.devices,
 		Detach: func(_ context.Context, key, user string) error {
-			removals.Add(grant.Removal{User: user, Key: key})
+			p.removals.Add(grant.Removal{User: user, Key: key})
 			return nil
 		},
 	})
 	p.users.SetGateway(emptyGateway{})
 	p.users.SetPositions(p.positions)
-	return nil
 }
 
 func (p *process) openEvents(s remoteStore, client *http.Client, log *slog.Logger) {
@@ -126,45 +137,46 @@ func (p *process) openEvents(s remoteStore, client *http.Client, log *slog.Logge
 	p.users.OnErase(p.keeper.Erase)
 }
 
-func (p *process) openWakeUps(s remoteStore, client *http.Client, log *slog.Logger) (err error) {
-	table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room:", WakeAfter: new(wakeAfter)})
-	p.wake = wake.New(wake.Config{
-		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Readers: len(rooms), Namespaces: always(table), Now: time.Now, Log: log,
-		Positions: p.readPositions, Banned: p.users.Banned, AppendEvents: p.events.Append,
-	})
+func (p *process) openDevices(s remoteStore, client *http.Client, log *slog.Logger) error {
 	verifier, err := auth.NewJWT(auth.JWTConfig{})
 	if err != nil {
 		return err
 	}
+	table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room:", WakeAfter: new(wakeAfter)})
 	p.authority = &authority.Authority{
 		Access: always(&auth.Access{Namespaces: table, OpenByDefault: true}), JWT: verifier, Removals: p.removals, IsBanned: p.users.Revoked,
 	}
 	p.webPush, err = webpush.New(webpush.Config{
-		Nodes: p.nodes, Store: s, StoreTimeout: storeTimeout, Contact: "mailto:ops@example.com", Services: []string{pushHost}, Client: client, Log: log,
-		Settings:  always(webpush.Settings{Timeout: 2 * time.Second, TTL: keep, Keep: keep, MaxPerUser: 10}),
-		Authority: p.authority, Acknowledged: p.readHighestPosition, AddResults: p.wake.AddResults,
+		Contact: "mailto:ops@example.com", Services: []string{pushHost}, Client: client, Items: timed.Items(s, storeTimeout), Log: log,
 	})
-	p.webPush.SetApps([]*provider.App{p.newApp()})
-	p.wake.SetNotifier(p.webPush)
+	if err != nil {
+		return err
+	}
+	p.devices = devices.New(devices.Config{
+		WebPush: p.webPush, Settings: always(devices.Settings{Keep: keep, MaxPerUser: 10}), Store: s, StoreTimeout: storeTimeout,
+		Nodes: p.nodes, Authority: p.authority, Users: p.users, Errors: &notify.ErrorLog{Log: log},
+	})
+	p.users.OnRevoke(p.devices.RemoveUser)
+	return nil
+}
+
+func (p *process) openWakeUps(s remoteStore, log *slog.Logger) {
+	messages := &notify.Messages{Store: s, Timeout: 4 * storeTimeout}
+	whom := audience.New(audience.Config{
+		Devices: p.devices, Positions: p.positions, Users: p.users, Authority: p.authority, Tokens: s, Timeout: 10 * storeTimeout,
+	})
+	p.sender = send.New(send.Config{
+		Settings: always(send.Settings{Timeout: 2 * time.Second, TTL: keep}), Access: p.authority.Access,
+		Jobs: p.jobs, Devices: p.devices, Audience: whom, WebPush: p.webPush, Messages: messages,
+		Items: s, StoreTimeout: storeTimeout, Nodes: p.nodes, Errors: &notify.ErrorLog{Log: log}, Log: log,
+	})
+	p.sender.SetApps([]*provider.App{p.newApp()})
+	p.wake = wake.New(wake.Config{
+		Jobs: p.jobs, Audience: whom, Sender: p.sender, Messages: messages, Store: s, StoreTimeout: storeTimeout,
+		Namespaces: always(p.authority.Access().Namespaces), Nodes: p.nodes, AppendEvents: p.events.Append, Now: time.Now, Log: log,
+	})
 	p.hub.SetDeadlines(p.wake)
-	p.users.OnRevoke(p.webPush.RemoveUser)
 	p.users.OnErase(func(ctx context.Context, user string) error { return p.wake.EraseUser(ctx, user, rooms) })
-	return err
-}
-
-func (p *process) readPositions(ctx context.Context, keys []string) ([][]positions.UserPosition, error) {
-	if err := p.users.AwaitRevocations(ctx); err != nil {
-		return nil, err
-	}
-	return p.positions.Highest(ctx, keys)
-}
-
-func (p *process) readHighestPosition(ctx context.Context, key string, owner message.Holder) (highest int64, err error) {
-	page, err := p.positions.List(ctx, positions.Query{Key: key, User: owner.User})
-	for _, r := range page.Receipts {
-		highest = max(highest, r.Acknowledged)
-	}
-	return highest, err
 }
 
 // register gives user a phone, and a position and a Web Push subscription in key.
@@ -184,7 +196,7 @@ func (p *process) register(ctx context.Context, key, user string) error {
 		Key: key, Need: grant.Subscribe, Since: p.authority.Stamp(), IsListed: true,
 		Pass: auth.AssumedPass(false, &message.Bearer{Identity: message.Identity{User: user}}),
 	}
-	for _, route := range p.webPush.PublicRoutes(func(*http.Request, string) (grant.Grant, error) { return p.authority.Grant(claim) }) {
+	for _, route := range p.devices.PublicRoutes(func(*http.Request, string) (grant.Grant, error) { return p.authority.Grant(claim) }) {
 		if strings.HasPrefix(route.Pattern, http.MethodPost) {
 			_, err = route.JSON(r)
 		}

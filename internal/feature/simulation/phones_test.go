@@ -54,7 +54,7 @@ func (p *process) registerPhone(ctx context.Context, user string) error {
 	body := fmt.Sprintf(`{"app":"app","token":"ExpoPushToken[%s]"}`, user)
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", strings.NewReader(body))
 	r.SetPathValue("user", user)
-	routes := p.webPush.Routes()
+	routes := p.devices.Routes()
 	i := slices.IndexFunc(routes, func(route web.Route) bool { return route.Pattern == "POST /v1/users/{user}/phones" })
 	_, err := routes[i].JSON(r)
 	return err

@@ -22,16 +22,17 @@ const reminderKey = "reminders"
 func (p *process) openTimers(s remoteStore, log *slog.Logger) {
 	p.schedules = schedule.New(schedule.Config{
 		Items: timed.Items(s, storeTimeout), Nodes: p.nodes, Publish: p.hub.Publish, Check: p.hub.CheckPush,
-		IdempotencyWindow: always(keep), Now: time.Now, Log: log,
+		Jobs: p.jobs, IdempotencyWindow: always(keep), Now: time.Now, Log: log,
 	})
-	p.streamChecks = streams.NewScheduler(streams.SchedulerConfig{
-		Items: s, Nodes: p.nodes, AppendEvents: p.events.Append, Timeout: 2 * storeTimeout, Now: time.Now, Log: log,
+	scheduler := streams.NewScheduler(streams.SchedulerConfig{
+		Items: s, Nodes: p.nodes, AppendEvents: p.events.Append, Timeout: 2 * storeTimeout, Now: time.Now,
 	})
 	p.streams = streams.New(streams.Config{
-		Store: s, Publish: p.hub.Publish, Schedule: p.streamChecks.Add, Now: time.Now,
+		Store: s, Publish: p.hub.Publish, Schedule: scheduler.Add, Now: time.Now,
 		Limits: func(string) streams.Limits { return streams.Limits{MaxBytes: 1 << 20, Lifetime: keep} },
 	})
 	p.hub.SetStreams(p.streams)
+	scheduler.Serve(p.jobs, p.streams)
 }
 
 // A reminder is a scheduled push, whose payload is its name.

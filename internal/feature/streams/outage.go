@@ -2,6 +2,7 @@ package streams
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,23 +14,40 @@ import (
 const maxRecoveryTime = time.Minute
 
 // An outageWatch finds out since when writers have been able to append, as far as the leader can
-// tell. Only the goroutine of Scheduler.Run changes it, except for sawSlowCheck.
+// tell.
 type outageWatch struct {
+	mu           sync.Mutex
 	workingSince time.Time
-	nextScan     time.Time // when the leader intends to scan the schedule again
+	lastProgress time.Time // when the leader last used the schedule
 	members      []string
 	sawSlowCheck atomic.Bool // a check has succeeded, but has taken longer than scanInterval
 }
 
-// noteScan records that the leader has just scanned the schedule, with the result err. A late scan
+func (w *outageWatch) since() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.workingSince
+}
+
+// noteProgress keeps the time that failing checks have taken from counting as an outage.
+func (w *outageWatch) noteProgress(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lastProgress = now
+}
+
+// noteCall records that the leader has just used the schedule, with the result err. A late call
 // means that the store has hung, or that this node has started, was frozen or has become the
 // leader. A change of the members may follow the failure of a stream's owner.
-func (w *outageWatch) noteScan(cfg *SchedulerConfig, err error) {
+func (w *outageWatch) noteCall(cfg *SchedulerConfig, err error) {
 	if health, ok := cfg.Items.(store.Health); ok && err == nil {
 		err = health.Healthy()
 	}
 	now, members := cfg.Now(), cfg.Nodes.Members()
-	if w.sawSlowCheck.Swap(false) || err != nil || now.Sub(w.nextScan) > scanInterval || !slices.Equal(members, w.members) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.sawSlowCheck.Swap(false) || err != nil || now.Sub(w.lastProgress) > 2*scanInterval || !slices.Equal(members, w.members) {
 		w.workingSince, w.members = now, members
 	}
+	w.lastProgress = now
 }

@@ -2,7 +2,6 @@ package streams_test
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -41,12 +40,12 @@ func (s *scheduleStore) Members() []string {
 // startScheduler runs a scheduler until the test ends, and gives it an entry for each key.
 func (f *fixture) startScheduler(checker streams.Checker, keys ...string) *scheduleStore {
 	items := &scheduleStore{lossyStore: f.store, Single: peers.Single{Name: "n1"}}
-	s := streams.NewScheduler(streams.SchedulerConfig{Items: items, Nodes: items, Timeout: time.Minute, Now: f.now, Log: slog.New(slog.DiscardHandler)})
+	s := streams.NewScheduler(streams.SchedulerConfig{Items: items, Nodes: items, Timeout: time.Minute, Now: f.now})
 	for _, key := range keys {
 		f.wantError("add", s.Add(f.ctx, key, f.now().Add(time.Second)), nil)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { s.Run(f.ctx, checker) })
+	running.Go(func() { runScheduler(f.ctx, s, items, checker) })
 	f.t.Cleanup(running.Wait)
 	return items
 }

@@ -3,10 +3,7 @@ package streams
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -14,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/base/metric"
-	"gopush/internal/base/pace"
 	"gopush/internal/base/parallel"
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -27,11 +24,11 @@ import (
 const (
 	dueSet = "streams:due"
 
-	scanInterval = time.Second
-	scanItems    = 256
+	scanInterval = jobs.PollInterval
+	pageItems    = 256
+	overdueAfter = time.Minute
 	maxChecks    = 32 // concurrent checks
-	// retryDelay postpones the entry of a stream whose check has failed, so that it delays no
-	// others.
+	// retryDelay is the time between two checks of a stream that does not exist yet.
 	retryDelay = 2 * time.Second
 	// creationTime is how long a stream may take to appear after its entry was added.
 	creationTime = time.Minute
@@ -46,7 +43,6 @@ type SchedulerConfig struct {
 	AppendEvents func(ctx context.Context, events ...events.Event) error
 	Timeout      time.Duration // limits each check, and each call of the store
 	Now          func() time.Time
-	Log          *slog.Logger
 }
 
 // A Checker applies the deadlines of a stream; see Service.Check.
@@ -58,14 +54,12 @@ type Checker interface {
 // removes the streams that have expired.
 type Scheduler struct {
 	cfg                 SchedulerConfig
-	streams             Checker // set by Run
+	streams             Checker // set by Serve
 	outages             outageWatch
-	from                string // the name at which the next scan of the schedule begins
 	abandoned, failures atomic.Int64
-	warnings            pace.Throttle
 }
 
-// NewScheduler returns a Scheduler. Call Run to start it.
+// NewScheduler returns a Scheduler. Call Serve to start it.
 func NewScheduler(cfg SchedulerConfig) *Scheduler { return &Scheduler{cfg: cfg} }
 
 // Register registers the metrics of s.
@@ -103,22 +97,18 @@ func (e *dueEntry) code(c *codec) {
 	c.time(&e.overdue.written)
 }
 
-func dueName(at time.Time, key string) string {
-	return string(binary.BigEndian.AppendUint64(nil, uint64(max(at.UnixMilli(), 0)))) + key
-}
-
 func (e *dueEntry) item() store.Item {
 	var value codec
 	e.code(&value)
 	// The time is rounded up, so that the stream's deadline has passed when the entry is due.
-	return store.Item{Set: dueSet, Name: dueName(e.at.Add(time.Millisecond-1), e.key), Value: value.out}
+	return store.Item{Set: dueSet, Name: jobs.Millis.Prefix(e.at.Add(time.Millisecond-1)) + e.key, Value: value.out}
 }
 
 func parseDueEntry(it *store.Item) (e dueEntry, ok bool) {
 	if len(it.Name) <= 8 {
 		return e, false
 	}
-	e.key, e.at = it.Name[8:], time.UnixMilli(int64(binary.BigEndian.Uint64([]byte(it.Name))))
+	e.key, e.at = it.Name[8:], jobs.Millis.Due(it.Name)
 	value := codec{isReading: true, in: string(it.Value)}
 	e.code(&value)
 	return e, !value.failed
@@ -130,70 +120,50 @@ func (s *Scheduler) Add(ctx context.Context, key string, at time.Time) error {
 	return s.cfg.Items.PutItems(ctx, []store.Item{e.item()})
 }
 
-// Run checks the streams that are due while this node is the leader. It returns when ctx ends.
-func (s *Scheduler) Run(ctx context.Context, streams Checker) {
+// Serve makes the runner check the streams that are due.
+func (s *Scheduler) Serve(runner *jobs.Runner, streams Checker) {
 	s.streams = streams
-	peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: func(context.Context) time.Duration { return scanInterval }})
+	runner.Add(jobs.Queue{
+		Name: "streams", Set: dueSet, Leader: events.Key, Now: s.cfg.Now, Overdue: overdueAfter, Observe: s.observe,
+		Handle: s.handlePage, PageSize: pageItems, MaxJobs: func() int { return 4 * pageItems },
+	})
 }
 
-// work checks the first streams that are due, and returns the time until more may be due.
-func (s *Scheduler) work(ctx context.Context) (pause time.Duration) {
-	pause, err := s.checkDue(ctx)
+func (s *Scheduler) observe(err error) {
 	if err != nil {
-		s.noteFailure(ctx, err)
-		pause = scanInterval
+		s.failures.Add(1)
 	}
-	s.outages.nextScan = s.cfg.Now().Add(pause)
-	return pause
+	s.outages.noteCall(&s.cfg, err)
 }
 
-func (s *Scheduler) checkDue(ctx context.Context) (pause time.Duration, err error) {
-	now := s.cfg.Now()
-	listCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-	defer cancel()
-	items, err := s.cfg.Items.ListItems(listCtx, dueSet, s.from, dueName(now.Add(scanInterval), ""), scanItems)
-	s.from = ""
-	if s.outages.noteScan(&s.cfg, err); err != nil || len(items) == 0 {
-		return scanInterval, err
-	}
-	if e, ok := parseDueEntry(&items[0]); ok && e.at.After(now) {
-		return e.at.Sub(now), nil
-	}
-	notDue := dueName(now.Add(time.Millisecond), "")
-	items = slices.DeleteFunc(items, func(it store.Item) bool { return it.Name >= notDue })
-	next := make([]store.Item, len(items))
-	_ = parallel.Each(len(items), maxChecks, func(i int) error { // A failure postpones its entry.
-		if e, ok := parseDueEntry(&items[i]); ok && s.check(ctx, &e) {
-			next[i] = e.item()
+// handlePage checks streams one by one, because each check goes to the owner of its key.
+func (s *Scheduler) handlePage(ctx context.Context, p *jobs.Page) error {
+	defer func() { s.outages.noteProgress(s.cfg.Now()) }()
+	return parallel.Each(len(p.Jobs), maxChecks, func(i int) error {
+		j := p.Jobs[i]
+		e, ok := parseDueEntry(&j.Item)
+		if !ok {
+			return nil
+		}
+		again, err := s.check(ctx, &e)
+		if again {
+			j.Next = []store.Item{e.item()}
+		}
+		if err != nil {
+			s.failures.Add(1)
+			j.Keep, j.Err = true, fmt.Errorf("check %q: %w", e.key, err)
 		}
 		return nil
 	})
-	err = s.replace(ctx, items, slices.DeleteFunc(next, func(it store.Item) bool { return it.Set == "" }))
-	if err != nil && len(items) == scanItems {
-		// A full store cannot move the entries. They must not hide those of expired streams.
-		s.from = store.NameAfter(items[len(items)-1].Name)
-	}
-	return 0, err
-}
-
-func (s *Scheduler) replace(ctx context.Context, old, next []store.Item) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-	defer cancel()
-	if len(next) > 0 {
-		if err := s.cfg.Items.PutItems(ctx, next); err != nil {
-			return err
-		}
-	}
-	return s.cfg.Items.DeleteItems(ctx, old)
 }
 
 // check checks the stream of e, and reports whether it must be checked again. If so, it sets e.at
-// to a time in the future.
-func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
+// to a time in the future, unless the check has failed.
+func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool, err error) {
 	checkCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	began := s.cfg.Now()
-	st, next, err := s.streams.Check(checkCtx, e.key, s.outages.workingSince, func(st *State) error { return s.noteOverdue(checkCtx, e, st) })
+	st, next, err := s.streams.Check(checkCtx, e.key, s.outages.since(), func(st *State) error { return s.noteOverdue(checkCtx, e, st) })
 	if err == nil || isNotFound(err) {
 		err = cmp.Or(s.settle(checkCtx, e, &st), err)
 	}
@@ -204,18 +174,17 @@ func (s *Scheduler) check(ctx context.Context, e *dueEntry) (again bool) {
 	switch {
 	case isNotFound(err):
 		e.at = now.Add(retryDelay)
-		return now.Sub(e.added) < creationTime
+		return now.Sub(e.added) < creationTime, nil
 	case err != nil:
-		s.noteFailure(ctx, fmt.Errorf("check %q: %w", e.key, err))
-		e.at = now.Add(retryDelay)
+		return true, err
 	case next.IsZero():
-		return false
+		return false, nil
 	case next.After(now):
 		e.at = next
 	default: // The key's owner waits for a second check, or its clock is behind that of this node.
 		e.at = now.Add(scanInterval)
 	}
-	return true
+	return true, nil
 }
 
 // noteOverdue saves in e that the stream st is about to be closed as abandoned.
@@ -260,13 +229,4 @@ func (s *Scheduler) report(ctx context.Context, e *dueEntry, a abandonment) erro
 	s.abandoned.Add(1)
 	e.reported, e.overdue = a.id, abandonment{}
 	return nil
-}
-
-func (s *Scheduler) noteFailure(ctx context.Context, err error) {
-	if ctx.Err() != nil {
-		return
-	}
-	if s.failures.Add(1); s.warnings.Allow(time.Minute) {
-		s.cfg.Log.Warn("the writer timeouts and the expiry of streams are delayed", "err", err)
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/streams"
 	"gopush/internal/message"
 	"gopush/internal/peers"
@@ -31,7 +32,7 @@ func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
 		defer items.Close()
 		var attempts []events.Event
 		s := streams.NewScheduler(streams.SchedulerConfig{
-			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Second, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Second, Now: time.Now,
 			AppendEvents: func(_ context.Context, e ...events.Event) error {
 				if attempts = append(attempts, e...); len(attempts) == 1 {
 					return message.ErrUnknown
@@ -47,7 +48,7 @@ func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		s.Run(ctx, checkFunc(func(key string) (streams.State, time.Time, error) {
+		runScheduler(ctx, s, items, checkFunc(func(key string) (streams.State, time.Time, error) {
 			switch {
 			case time.Now().Before(due):
 				t.Errorf("%s was checked before it was due", key)
@@ -79,13 +80,14 @@ func testReportAfterDeletion(t *testing.T) {
 	lead := func(items store.Items, appendEvents func(e events.Event) error) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
 		defer stop()
-		streams.NewScheduler(streams.SchedulerConfig{
-			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Minute, Now: f.now, Log: slog.New(slog.DiscardHandler),
+		s := streams.NewScheduler(streams.SchedulerConfig{
+			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Minute, Now: f.now,
 			AppendEvents: func(_ context.Context, e ...events.Event) error {
 				stop()
 				return appendEvents(e[0])
 			},
-		}).Run(ctx, f.Service)
+		})
+		runScheduler(ctx, s, items, f.Service)
 	}
 	c := plainStream()
 	c.WriterTimeout, c.Payload = time.Hour, []byte("abc")
@@ -120,4 +122,11 @@ func (c *crashingItems) PutItems(ctx context.Context, items []store.Item) error 
 		return store.ErrUnavailable
 	}
 	return c.Items.PutItems(ctx, items)
+}
+
+// runScheduler runs s until ctx ends.
+func runScheduler(ctx context.Context, s *streams.Scheduler, items store.Items, checker streams.Checker) {
+	runner := jobs.New(jobs.Config{Items: items, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler)})
+	s.Serve(runner, checker)
+	runner.Run(ctx)
 }

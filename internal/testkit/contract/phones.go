@@ -20,7 +20,7 @@ func phonePaths() []*Path {
 	return []*Path{
 		{
 			Name: "phone", Kind: Notification, EnablesWakeUps: true, Accepts: tokensAndCookies &^ RegisteredToken, UsesPhone: true, IsCharged: true,
-			Covers: []string{"package feature/notify/provider"},
+			Covers: []string{"package feature/notify/provider", "package feature/notify/devices", "package feature/notify/audience", "package feature/notify/send"},
 			ask: func(c *Client) bool { // The position makes the user a member of the key.
 				return request("POST")(c) && c.request("POST", fmt.Sprintf("/v1/ack/%s?id=%d", c.escapedKey(), c.Latest.ID), "").finish()
 			},

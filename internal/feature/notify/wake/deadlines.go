@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"gopush/internal/base/promise"
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
 	"gopush/internal/store"
-	"gopush/internal/store/itemqueue"
 )
 
-// deadlineSet holds the deadlines, as a queue of package itemqueue.
-const deadlineSet = "wake:deadlines"
+// DeadlineSet holds the deadlines, as a queue of package jobs.
+const DeadlineSet = "wake:deadlines"
 
 // sortable encodes n in 8 bytes whose byte order is the order of the numbers. n must not be
 // negative.
@@ -37,18 +37,20 @@ func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadlin
 func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 	now := s.cfg.Now()
 	s.Stats.Deadlines.Add(int64(len(deadlines)))
-	slices.SortFunc(deadlines, func(a, b message.Deadline) int { return cmp.Compare(a.Delay, b.Delay) })
+	slices.SortFunc(deadlines, func(a, b message.Deadline) int {
+		return cmp.Or(cmp.Compare(a.Delay, b.Delay), cmp.Compare(nameSuffix(a), nameSuffix(b)))
+	})
 	var items []store.Item
 	for len(deadlines) > 0 {
 		n := 1
-		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay {
+		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && deadlines[n].IsBulk == deadlines[0].IsBulk {
 			n++
 		}
 		items = append(items, deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n]))
 		deadlines = deadlines[n:]
 	}
 	if !promise.WakeUps.IsKept() {
-		time.AfterFunc(itemqueue.DueTime(&items[0]).Sub(now), func() { _ = s.cfg.Store.PutItems(context.Background(), items) })
+		time.AfterFunc(jobs.Millis.Due(items[0].Name).Sub(now), func() { _ = s.cfg.Store.PutItems(context.Background(), items) })
 		return nil
 	}
 	return items
@@ -58,9 +60,22 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 // The argument "misses" says how often the leader has already looked for their messages without
 // finding them.
 func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store.Item {
-	name := itemqueue.TimePrefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
-	return store.Item{Set: deadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
+	name := jobs.Millis.Prefix(due.Add(time.Millisecond)) + sortable(rand.Int64()) + nameSuffix(deadlines[0])
+	return store.Item{Set: DeadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
+
+// The name of an item is its time and a random number. One more byte marks bulk deadlines, which nodes
+// before 0.6.0 ignore.
+const plainNameBytes = 16
+
+func nameSuffix(d message.Deadline) string {
+	if d.IsBulk {
+		return "b"
+	}
+	return ""
+}
+
+func hasBulkDeadlines(it *store.Item) bool { return len(it.Name) > plainNameBytes }
 
 // deadlineFormat is the first byte of the value of a store item with deadlines. The second byte
 // says how often their messages were not found. The deadlines follow, each as its message ID in 8

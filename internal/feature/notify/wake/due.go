@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
-	"gopush/internal/store/itemqueue"
 )
 
 // maxSearchedItems is the maximum number of store items that Due reads in each of its two searches:
@@ -23,8 +23,8 @@ func (s *Service) Due(ctx context.Context, key string, from, to int64) (map[int6
 	}
 	due := map[int64]time.Time{}
 	expected := message.IDTime(max(from, 0)).Add(s.cfg.Namespaces().For(key).WakeAfter)
-	for _, start := range []string{"", itemqueue.TimePrefix(expected)} {
-		items, err := s.cfg.Store.ListItems(ctx, deadlineSet, start, "", maxSearchedItems)
+	for _, start := range []string{"", jobs.Millis.Prefix(expected)} {
+		items, err := s.cfg.Store.ListItems(ctx, DeadlineSet, start, "", maxSearchedItems)
 		if err != nil {
 			return nil, fmt.Errorf("read deadlines: %w", err)
 		}
@@ -33,7 +33,7 @@ func (s *Service) Due(ctx context.Context, key string, from, to int64) (map[int6
 			misses, deadlines, _ := decodeDeadlines(items[i].Value)
 			for _, d := range deadlines {
 				if misses == 0 && d.Key == key && from <= d.ID && d.ID <= to {
-					due[d.ID] = itemqueue.DueTime(&items[i])
+					due[d.ID] = jobs.Millis.Due(items[i].Name)
 				}
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
+	"gopush/internal/feature/notify"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -35,7 +36,7 @@ func (s *Service) EraseUser(ctx context.Context, user string, keys []string) err
 			return err
 		}
 		return s.eachPage(ctx, "results", keys[i], end, func(items []store.Item) error {
-			userAt := len(nameOf(keys[i], 0))
+			userAt := len(notify.NameOf(keys[i], 0))
 			return s.deleteAny(ctx, slices.DeleteFunc(items, func(it store.Item) bool {
 				return !strings.HasPrefix(it.Name[min(userAt, len(it.Name)):], user+"\x00")
 			}))
@@ -63,7 +64,7 @@ func (s *Service) EraseKeys(ctx context.Context, keys []string) error {
 	last := message.IDAt(s.cfg.Now())
 	isErased := func(d message.Deadline) bool { return d.ID <= last && slices.Contains(keys, d.Key) }
 	for from := ""; len(keys) > 0 && time.Now().Before(end); {
-		items, err := s.cfg.Store.ListItems(ctx, deadlineSet, from, "", erasePage)
+		items, err := s.cfg.Store.ListItems(ctx, DeadlineSet, from, "", erasePage)
 		for i := 0; i < len(items) && err == nil; i++ {
 			err = s.eraseDeadlines(ctx, items[i], isErased)
 		}
@@ -96,7 +97,7 @@ func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased fu
 // eachPage calls visit with the items of the given kind that belong to key, until the time "end".
 func (s *Service) eachPage(ctx context.Context, kind, key string, end time.Time, visit func([]store.Item) error) error {
 	for from := key + "\x00"; time.Now().Before(end); {
-		items, err := s.cfg.Store.ListItems(ctx, setOf(kind, key), from, key+"\x01", erasePage)
+		items, err := s.cfg.Store.ListItems(ctx, notify.SetOf(kind, key), from, key+"\x01", erasePage)
 		if err != nil || len(items) == 0 {
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -12,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/positions"
 	"gopush/internal/message"
-	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -25,26 +24,22 @@ type rooms struct {
 	*wake.Service
 	store   *memory.Store
 	members []string      // of every key
-	latency time.Duration // for each thousand members that the notifier reads
+	latency time.Duration // for each thousand users who are notified
 
 	mu       sync.Mutex
 	badStep  string
-	notified []string // the key of each call of Notify
+	notified []string // the key of each notification
+	users    int      // in all notifications
 }
 
 var errBadKey = errors.New("the data of the key is damaged")
 
 func (r *rooms) start(t *testing.T) {
 	r.store = memory.New(memory.Config{})
-	r.Service = wake.New(wake.Config{
-		Store: r.store, StoreTimeout: time.Second, Readers: 1, Now: time.Now, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler),
-		Positions: func(_ context.Context, keys []string) ([][]positions.UserPosition, error) {
-			return make([][]positions.UserPosition, len(keys)), r.check("positions", keys...)
-		},
-	})
-	r.SetNotifier(r)
+	cfg := newConfig(r.store, r.readMembers, r)
+	r.Service = wake.New(cfg)
 	var running sync.WaitGroup
-	running.Go(func() { r.Run(t.Context()) })
+	running.Go(func() { cfg.Jobs.Run(t.Context()) })
 	t.Cleanup(func() {
 		running.Wait()
 		r.store.Close()
@@ -62,18 +57,28 @@ func (r *rooms) check(step string, keys ...string) error {
 
 func (*rooms) IsOn() bool { return true }
 
-func (r *rooms) Users(ctx context.Context, key string) ([]string, error) {
-	time.Sleep(r.latency * time.Duration(len(r.members)/1000))
-	return r.members, errors.Join(r.check("users", key), ctx.Err())
+func (r *rooms) readMembers(key string) (audience.Page, error) {
+	p := audience.Page{Members: map[string]int64{}}
+	for _, user := range r.members {
+		if p.Members[user] = 0; key == "urgent" { // This key has only one member.
+			break
+		}
+	}
+	return p, r.check("members", key)
 }
 
-func (r *rooms) Notify(_ context.Context, key string, _ []wake.Notification) error {
-	if err := r.check("notify", key); err != nil {
-		return err
+func (r *rooms) Notify(_ context.Context, all []notify.Notification) error {
+	for _, n := range all {
+		time.Sleep(r.latency * time.Duration(len(n.Users)) / 1000)
+		if err := r.check("notify", n.Key); err != nil {
+			return err
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notified = append(r.notified, key)
+	for _, n := range all {
+		r.notified, r.users = append(r.notified, n.Key), r.users+len(n.Users)
+	}
 	return nil
 }
 
@@ -82,7 +87,7 @@ func (r *rooms) push(t *testing.T, keys ...string) {
 	var deadlines []message.Deadline
 	for _, key := range keys {
 		m := message.Message{Key: key, ID: message.NextID(time.Now(), 0), Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
-		deadlines = append(deadlines, message.Deadline{Key: key, ID: m.ID, Delay: time.Second})
+		deadlines = append(deadlines, message.Deadline{Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes})
 		if err := r.store.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +109,7 @@ func (r *rooms) expectAfter(t *testing.T, d time.Duration, want ...string) {
 
 func TestFailingKeyDoesNotBlockOtherKeys(t *testing.T) {
 	t.Parallel()
-	for _, step := range []string{"positions", "users", "notify"} {
+	for _, step := range []string{"members", "notify"} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &rooms{members: []string{"ann"}, badStep: step}
 			r.start(t)
@@ -126,7 +131,7 @@ func TestFailingKeyDoesNotBlockOtherKeys(t *testing.T) {
 	}
 }
 
-func TestLargeRoomIsNotifiedOnceHoweverLongItTakes(t *testing.T) {
+func TestLargeRoomIsNotifiedOnceAndDelaysNoOtherKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := &rooms{latency: 5 * time.Second}
@@ -135,7 +140,10 @@ func TestLargeRoomIsNotifiedOnceHoweverLongItTakes(t *testing.T) {
 		}
 		r.start(t)
 		r.push(t, "large")
-		r.expectAfter(t, time.Minute, "large")
+		time.Sleep(2 * time.Second)
+		r.push(t, "urgent")
+		r.expectAfter(t, 1200*time.Millisecond, "urgent")
+		r.expectUsersAfter(t, time.Minute, 5001)
 	})
 }
 
@@ -157,4 +165,30 @@ func TestRecordsOfLargeRoomsExpireSooner(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (r *rooms) expectUsersAfter(t *testing.T, d time.Duration, want int) {
+	t.Helper()
+	time.Sleep(d)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.users != want {
+		t.Errorf("%d users were notified, want %d", r.users, want)
+	}
+}
+
+func TestBatchDelaysNoOtherKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := &rooms{members: []string{"ann"}, latency: 20 * time.Second}
+		r.start(t)
+		var keys []string
+		for i := range 2000 {
+			keys = append(keys, fmt.Sprint(i))
+		}
+		r.push(t, keys...)
+		r.push(t, "urgent")
+		r.expectAfter(t, 1500*time.Millisecond, "urgent")
+		r.expectUsersAfter(t, time.Minute, 2001)
+	})
 }

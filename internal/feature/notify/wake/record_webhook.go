@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify"
 	"gopush/internal/message"
 )
 
@@ -28,7 +29,7 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	if id == 0 {
 		// An event is removed some time after the webhook has accepted it.
 		if progress.LostUpTo < earliestEventID(&r.Record) && progress.Position >= message.IDAt(r.Time) {
-			r.Webhook = &Result{Receiver: "webhook"}
+			r.Webhook = &notify.Result{Receiver: "webhook"}
 		}
 		return nil
 	}
@@ -38,9 +39,9 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	// The last request contained this event, or it failed for earlier events and so delays this
 	// event too.
 	case a != nil && (a.After < id && id <= a.Last || r.IsEventWaiting && a.Error != ""):
-		r.Webhook = &Result{Receiver: "webhook", Time: a.Time, Status: a.Status, Error: a.Error}
+		r.Webhook = &notify.Result{Receiver: "webhook", Time: a.Time, Status: a.Status, Error: a.Error}
 	case !r.IsEventWaiting:
-		r.Webhook = &Result{Receiver: "webhook"}
+		r.Webhook = &notify.Result{Receiver: "webhook"}
 	}
 	return nil
 }
@@ -55,10 +56,12 @@ const (
 // findEvent returns the message ID under which the event of r is stored in events.Key, or 0 if it
 // does not find the event.
 func (s *Service) findEvent(ctx context.Context, r *Record) (int64, error) {
+	ctx, cancel := s.withCallTimeout(ctx)
+	defer cancel()
 	prefix := []byte(`{"id":"` + r.EventID + `"`)
 	from := earliestEventID(r)
 	for range searchPages {
-		found, err := s.cfg.Store.Range(ctx, events.Key, from, math.MaxInt64, false, searchPageEvents, searchPageBytes)
+		found, err := s.cfg.Messages.Store.Range(ctx, events.Key, from, math.MaxInt64, false, searchPageEvents, searchPageBytes)
 		if err != nil || len(found) == 0 {
 			return 0, err
 		}

@@ -1,7 +1,6 @@
 package wake_test
 
 import (
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/versions"
 	"gopush/internal/message"
-	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/testkit/testenv"
@@ -26,7 +24,7 @@ func TestReplacingNeitherLosesNorPostponesNorAddsWakeUps(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, v := newFixtureWithVersions(t)
 			back := time.Now().Add(outage)
-			time.AfterFunc(outage, func() { f.Run(t.Context()) })
+			time.AfterFunc(outage, func() { f.runner.Run(t.Context()) })
 			var want []time.Time // the deadlines that cause wake-ups
 			for range 50 {
 				if len(want) == 0 || time.Now().After(want[len(want)-1]) {
@@ -56,10 +54,9 @@ func newFixtureWithVersions(t *testing.T) (*fixture, *versions.Service) {
 	v := versions.New(versions.Config{
 		Store: f.store, Remove: f.store.Delete, MaxStored: func(string) int { return 0 }, Timeout: time.Second, Now: time.Now,
 	})
-	f.Service = wake.New(wake.Config{
-		Store: f.store, StoreTimeout: time.Second, Readers: 1, Positions: f.highest, AppendEvents: f.append, Now: time.Now,
-		Current: v.Current, HasWebhook: func() bool { return false }, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler),
-	})
+	cfg := newConfig(f.store, f.members, f)
+	cfg.AppendEvents, cfg.Messages.Current = f.append, v.Current
+	f.Service, f.runner = wake.New(cfg), cfg.Jobs
 	return f, v
 }
 

@@ -2,8 +2,8 @@
 // message in time.
 //
 //	owner of the key:  deadline ──> store, then message ──> store
-//	leader:  due deadlines ──> compare with positions ──> record ──┬──> message.unacknowledged
-//	                                                               └──> Notifier
+//	leader:  due deadlines ──> look at their audience ──> record ──┬──> message.unacknowledged
+//	                                                               └──> package send
 //
 // A deadline is never stored after its message, so no message is without its deadline. The leader
 // of package events removes a deadline only after everything that follows from it is stored, so any
@@ -25,42 +25,44 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/peers"
 	"gopush/internal/store"
-	"gopush/internal/store/itemqueue"
+	"gopush/internal/store/timed"
 )
 
-// Store is the part of the store that a Service uses.
-type Store interface {
-	store.Items
-	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
+// Audience is the part of audience.Audience that the package uses.
+type Audience interface {
+	Sync(ctx context.Context) error
+	List(ctx context.Context, queries []audience.Query) ([]audience.Page, error)
+	Walk(ctx context.Context, key string, visit func(audience.Page) error) error
+	Find(ctx context.Context, key string, users []string) (audience.Page, error)
+	Dismissals(ctx context.Context, queries []positions.DismissalQuery) ([][]positions.Dismissal, error)
+}
+
+// Sender is the part of send.Service that the package uses.
+type Sender interface {
+	IsOn() bool
+	Notify(ctx context.Context, notifications []notify.Notification) error
 }
 
 // Config configures a Service. All fields are required, except where a comment says otherwise.
 type Config struct {
-	Store        Store
-	StoreTimeout time.Duration
-	Readers      int // how many keys of a group the service reads from the store at once
-	// Positions returns, for each key, the users who have a position in it, with the highest ID
-	// that each has acknowledged; see positions.Service.Highest.
-	Positions  func(ctx context.Context, keys []string) ([][]positions.UserPosition, error)
-	Namespaces func() *namespace.Table
-	Nodes      peers.Nodes
+	Jobs     *jobs.Runner
+	Audience Audience
+	Sender   Sender
+	Messages *notify.Messages
 
-	// Banned returns those of the given users who must not be woken; see users.Service.Banned. It
-	// may be nil.
-	Banned func(ctx context.Context, users []string) ([]string, error)
-	// ReservedFor returns the users for whom a key is reserved; see auth.Access.ReservedFor. It may
-	// be nil.
-	ReservedFor func(key string) []string
-	// Dismissals is positions.Service.Dismissals. Current returns the current version of a message
-	// that has been replaced or edited, or nil. Both fields may be nil.
-	Dismissals func(ctx context.Context, m *message.Message, owners []message.Holder) ([]positions.Dismissal, error)
-	Current    func(ctx context.Context, key string, id int64) (*message.Message, error)
+	Store        store.Items
+	StoreTimeout time.Duration
+	Namespaces   func() *namespace.Table
+	Nodes        peers.Nodes
 
 	// AppendEvents stores events for the backend; see events.Log.Append. It is nil if events are
 	// off.
@@ -81,26 +83,35 @@ type Config struct {
 type Service struct {
 	Stats Stats
 
-	cfg      Config
-	notifier Notifier // nil if there is none
-
-	// Only Run uses the following fields.
-	scanner  itemqueue.Scanner
-	failures int // consecutive failed attempts
+	cfg   Config
+	large chan struct{} // see notify.Messages.NewReader
 }
 
-// New returns a Service. Call Run to start it.
+const (
+	// callTimeouts is the time limit for one step of a wake-up, in multiples of store_timeout. A
+	// wake-up as a whole has no limit, because a room that is too large for it would fail forever.
+	callTimeouts     = 10
+	maxLargeMessages = 8
+)
+
+// New returns a Service, and adds its queue to the runner.
 func New(cfg Config) *Service {
-	cfg.Store = newTimedStore(cfg.Store, callTimeouts*cfg.StoreTimeout)
-	return &Service{cfg: cfg, scanner: itemqueue.Scanner{Items: cfg.Store, Set: deadlineSet}}
+	cfg.Store = timed.Items(cfg.Store, callTimeouts*cfg.StoreTimeout)
+	s := &Service{cfg: cfg, large: make(chan struct{}, maxLargeMessages)}
+	s.Stats.runner = cfg.Jobs
+	cfg.Jobs.Add(jobs.Queue{
+		Name: QueueName, Set: DeadlineSet, Leader: events.Key, Now: cfg.Now, HasBulk: true,
+		Handle: s.handlePage, PageSize: pageItems, Overdue: overdueAfter, Observe: s.Stats.countFailure,
+		IsOn: s.hasReceiver, // Otherwise the deadlines wait until a reload adds one.
+	})
+	return s
 }
 
-// SetNotifier makes the service pass wake-ups to n, in addition to any events for the backend. It
-// must be called before the node runs.
-func (s *Service) SetNotifier(n Notifier) { s.notifier = n }
+func (s *Service) withCallTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, callTimeouts*s.cfg.StoreTimeout)
+}
 
-func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.hasNotifier() }
-func (s *Service) hasNotifier() bool { return s.notifier != nil && s.notifier.IsOn() }
+func (s *Service) hasReceiver() bool { return s.cfg.AppendEvents != nil || s.cfg.Sender.IsOn() }
 
 // Delay returns the time within which the message of p must be acknowledged, or 0 if the message
 // gets no deadline. If p itself sets a wake_after that cannot work, the error wraps
@@ -134,9 +145,4 @@ func (s *Service) checkDelay(p *message.Push) error {
 		return fmt.Errorf("%w: %v", message.ErrWakeAfter, err)
 	}
 	return nil
-}
-
-// Run acts on deadlines while this node is the leader. It returns when ctx ends.
-func (s *Service) Run(ctx context.Context) {
-	peers.Lead(ctx, s.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: s.standBy})
 }

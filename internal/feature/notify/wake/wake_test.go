@@ -1,11 +1,12 @@
 package wake_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -14,11 +15,12 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
-	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -31,9 +33,10 @@ const (
 // fixture is a running Service for one key, with a simulated clock. It is also its notifier.
 type fixture struct {
 	*wake.Service
-	t     *testing.T
-	store *memory.Store
-	ids   []int64 // of the messages
+	runner *jobs.Runner
+	t      *testing.T
+	store  *memory.Store
+	ids    []int64 // of the messages
 
 	mu          sync.Mutex
 	positions   map[string]int64
@@ -58,15 +61,12 @@ func run(t *testing.T, users []string, test func(*fixture)) {
 			f.positions[user] = 0
 		}
 		table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: key, WakeAfter: new(delay)})
-		f.Service = wake.New(wake.Config{
-			Store: f.store, StoreTimeout: time.Second, Readers: 1, Positions: f.highest, AppendEvents: f.append, Now: time.Now,
-			Namespaces: func() *namespace.Table { return table }, Nodes: peers.Single{Name: "n1"},
-			Log: slog.New(slog.DiscardHandler),
-		})
-		f.SetNotifier(f)
+		cfg := newConfig(f.store, f.members, f)
+		cfg.AppendEvents, cfg.Namespaces = f.append, func() *namespace.Table { return table }
+		f.Service, f.runner = wake.New(cfg), cfg.Jobs
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { f.Run(ctx) })
+		running.Go(func() { f.runner.Run(ctx) })
 		defer running.Wait()
 		defer cancel()
 		test(f)
@@ -79,14 +79,14 @@ func (f *fixture) locked(do func()) {
 	do()
 }
 
-func (f *fixture) highest(context.Context, []string) ([][]positions.UserPosition, error) {
+func (f *fixture) members(string) (audience.Page, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var all []positions.UserPosition
-	for user, id := range f.positions {
-		all = append(all, positions.UserPosition{User: user, ID: id})
+	p := audience.Page{Members: maps.Clone(f.positions), HasAnonymousBrowsers: slices.Contains(f.subscribers, "")}
+	for _, user := range f.subscribers {
+		p.Members[user] = f.positions[user]
 	}
-	return [][]positions.UserPosition{all}, nil
+	return p, nil
 }
 
 func (f *fixture) append(_ context.Context, all ...events.Event) error {
@@ -105,12 +105,7 @@ func (f *fixture) append(_ context.Context, all ...events.Event) error {
 
 func (*fixture) IsOn() bool { return true }
 
-func (f *fixture) Users(context.Context, string) (users []string, _ error) {
-	f.locked(func() { users = f.subscribers })
-	return users, nil
-}
-
-func (f *fixture) Notify(_ context.Context, _ string, all []wake.Notification) error {
+func (f *fixture) Notify(_ context.Context, all []notify.Notification) error {
 	for _, n := range all {
 		f.locked(func() { f.notified = append(f.notified, n.Users...) })
 	}
@@ -286,7 +281,10 @@ func TestNotifierGetsTheUsersAndAddsResults(t *testing.T) {
 				f.t.Errorf("the notifier got %q", f.notified)
 			}
 		})
-		f.must(f.AddResults(ctx, key, f.ids[0], wake.Result{User: "browser", Status: 500}, wake.Result{User: "browser", Status: 201}))
+		for _, status := range []int{500, 201} {
+			result := notify.Result{User: "browser", Status: status}
+			f.must(f.store.PutItems(ctx, []store.Item{result.Item(key, f.ids[0])}))
+		}
 		reports, err := f.Reports(ctx, key, f.ids[1], f.ids[1])
 		if err != nil || len(reports) != 1 || len(reports[0].Results) != 1 || reports[0].Results[0].Status != 201 {
 			f.t.Errorf("Reports returns %+v, %v, want one with the latest result", reports, err)
@@ -310,6 +308,48 @@ func TestDelayOfANamespaceAppliesWhereItCanWork(t *testing.T) {
 			if got, err := f.Delay(&c.push); got != c.want || err != nil {
 				f.t.Errorf("Delay(%+v) = %v, %v, want %v", c.push, got, err, c.want)
 			}
+		}
+	})
+}
+
+func TestOvertakenDeadlineStillWakes(t *testing.T) {
+	run(t, []string{"a"}, func(f *fixture) {
+		ctx := f.t.Context()
+		f.push("")
+		held, err := f.store.ListItems(ctx, wake.DeadlineSet, "", "", 0)
+		f.must(errors.Join(err, f.store.DeleteItems(ctx, held)))
+		time.Sleep(2 * delay)
+		f.push("")
+		f.expectAfter(2*delay, "1-1 [a]")
+		f.must(f.store.PutItems(ctx, held))
+		f.expectAfter(delay, "1-1 [a]", "0-0 [a]")
+	})
+}
+
+// A new member moves the boundaries of the pages between two attempts.
+func TestRepeatedWakeUpOfALargeRoomKeepsItsEvents(t *testing.T) {
+	var users []string
+	for i := range audience.PageSize + 500 {
+		users = append(users, fmt.Sprintf("%04d", i))
+	}
+	run(t, users, func(f *fixture) {
+		f.locked(func() { f.failure = store.ErrUnknown })
+		f.push("")
+		time.Sleep(delay + 500*time.Millisecond)
+		f.locked(func() { f.failure, f.positions["0"] = nil, 0 })
+		time.Sleep(delay)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		eventOf := map[string]string{}
+		for _, e := range f.events {
+			for _, user := range e.Users {
+				if eventOf[user] = cmp.Or(eventOf[user], e.ID); eventOf[user] != e.ID {
+					f.t.Fatalf("%s is woken by two events", user)
+				}
+			}
+		}
+		if want := len(users) + 1; len(eventOf) != want || len(f.notified) != want {
+			f.t.Errorf("%d users are woken and %d notified, want %d", len(eventOf), len(f.notified), want)
 		}
 	})
 }

@@ -29,14 +29,14 @@ const (
 	maxNotificationBytes = maxBodyBytes - (saltBytes + 4 + 1 + publicKeyBytes) - 1 - tagBytes
 )
 
-// browserKeys are the keys for which the notifications of a subscription are encrypted.
-type browserKeys struct {
+// BrowserKeys are the keys for which the notifications of a subscription are encrypted.
+type BrowserKeys struct {
 	Public []byte `json:"p256dh"`
 	Auth   []byte `json:"auth"`
 }
 
 // encrypt returns the body of a request that only the browser can decrypt.
-func (k browserKeys) encrypt(notification []byte) ([]byte, error) {
+func (k BrowserKeys) encrypt(notification []byte) ([]byte, error) {
 	sender, err := ecdh.P256().GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (k browserKeys) encrypt(notification []byte) ([]byte, error) {
 
 // encryptWith implements RFC 8291, section 3.4. The key "sender" and the salt must be used only
 // once.
-func (k browserKeys) encryptWith(sender *ecdh.PrivateKey, salt, notification []byte) ([]byte, error) {
+func (k BrowserKeys) encryptWith(sender *ecdh.PrivateKey, salt, notification []byte) ([]byte, error) {
 	browser, err := ecdh.P256().NewPublicKey(k.Public)
 	if err != nil {
 		return nil, err

@@ -22,8 +22,8 @@ const (
 		"l95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN"
 )
 
-func rfcKeys() browserKeys {
-	return browserKeys{Public: decodeBase64(rfcBrowserPublic), Auth: decodeBase64(rfcAuthSecret)}
+func rfcKeys() BrowserKeys {
+	return BrowserKeys{Public: decodeBase64(rfcBrowserPublic), Auth: decodeBase64(rfcAuthSecret)}
 }
 
 func TestEncryptionMatchesRFC8291(t *testing.T) {
@@ -88,8 +88,8 @@ func TestTokenIsReusedUntilItIsOld(t *testing.T) {
 func FuzzPushSubscription(f *testing.F) {
 	f.Add([]byte(`{"endpoint":"https://a.example/x","keys":{"p256dh":"` + rfcBrowserPublic + `","auth":"` + rfcAuthSecret + `=="}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		p, _ := parsePushSubscription(body)
-		if keys, err := p.browserKeys(); err == nil {
+		p, _ := ParseSubscription(body)
+		if keys, err := p.BrowserKeys(); err == nil {
 			if _, err := keys.encrypt(nil); err != nil {
 				t.Errorf("the keys in %q are accepted, but useless: %v", body, err)
 			}

@@ -93,7 +93,7 @@ func TestClientChecksAddressAndCertificateAndFollowsNoRedirect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := (&browserProvider{client: newClient(service, roots)}).Send(t.Context(), nil, r)
+		a := (&Provider{client: newClient(service, roots)}).Send(t.Context(), nil, r)
 		if a.Err == nil || strings.Contains(a.Err.Error(), "secret") {
 			t.Fatalf("the error is %v, want one without the endpoint's path", a.Err)
 		}

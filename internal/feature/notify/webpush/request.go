@@ -17,24 +17,33 @@ import (
 
 	"gopush/internal/base/outbound"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/message"
 )
 
 // newClient returns the client for one push service. It follows no redirects and uses no proxy,
 // because either would bypass the checks of the URL and of the address.
 func newClient(service pushService, roots *x509.CertPool) *http.Client {
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return service.checkAddress(address) }}
-	return outbound.NewClient(outbound.Config{Dial: dialer.DialContext, Roots: roots, MaxConns: maxActiveJobs, MaxIdleConns: maxActiveJobs})
+	return outbound.NewClient(outbound.Config{Dial: dialer.DialContext, Roots: roots, MaxConns: 2 * MaxRequests, MaxIdleConns: MaxRequests})
 }
 
-// browserProvider is the provider.Provider for one push service of browsers.
-type browserProvider struct {
-	service *Service
-	client  *http.Client
+// Provider is the provider.Provider for one push service of browsers.
+type Provider struct {
+	Name       string
+	IsWildcard bool // clients choose a part of the host
+
+	protocol *Protocol
+	client   *http.Client
 }
 
 // Send implements provider.Provider.
-func (p *browserProvider) Send(ctx context.Context, _ *provider.Notification, r *http.Request) provider.Answer {
-	return provider.Post(ctx, p.client, r, func(response *http.Response, body []byte) provider.Answer { return newAnswer(r, response, body) })
+func (p *Provider) Send(ctx context.Context, n *provider.Notification, r *http.Request) provider.Answer {
+	a := provider.Post(ctx, p.client, r, func(response *http.Response, body []byte) provider.Answer { return newAnswer(r, response, body) })
+	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show that.
+	if a.Status == http.StatusRequestEntityTooLarge {
+		_, a.IsTooBig = encodeContent(n.Message, !n.OmitsContent)
+	}
+	return a
 }
 
 // topic returns the Topic header, with which a push service replaces an older notification of the
@@ -47,8 +56,8 @@ func topic(n *provider.Notification) string {
 }
 
 // NewRequest implements provider.Provider: RFC 8030, section 5.
-func (p *browserProvider) NewRequest(ctx context.Context, n *provider.Notification) (*http.Request, error) {
-	s := p.service
+func (p *Provider) NewRequest(ctx context.Context, n *provider.Notification) (*http.Request, error) {
+	s := p.protocol
 	to, err := s.services.parseEndpoint(n.Token)
 	if err != nil {
 		return nil, err
@@ -62,7 +71,7 @@ func (p *browserProvider) NewRequest(ctx context.Context, n *provider.Notificati
 		return nil, err
 	}
 	content, _ := encodeContent(n.Message, !n.OmitsContent)
-	keys := browserKeys{Public: n.PublicKey, Auth: n.AuthSecret}
+	keys := BrowserKeys{Public: n.PublicKey, Auth: n.AuthSecret}
 	body, err := keys.encrypt(content)
 	if err != nil {
 		return nil, err
@@ -90,13 +99,21 @@ func (p *browserProvider) NewRequest(ctx context.Context, n *provider.Notificati
 	return r, nil
 }
 
-// minTTL is the lowest value of the header TTL. RFC 8030 allows 0, but Microsoft answers 400 to it,
-// and Apple requires a positive number.
-const minTTL = time.Second
-
 // isFCM reports whether an endpoint belongs to Google's Firebase Cloud Messaging, or to a relay
 // that keeps its paths.
 func isFCM(endpoint *url.URL) bool {
 	host := endpoint.Hostname()
 	return strings.HasSuffix(host, ".googleapis.com") || strings.HasSuffix(host, ".google.com") || strings.HasPrefix(endpoint.Path, "/fcm/send/")
+}
+
+// encodeContent returns the JSON that the browser gets. It has the payload only if that fits.
+func encodeContent(m *message.Message, withPayload bool) (content []byte, hasMsg bool) {
+	head := message.AppendKey([]byte(`{"key":`), m.Key)
+	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
+	if withPayload {
+		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
+			return whole, true
+		}
+	}
+	return append(head, '}'), false
 }

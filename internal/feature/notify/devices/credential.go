@@ -1,0 +1,92 @@
+package devices
+
+import (
+	"errors"
+	"time"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/access/quota"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+)
+
+// A notification contains the message, and a subscription lasts much longer than a connection. So
+// the node decides again before each notification whether the client may still read the key.
+
+// Credential holds the facts about a client's credential that are needed to get a new grant
+// later. The credential cannot be derived from it.
+type Credential struct {
+	User     string `json:"user,omitempty"`
+	IssuedAt int64  `json:"issued_at,omitempty"` // see message.Identity
+	Meta     string `json:"meta,omitempty"`      // for the subscribe hook
+	// TokenHash is set if the credential is a token that gopush has registered.
+	TokenHash []byte `json:"token_hash,omitempty"`
+	// IsKeyJWT means that the credential is a JWT for the key, or that IsListed is set. If the
+	// credential expires, Expires is set.
+	IsKeyJWT bool      `json:"is_key_jwt,omitempty"`
+	Expires  time.Time `json:"expires,omitzero"`
+	IsListed bool      `json:"is_listed,omitempty"` // see grant.Claim
+	// SigningKey is set together with IsKeyJWT, except by nodes before 0.5.0.
+	SigningKey auth.SigningKeyID `json:"signing_key,omitempty"`
+}
+
+var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
+
+// maxMetaBytes limits credential.Meta, to keep stored subscriptions small. A larger value is left
+// out.
+const maxMetaBytes = 4 << 10
+
+// newCredential returns the facts about the credential of an admitted client.
+func (s *Service) newCredential(client grant.Grant) (c Credential, err error) {
+	pass := client.Pass()
+	c = credentialOf(pass.Bearer)
+	switch c.IsListed = client.Claim().IsListed; {
+	case auth.IsRegistered(pass):
+		c.TokenHash = pass.Hash[:]
+	case c.IsListed, pass.Proof() == message.TokenProof:
+		c.IsKeyJWT, c.SigningKey = true, s.cfg.Authority.JWT.SigningKeyOf(pass)
+		if pass.RecheckIn > 0 {
+			c.Expires = time.Now().Add(pass.RecheckIn)
+		}
+	}
+	if c.User == "" && c.TokenHash == nil {
+		return c, errAnonymous
+	}
+	return c, nil
+}
+
+// credentialOf returns the facts about a credential that names no key. The bearer may be nil.
+func credentialOf(b *message.Bearer) (c Credential) {
+	if b != nil {
+		c.User, c.IssuedAt = b.User, b.IssuedAt
+		if len(b.Meta) <= maxMetaBytes {
+			c.Meta = b.Meta
+		}
+	}
+	return c
+}
+
+// neededToken returns the hash of the registered token without which the client of g would have no
+// access, or nil.
+func (s *Service) neededToken(g grant.Grant) []byte {
+	pass := g.Pass()
+	asUser := grant.Claim{Key: g.Key(), Need: grant.Subscribe, Rules: grant.AnyProtocol, Pass: auth.AssumedPass(false, pass.Bearer)}
+	if !auth.IsRegistered(pass) || s.cfg.Authority.Verdict(asUser) >= auth.AskBackend {
+		return nil
+	}
+	return pass.Hash[:]
+}
+
+// Owner returns the user of c, or else its token.
+func (c *Credential) Owner() message.Holder {
+	if c.User != "" || len(c.TokenHash) != 32 {
+		return message.Holder{User: c.User}
+	}
+	return message.Holder{Token: message.TagOf([32]byte(c.TokenHash))}
+}
+
+// Payer returns the owner to whom the stored data of a subscription with c is charged.
+func (c *Credential) Payer() quota.Owner {
+	owner := c.Owner()
+	return quota.Owner{User: owner.User, Token: owner.Token}
+}

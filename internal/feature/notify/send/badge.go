@@ -1,0 +1,112 @@
+package send
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/provider"
+	"gopush/internal/message"
+)
+
+const (
+	// maxWaitingReaders limits the users whose badges wait to be queued. Further updates are dropped.
+	// So are those that wait during a crash, and the next notification corrects the badge.
+	maxWaitingReaders = 16_384
+	// badgeDelay lets the update for a later read replace that for an earlier one.
+	badgeDelay = time.Second
+	// badgeKeep is how long an update of a badge is retried.
+	badgeKeep = 24 * time.Hour
+)
+
+// NoteRead updates the badges on the phones of user, if key is the user's personal key. Call it on
+// every node. It does not block.
+func (s *Service) NoteRead(key, user string) {
+	if key == s.personalKey(user) && s.cfg.Nodes.Leads(events.Key) {
+		s.UpdateBadges(key)
+	}
+}
+
+// UpdateBadges updates the badges of the user whose personal key is key, if there is such a user.
+// Call it on one node. It does not block.
+func (s *Service) UpdateBadges(key string) {
+	prefix := s.personalKey("")
+	if user, ok := strings.CutPrefix(key, prefix); ok && prefix != "" && user != "" && slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
+		select {
+		case s.staleBadges <- user:
+		default:
+		}
+	}
+}
+
+func hasBadge(app *provider.App) bool { return app != nil && app.Badge }
+
+// personalKey returns the personal key of user, or "" if there are no personal keys.
+func (s *Service) personalKey(user string) string {
+	if prefix := s.cfg.Access().PersonalPrefix; prefix != "" {
+		return prefix + user
+	}
+	return ""
+}
+
+// runBadges queues jobs for the users of UpdateBadges, until ctx ends.
+func (s *Service) runBadges(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case first := <-s.staleBadges:
+			users := []string{first}
+			for len(users) < enqueueUsers && len(s.staleBadges) > 0 {
+				users = append(users, <-s.staleBadges)
+			}
+			s.noteError(ctx, s.enqueueBadges(ctx, users))
+		}
+	}
+}
+
+func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
+	slices.Sort(users)
+	now := time.Now()
+	var orders []order
+	for _, user := range slices.Compact(users) {
+		orders = append(orders, order{user: user, job: &job{
+			Key: s.personalKey(user), IsBadge: true, span: span{First: message.IDAt(now)},
+			Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep), IsBulk: len(users) >= message.BulkPushes,
+		}})
+	}
+	return s.enqueueOrders(ctx, orders)
+}
+
+// readBadge returns the number of unread messages in the personal key of the phone's user, or nil if
+// the phone gets no badge.
+func (a *attempt) readBadge(ctx context.Context) (*int, error) {
+	key := a.queue.personalKey(a.device.Credential.User)
+	if key == "" || !hasBadge(a.queue.app()) {
+		return nil, nil
+	}
+	unread, err := a.countUnread(ctx, key)
+	if errors.Is(err, message.ErrToken) {
+		return nil, nil
+	}
+	return unread, err
+}
+
+// countUnread counts the unread messages of key, or returns nil if the phone may not show their content.
+func (a *attempt) countUnread(ctx context.Context, key string) (*int, error) {
+	verdict, err := a.recheck(ctx, audience.NewTarget(key, a.device))
+	if err != nil || verdict.Err != nil {
+		return nil, err
+	}
+	credential := &verdict.Device.Credential
+	g, maySeePayload, err := a.queue.cfg.Audience.Grant(ctx, key, credential, true)
+	if err != nil || !maySeePayload {
+		return nil, err
+	}
+	unread, err := a.queue.cfg.Unread(ctx, g, credential.User)
+	return &unread, err
+}

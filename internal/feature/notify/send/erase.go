@@ -1,0 +1,63 @@
+package send
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/feature/notify/devices"
+	"gopush/internal/store"
+)
+
+const (
+	// eraseTime limits the search of the queues, which are ordered by time and not by user.
+	eraseTime = 2 * time.Second
+	erasePage = 1000
+)
+
+// EraseUser deletes the jobs, tickets and states of the devices of user, whose keys may contain the
+// user's ID. Call it after the devices have been removed. In very long queues, it leaves the jobs that
+// it has not reached in time, which are dropped when they are due.
+func (s *Service) EraseUser(ctx context.Context, user string) error {
+	var sets []string
+	for _, q := range s.queues {
+		sets = append(sets, q.set)
+	}
+	for _, known := range s.apps.Range {
+		q := known.(*queue)
+		sets = append(sets, q.set, ticketSet(q.name))
+	}
+	waitCtx, cancel := context.WithTimeout(ctx, eraseTime)
+	defer cancel()
+	_ = s.cfg.Jobs.AwaitPages(waitCtx, sets...) // A push service that hangs must not fail the erasure.
+	owner, end := devices.UserID(user), time.Now().Add(eraseTime)
+	err := parallel.Each(len(sets), len(sets), func(i int) error {
+		return s.deleteContaining(ctx, sets[i], []byte(`"subscription":"`+owner), end)
+	})
+	if err == nil {
+		err = s.deleteContaining(ctx, stateSetPrefix+owner, nil, time.Now().Add(eraseTime))
+	}
+	if err != nil {
+		return fmt.Errorf("erase the notifications of the user: %w", err)
+	}
+	return nil
+}
+
+// deleteContaining deletes the items of a set whose values contain text, until the given time.
+func (s *Service) deleteContaining(ctx context.Context, set string, text []byte, end time.Time) error {
+	for from := ""; ; {
+		items, err := s.cfg.Items.ListItems(ctx, set, from, "", erasePage)
+		if err != nil || len(items) == 0 {
+			return err
+		}
+		from = store.NameAfter(items[len(items)-1].Name)
+		isLast := len(items) < erasePage || time.Now().After(end)
+		items = slices.DeleteFunc(items, func(it store.Item) bool { return !bytes.Contains(it.Value, text) })
+		if err := s.cfg.Items.DeleteItems(ctx, items); err != nil || isLast {
+			return err
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package send
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"gopush/internal/feature/positions"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+)
+
+const (
+	searchPage = 32 // messages in one read
+	// maxLaterMessages limits the messages after a span among which a search looks for edits.
+	maxLaterMessages = 1024
+)
+
+// findMessage returns the current version of the oldest message of the job that still concerns the
+// device's owner, who has acknowledged the given position. If there is none, it looks among the messages
+// of the jobs that this one has replaced. It returns nil if nothing is left to show.
+func (a *attempt) findMessage(ctx context.Context, g grant.Grant, position int64) (*message.Message, error) {
+	m, err := grant.Use(g, grant.Subscribe, func(string) (*message.Message, error) {
+		for _, ids := range a.spans() {
+			s := search{attempt: a, ids: ids, through: max(position, ids.First-1)}
+			if s.find(ctx); s.isOver() {
+				return s.found, s.err
+			}
+		}
+		return nil, nil
+	})
+	if errors.Is(err, message.ErrToken) {
+		// This must not remove the subscription, because the next attempt may get a new grant.
+		err = fmt.Errorf("the grant has ended during the attempt: %v", err)
+	}
+	return m, err
+}
+
+// A search looks for the message to show in one span.
+type search struct {
+	*attempt
+	ids      span
+	through  int64 // the messages up to this ID need no notification
+	hasHoles bool  // messages after the first one are no longer stored
+
+	found *message.Message
+	err   error
+}
+
+func (s *search) isOver() bool { return s.found != nil || s.err != nil }
+
+func (s *search) find(ctx context.Context) {
+	if s.through < s.ids.First {
+		var first *message.Message
+		if first, s.err = s.messages.Current(ctx, s.Key, s.ids.First); first != nil {
+			s.consider(ctx, first)
+		}
+	}
+	for visited := max(s.ids.First, s.through); visited < s.ids.Last && !s.isOver(); {
+		visited = s.visitPage(ctx, visited)
+		visited = max(visited, s.through)
+	}
+	if s.hasHoles {
+		s.visitEdits(ctx)
+	}
+}
+
+func (s *search) readPage(ctx context.Context, after, last int64) (page []message.Message) {
+	page, s.err = s.messages.Range(ctx, message.RangeQuery{Key: s.Key, From: after + 1, To: last, Limit: searchPage})
+	return page
+}
+
+// visitPage considers the next messages of the span, and returns the ID of the last one.
+func (s *search) visitPage(ctx context.Context, visited int64) int64 {
+	page := s.readPage(ctx, visited, s.ids.Last)
+	if len(page) == 0 {
+		s.visitHole(ctx, s.ids.Last)
+		return s.ids.Last
+	}
+	for i := range page {
+		if page[i].Prev > visited {
+			s.visitHole(ctx, page[i].Prev)
+		}
+		s.considerNeighbour(ctx, &page[i])
+		visited = page[i].ID
+	}
+	return visited
+}
+
+// visitHole considers the current version of a message that is no longer stored.
+func (s *search) visitHole(ctx context.Context, id int64) {
+	if s.isOver() || id <= s.through {
+		return
+	}
+	s.hasHoles = true
+	var m *message.Message
+	if m, s.err = s.messages.Successor(ctx, s.Key, id); m != nil {
+		s.considerNeighbour(ctx, m)
+	}
+}
+
+// visitEdits considers the later edits of the span's messages, because a hole reveals only the last of
+// the IDs that it had. Unlike a replacement, an edit has no deadline of its own.
+func (s *search) visitEdits(ctx context.Context) {
+	for visited, count := s.ids.Last, 0; count < maxLaterMessages && !s.isOver(); {
+		page := s.readPage(ctx, visited, math.MaxInt64)
+		if len(page) == 0 {
+			return
+		}
+		for i := range page {
+			if page[i].FirstID() <= s.ids.Last {
+				s.considerNeighbour(ctx, &page[i])
+			}
+		}
+		visited, count = page[len(page)-1].ID, count+len(page)
+	}
+}
+
+// considerNeighbour considers a message other than the first, if it would have woken the user itself.
+func (s *search) considerNeighbour(ctx context.Context, m *message.Message) {
+	user := s.device.Credential.User
+	isOwn := user != "" && m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == user
+	if s.wakes(m) && !isOwn {
+		s.consider(ctx, m)
+	}
+}
+
+// wakes reports whether m was pushed with a wake_after, as far as that is known.
+func (s *search) wakes(m *message.Message) bool {
+	if m.Meta != nil && m.Meta.Wake != message.WakesByNamespace {
+		return m.Meta.Wake == message.WakesAlways
+	}
+	return !s.HasMarks || s.queue.cfg.Access().Namespaces.For(s.Key).WakeAfter > 0
+}
+
+// consider ends the search with m, unless the owner has dealt with m or the service has refused it.
+func (s *search) consider(ctx context.Context, m *message.Message) {
+	if s.isOver() || m.FirstID() <= s.through || slices.Contains(s.Refused, m.ID) {
+		return
+	}
+	owners := []message.Holder{s.device.Credential.Owner()}
+	switch found, err := s.dismissals(ctx, positions.DismissalQuery{Key: s.Key, FirstID: m.FirstID(), Owners: owners}); {
+	case err != nil:
+		s.err = err
+	case found[0].IsDismissed:
+		s.through = max(s.through, found[0].Through)
+	default:
+		s.found = m
+	}
+}

@@ -1,0 +1,55 @@
+package wake
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/positions"
+	"gopush/internal/message"
+)
+
+// reads holds the reads that a decision makes as it goes. Its copies share their round trips.
+type reads struct {
+	messages   notify.Reader
+	dismissals func(context.Context, positions.DismissalQuery) ([]positions.Dismissal, error)
+}
+
+func (s *Service) newReads() reads {
+	return reads{s.cfg.Messages.NewReader(s.large), notify.Combine(s.cfg.Audience.Dismissals)}
+}
+
+// A summary is what a wake-up needs of the current version of its message.
+type summary struct {
+	details events.Details
+	firstID int64
+	expires time.Time
+}
+
+// readMessage returns the summary for a deadline, or nil if its message is not stored. It also returns
+// the ID of the last message that a wake-up for this deadline covers.
+func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary, last int64, err error) {
+	defer r.messages.Close()
+	newest, err := r.messages.Range(ctx, message.RangeQuery{Key: d.Key, From: d.ID, To: coverBound(d), Reverse: true, Limit: 1})
+	if err != nil {
+		return nil, 0, err
+	}
+	var m *message.Message
+	last = d.ID
+	switch {
+	case len(newest) == 0:
+		m, err = r.messages.Successor(ctx, d.Key, d.ID)
+	case newest[0].ID == d.ID:
+		m = &newest[0]
+	default:
+		last = newest[0].ID
+		m, err = r.messages.Current(ctx, d.Key, d.ID)
+	}
+	if m == nil {
+		return nil, 0, err
+	}
+	// The versions before m are deleted, but each would still cause a wake-up unless it is covered.
+	last = max(last, min(m.FirstID(), coverBound(d)))
+	return &summary{events.Describe(m), m.FirstID(), m.Expires}, last, err
+}

@@ -1,0 +1,95 @@
+package wake
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"gopush/internal/access/quota"
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify"
+	"gopush/internal/store"
+)
+
+// maxBatchBytes is the size of records at which a batch is full.
+const maxBatchBytes = 512 << 10
+
+// A batch holds records and their events, which are stored together.
+type batch struct {
+	records []store.Item
+	events  []events.Event
+	bytes   int
+}
+
+// saveWakeUps stores the records and the events of decisions.
+func (s *Service) saveWakeUps(ctx context.Context, decisions []*decision) error {
+	var b batch
+	for _, d := range decisions {
+		for _, w := range d.wakeUps {
+			if s.addToBatch(&b, w, retentionFor(d.woken)); b.bytes < maxBatchBytes {
+				continue
+			}
+			if err := s.saveBatch(ctx, &b); err != nil {
+				return err
+			}
+			b = batch{}
+		}
+	}
+	return s.saveBatch(ctx, &b)
+}
+
+func (s *Service) addToBatch(b *batch, w *wakeUp, keep time.Duration) {
+	record := w.item(keep)
+	if b.bytes += len(record.Value); !w.isRepeat {
+		b.records = append(b.records, record)
+		if sender := w.details.Sender; sender != "" {
+			s.cfg.Quota.Charge(quota.Owner{User: sender}, quota.Item(quota.Deadlines, w.Key, &record))
+		}
+	}
+	if w.EventID != "" && s.cfg.AppendEvents != nil {
+		b.events = append(b.events, w.event())
+	}
+}
+
+// saveBatch stores the records of b, and then their events.
+func (s *Service) saveBatch(ctx context.Context, b *batch) error {
+	if err := s.cfg.Store.PutItems(ctx, b.records); err != nil {
+		return fmt.Errorf("record wake-ups: %w", err)
+	}
+	s.Stats.WakeUps.Add(int64(len(b.records)))
+	if len(b.events) == 0 {
+		return nil
+	}
+	ctx, cancel := s.withCallTimeout(ctx)
+	defer cancel()
+	return s.cfg.AppendEvents(ctx, b.events...)
+}
+
+// maxPromptUsers is the most users in one key whose notifications are not bulk work.
+const maxPromptUsers = 256
+
+// notify passes the wake-ups of decisions to the sender.
+func (s *Service) notify(ctx context.Context, decisions []*decision) error {
+	var all []notify.Notification
+	for _, d := range decisions {
+		for _, w := range d.wakeUps {
+			users := w.Users
+			if users[0] == "" && !d.audience.HasAnonymousBrowsers {
+				users = users[1:]
+			}
+			if len(users) > 0 {
+				all = append(all, notify.Notification{
+					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: retentionFor(d.woken),
+					Users: users, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers,
+				})
+			}
+		}
+	}
+	if len(all) == 0 || !s.cfg.Sender.IsOn() {
+		return nil
+	}
+	if err := s.cfg.Sender.Notify(ctx, all); err != nil {
+		return fmt.Errorf("queue notifications: %w", err)
+	}
+	return nil
+}

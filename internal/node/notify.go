@@ -1,0 +1,131 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"time"
+
+	"gopush/internal/config"
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/devices"
+	"gopush/internal/feature/notify/provider"
+	"gopush/internal/feature/notify/send"
+	"gopush/internal/feature/notify/webpush"
+	"gopush/internal/message"
+	"gopush/internal/message/grant"
+	"gopush/internal/store/timed"
+)
+
+// notifying has what the packages below feature/notify share.
+type notifying struct {
+	roots    *x509.CertPool // for all push services
+	errors   *notify.ErrorLog
+	webPush  *webpush.Protocol
+	messages *notify.Messages
+	audience *audience.Audience
+}
+
+// openDevices creates n.devices. Call it when n.users, n.quota and n.access.guard exist.
+func (n *Node) openDevices(cfg *config.Config) (err error) {
+	shared, log, storeTimeout := &n.notifying, partLogger(n.log, "webpush"), time.Duration(cfg.StoreTimeout)
+	if shared.roots, err = addToSystemCAs(cfg.WebPushTLSCA); err != nil {
+		return fmt.Errorf("webpush.tls_ca: %w", err)
+	}
+	shared.errors = &notify.ErrorLog{Log: log}
+	shared.webPush, err = webpush.New(webpush.Config{
+		Contact: cfg.WebPushSubject(), PrivateKey: cfg.WebPushKey(), Services: cfg.WebPushServices, RootCAs: shared.roots,
+		UserAgent: "gopush/" + Version, Items: timed.Items(n.storage.store, 4*storeTimeout), Log: log,
+	})
+	if err != nil {
+		return err
+	}
+	dc := devices.Config{
+		WebPush: shared.webPush, Settings: n.settings.devices, Store: n.storage.store, StoreTimeout: storeTimeout,
+		Quota: n.quota, Nodes: n.peers(), Authority: n.access.guard.Authority, Users: n.users, Errors: shared.errors,
+	}
+	if cfg.HasEvents() {
+		dc.AppendEvents = func(ctx context.Context, all ...events.Event) error {
+			return n.events.log.Append(ctx, all...) // n.events is opened later
+		}
+	}
+	n.devices = devices.New(dc)
+	n.devices.RegisterMetrics(n.metrics)
+	n.users.OnRevoke(n.devices.RemoveUser)
+	n.tasks = append(n.tasks, shared.webPush.Run, n.devices.DetectPhones)
+	return nil
+}
+
+// openSender creates n.sender. Call it when n.devices, n.positions, n.jobs and n.versions exist.
+func (n *Node) openSender(cfg *config.Config) error {
+	shared, storeTimeout := &n.notifying, time.Duration(cfg.StoreTimeout)
+	shared.messages = &notify.Messages{Store: n.storage.store, Current: n.versions.Current, Timeout: 4 * storeTimeout}
+	shared.audience = audience.New(audience.Config{
+		Devices: n.devices, Positions: n.positions, Users: n.users, Authority: n.access.guard.Authority,
+		Tokens: n.storage.store, Timeout: 10 * storeTimeout,
+	})
+	n.sender = send.New(send.Config{
+		Settings: n.settings.sending, Access: n.settings.access, Jobs: n.jobs, Devices: n.devices,
+		Audience: shared.audience, WebPush: shared.webPush, Messages: shared.messages, Unread: n.countUnread,
+		Items: n.storage.store, StoreTimeout: storeTimeout, Quota: n.quota, Nodes: n.peers(),
+		Errors: shared.errors, Log: shared.errors.Log,
+	})
+	apps, err := n.readPhoneApps(cfg)
+	if err != nil {
+		return err
+	}
+	n.sender.SetApps(apps)
+	n.sender.RegisterMetrics(n.metrics)
+	n.monitor.sender = n.sender
+	n.users.OnErase(n.devices.EraseUser)
+	n.users.OnErase(n.sender.EraseUser)
+	n.tasks = append(n.tasks, n.sender.Run)
+	return nil
+}
+
+func (s *settings) devices() devices.Settings {
+	cfg := s.config()
+	return devices.Settings{Keep: time.Duration(cfg.WebPushKeep), MaxPerUser: cfg.WebPushMaxPerUser, PositionsKeep: time.Duration(cfg.PositionsKeep)}
+}
+
+func (s *settings) sending() send.Settings {
+	cfg := s.config()
+	return send.Settings{Timeout: time.Duration(cfg.WebPushTimeout), TTL: time.Duration(cfg.WebPushTTL), Urgency: cfg.WebPushUrgency}
+}
+
+// readPhoneApps returns the apps of cfg for send.Service.SetApps. It reuses the unchanged ones.
+func (n *Node) readPhoneApps(cfg *config.Config) ([]*provider.App, error) {
+	return phoneApps(cfg, n.notifying.roots, "gopush/"+Version, n.devices.Apps())
+}
+
+// notifyRead tells the connections and the phones of a user that the user has read messages.
+func (n *Node) notifyRead(ctx context.Context, m message.ReadMarker) {
+	n.gateway.NotifyRead(ctx, m)
+	n.sender.NoteRead(m.Key, m.User)
+}
+
+// countUnread implements send.Config.Unread.
+func (n *Node) countUnread(ctx context.Context, g grant.Grant, user string) (int, error) {
+	receipt, err := n.inbox.Status(ctx, g, message.Holder{User: user})
+	return receipt.Unread, err
+}
+
+// addToSystemCAs returns the system's CA certificates and those in file, or nil if file is empty.
+func addToSystemCAs(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	if _, err := config.LoadCAs(file); err != nil { // Its error explains what is wrong with the file.
+		return nil, err
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	text, err := os.ReadFile(file)
+	pool.AppendCertsFromPEM(text)
+	return pool, err
+}
