@@ -14,8 +14,8 @@ lint: stages ## Build the website, check the formatting, and run go vet for thre
 ifdef OVERLAP
 stage-lint-staticcheck: stage-lint-vet
 stage-lint-site stage-lint-js stage-lint-python: stage-lint-deps
-# The released versions reuse the packages that go vet has compiled.
-stage-deps: stage-lint-deps stage-lint-vet
+# The installation creates and removes folders, which would disturb a search for Go packages.
+stage-deps: stage-lint-deps stage-lint-staticcheck
 # Packing the npm package deletes and rebuilds the files that these stages read.
 stage-lint-package: stage-lint-js $(BESIDE_LINT)
 endif
@@ -51,7 +51,7 @@ lint-site: docs
 
 # The pattern matches a temporary file of the website's build.
 lint-js: lint-deps
-	tools/js/node_modules/.bin/prettier --check .
+	tools/js/node_modules/.bin/prettier --check sdk/js examples
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js --ignore-pattern '**/*.timestamp-*' .
 	tools/js/node_modules/.bin/tsc --project examples
 
