@@ -23,9 +23,9 @@ const (
 		ORDER BY k.n, x.last`
 
 	keyOfRowSQL       = "LATERAL (SELECT id FROM gopush.keys WHERE key = u.key OFFSET 0) k"
-	importLineagesSQL = `INSERT INTO gopush.lineages SELECT k.id, max(indexed), max(adopted), 0, max(sweep_at)
+	importLineagesSQL = `INSERT INTO gopush.lineages SELECT k.id, max(indexed), max(adopted), 0, max(sweep_at), key
 		FROM unnest($1::bytea[], $2::bigint[], $3::bigint[], $4::bigint[]) u(key, indexed, adopted, sweep_at), ` + keyOfRowSQL + `
-		GROUP BY k.id ON CONFLICT (key_id) DO UPDATE SET indexed = excluded.indexed`
+		GROUP BY k.id, key ON CONFLICT (key_id) DO UPDATE SET indexed = excluded.indexed`
 	importRunsSQL = `INSERT INTO gopush.runs SELECT k.id, last, before
 		FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) u(key, last, before), ` + keyOfRowSQL
 	// The column "bound" is the first ID of a series, or the last ID of a chunk.

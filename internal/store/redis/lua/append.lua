@@ -54,18 +54,18 @@ end
 
 -- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
 -- reports whether the entry was stored. limit and meta are from the options, and may be nil.
--- hasStream is true if the stream S is known to exist. If V is not nil, put removes the older
+-- hasStream is true if the stream S is known to exist. If "versions" names V, put removes the older
 -- version, and describes it in a second result.
-local function put(i, limit, meta, hasStream, V)
+local function put(i, limit, meta, hasStream, versions)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
   local replaced
-  if V then
+  if versions then
     -- The limit of the entry before may remove the older version.
     if hasStream and most > 0 and rec.early then cap(most) end
     local isAccepted
-    isAccepted, replaced = openVersions(V).replace(m, match(meta, '^%d+(.*)$'), ARGV[i + 2] + 0)
+    isAccepted, replaced = openVersions(versions).replace(m, match(meta, '^%d+(.*)$'), ARGV[i + 2] + 0)
     if not isAccepted then return false end
   end
   local isNew = not rec
@@ -134,10 +134,10 @@ local function append(owner, from, to, k, refused)
   local before, stored, trimmed, reply = rec and rec.last or ZERO, 0, false, nil
   local lastKind
   for i = from, to, ENTRY do
-    local flags, keep, min, limit, meta, name, V, isStored, replaced
+    local flags, keep, min, limit, meta, name, versions, isStored, replaced
     if ARGV[i + 7] ~= '' then flags, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
     if flags == '1' or flags == '3' then name, k = KEYS[k], k + 1 end
-    if flags == '2' or flags == '3' then V, k = KEYS[k], k + 1 end
+    if flags == '2' or flags == '3' then versions, k = KEYS[k], k + 1 end
     local first = name and firstMid(name)
     local kind = meta and streamKind(meta) or 0
     if first then
@@ -146,7 +146,7 @@ local function append(owner, from, to, k, refused)
     elseif i == from and not refused and not fits(kind) then
       refused, before = true, -1
     elseif not refused then
-      isStored, replaced = put(i, limit, meta, stored > 0, V)
+      isStored, replaced = put(i, limit, meta, stored > 0, versions)
     end
     if isStored then
       stored, lastKind = stored + 1, kind

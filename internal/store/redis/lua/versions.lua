@@ -9,17 +9,21 @@
 --
 -- HASH has 32 characters. The IDs in a series or a chunk are packed into 8 bytes, and the others have
 -- 19 digits. V expires soon after the last version, and a key without versions does not have it.
---
--- openVersions returns the operations on the current key, whose sorted set is V. Scripts call it only
--- when they need it, because creating the functions takes time.
-local function openVersions(V)
+local V
+
+-- newVersions returns the operations on the current key.
+local function newVersions()
   local CHUNK = 32 * 8 -- the bytes of store.IDsPerChunk IDs
   local PRUNE_INTERVAL, PRUNE_ROWS = 32, 96
   local ADOPT_WORK = 16384 -- the messages that one call examines; 8 kB count as one more message
   local ops = {}
 
+  -- These two functions are faster than those of record.lua, because they format no floats.
+  local function id(m) return format('%d-%d', m:sub(1, 15), m:sub(16)) end
+  local function mid(i) return format('%015d%04d', match(i, '^(%d+)%-(%d+)$')) end
+
   local function pack(m) return struct.pack('>I6I2', m:sub(1, 15) + 0, m:sub(16) + 0) end
-  local function unpacked(p) return format('%015.0f%04d', struct.unpack('>I6I2', p)) end
+  local function unpacked(p) return format('%015d%04d', struct.unpack('>I6I2', p)) end
   local function hashOf(series) return redis.sha1hex(series):sub(1, 32) end
 
   -- rows returns up to "count" members that have the prefix, from prefix .. from on.
@@ -29,14 +33,16 @@ local function openVersions(V)
 
   local function row(prefix) return rows(prefix, '', '1')[1] end
 
-  -- entry returns the unexpired stream entry with the message ID m, or nil.
+  -- entry returns the unexpired stream entry with the message ID m, and m. It may return nothing.
   local function entry(m)
     local i = id(m)
-    local e = call('XRANGE', S, i, i)[1]
-    if e and living(e) then return e end
+    local e = call('XRANGE', S, i, i, 'COUNT', '1')[1]
+    if e and living(e) then return e, m end
   end
 
-  local function currentOf(series) return series and entry(unpacked(series:sub(-8))) end
+  local function currentOf(series)
+    if series then return entry(unpacked(series:sub(-8))) end
+  end
 
   local function prevOf(e) return (ZERO .. e[2][2]):sub(-19) end
 
@@ -44,7 +50,7 @@ local function openVersions(V)
   local function decimal(b)
     local high, low = struct.unpack('>I4I4', b)
     low = high % 10000 * 4294967296 + low
-    return format('%015.0f%04d', math.floor(high / 10000) * 4294967296 + math.floor(low / 10000), low % 10000)
+    return format('%015d%04d', math.floor(high / 10000) * 4294967296 + math.floor(low / 10000), low % 10000)
   end
 
   -- describe decodes a message, given its ID and the name of the field with its message.Meta. The
@@ -90,28 +96,54 @@ local function openVersions(V)
     if rec.early then call('ZREM', X, m) end
   end
 
+  -- loadState returns the state of the key. Its fields "adds" and "removes" collect changes of V.
   local function loadState()
-    local s = { member = row('a'), indexed = ZERO, adopted = ZERO, added = 0, r = '', s = '' }
-    if s.member then s.indexed, s.adopted, s.added, s.r, s.s = match(s.member, '^a(%d+) (%d+) (%S+) (%w*) (%w*)$') end
-    s.added = s.added + 0
-    return s
+    local member = call('ZRANGE', V, '0', '0')[1]
+    local indexed, adopted, added, kept, r, s = match(member or '', '^a(%d+) (%d+) (%S+) (%d+) (%w*) (%w*)$')
+    return {
+      indexed = indexed or ZERO, -- all versions up to this ID are in their series
+      adopted = adopted or ZERO, -- see store.Lineage
+      added = (added or 0) + 0, -- the number of series and runs added since the last pruning
+      kept = (kept or 0) + 0, -- the time when V expires
+      r = r or '', s = s or '', -- where the next pruning continues
+      member = indexed and member, adds = {}, removes = {},
+    }
   end
 
-  local function saveState(s)
-    if s.member then call('ZREM', V, s.member) end
-    call('ZADD', V, '0', format('a%s %s %d %s %s', s.indexed, s.adopted, s.added, s.r, s.s))
+  -- change notes that a member takes the place of an old one, which may be nil.
+  local function change(s, old, new)
+    if old == new then return end
+    local n = #s.adds
+    s.adds[n + 1], s.adds[n + 2], s.removes[#s.removes + 1] = '0', new, old
+  end
+
+  -- flush applies the changes. It adds first, because an empty V would lose its TTL.
+  local function flush(s)
+    if s.adds[1] then call('ZADD', V, unpack(s.adds)) end
+    if s.removes[1] then call('ZREM', V, unpack(s.removes)) end
+  end
+
+  -- saveState makes V outlast all stored messages, and one that expires at the given time.
+  local function saveState(s, expires)
+    expires = max(rec and rec.x or 0, expires, now)
+    local isExtended = s.kept < expires + MINUTE
+    if isExtended then s.kept = expires + 2 * MINUTE end
+    change(s, s.member, format('a%s %s %d %d %s %s', s.indexed, s.adopted, s.added, s.kept, s.r, s.s))
+    flush(s)
+    if isExtended then call('PEXPIRE', V, format('%d', s.kept - now)) end
   end
 
   -- addRun stores a run, and merges it with its neighbours.
   local function addRun(s, before, last)
     s.added = s.added + 1
     for _, run in ipairs(rows('r', before, '2')) do
-      local isLeft, isRight = run:sub(2, 20) == before, run:sub(21) == last
-      if isLeft then before = run:sub(21) end
-      if isRight then last = run:sub(2, 20) end
-      if isLeft or isRight then s.added = s.added - call('ZREM', V, run) end
+      local runLast, runBefore = run:sub(2, 20), run:sub(21)
+      if runLast == before or runBefore == last then
+        if runLast == before then before = runBefore else last = runLast end
+        s.added, s.removes[#s.removes + 1] = s.added - 1, run
+      end
     end
-    call('ZADD', V, '0', 'r' .. last .. before)
+    change(s, nil, 'r' .. last .. before)
   end
 
   -- supersede makes v the current version of its series. It reports whether it has accepted v, and
@@ -119,27 +151,26 @@ local function openVersions(V)
   local function supersede(s, v, isNew)
     local hash = hashOf(v.series)
     local series = row('s' .. hash)
-    local e = currentOf(series)
+    local e, m = currentOf(series)
     if series and not e then
       deleteSeries(series)
       series = nil
     end
-    if not e and v.isEdit then e = entry(v.first) end
-    local old = e and describeEntry(e)
+    if not e and v.isEdit then e, m = entry(v.first) end
+    local old = e and describe(m, e[2][11])
     if isNew and v.isEdit and not (old and old.first == v.first and (not v.keepsTags or old.tags == v.tags)) then
       return false
     end
-    if series then
-      call('ZREM', V, series)
-    else
+    local member = series
+    if not series then
       s.added = s.added + 1
       series = 's' .. hash .. pack(v.first) .. (v.isEdit and pack(v.first) or '')
     end
     if #series >= 41 + CHUNK then
-      call('ZADD', V, '0', 'c' .. hash .. series:sub(-8) .. series:sub(42))
+      change(s, nil, 'c' .. hash .. series:sub(-8) .. series:sub(42))
       series = series:sub(1, 41)
     end
-    call('ZADD', V, '0', series .. pack(v.id))
+    change(s, member, series .. pack(v.id))
     s.indexed = v.id
     if old then
       deleteEntry(e, old.id)
@@ -155,11 +186,12 @@ local function openVersions(V)
     while total < ADOPT_WORK do
       local page = call('XRANGE', S, '(' .. id(s.indexed), '+', 'COUNT', '16')
       for _, e in ipairs(page) do
-        total = total + 1 + bytes(e) / 8192
+        total = total + 1 + #e[2][10] / 8192
         local v = e[2][11] and living(e) and describeEntry(e)
         if v and v.series then
           supersede(s, v, false)
-          s.adopted = v.id
+          flush(s)
+          s.adopted, s.adds, s.removes = v.id, {}, {}
         end
       end
       if page[1] then s.indexed = mid(page[#page][1]) end
@@ -188,11 +220,6 @@ local function openVersions(V)
     end
   end
 
-  -- keepUntil makes V outlast all stored messages, and one that expires at the given time.
-  local function keepUntil(expires)
-    call('PEXPIRE', V, format('%d', max(rec and rec.x or 0, expires, now) - now + MINUTE))
-  end
-
   -- replace removes the version that a new message replaces, and returns the results of supersede.
   function ops.replace(m, meta, expires)
     if not rec then call('DEL', V, S) end -- Redis may have evicted only the record.
@@ -201,8 +228,7 @@ local function openVersions(V)
       if s.added >= PRUNE_INTERVAL then prune(s) end
       isAccepted, old = supersede(s, describe(m, meta), true)
     end
-    saveState(s)
-    keepUntil(isAccepted and expires or 0)
+    saveState(s, isAccepted and expires or 0)
     return isAccepted, old
   end
 
@@ -274,9 +300,16 @@ local function openVersions(V)
   function ops.finishImport(indexed, adopted)
     local s = loadState()
     s.indexed, s.adopted = indexed, adopted
-    saveState(s)
-    keepUntil(0)
+    saveState(s, 0)
   end
 
   return ops
+end
+
+-- openVersions sets V, and returns the result of newVersions. Creating the functions takes time, so
+-- that happens only when a script first needs them.
+local versionOps
+local function openVersions(name)
+  V, versionOps = name, versionOps or newVersions()
+  return versionOps
 end

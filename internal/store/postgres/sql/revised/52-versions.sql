@@ -2,14 +2,15 @@
 -- remove messages without changing these tables. So a series counts only while its newest ID is that
 -- of a stored message, and removing outdated rows only saves space.
 
--- The table lineages has a row for each key with versions. A transaction locks that row before it
--- changes the key's rows in the other three tables.
+-- The table lineages has a row for each key with versions. A transaction locks the key's row in the
+-- table keys before it changes any of these four tables.
 CREATE TABLE IF NOT EXISTS gopush.lineages (
     key_id   bigint PRIMARY KEY,
     indexed  bigint NOT NULL, -- all versions up to this ID are in their series
     adopted  bigint NOT NULL, -- see store.Lineage
     added    bigint NOT NULL, -- the number of series and runs added since the last pruning
-    sweep_at bigint NOT NULL
+    sweep_at bigint NOT NULL,
+    key      bytea  NOT NULL
 ) WITH (fillfactor = 70, vacuum_truncate = false);
 DO $$ BEGIN -- CREATE INDEX IF NOT EXISTS would lock the table in every later migration.
     IF to_regclass('gopush.lineages_sweep_at') IS NULL THEN
@@ -90,7 +91,8 @@ CREATE OR REPLACE FUNCTION gopush.supersede_v1(
 DECLARE
     v_new record := gopush.describe_version_v1(p_meta);
     v_hash bytea := gopush.series_hash_v1(v_new.series);
-    v_old record; v_row tid; v_mids bigint[]; v_meta bytea; v_before bigint; v_last bigint;
+    v_old record; v_next record;
+    v_row tid; v_mids bigint[]; v_meta bytea; v_before bigint; v_last bigint;
 BEGIN
     SELECT s.ctid, s.mids INTO v_row, v_mids
     FROM gopush.series s WHERE s.key_id = p_id AND s.hash = v_hash;
@@ -99,7 +101,11 @@ BEGIN
     FROM gopush.messages m
     WHERE m.key_id = p_id AND m.mid = coalesce(v_mids[cardinality(v_mids)], v_new.first)
       AND m.expires > p_now;
-    v_old := gopush.describe_version_v1(v_meta);
+    IF v_meta = p_meta THEN
+        v_old := v_new;
+    ELSE
+        v_old := gopush.describe_version_v1(v_meta);
+    END IF;
     old_first := coalesce(v_old.first, old_mid);
     IF p_is_new AND v_new.first IS NOT NULL AND (old_first IS DISTINCT FROM v_new.first
         OR v_new.keeps_tags AND v_old.tags IS DISTINCT FROM v_new.tags)
@@ -127,18 +133,19 @@ BEGIN
     END IF;
 
     -- The new run is merged with the runs after it and before it.
+    v_last := old_mid;
     IF old_mid < p_prev THEN
-        DELETE FROM gopush.runs
-        WHERE before = old_mid AND ctid = (
-            SELECT ctid FROM gopush.runs WHERE key_id = p_id AND last > old_mid ORDER BY last LIMIT 1)
-        RETURNING last INTO v_last;
-        IF FOUND THEN
+        SELECT r.ctid AS place, r.last, r.before INTO v_next FROM gopush.runs r
+        WHERE r.key_id = p_id AND r.last > old_mid ORDER BY r.last LIMIT 1;
+        IF v_next.before = old_mid THEN
+            DELETE FROM gopush.runs WHERE ctid = v_next.place;
+            v_last := v_next.last;
             added := added - 1;
         END IF;
     END IF;
-    UPDATE gopush.runs SET last = coalesce(v_last, old_mid) WHERE key_id = p_id AND last = v_before;
+    UPDATE gopush.runs SET last = v_last WHERE key_id = p_id AND last = v_before;
     IF NOT FOUND THEN
-        INSERT INTO gopush.runs VALUES (p_id, coalesce(v_last, old_mid), v_before);
+        INSERT INTO gopush.runs VALUES (p_id, v_last, v_before);
         added := added + 1;
     END IF;
 END $$;
@@ -176,7 +183,7 @@ END $$;
 CREATE OR REPLACE FUNCTION gopush.sweep_lineage_v1(p_id bigint, p_now bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_adopted bigint := (SELECT adopted FROM gopush.lineages WHERE key_id = p_id FOR UPDATE);
+    v_adopted bigint := (SELECT adopted FROM gopush.lineages WHERE key_id = p_id);
     v_latest bigint;
 BEGIN
     IF v_adopted IS NULL THEN
@@ -193,15 +200,18 @@ BEGIN
 END $$;
 
 -- sweep_lineages_v1 sweeps up to p_limit lineages that became due from p_from to p_now, and returns
--- their number.
+-- their number. It skips locked keys, but not those whose rows have been dropped.
 CREATE OR REPLACE FUNCTION gopush.sweep_lineages_v1(p_from bigint, p_now bigint, p_limit integer)
 RETURNS integer LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_ids bigint[] := ARRAY(
-        SELECT key_id FROM gopush.lineages WHERE sweep_at BETWEEN p_from AND p_now
-        ORDER BY sweep_at LIMIT p_limit FOR UPDATE SKIP LOCKED);
+        SELECT l.key_id FROM gopush.lineages l
+        WHERE l.sweep_at BETWEEN p_from AND p_now AND coalesce(
+            (SELECT true FROM gopush.keys k WHERE k.key = l.key FOR NO KEY UPDATE SKIP LOCKED),
+            (SELECT false FROM gopush.keys k WHERE k.key = l.key), true)
+        ORDER BY l.sweep_at LIMIT p_limit FOR UPDATE SKIP LOCKED);
 BEGIN
     PERFORM gopush.sweep_lineage_v1(id, p_now) FROM unnest(v_ids) id;
     RETURN cardinality(v_ids);
@@ -214,6 +224,7 @@ CREATE OR REPLACE FUNCTION gopush.delete_keys_v2(
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
+    p_keys := gopush.lock_known_keys_v1(p_keys, p_now);
     SELECT d.existed, d.removed INTO existed, removed FROM gopush.delete_keys_v1(p_keys, p_now) d;
     PERFORM gopush.sweep_lineage_v1(k.id, p_now) FROM gopush.keys k WHERE k.key = ANY (p_keys);
 END $$;
@@ -292,7 +303,7 @@ BEGIN
         is_stream := v_id IS NOT NULL;
         RETURN;
     END IF;
-    PERFORM FROM gopush.lineages WHERE key_id = v_id FOR UPDATE;
+    PERFORM FROM gopush.lineages WHERE key_id = v_id;
     IF FOUND AND p_by_any_id THEN
         p_mids := ARRAY(SELECT gopush.newest_id_v1(v_id, mid) FROM unnest(p_mids) mid);
     END IF;

@@ -75,10 +75,11 @@ BEGIN
             OR prevs[k] <> r.last AND (r.last > 0 OR r.present OR prevs[k] > r.dropped);
         r.last := prevs[k];
 
-        SELECT * INTO l FROM gopush.lineages WHERE key_id = r.id FOR UPDATE;
+        SELECT * INTO l FROM gopush.lineages WHERE key_id = r.id;
         IF NOT FOUND THEN
             INSERT INTO gopush.lineages
-            VALUES (r.id, 0, 0, 0, least(p_earliest[k], p_now + 7 * 86400000)) RETURNING * INTO l;
+            VALUES (r.id, 0, 0, 0, least(p_earliest[k], p_now + 7 * 86400000), p_keys[k])
+            RETURNING * INTO l;
         END IF;
 
         FOR i IN p_starts[k] .. p_starts[k] + p_counts[k] - 1 LOOP
