@@ -14,8 +14,8 @@ lint: stages ## Build the website, check the formatting, and run go vet for thre
 ifdef OVERLAP
 stage-lint-staticcheck: stage-lint-vet
 stage-lint-site stage-lint-js stage-lint-python: stage-lint-deps
-# The installation creates and removes folders, which would disturb a search for Go packages.
-stage-deps: stage-lint-deps stage-lint-staticcheck
+# The released versions reuse the packages that go vet has compiled.
+stage-deps: stage-lint-deps stage-lint-vet
 # Packing the npm package deletes and rebuilds the files that these stages read.
 stage-lint-package: stage-lint-js $(BESIDE_LINT)
 endif
