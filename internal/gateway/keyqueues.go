@@ -42,7 +42,7 @@ type ticket struct {
 func (t *ticket) isWanted(now time.Time) bool { return now.Before(t.deadline) && !t.hasLeft() }
 
 // keyQueues is the shared part that limits the requests in progress for each key. A connection or
-// an HTTP/2 stream has at most one ticket, which bounds the queues.
+// an HTTP/2 stream has only a few tickets, which bounds the queues.
 type keyQueues struct {
 	limit func() int64 // returns the bytes for the replies of all keys
 

@@ -22,19 +22,16 @@ const maxHTTPWait = 20 * time.Second
 
 var errTooManyReads = fmt.Errorf("%w: too many requests wait for memory (max_memory_bytes) or for the store", message.ErrUnavailable)
 
-// ReserveRead waits for the memory with which an HTTP handler reads and encodes a page of maxBytes
-// bytes of key, or one larger message. If maxBytes is 0, it waits only in the queue of the key. If
-// ctx ends or the wait would be too long, the error wraps message.ErrUnavailable.
+// ReserveRead waits for the memory with which an HTTP handler reads and encodes up to maxBytes
+// bytes of key. If maxBytes is 0, it waits only in the queue of the key. If ctx ends or the wait
+// would be too long, the error wraps message.ErrUnavailable.
 //
 // The returned context limits the time for a single read. The handler must call release before it
 // writes. Further calls of release do nothing.
 func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, key string, maxBytes int) (_ context.Context, release func(), err error) {
 	began := time.Now()
-	t := &ticket{key: key, from: from, maxRunning: maxReadsPerKey, deadline: began.Add(maxHTTPWait)}
+	t := &ticket{key: key, from: from, size: reservationFor(maxBytes), maxRunning: maxReadsPerKey, deadline: began.Add(maxHTTPWait)}
 	t.hasLeft = func() bool { return ctx.Err() != nil }
-	if maxBytes > 0 {
-		t.size = reservationFor(max(maxBytes, g.limits.Load().MaxMessageBytes))
-	}
 	finish := func() {
 		g.replies.Finish(t.size)
 		g.keyQueues.Leave(t)

@@ -46,6 +46,8 @@ func (h *AdminHandler) handleV1() {
 // JSON. The handler first validates the key in the path.
 func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, release := l.withReservation(r)
+		defer release()
 		r, cancel := withWorkTimeout(r)
 		defer cancel()
 		if key := r.PathValue("key"); key != "" {
@@ -54,8 +56,6 @@ func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Reques
 				return
 			}
 		}
-		r, release := l.withReservation(r)
-		defer release()
 		found, err := handle(w, r)
 		if err != nil {
 			release()

@@ -114,7 +114,7 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 // readPage waits for memory, and reads and encodes the page that starts at the given message ID. It
 // also returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64) (page []byte, last int64, err error) {
-	readCtx, release, err := h.cfg.ReserveRead(ctx, h.callerAddress, h.grant.Key(), maxPageBytes)
+	readCtx, release, err := h.cfg.ReserveRead(ctx, h.callerAddress, h.grant.Key(), h.cfg.largestPage(maxPageBytes))
 	if err != nil {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("%w: %w", errCallerDisconnected, ctx.Err())

@@ -19,21 +19,22 @@ import (
 // An answer has a text both as a string and in base64.
 const answerFactor = 2
 
-// A reservation is the turn of one request. Only the request's goroutine uses it.
+// countBytes is the size for which the marks and the IDs of one key are planned.
+const countBytes = 128 << 10
+
+// A reservation is the turn of one request.
 type reservation struct {
 	listener *listener
-	release  func() // nil until the turn has begun
+	request  *http.Request // its context ends when the caller disconnects
+	release  func()        // nil until the turn has begun; set by the request's goroutine
 }
 
 type reservationKey struct{}
 
-// withReservation returns a request for which ReserveAnswer works, and the function that ends the
-// reservation.
+// withReservation returns a request for which ReserveAnswer and ReserveCount work, and the function
+// that ends the reservation.
 func (l *listener) withReservation(r *http.Request) (_ *http.Request, release func()) {
-	if r.Method != http.MethodGet {
-		return r, func() {}
-	}
-	res := &reservation{listener: l}
+	res := &reservation{listener: l, request: r}
 	return r.WithContext(context.WithValue(r.Context(), reservationKey{}, res)), func() {
 		if res.release != nil {
 			res.release()
@@ -49,13 +50,32 @@ func ReserveAnswer(r *http.Request, key string) error { return awaitTurn(r, key,
 // awaitTurn reserves memory for the given number of the largest messages, which may be 0.
 func awaitTurn(r *http.Request, key string, messages int) (err error) {
 	res, ok := r.Context().Value(reservationKey{}).(*reservation)
-	if !ok || res.release != nil {
+	if !ok || r.Method != http.MethodGet || res.release != nil {
 		return nil
 	}
-	l := res.listener
-	size := messages * max(l.cfg.Settings().MaxMessageBytes, maxPageBytes)
-	_, res.release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, size)
+	res.release, err = res.reserve(key, messages*res.listener.cfg.largestPage(maxPageBytes))
 	return err
+}
+
+// ReserveCount waits for the memory with which a request counts the messages of one of its many
+// keys. It may be called concurrently, and does nothing unless ctx belongs to a JSON route.
+func ReserveCount(ctx context.Context, key string) (release func(), err error) {
+	res, ok := ctx.Value(reservationKey{}).(*reservation)
+	if !ok || res.release != nil {
+		return func() {}, nil
+	}
+	return res.reserve(key, countBytes)
+}
+
+func (res *reservation) reserve(key string, maxBytes int) (release func(), err error) {
+	l, r := res.listener, res.request
+	_, release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, maxBytes)
+	return release, err
+}
+
+// largestPage returns the size of a page with the given limit, which always has its first message.
+func (cfg *Config) largestPage(maxBytes int) int {
+	return max(maxBytes, cfg.Settings().MaxMessageBytes)
 }
 
 // serveInTurn calls the JSON function of a route that needs an API key.
@@ -73,6 +93,6 @@ func (rt Route) serveInTurn(_ http.ResponseWriter, r *http.Request) (_ any, err 
 
 // ReserveRead is for a Route's Serve function. It calls Config.ReserveRead for the caller.
 func (c *Caller) ReserveRead(ctx context.Context, key string, maxBytes int) (release func(), err error) {
-	_, release, err = c.listener.cfg.ReserveRead(ctx, c.caller.address(), key, maxBytes)
+	_, release, err = c.listener.cfg.ReserveRead(ctx, c.caller.address(), key, c.listener.cfg.largestPage(maxBytes))
 	return release, err
 }

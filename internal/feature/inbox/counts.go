@@ -9,6 +9,7 @@ import (
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
+	"gopush/internal/web"
 )
 
 const (
@@ -76,6 +77,11 @@ func (s *Service) Count(ctx context.Context, keys []string, holderOf HolderFunc)
 		} else if err != nil {
 			return err
 		}
+		release, err := web.ReserveCount(ctx, count.Key)
+		if err != nil {
+			return err
+		}
+		defer release()
 		receipt, err := s.status(ctx, g, holder, shortCount)
 		count.statusJSON = new(receipt.status())
 		return err
