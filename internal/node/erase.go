@@ -8,19 +8,52 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/feature/notify/wake"
+	"gopush/internal/feature/schedule"
+	"gopush/internal/feature/usergroups"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 )
 
 // connectErasure gives n.users the steps of an erasure. Package itemsets says what they do to each
 // set of items. The steps follow the way of a message, so that none of them refills what an earlier
-// one has emptied.
-func (n *Node) connectErasure() {
+// one has emptied. Call connectErasure when these features exist, except for the outbox.
+func (n *Node) connectErasure(groups *usergroups.Service) {
 	n.workBarrier = peers.NewCommand(n.peers(), "work.await", n.awaitLocalWork)
-	n.users.OnErase(n.eraseFromOutbox)
-	n.users.OnErase(n.eraseSchedules)
-	n.users.OnErase(n.erasePersonalKeys)
-	n.users.OnErase(func(ctx context.Context, user string) error { return n.wake.EraseKeys(ctx, n.personalKeys(user)) })
+	steps := []func(ctx context.Context, user string) error{
+		n.eraseFromOutbox,
+		n.eraseSchedules,
+		n.erasePersonalKeys,
+		groups.Erase,
+		n.devices.EraseUser,
+		n.sender.EraseUser,
+		n.eraseFromWakeUps,
+		n.pusherHooks.Erase,
+	}
+	if n.events.keeper != nil {
+		steps = append(steps, n.events.keeper.Erase)
+	}
+	for _, step := range steps {
+		n.users.OnErase(step)
+	}
+}
+
+func (n *Node) eraseSchedules(ctx context.Context, user string) error {
+	if err := n.schedules.EraseUser(ctx, user, n.personalKeys(user), n.settings.access().ReservedFor); err != nil {
+		return err
+	}
+	return n.awaitWork(ctx)
+}
+
+func (n *Node) eraseFromWakeUps(ctx context.Context, user string) error {
+	if err := n.wake.EraseKeys(ctx, n.personalKeys(user)); err != nil {
+		return err
+	}
+	keys, err := n.positions.KeysOf(ctx, user)
+	if err != nil {
+		return err
+	}
+	return n.wake.EraseUser(ctx, user, keys)
 }
 
 // awaitWork returns when all nodes have finished the rows of the outbox and the jobs that they have
@@ -37,12 +70,18 @@ func (n *Node) awaitWork(ctx context.Context) error {
 }
 
 func (n *Node) awaitLocalWork(ctx context.Context, _ struct{}) ([]struct{}, error) {
+	// The wake-up of a large room may take longer than a node has to answer. It notifies no erased
+	// user, and leaves at most a record, so it must not make the erasure fail.
+	brief, cancel := context.WithTimeout(ctx, peers.AnswerTimeout/2)
+	defer cancel()
 	if n.outbox != nil {
 		if err := n.outbox.AwaitRows(ctx); err != nil {
 			return nil, err
 		}
 	}
-	return nil, nil
+	err := n.jobs.AwaitPages(ctx, schedule.EntrySet)
+	_ = n.jobs.AwaitPages(brief, wake.DeadlineSet)
+	return nil, err
 }
 
 // personalKeys returns the keys that belong to user: the personal key, and the channel of a Pusher

@@ -49,7 +49,6 @@ func (n *Node) openEvents(cfg *config.Config) {
 		Delivered: n.webhookPosition, OnLoss: e.occupancy.Recheck, StateFile: n.eventsStateFile(cfg), Log: partLogger(n.log, "events"),
 	})
 	n.hub.OnRemove(e.keeper.NoteDeleted)
-	n.users.OnErase(e.keeper.Erase)
 	n.users.Observe(e.occupancy)
 	n.drain.onDisconnecting = e.occupancy.BeginDrain
 	n.tasks = append(n.tasks, e.occupancy.Run, e.webhook.Run, e.keeper.Run)

@@ -193,7 +193,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.audit = openAuditLog(auditDir, n.name, n.log)
 	rc := n.redisConfig()
-	rc.UserGroups = n.openUserGroups(cfg)
+	groups := n.openUserGroups(cfg)
+	rc.UserGroups = groups
 	n.redis = command.New(rc)
 	n.redisProtocol = redis.New(n.gateway, n.redis)
 	n.redis.SetClients(n.redisProtocol)
@@ -204,6 +205,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()
+	n.connectErasure(groups)
 	if err = n.listen(); err != nil {
 		return err
 	}

@@ -80,8 +80,6 @@ func (n *Node) openSender(cfg *config.Config) error {
 	n.sender.SetApps(apps)
 	n.sender.RegisterMetrics(n.metrics)
 	n.monitor.sender = n.sender
-	n.users.OnErase(n.devices.EraseUser)
-	n.users.OnErase(n.sender.EraseUser)
 	n.tasks = append(n.tasks, n.sender.Run)
 	return nil
 }

@@ -75,7 +75,6 @@ func (n *Node) openPusherWebhooks() *pusher.Webhooks {
 	})
 	webhooks.Register(n.metrics)
 	n.monitor.pusher = webhooks
-	n.users.OnErase(webhooks.Erase)
 	n.drain.onDisconnecting = combineDrainHooks(n.drain.onDisconnecting, webhooks.BeginDrain)
 	n.tasks = append(n.tasks, webhooks.Run)
 	return webhooks

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"time"
 
 	"gopush/internal/config"
@@ -20,8 +19,4 @@ func (n *Node) openSchedules(cfg *config.Config) {
 	})
 	n.schedules.Stats.Register(n.metrics)
 	n.monitor.schedule = &n.schedules.Stats
-}
-
-func (n *Node) eraseSchedules(ctx context.Context, user string) error {
-	return n.schedules.EraseUser(ctx, user, n.personalKeys(user), n.settings.access().ReservedFor)
 }

@@ -9,7 +9,7 @@ import (
 
 // openUserGroups returns the service that keeps the consumer groups of users.
 func (n *Node) openUserGroups(cfg *config.Config) *usergroups.Service {
-	groups := usergroups.New(usergroups.Config{
+	return usergroups.New(usergroups.Config{
 		Groups: n.hub.Groups(n.storage.store), Items: n.storage.store, Quota: n.quota, StoreTimeout: time.Duration(cfg.StoreTimeout),
 		Limits: func() usergroups.Limits {
 			c := n.settings.config()
@@ -18,6 +18,4 @@ func (n *Node) openUserGroups(cfg *config.Config) *usergroups.Service {
 			return usergroups.Limits{MaxPerKey: max(c.MaxDevicesPerUser, c.MaxDevicesPerKey/10), Keep: time.Duration(c.PositionsKeep)}
 		},
 	})
-	n.users.OnErase(groups.Erase)
-	return groups
 }

@@ -35,7 +35,6 @@ func (n *Node) connectUsers() {
 	n.users.SetGateway(n.gateway)
 	n.jwt.verifier.OnAccept(func(user string, issuedAt int64) { n.users.Accept(user, issuedAt) })
 	n.users.SetPositions(n.positions)
-	n.connectErasure()
 	n.inbox.OnRead(n.notifyRead)
 	n.users.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.users.Run)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"time"
 
 	"gopush/internal/config"
@@ -21,14 +20,5 @@ func (n *Node) openWake(cfg *config.Config) {
 	n.wake = wake.New(wc)
 	n.wake.Stats.Register(n.metrics)
 	n.monitor.wake = &n.wake.Stats
-	n.users.OnErase(n.eraseFromWakeUps)
 	n.hub.SetDeadlines(n.wake)
-}
-
-func (n *Node) eraseFromWakeUps(ctx context.Context, user string) error {
-	keys, err := n.positions.KeysOf(ctx, user)
-	if err != nil {
-		return err
-	}
-	return n.wake.EraseUser(ctx, user, append(n.personalKeys(user), keys...))
 }

@@ -3,6 +3,7 @@ package users
 import (
 	"context"
 	"errors"
+	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -50,6 +51,13 @@ func (s *Service) Erase(ctx context.Context, user string) (Erased, error) {
 	}
 	closed.Missing = mergeNames(closed.Missing, missing)
 	return Erased{closed, deleted}, err
+}
+
+// WasErased reports whether user was erased after the given time, or in the same second. Work that
+// began at that time must then store nothing about the user. WasErased does no I/O.
+func (s *Service) WasErased(user string, after time.Time) bool {
+	t, _ := s.revocations.get(user)
+	return t.IsErasure && after.Unix() < t.Cutoff
 }
 
 // forgetReturn deletes the note that user has returned after an earlier revocation.
