@@ -102,3 +102,27 @@ func TestCacheDropsTheLeastRecentlyUsedAndIdleOutlines(t *testing.T) {
 		}
 	})
 }
+
+// The key's length is the same after the deletion and the push, and the new message has no entry.
+func TestExpiredMessageHidesNoDeletionFromTheCache(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"memory", "pebble", "redis", "postgres"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			m := &model{t: t, store: openModelStore(t, kind), key: "k"}
+			service := newService(m.store.forNode(), m.store.now, nil, positions.Limits{})
+			expectUnread := func(want int) {
+				counts, err := service.CountEach(t.Context(), []string{"k"}, []positions.Receipt{{}})
+				m.expect("the count", []any{counts, err}, []any{[]int{want}, nil})
+			}
+			for range minCachedEntries {
+				m.append(&modelItem{Message: message.Message{Expires: message.Never}})
+			}
+			expectUnread(minCachedEntries)
+			m.must(m.store.Delete(t.Context(), "k", m.last))
+			m.append(&modelItem{Message: message.Message{Expires: m.store.now().Add(time.Second)}})
+			m.store.clock.Add(int64(time.Second))
+			expectUnread(minCachedEntries - 1)
+		})
+	}
+}

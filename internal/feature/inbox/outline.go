@@ -88,6 +88,8 @@ type outline struct {
 	// each of the entries, so that a later record shows whether they are all still stored.
 	record      store.Info
 	isCheckable bool
+	// isSnapshot means that the record also counts no other message between "after" and "last".
+	isSnapshot bool
 }
 
 // A need says how far back an outline must reach.
@@ -151,9 +153,13 @@ func (o *outline) addNewer(newer outline, isAtomic bool, now int64) {
 	if isAtomic {
 		growth -= withOldVersions - len(entries)
 	}
+	// A new message without an entry was removed again, for example by a second replacement. But
+	// unless the newer outline is a snapshot, the record may still count that message.
+	unlisted := record.Added - old.Added - int64(len(newer.entries))
+	o.isSnapshot = false
 	o.isCheckable = o.isCheckable && newer.isCheckable &&
 		record.Since == old.Since && record.Last >= old.Last &&
-		record.Added == old.Added+int64(len(newer.entries)) &&
+		(unlisted == 0 || unlisted > 0 && newer.isSnapshot) &&
 		record.Length == old.Length+growth
 	o.entries, o.last, o.record = entries, max(o.last, newer.last), record
 }

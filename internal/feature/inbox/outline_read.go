@@ -34,7 +34,7 @@ func (s *Service) refresh(ctx context.Context, key string, cached *outline, n ne
 		}
 		// In a full key, each push removes a message. Only an outline of the whole key can tell that
 		// from a deletion.
-		if o.record.Length <= maxPageHeads {
+		if o.record.First != cached.record.First && o.record.Length <= maxPageHeads {
 			n.after = 0
 		}
 	}
@@ -77,6 +77,7 @@ func (s *Service) readOutline(ctx context.Context, key string, n need) (o outlin
 			o.isCheckable = o.last == page.Info.Last && !page.Info.IsStream
 		}
 		o.addOlder(s.hasher.entriesOf(page.Heads, s.now()), page.After)
+		o.isSnapshot = s.source.shared != nil && pages == 0 && len(o.entries) == len(page.Heads)
 		q.To = o.after
 	}
 	return o, pages, nil

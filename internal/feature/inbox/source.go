@@ -42,7 +42,8 @@ func newSource(cfg *Config) *source {
 	return s
 }
 
-// readHeads is like store.InboxReader.ReadHeads, but the Info may be older than the heads.
+// readHeads is like store.InboxReader.ReadHeads, but after a range, the Info may be older than the
+// heads.
 func (s *source) readHeads(ctx context.Context, q store.HeadQuery) (page store.HeadPage, err error) {
 	if s.shared == nil {
 		page.Info, err = s.store.Info(ctx, q.Key)

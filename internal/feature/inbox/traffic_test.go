@@ -136,6 +136,10 @@ func TestTrafficToTheStore(t *testing.T) {
 			expect("the first opening", 3, 30_000, forget, f.open)
 			expect("opening after a push", 3, 8_000, pushOne, f.open)
 			expect("a click", 4, 3_500, pushOne, click)
+			expect("opening after messages that were removed again", 3, 8_000, func() {
+				f.push(2)
+				f.must(f.store.Delete(t.Context(), "inbox:#ann", int64(f.ids[len(f.ids)-2])))
+			}, f.open)
 			f.markRead(f.ids...)
 			expect("the first opening with 1,000 marks", 3, 40_000, forget, f.open)
 			expect("a click with 1,000 marks", 4, 12_500, pushOne, click)
