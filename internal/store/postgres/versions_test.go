@@ -39,3 +39,21 @@ func TestRowsOfVersionsLeaveWithTheirMessages(t *testing.T) {
 		t.Errorf("expired messages have %d rows", countRows())
 	}
 }
+
+func TestOnlyMigrationFromAnOlderDumpForgetsVersions(t *testing.T) {
+	t.Parallel()
+	s := openClocked(t, postgres.Config{})
+	entries := s.chain("k", time.Hour)
+	entries[0].Meta, entries[0].Replaces = &message.Meta{Name: "a"}, true
+	s.mustAppend(entries)
+	current, later := postgres.Part(), postgres.Part()
+	later.Revision++
+	s.check(s.DB().Migrate(t.Context(), later))
+	s.wantRows("lineages", 1)
+
+	// Restoring an older dump removes the marks of the revisions.
+	drop := fmt.Sprintf("DROP INDEX gopush.store_revision_%d, gopush.store_revision_%d", current.Revision, later.Revision)
+	s.check(s.DB().Write(t.Context(), nil, drop))
+	s.check(s.DB().Migrate(t.Context(), current))
+	s.wantRows("lineages", 0)
+}

@@ -43,6 +43,18 @@ CREATE TABLE IF NOT EXISTS gopush.runs (
     PRIMARY KEY (key_id, last)
 ) WITH (vacuum_truncate = false);
 
+-- These tables survive if a dump of revision 4 or earlier is restored over them. Their rows then
+-- describe other messages than the restored ones.
+DO $$ BEGIN
+    IF NOT EXISTS (
+        SELECT FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid
+        WHERE i.indrelid = 'gopush.formats'::regclass
+          AND substring(c.relname FROM '^store_revision_([0-9]+)')::integer > 4)
+    THEN
+        TRUNCATE gopush.lineages, gopush.series, gopush.series_chunks, gopush.runs;
+    END IF;
+END $$;
+
 -- series_hash_v1 hashes a result of store.SeriesOf.
 CREATE OR REPLACE FUNCTION gopush.series_hash_v1(series bytea) RETURNS bytea
 LANGUAGE sql IMMUTABLE
