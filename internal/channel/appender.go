@@ -62,6 +62,9 @@ const (
 	// A batch takes no more pushes once its payloads add up to maxBatchBytes. The push that is
 	// added last may take the total above this limit.
 	maxBatchBytes = 4 << 20
+	// maxBatchVersions limits the replacements and edits of a batch. Within one transaction of
+	// PostgreSQL, each further version of a message takes longer than the one before.
+	maxBatchVersions = 256
 	// maxRequeues is how often a push may go back into its channel's queue for another attempt,
 	// before the push fails. A push goes back, for example, if another node has written to its key.
 	maxRequeues = 64

@@ -35,6 +35,9 @@ func (w *keyBatch) takePushes(b *batch) {
 	n := 0
 	for n < len(x.queue) && b.bytes < maxBatchBytes && (n == 0 || !x.queue[0].isOfStream() && !x.queue[n].isOfStream()) {
 		b.bytes += x.queue[n].push.Size()
+		if x.queue[n].replaces {
+			b.bytes += maxBatchBytes / maxBatchVersions
+		}
 		n++
 	}
 	w.pushes = x.queue[:n:n]
