@@ -22,11 +22,18 @@ func TestInboxDataSurvivesAReturnToTheRelease(t *testing.T) {
 func checkInboxDataAcrossVersions(t *testing.T, from, to string) {
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
 		app, dir := newInboxApp(t, store...), t.TempDir()
+		app.knowsOnlyItems = to == server.Release(t, "0.5.0")
 		n := app.start(from, dir)
 		app.storeData(n)
 		n.Kill()
 		n = app.start(to, dir)
 		app.expectData(n)
+		if app.knowsOnlyItems {
+			n.Kill()
+			n = app.start(from, dir)
+			app.knowsOnlyItems = false
+			app.expectVersions(n.Node)
+		}
 
 		// The removed versions cause no gap notice.
 		stored := n.StoredMessages("versions")
@@ -54,6 +61,10 @@ type inboxApp struct {
 	t        *testing.T
 	services *testkit.PhoneServices
 	flags    []string
+
+	// knowsOnlyItems means that the second node runs 0.5.0, which can read the versions that a later
+	// release has stored, but does not find them when it replaces or edits.
+	knowsOnlyItems bool
 
 	markedIDs []string
 	editedID  string
@@ -112,6 +123,10 @@ func (a *inboxApp) storeVersions(n *testkit.Node) {
 
 func (a *inboxApp) expectVersions(n *testkit.Node) {
 	expectVersions(n, "versions", "3", "4")
+	if a.knowsOnlyItems {
+		expectInbox(a.t, inboxURL(n, "versions", "ann")+"&view=unread", "", "3 1/1")
+		return
+	}
 	n.Push("versions", "5", "?replace=a")
 	n.Push("versions", "6", "?edit="+a.editedID)
 	expectVersions(n, "versions", "5", "6")
@@ -147,7 +162,9 @@ func (a *inboxApp) expectPhones(n phoneNode) {
 func (a *inboxApp) storeSchedules(n *testkit.Node) {
 	expectAnswerWith(n, "POST /v1/push/later?delay=3600&schedule=cancelled", "1", "200 {")
 	expectAnswerWith(n, "POST /v1/push/later?delay=3600&schedule=moved", "2", "200 {")
-	n.Push("soon", "1", "?replace=a")
+	if !a.knowsOnlyItems {
+		n.Push("soon", "1", "?replace=a")
+	}
 	expectAnswerWith(n, "POST /v1/push/soon?delay=2&replace=a", "2", "200 {")
 }
 

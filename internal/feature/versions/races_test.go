@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
@@ -134,7 +136,9 @@ func TestLeaderWaitsForALateMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s := newInterruptedFixture(t)
 		f.nodes.hasOldNode.Store(true)
-		go f.Run(t.Context())
+		runner := jobs.New(jobs.Config{Items: s, Nodes: &f.nodes, Log: slog.New(slog.DiscardHandler)})
+		f.Serve(runner)
+		go runner.Run(t.Context())
 		f.push(&message.Meta{Name: "a"})
 		s.beforeAppend = func() { time.Sleep(5 * time.Minute) }
 		r := f.hub.Publish(t.Context(), []message.Push{f.newPush(&message.Meta{Name: "a"})})[0]
