@@ -37,7 +37,8 @@ func measureInboxes(r *rig, users int) {
 		pages[i].open()
 	})
 	notify("notification", "")
-	r.measureEach("open the bell", users, func(i int) { pages[i].openBell() })
+	// This is the first write of a user, which also creates the position.
+	r.measure("open the bell", users, func() { r.each(users, func(i int) { pages[i].openBell() }) })
 	r.measureEach("click", users, func(i int) { pages[i].click() })
 	if r.rows.MatchString("replacement") {
 		notify("replacement", replacing)
