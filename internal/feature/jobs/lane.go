@@ -95,6 +95,9 @@ func (l *lane) work(ctx context.Context) time.Duration {
 		if !l.kept.since.IsZero() && l.queue.MaxJobs == nil {
 			pause = PollInterval
 		}
+		if !l.kept.since.IsZero() || l.inProgress > 0 { // Only a further pass brings the status up to date.
+			pause = min(pause, PollInterval)
+		}
 		l.waiting, l.kept, l.keptBefore = delay{}, delay{}, l.kept
 	})
 	return pause

@@ -22,23 +22,29 @@ const (
 // user's ID. Call it after the devices have been removed. In very long queues, it leaves the jobs that
 // it has not reached in time, which are dropped when they are due.
 func (s *Service) EraseUser(ctx context.Context, user string) error {
-	var sets []string
-	for _, q := range s.queues {
-		sets = append(sets, q.set)
-	}
+	queues := slices.Clone(s.queues)
+	var sets, ticketSets []string
 	for _, known := range s.apps.Range {
 		q := known.(*queue)
-		sets = append(sets, q.set, ticketSet(q.name))
+		queues, ticketSets = append(queues, q), append(ticketSets, ticketSet(q.name))
 	}
+	for _, q := range queues {
+		sets = append(sets, q.set)
+	}
+	sets = append(sets, ticketSets...)
 	waitCtx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
 	_ = s.cfg.Jobs.AwaitPages(waitCtx, sets...) // A push service that hangs must not fail the erasure.
 	owner, end := devices.UserID(user), time.Now().Add(eraseTime)
 	err := parallel.Each(len(sets), len(sets), func(i int) error {
-		return s.deleteContaining(ctx, sets[i], []byte(`"subscription":"`+owner), end)
+		count, err := s.deleteContaining(ctx, sets[i], []byte(`"subscription":"`+owner), end)
+		if i < len(queues) {
+			queues[i].counters.countDropped(unsubscribed, count)
+		}
+		return err
 	})
 	if err == nil {
-		err = s.deleteContaining(ctx, stateSetPrefix+owner, nil, time.Now().Add(eraseTime))
+		_, err = s.deleteContaining(ctx, stateSetPrefix+owner, nil, time.Now().Add(eraseTime))
 	}
 	if err != nil {
 		return fmt.Errorf("erase the notifications of the user: %w", err)
@@ -46,18 +52,20 @@ func (s *Service) EraseUser(ctx context.Context, user string) error {
 	return nil
 }
 
-// deleteContaining deletes the items of a set whose values contain text, until the given time.
-func (s *Service) deleteContaining(ctx context.Context, set string, text []byte, end time.Time) error {
+// deleteContaining deletes the items of a set whose values contain text, until the given time. It
+// returns their number.
+func (s *Service) deleteContaining(ctx context.Context, set string, text []byte, end time.Time) (count int, _ error) {
 	for from := ""; ; {
 		items, err := s.cfg.Items.ListItems(ctx, set, from, "", erasePage)
 		if err != nil || len(items) == 0 {
-			return err
+			return count, err
 		}
 		from = store.NameAfter(items[len(items)-1].Name)
 		isLast := len(items) < erasePage || time.Now().After(end)
 		items = slices.DeleteFunc(items, func(it store.Item) bool { return !bytes.Contains(it.Value, text) })
+		count += len(items)
 		if err := s.cfg.Items.DeleteItems(ctx, items); err != nil || isLast {
-			return err
+			return count, err
 		}
 	}
 }
