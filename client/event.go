@@ -45,6 +45,7 @@ type UnacknowledgedEvent struct {
 	Size    int               `json:"size"`    // the length of the payload in bytes
 	Payload json.RawMessage   `json:"msg"`     // nil unless it is UTF-8 of at most 2,048 bytes
 	Preview string            `json:"preview"` // the beginning of a longer payload
+	Version string            `json:"version"` // the ID of the edit, if the message was edited
 	Tags    map[string]string `json:"tags"`
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -31,6 +32,10 @@ type PhoneAddress struct {
 
 	Endpoint string            `json:"endpoint,omitempty"`
 	Keys     map[string]string `json:"keys,omitempty"`
+
+	// SignedIn says that the user has just signed in. Without it, a user whose tokens were revoked is not
+	// notified until a client sends a new token.
+	SignedIn bool `json:"signed_in,omitempty"`
 }
 
 // PhoneRegistration is the result of Publisher.AddPhone.
@@ -38,6 +43,7 @@ type PhoneRegistration struct {
 	ID      string    `json:"id"`
 	Secret  string    `json:"secret"` // lets the app remove the registration after signing out
 	Expires time.Time `json:"expires"`
+	Warning string    `json:"warning"` // why messages will not notify the phone; usually empty
 }
 
 // AddPhone registers or renews a phone for user. Any other user loses that phone.
@@ -85,6 +91,7 @@ type PhoneImport struct {
 		Index   int    `json:"index"` // the index of the phone in the argument
 		Message string `json:"message"`
 	} `json:"refused"`
+	Warning string `json:"warning"` // why messages will not notify some of the phones; usually empty
 }
 
 // ImportPhones registers any number of phones, except those that are registered already. After an
@@ -99,7 +106,10 @@ func (p *Publisher) ImportPhones(ctx context.Context, phones []UserPhone) (total
 		for i := range done.Refused {
 			done.Refused[i].Index += start
 		}
-		total = PhoneImport{total.Imported + done.Imported, total.Skipped + done.Skipped, append(total.Refused, done.Refused...)}
+		total.Imported += done.Imported
+		total.Skipped += done.Skipped
+		total.Refused = append(total.Refused, done.Refused...)
+		total.Warning = cmp.Or(total.Warning, done.Warning)
 		start += len(group)
 	}
 	return total, nil

@@ -2057,6 +2057,11 @@ components:
         endpoint: {type: string}
         expirationTime: {type: number, format: double, nullable: true}
         keys: {$ref: "#/components/schemas/PushSubscriptionKeys"}
+        signed_in:
+          description: >-
+            The user has just signed in, and is notified again after a revocation. Only a backend's
+            registration can say so.
+          type: boolean
     PhoneRemoval:
       description: It has a secret, or app and token, or an endpoint. A secret needs no credential.
       type: object
@@ -2074,6 +2079,9 @@ components:
           description: Removes this registration. A renewal keeps it.
           type: string
         expires: {type: string, format: date-time}
+        warning:
+          description: Why messages will not notify the phone
+          type: string
     PhoneList:
       type: object
       required: [phones]
@@ -2118,6 +2126,9 @@ components:
           description: The number of tokens that were registered already
           type: integer
         refused: {type: array, items: {$ref: "#/components/schemas/RefusedPhone"}}
+        warning:
+          description: Why messages will not notify some of the phones
+          type: string
     RefusedPhone:
       type: object
       required: [index, message]
@@ -2308,6 +2319,9 @@ components:
         msg:
           description: The payload, if it is UTF-8 of at most 2,048 bytes
           nullable: true
+        version:
+          description: The ID of the edit whose text the event has, if the message was edited
+          type: string
         preview:
           description: The beginning of a longer payload
           type: string

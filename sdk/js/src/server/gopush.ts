@@ -397,6 +397,7 @@ export class Gopush {
       const part = await this.#transport.call("post", "/v1/phones/import", { body, signal });
       total.imported += part.imported;
       total.skipped += part.skipped;
+      if (part.warning) total.warning ??= part.warning;
       total.refused.push(
         ...part.refused.map((phone) => ({ ...phone, index: start + phone.index })),
       );

@@ -1224,6 +1224,8 @@ export interface components {
             /** Format: double */
             expirationTime?: number | null;
             keys?: components["schemas"]["PushSubscriptionKeys"];
+            /** @description The user has just signed in, and is notified again after a revocation. Only a backend's registration can say so. */
+            signed_in?: boolean;
         };
         /** @description It has a secret, or app and token, or an endpoint. A secret needs no credential. */
         PhoneRemoval: {
@@ -1238,6 +1240,8 @@ export interface components {
             secret: string;
             /** Format: date-time */
             expires: string;
+            /** @description Why messages will not notify the phone */
+            warning?: string;
         };
         PhoneList: {
             phones: components["schemas"]["Phone"][];
@@ -1269,6 +1273,8 @@ export interface components {
             /** @description The number of tokens that were registered already */
             skipped: number;
             refused: components["schemas"]["RefusedPhone"][];
+            /** @description Why messages will not notify some of the phones */
+            warning?: string;
         };
         RefusedPhone: {
             /** @description The place of the phone in the request, counted from 0 */
@@ -1405,6 +1411,8 @@ export interface components {
             size: number;
             /** @description The payload, if it is UTF-8 of at most 2,048 bytes */
             msg?: unknown;
+            /** @description The ID of the edit whose text the event has, if the message was edited */
+            version?: string;
             /** @description The beginning of a longer payload */
             preview?: string;
             tags?: components["schemas"]["Tags"];

@@ -76,6 +76,7 @@ class _UnacknowledgedEvent(TypedDict):
 class UnacknowledgedEvent(_UnacknowledgedEvent, total=False):
     sender: str
     msg: Any
+    version: str
     preview: str
     tags: dict[str, str]
 
@@ -132,10 +133,14 @@ class RefusedPhone(TypedDict):
     message: str
 
 
-class ImportedPhones(TypedDict):
+class _ImportedPhones(TypedDict):
     imported: int
     skipped: int
     refused: list[RefusedPhone]
+
+
+class ImportedPhones(_ImportedPhones, total=False):
+    warning: str
 
 
 class _ClientInfo(TypedDict):
@@ -241,6 +246,7 @@ class PhoneAddress(TypedDict, total=False):
     endpoint: str
     expirationTime: float | None
     keys: PushSubscriptionKeys
+    signed_in: bool
 
 
 class _Phone(TypedDict):
@@ -314,10 +320,14 @@ class ReceiptPage(_ReceiptPage, total=False):
     next: str
 
 
-class RegisteredPhone(TypedDict):
+class _RegisteredPhone(TypedDict):
     id: str
     secret: str
     expires: str
+
+
+class RegisteredPhone(_RegisteredPhone, total=False):
+    warning: str
 
 
 class RegisteredToken(TypedDict):
