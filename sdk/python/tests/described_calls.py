@@ -100,7 +100,7 @@ def test_users(gopush, user, end):
 
 def test_phones(gopush, user):
     a, b, c = ({"app": "expo", "token": f"ExponentPushToken[{uuid.uuid4()}]"} for _ in range(3))
-    registered = gopush.register_phone(user, **a)
+    registered = gopush.register_phone(user, **a, signed_in=True)
     assert [result["outcome"] for result in gopush.test_phones(user)["results"]] == ["accepted"]
     phones = [a, b, *[{**a, "app": "unknown"}] * 999, c]
     total = gopush.import_phones({**phone, "user": user} for phone in phones)

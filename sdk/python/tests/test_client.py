@@ -122,6 +122,21 @@ def test_tokens_open_only_their_keys(gopush, node):
     assert not may_read(node, "inbox:#42", gopush.sign_key_token(42, "secret"))
 
 
+def test_only_the_backend_says_that_a_user_has_signed_in(connect, proxy):
+    gopush = connect(url=proxy.url)
+    proxy.script = [(200, {}, b"{}")] * 2
+    gopush.register_phone(42, app="ios", token="0a", signed_in=True)
+    gopush.register_phone(42, subscription={"endpoint": "a", "signed_in": True})
+    assert [json.loads(sent.body).get("signed_in") for sent in proxy.requests] == [True, None]
+
+
+def test_import_keeps_the_nodes_warning(connect, proxy):
+    result = {"imported": 1, "skipped": 0, "refused": [], "warning": "no key wakes this user"}
+    proxy.script = [(200, {}, json.dumps(result).encode())]
+    phone = {"user": 42, "app": "ios", "token": "0a"}
+    assert connect(url=proxy.url).import_phones([phone]) == result
+
+
 def test_threads_share_a_client(node, key):
     with ThreadPoolExecutor(8) as threads:
         list(threads.map(lambda n: node.backend.push(key, n), range(50)))

@@ -24,10 +24,12 @@ def register_phone(
     app: str | None = None,
     token: str | None = None,
     subscription: schemas.PhoneAddress | None = None,
+    signed_in: bool = False,
 ) -> Steps[schemas.RegisteredPhone]:
     """Register or renew a phone by its app and token, or a browser by its PushSubscription.
 
-    The device then no longer belongs to any other user.
+    The device then no longer belongs to any other user. Set signed_in only if the user has just
+    signed in, so that the user is notified again after a revocation.
     """
     if subscription is None:
         body = _check_address(app, token)
@@ -35,6 +37,8 @@ def register_phone(
         body = check.mapping("subscription", subscription)
     else:
         raise TypeError("pass either subscription, or app and token")
+    # The subscription comes from a browser, which must not be able to set this member.
+    body["signed_in"] = True if signed_in else None
     return session.call("POST", user_path(user, "/phones"), body)
 
 
@@ -76,6 +80,8 @@ def import_phones(
         part = yield from session.call("POST", "/v1/phones/import", body)
         total["imported"] += part["imported"]
         total["skipped"] += part["skipped"]
+        if "warning" in part:
+            total.setdefault("warning", part["warning"])
         for refused in part["refused"]:
             refused["index"] += start
             total["refused"].append(refused)
