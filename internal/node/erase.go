@@ -38,6 +38,21 @@ func (n *Node) connectErasure(groups *usergroups.Service) {
 	}
 }
 
+// removeDevices follows every revocation, and so precedes the steps of an erasure. Only the Web Push
+// subscriptions tell in which keys a user without a position was woken, so they are used first.
+func (n *Node) removeDevices(ctx context.Context, user string) error {
+	if n.users.WasErased(user, time.Time{}) {
+		keys, err := n.devices.KeysOf(ctx, user)
+		if err != nil {
+			return err
+		}
+		if err := n.wake.EraseUser(ctx, user, keys); err != nil {
+			return err
+		}
+	}
+	return n.devices.RemoveUser(ctx, user)
+}
+
 func (n *Node) eraseSchedules(ctx context.Context, user string) error {
 	if err := n.schedules.EraseUser(ctx, user, n.personalKeys(user), n.settings.access().ReservedFor); err != nil {
 		return err

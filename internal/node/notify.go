@@ -54,7 +54,7 @@ func (n *Node) openDevices(cfg *config.Config) (err error) {
 	}
 	n.devices = devices.New(dc)
 	n.devices.RegisterMetrics(n.metrics)
-	n.users.OnRevoke(n.devices.RemoveUser)
+	n.users.OnRevoke(n.removeDevices)
 	n.tasks = append(n.tasks, shared.webPush.Run, n.devices.DetectPhones)
 	return nil
 }
@@ -71,7 +71,7 @@ func (n *Node) openSender(cfg *config.Config) error {
 		Settings: n.settings.sending, Access: n.settings.access, Jobs: n.jobs, Devices: n.devices,
 		Audience: shared.audience, WebPush: shared.webPush, Messages: shared.messages, Unread: n.countUnread,
 		Items: n.storage.store, StoreTimeout: storeTimeout, Quota: n.quota, Nodes: n.peers(),
-		Errors: shared.errors, Log: shared.errors.Log,
+		WasErased: n.users.WasErased, Errors: shared.errors, Log: shared.errors.Log,
 	})
 	apps, err := n.readPhoneApps(cfg)
 	if err != nil {

@@ -50,6 +50,8 @@ type Config struct {
 	Messages *notify.Messages
 	// Unread returns the number of messages in the key of g that user has not read.
 	Unread func(ctx context.Context, g grant.Grant, user string) (int, error)
+	// WasErased reports whether user was erased after the given time. The field may be nil.
+	WasErased func(user string, after time.Time) bool
 
 	Items        store.Items
 	StoreTimeout time.Duration
