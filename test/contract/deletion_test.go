@@ -61,9 +61,9 @@ func deleteMessages(both bool) func(*cell) {
 		r.expectStored(early, m, 2)
 		remaining := 0
 		if both {
-			c.node().DeleteMessages(r.key)
+			c.whileFull(func() { c.node().DeleteMessages(r.key) })
 		} else {
-			c.node().DeleteMessages(r.key, m.ID)
+			c.whileFull(func() { c.node().DeleteMessages(r.key, m.ID) })
 			remaining = 1
 		}
 		c.check("read", func() string { return r.findDeleted(late, m, remaining) })
@@ -102,7 +102,7 @@ func endStream(expires, hasFork bool) func(*cell) {
 		if expires {
 			c.awaitTime(expiry.Add(time.Second))
 		} else {
-			c.callAdmin("DELETE", r.streamPath(), "")
+			c.whileFull(func() { c.callAdmin("DELETE", r.streamPath(), "") })
 		}
 		c.check("read", func() string { return r.findDeleted(late, m, 0) })
 	}

@@ -17,6 +17,8 @@ import (
 type ending struct {
 	// flaw, if not nil, returns the property of the user's credential that the ending needs.
 	flaw func(*cell) flaw
+	// before, if not nil, stores further data for the checks of after.
+	before func(r *room, cred contract.Credential)
 	// end ends the access that cred gives to r.
 	end func(r *room, cred contract.Credential, f flaw)
 	// settle is not nil if open connections lose their access only a little after end has returned.
@@ -45,7 +47,10 @@ func (e ending) run(c *cell) {
 	busy, releaseBusy := r.startBusyClient(cred)
 	waiting, releaseWaiting := r.startWaitingClient(cred)
 
-	e.end(r, cred, f)
+	if e.before != nil {
+		e.before(r, cred)
+	}
+	c.whileFull(func() { e.end(r, cred, f) })
 	c.check("new", func() string { return r.findAccess(fresh, fresh.Ask()) })
 	// If the ending takes a moment, the clients must lose their access before the marker is pushed.
 	// Only the marker can show that a notification has ended.
@@ -280,22 +285,35 @@ func unsubscribe(r *room, cred contract.Credential, _ flaw) {
 }
 
 func erase(r *room, cred contract.Credential, _ flaw) {
-	if r.c.path.IsCharged && r.findTraces(cred, "messages", "receipts", "groups", "webpush") == "" {
-		r.c.t.Fatal("no list of the key names the user, so the test could not see what remains")
-	}
 	r.users = slices.DeleteFunc(r.users, func(user string) bool { return user == cred.User })
-	r.c.node().Push(personalKey(cred), `"personal"`, "?expire=3600")
+	if r.c.site.outbox != nil {
+		r.c.sql("SELECT gopush.push($1, $2::text, '1h'), gopush.schedule($1, $2::text, now() + '1h', expire => '1h')", personalKey(cred), personalText)
+	}
 	r.c.callAdmin("DELETE", "/v1/users/"+userOf(cred), "")
 }
 
-const personalPrefix = "personal:#"
+const (
+	personalPrefix  = "personal:#"
+	personalSetting = `personal_key_prefix = "` + personalPrefix + `"`
+	personalText    = `"personal"`
+)
 
-// personalKey returns the escaped key of the messages for the user of cred.
+// personalKey returns the key of the messages for the user of cred.
 func personalKey(cred contract.Credential) string {
 	if cred.Kind == contract.Signature {
-		return url.PathEscape(contract.PusherPrefix + "#server-to-user-" + cred.User)
+		return contract.PusherPrefix + "#server-to-user-" + cred.User
 	}
-	return url.PathEscape(personalPrefix + cred.User)
+	return personalPrefix + cred.User
+}
+
+// prepareErasure gives the personal key a message and a scheduled push.
+func prepareErasure(r *room, cred contract.Credential) {
+	if r.c.path.IsCharged && r.findTraces(cred, "messages", "receipts", "groups", "webpush") == "" {
+		r.c.t.Fatal("no list of the key names the user, so the test could not see what remains")
+	}
+	for _, options := range []string{"?expire=3600", "?expire=3600&delay=3600"} {
+		r.c.callAdmin("POST", "/v1/push/"+url.PathEscape(personalKey(cred))+options, personalText)
+	}
 }
 
 // checkRemains checks that the store has forgotten an erased user.
@@ -313,10 +331,7 @@ func checkRemains(r *room, cred contract.Credential) {
 		}
 		return ""
 	})
-	r.c.check("personal-key", func() string {
-		if a := r.c.callAdmin("GET", "/v1/keys/"+personalKey(cred)+"/messages", ""); strings.Contains(a.Body, `"personal"`) {
-			return "the user's own key still has " + a.Body
-		}
-		return ""
-	})
+	r.c.awaitOutbox(personalKey(cred))
+	r.c.check("personal-key", func() string { return r.c.findInList(personalKey(cred), "messages", personalText) })
+	r.c.check("scheduled", func() string { return r.c.findInList(personalKey(cred), "scheduled", personalText) })
 }

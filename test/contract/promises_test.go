@@ -23,7 +23,8 @@ func (p promise) id() string { return strings.ToLower(p.name) }
 
 func promises() []promise {
 	banned, removed := ending{end: ban}, ending{end: remove}
-	erased := ending{end: erase, after: checkRemains}
+	erased := ending{before: prepareErasure, end: erase, after: checkRemains}
+	withOutbox := settings{lines: personalSetting, hasOutbox: true}
 	removeOldKey := reload(func(s *settings) { s.lacksOldKey = true })
 	closeKeys := reload(func(s *settings) { s.isClosed = true })
 	return []promise{
@@ -60,6 +61,7 @@ func promises() []promise {
 					run: byReload(signedWithOldSecret).run, events: []func(*site){removeOldKey},
 				}),
 				scenario{name: "registered-token", kinds: contract.RegisteredToken, run: ending{end: revokeToken}.run},
+				inFullStore(scenario{kinds: contract.RegisteredToken, run: ending{end: revokeToken}.run}),
 				throughPeer(slowStore("slow-store", contract.RegisteredToken, ending{end: revokeToken})),
 				slowStore("slow-store-jwt", contract.KeyJWT, byReload(signedWithOldSecret), removeOldKey),
 			),
@@ -84,6 +86,9 @@ func promises() []promise {
 				scenario{name: "full-socket", applies: keepsItsConnection, run: banned.runStalled},
 				throughPeer(slowStore("slow-store", contract.UserJWT|contract.Signature, banned)),
 				wakeUps(banned),
+				waitingWakeUp(banned),
+				runningNotification(banned),
+				inFullStore(scenario{kinds: contract.UserJWT | contract.Signature, run: banned.run}),
 			),
 		},
 		{
@@ -95,6 +100,9 @@ func promises() []promise {
 				scenario{name: "full-socket", applies: keepsItsConnection, run: removed.runStalled},
 				throughPeer(slowStore("slow-store", contract.SubscribeHook|contract.Signature, ending{end: unsubscribe})),
 				wakeUps(removed),
+				waitingWakeUp(removed),
+				runningNotification(removed),
+				inFullStore(scenario{kinds: contract.SubscribeHook | contract.Signature, applies: usesKey, run: removed.run}),
 			),
 		},
 		{
@@ -103,16 +111,22 @@ func promises() []promise {
 			elsewhere: "Waiting Pusher webhooks <!-- `TestErasureDeletesWaitingClientEvents` -->",
 			scenarios: append(
 				forEachKind(contract.UserJWT|contract.SubscribeHook|contract.Signature, scenario{
-					run: erased.run, settings: settings{lines: fmt.Sprintf("personal_key_prefix = %q", personalPrefix)},
+					run: erased.run, settings: settings{lines: personalSetting},
 				}),
 				wakeUps(ending{end: erase, after: checkEvents}),
+				waitingWakeUp(erased),
+				runningNotification(ending{end: erase, after: checkExport}),
+				inFullStore(scenario{kinds: contract.UserJWT | contract.Signature, run: erased.run, settings: withOutbox}),
+				scenario{
+					name: "running-pushes", run: eraseDuringPushes, settings: withOutbox,
+					applies: func(p *contract.Path) bool { return p.Name == "centrifuge-subscribe" },
+				},
 			),
 		},
 		{
 			name: "Deletion", page: "#how-long-messages-are-kept",
-			text:      "No later read returns or counts a deleted, expired or replaced message.",
-			untested:  "Web Push notifications that wait to be sent",
-			elsewhere: "Wake-ups <!-- `TestDeletedMessageWakesNobody` `TestDeletedTextsAndErasedUsersLeaveTheEvents` -->",
+			text:      "No later read returns or counts a deleted, expired, replaced or cancelled message.",
+			elsewhere: "Texts in events <!-- `TestDeletedTextsAndErasedUsersLeaveTheEvents` -->",
 			scenarios: []scenario{
 				{name: "one-message", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(false)},
 				{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)},
@@ -123,6 +137,13 @@ func promises() []promise {
 				{name: "forked-stream", applies: readsStoredMessages, run: endStream(false, true)},
 				{name: "expired-stream", applies: readsStoredMessages, run: endStream(true, false), isLong: true},
 				{name: "expired-forked-stream", applies: readsStoredMessages, run: endStream(true, true), isLong: true},
+				waitingWakeUp(ending{end: deleteLatest}),
+				runningNotification(ending{end: deleteLatest}),
+				inFullStore(scenario{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)}),
+				inFullStore(scenario{name: "replaced", applies: onOrdinaryKeys(readsStoredMessages), run: replacing().readOldVersion}),
+				inFullStore(scenario{name: "stream", applies: readsStoredMessages, run: endStream(false, false)}),
+				inFullStore(scenario{name: "forked-stream", applies: readsStoredMessages, run: endStream(false, true)}),
+				inFullStore(scenario{name: "cancelled", applies: onOrdinaryKeys(readsStoredMessages), run: cancelSchedules, settings: settings{hasOutbox: true}}),
 			},
 		},
 		{

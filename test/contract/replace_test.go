@@ -46,7 +46,7 @@ func (ch change) readOldVersion(c *cell) {
 	r.prepare()
 	r.expectStored(early, current, 2)
 	c.check("read", func() string { return r.findDeleted(late, old, 2) })
-	c.node().DeleteMessages(r.key, old.ID)
+	c.whileFull(func() { c.node().DeleteMessages(r.key, old.ID) })
 	c.check("deleted", func() string { return r.findDeleted(last, current, 1) })
 }
 
