@@ -14,8 +14,8 @@ import (
 
 // Change changes the inbox of the read marker h, and returns when the change is durable. It ignores
 // messages that are not stored. c must have passed its method Check. The error may match
-// positions.ErrTooManyMarks, positions.ErrNoRoom, message.ErrNotIssued or message.ErrOldNodes. After any other error, a
-// part of the change may have been made, and the caller should repeat it.
+// positions.ErrTooManyMarks, positions.ErrNoRoom, message.ErrNotIssued or message.ErrOldNodes.
+// After any other error, a part of the change may have been made, and the caller should repeat it.
 func (s *Service) Change(ctx context.Context, g grant.Grant, h message.Holder, c Change) (State, error) {
 	if err := peers.RequireInbox(s.cfg.Nodes); err != nil {
 		return State{}, err

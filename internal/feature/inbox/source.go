@@ -98,7 +98,7 @@ func (s *source) getMessages(ctx context.Context, key string, ids []int64) (all 
 	return all, nil
 }
 
-// getDistinct sends equal queries only once. The readers of a crowded key all ask for the same page.
+// getDistinct sends equal queries only once. The readers of a crowded key ask for the same page.
 func (s *source) getDistinct(ctx context.Context, queries []store.MessageQuery) []store.Result[[]message.Message] {
 	var distinct []store.MessageQuery
 	indexes := make([]int, len(queries))

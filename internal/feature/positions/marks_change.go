@@ -46,7 +46,7 @@ const (
 	MessageRead
 )
 
-// A Survey reads the messages of key, and returns their states for a read marker by their first IDs.
+// A Survey reads the messages of key, and returns their states for a read marker by first ID.
 type Survey func(ctx context.Context, key string, marker Receipt) (stateOf func(id int64) MessageState, err error)
 
 // SetMarks writes the changed marks, and registers the read marker if it is new. At the limit of

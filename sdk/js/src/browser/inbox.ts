@@ -174,11 +174,11 @@ export class InboxFollower extends FeedFollower {
       confirmed,
     );
     const { unread, unseen = unread, muted_until } = list.counts!;
-    const messages = placedMessages(list).map(({ expires: _, ...message }) => ({
-      isArchived: false,
-      ...message,
-      isRead: isRead(message, list.counts!),
-    }));
+    const messages = placedMessages(list).map((entry) => {
+      const message = { isArchived: false, ...entry, isRead: isRead(entry, list.counts!) };
+      delete message.expires;
+      return message;
+    });
     return {
       messages: messages.filter(views[this.#view]),
       unread,
