@@ -31,7 +31,8 @@ func TestEverySetInTheSourceIsListed(t *testing.T) {
 		}
 		text, err := fs.ReadFile(internal, path)
 		rows := slices.DeleteFunc(itemsets.All(), func(s itemsets.Set) bool { return !strings.HasPrefix(path, s.Feature+"/") })
-		if len(rows) == 0 && newItem.Match(text) {
+		isRunner := strings.HasPrefix(path, "feature/jobs/") // It works on the sets of other features.
+		if len(rows) == 0 && !isRunner && newItem.Match(text) {
 			t.Errorf("%s makes items, but the table has no set of its feature", path)
 		}
 		for _, match := range setName.FindAllStringSubmatch(string(text), -1) {
