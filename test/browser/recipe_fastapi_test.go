@@ -75,6 +75,8 @@ func TestFastAPIRecipe(t *testing.T) {
 		breaksOff.Store(true)
 		ask()
 		p.awaitList("#state", "stopped")
+		// The app must catch the error, or Uvicorn would break the page's next request.
+		app.AwaitSubstring("An answer has failed.")
 		app.AwaitSubstring("the model has not finished its answer")
 	})
 }
