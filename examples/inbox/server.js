@@ -24,10 +24,10 @@ const comment = () => ({
 /**
  * Reaches the user in another way. A real application sends an email or a text message here.
  * An event can arrive more than once, and then has the same ID.
- * @param {{id: string, message: string, time: string}} event
+ * @param {{id: string, key: string, message: string, time: string}} event
  */
 async function sendFallback(event) {
-  const { messages } = await gopush.messages(key, { reverse: true });
+  const { messages } = await gopush.messages(event.key, { reverse: true });
   const { text } = Object(messages.find(({ id }) => id === event.message)?.data);
   if (!fallbacks.has(event.id)) {
     fallbacks.set(event.id, { text: text ?? "You have new notifications.", time: event.time });
@@ -56,10 +56,23 @@ const routes = {
     await readJSON(request);
     const title = ++likes === 1 ? "Cleo likes your review" : `${likes} people like your review`;
     await gopush.push(
-      key,
+      `inbox:likes#${user}`,
       { title, text: "“The best kettle I have owned.”", icon: "/like.svg" },
       { replace: "review:7" },
     );
+  },
+
+  "POST /api/announce": async (request) => {
+    await readJSON(request);
+    await gopush.push("news:all", {
+      title: "The spring teas are here",
+      text: "Shipping is free until Sunday.",
+      icon: "/news.svg",
+      actions: [
+        { label: "See the teas", url: "#teas" },
+        { label: "Book a tasting", url: "#tasting" },
+      ],
+    });
   },
 
   "POST /api/correct": async (request) => {

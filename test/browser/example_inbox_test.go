@@ -96,14 +96,24 @@ func TestInboxExample(t *testing.T) {
 		p.evaluate(`[...` + inboxFrame("laptop") + `.querySelectorAll("[aria-label=Archive]")].slice(3, 5).forEach((button) => button.click())`)
 		p.await(inboxFrame("phone") + `.querySelectorAll("li").length === 4`)
 		p.awaitInbox("phone", "3", review)
-		p.awaitList("#receipts small", "has not read 3", "has everything", "has everything")
+		p.awaitList("#receipts small", "has not read 2", "has everything", "has everything")
+
+		const news = "Shipping is free until Sunday."
+		p.click("Announce to all")
+		for _, device := range []string{"laptop", "phone"} {
+			p.awaitInbox(device, "4", news)
+			p.evaluate(inboxFrame(device) + `.querySelector("[aria-label=Settings]").click()`)
+		}
+		p.await(inboxFrame("laptop") + `.querySelectorAll("[role=switch]")[1].click(), true`)
+		p.await(inboxFrame("phone") + `.querySelector("[aria-checked=false]").textContent === "Likes"`)
+		p.evaluate(inboxFrame("laptop") + `.querySelector("[aria-label=Settings]").click()`)
 		p.saveScreenshot("examples/inbox/screenshot.png")
 
 		p.evaluate(inboxFrame("laptop") + `.querySelector("#login").click()`)
 		p.await("!" + inboxFrame("phone") + `.querySelector("li")`)
 		p.await(`fetch("/api/session").then((response) => response.json()).then(({user}) => window.user = user) && window.user === null`)
 		p.evaluate(inboxFrame("phone") + `.querySelector("#login").click()`)
-		p.awaitInbox("laptop", "3", review)
+		p.awaitInbox("laptop", "4", news)
 
 		if b.name != "chromium" {
 			return // Firefox keeps running some scripts during a synchronous request.
@@ -111,12 +121,12 @@ func TestInboxExample(t *testing.T) {
 		p.click("Close app on the laptop")
 		p.click("Close app on the phone")
 		phone := b.browse(t, url+"/device.html?device=phone")
-		phone.awaitText(".gopush-badge", "3")
+		phone.awaitText(".gopush-badge", "4")
 		thaw := phone.freeze()
 		p.notify("Your parcel has been delivered")
 		p.awaitText("#fallbacks", "Your parcel has been delivered")
 		thaw()
 		phone.awaitText(".gopush-list", "Your parcel has been delivered")
-		p.awaitList("#receipts small", "has not read 4", "has not received 1", "has everything")
+		p.awaitList("#receipts small", "has not read 3", "has not received 1", "has everything")
 	})
 }

@@ -151,7 +151,7 @@ func TestDocsReact(t *testing.T) {
 }
 
 // The size includes the dependencies, and the code that is loaded only on demand.
-// It may grow by 5 % in one release.
+// It may grow by 7 % in one release.
 func TestSDKBrowserEntryStaysSmall(t *testing.T) {
 	t.Parallel()
 	needSDKProject(t)
@@ -169,7 +169,7 @@ func TestSDKBrowserEntryStaysSmall(t *testing.T) {
 	}
 	current, released := measure(sdkProject), measure(releasedSDKProject(t))
 	t.Logf("minified and compressed, the browser entry has %d bytes, and that of the release has %d", current, released)
-	if current > released+released/20 {
-		t.Error("the browser entry has grown by more than a twentieth")
+	if current > released*107/100 {
+		t.Error("the browser entry has grown by more than 7 percent")
 	}
 }

@@ -11,7 +11,7 @@ byID("notify").onsubmit = (event) => {
   );
 };
 
-for (const action of ["like", "correct", "remind"]) {
+for (const action of ["like", "correct", "remind", "announce"]) {
   byID(action).onclick = () =>
     callBackend(`/api/${action}`, {}).then(() => showProblem(null), showProblem);
 }

@@ -19,9 +19,15 @@ const gopush = connect({
 });
 document.documentElement.dataset.device = device;
 
+const keys = [
+  { key: "inbox:#", label: "Orders", mutable: false },
+  { key: "inbox:likes#", label: "Likes" },
+  { key: "news:all", label: "News" },
+];
+
 createRoot(byID("inbox")).render(
   <GopushProvider client={gopush} user={user}>
-    <Inbox defaultOpen badge="unread" />
+    <Inbox keys={keys} defaultOpen badge="unread" />
   </GopushProvider>,
 );
 manageLogin(gopush);

@@ -1,5 +1,6 @@
 import type { Centrifuge } from "centrifuge";
 import { Account, type UserID } from "./account.js";
+import { toCategories, type InboxKeys } from "./categories.js";
 import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
 import {
@@ -18,6 +19,7 @@ import {
   type InboxData,
   type InboxOptions,
 } from "./inbox.js";
+import { combineInboxes, type Inboxes } from "./inboxes.js";
 import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
 import type { Message } from "./message.js";
 import { loadDeviceName, type Options } from "./options.js";
@@ -29,6 +31,8 @@ import { readStream, stopStream, type StreamState } from "./stream.js";
 
 /** The number of keys that the node counts in one request. */
 const maxCountedKeys = 100;
+
+const defaultPageSize = 50;
 
 export interface SubscribeOptions<T = unknown, Info = unknown> {
   /** Is called for each message, in order. After a reconnect, the missed messages come first. */
@@ -146,6 +150,16 @@ export class Client {
       inbox,
       createActions(key, inbox, () => this.#open()),
     );
+  }
+
+  /** Returns the inboxes of up to ten keys as one live list, with a switch for each category. */
+  inboxes<T = unknown, Info = unknown>(keys: InboxKeys, options?: InboxOptions): Inboxes<T, Info> {
+    const { view = "inbox", pageSize = defaultPageSize } = options ?? {};
+    const parts = toCategories(keys).map((category) => ({
+      category,
+      inbox: this.inbox(category.key, { view, pageSize }),
+    }));
+    return combineInboxes(this.#scope, parts, pageSize) as Inboxes<T, Info>;
   }
 
   /** Returns the members of a key as a live list. Its namespace must set `presence`. */
@@ -302,7 +316,7 @@ export class Client {
     options: FeedOptions | undefined,
     follow: (config: ListConfig) => FeedFollower,
   ) {
-    const { pageSize = 50 } = options ?? {};
+    const { pageSize = defaultPageSize } = options ?? {};
     if (!(pageSize >= 1)) throw new TypeError("pageSize must be at least 1");
     let follower: FeedFollower | undefined;
     const live = this.#live<Data>((set, signal) => {

@@ -30,6 +30,8 @@ export interface InboxData<T = unknown, Info = unknown> extends FeedData<T, Info
   unseen: number;
   /** The end of the mute, if the key is muted. The year 9999 means for ever. */
   mutedUntil?: Date;
+  /** @internal The ID below which the next page begins. */
+  next?: string;
 }
 
 interface InboxActions {
@@ -183,6 +185,7 @@ export class InboxFollower extends FeedFollower {
       messages: messages.filter(views[this.#view]),
       unread,
       unseen,
+      next: list.next,
       mutedUntil: muted_until ? new Date(muted_until) : undefined,
     };
   }

@@ -1,9 +1,11 @@
 export type { UserID } from "./account.js";
+export type { Category, CategoryState, InboxKeys } from "./categories.js";
 export { connect } from "./client.js";
 export type { Client, FollowOptions, Stream, SubscribeOptions } from "./client.js";
 export { GopushError, type ErrorCode } from "./error.js";
 export type { Feed, FeedData, FeedOptions } from "./feed.js";
 export type { Inbox, InboxData, InboxMessage, InboxOptions, InboxView } from "./inbox.js";
+export type { Inboxes, InboxesData } from "./inboxes.js";
 export type { Live, State } from "./live.js";
 export type { Mark } from "./marks.js";
 export type { Member, Message } from "./message.js";

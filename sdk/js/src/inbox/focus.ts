@@ -25,7 +25,7 @@ export function moveAmongTabs(event: KeyboardEvent<HTMLElement>): void {
 /** Moves the focus among the items of the list. */
 export function moveAmongItems(event: KeyboardEvent<HTMLElement>): void {
   const target = event.target as HTMLElement;
-  if (!target.matches(".gopush-link, .gopush-action")) return; // The app's own fields keep their keys.
+  if (!target.matches(".gopush-link, .gopush-action, .gopush-button")) return; // The app's own fields keep their keys.
   const links = findLinks(event.currentTarget);
   const current = links.findIndex((link) => link.parentElement!.contains(target));
   const next = { ArrowUp: current - 1, ArrowDown: current + 1, Home: 0, End: links.length - 1 }[

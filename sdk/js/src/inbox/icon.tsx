@@ -6,6 +6,9 @@ const box = "M4 5h16v4H4zM5.5 9v10h13V9";
 const paths = {
   bell,
   muted: `${bell}M4 3.5l16 17`,
+  moon: "M19.5 14.2A8 8 0 1 1 9.8 4.5a6.9 6.9 0 0 0 9.7 9.7z",
+  settings:
+    "M4 8h8.5M17.5 8H20M4 16h2.5M11.5 16H20M15 5.5a2.5 2.5 0 1 0 .01 0zM9 13.5a2.5 2.5 0 1 0 .01 0z",
   read: "M5.5 12.5l4.5 4.5 8.5-9.5",
   allRead: "M2.5 12.5L7 17l8.5-9.5M12 16l1 1 8.5-9.5",
   unread: "M4 6h16v12H4zM4.5 7l7.5 6 7.5-6",

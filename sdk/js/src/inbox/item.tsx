@@ -1,12 +1,12 @@
 import { useId, useState, type MouseEvent, type ReactElement } from "react";
 import type { InboxMessage, Mark } from "../browser/index.js";
-import { readContent, type Content } from "./content.js";
+import { readContent, type Content, type InboxAction } from "./content.js";
 import { IconButton } from "./icon.js";
 import type { InboxProps } from "./props.js";
 import type { InboxTexts } from "./texts.js";
 import type { TimeFormat } from "./time.js";
 
-interface ItemProps<T> extends Pick<InboxProps<T>, "renderItem" | "onItemClick"> {
+interface ItemProps<T> extends Pick<InboxProps<T>, "renderItem" | "onItemClick" | "onActionClick"> {
   message: InboxMessage<T>;
   texts: InboxTexts;
   format: TimeFormat;
@@ -20,6 +20,7 @@ export function Item<T>({
   format,
   renderItem,
   onItemClick,
+  onActionClick,
   onMark,
   onLeave,
 }: ItemProps<T>): ReactElement {
@@ -27,10 +28,15 @@ export function Item<T>({
   const content = readContent(message.data, !!message.sender);
   const id = useId();
 
-  function open(event: MouseEvent) {
+  function open(event: MouseEvent, action?: InboxAction) {
     if (!isRead) onMark("read");
-    onItemClick?.(message, event);
-    if (content.url && !event.ctrlKey && !event.metaKey) onLeave();
+    if (action) onActionClick?.(message, event, action);
+    else onItemClick?.(message, event);
+    if ((action || content.url) && !event.ctrlKey && !event.metaKey) onLeave();
+  }
+
+  function readOnMiddleClick({ button }: MouseEvent) {
+    if (button === 1 && !isRead) onMark("read");
   }
 
   // The link covers the content instead of containing it, so the app's content may have buttons.
@@ -38,12 +44,7 @@ export function Item<T>({
   return (
     <li className="gopush-item" data-unread={!isRead || undefined}>
       {content.url ? (
-        <a
-          {...link}
-          href={content.url}
-          rel="noreferrer"
-          onAuxClick={({ button }) => button === 1 && !isRead && onMark("read")}
-        />
+        <a {...link} href={content.url} rel="noreferrer" onAuxClick={readOnMiddleClick} />
       ) : (
         <button {...link} type="button" />
       )}
@@ -51,6 +52,23 @@ export function Item<T>({
       <div className="gopush-content" id={id}>
         {!isRead && <span className="gopush-hidden">{texts.unread}</span>}
         {renderItem ? renderItem(message) : <Text {...content} fallback={texts.untitled} />}
+        {!renderItem && content.actions.length > 0 && (
+          <div className="gopush-buttons">
+            {content.actions.map((action, index) => (
+              <a
+                key={index}
+                className="gopush-button"
+                href={action.url}
+                rel="noreferrer"
+                dir="auto"
+                onClick={(event) => open(event, action)}
+                onAuxClick={readOnMiddleClick}
+              >
+                {action.label}
+              </a>
+            ))}
+          </div>
+        )}
         <div className="gopush-time">
           <time dateTime={time.toISOString()}>{format.relative(time)}</time>
           {message.firstId && ` · ${texts.edited}`}

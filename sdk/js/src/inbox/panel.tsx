@@ -1,11 +1,12 @@
 import { useEffect, useId, useRef, useState, useSyncExternalStore, type ReactElement } from "react";
-import type { GopushError, Inbox, InboxView } from "../browser/index.js";
-import { useInbox, type Result } from "../react/index.js";
+import type { GopushError, Inboxes, InboxView } from "../browser/index.js";
+import { useInboxes, type Result } from "../react/index.js";
 import { moveAmongItems, moveAmongTabs, useFocusRescue } from "./focus.js";
 import { Icon, IconButton, type IconName } from "./icon.js";
 import { Item } from "./item.js";
 import type { InboxProps } from "./props.js";
-import type { InboxTexts } from "./texts.js";
+import { Switches } from "./switches.js";
+import type { Texts } from "./texts.js";
 import { day, hour, useTimeFormat } from "./time.js";
 
 const tabs = {
@@ -16,10 +17,10 @@ const tabs = {
 
 interface PanelProps<T> extends InboxProps<T> {
   /** The view "inbox", which stays loaded for the badge. */
-  inbox: Result<Inbox<T>>;
+  inbox: Result<Inboxes<T>>;
   error?: GopushError;
   isSignedOut: boolean;
-  texts: InboxTexts;
+  texts: Texts;
   /** Is called when the user follows a link. */
   onLeave(): void;
 }
@@ -28,11 +29,11 @@ export const formatCount = (count: number): string => (count > 99 ? "99+" : Stri
 
 /** The content of the panel: its header, the tabs, the notices and the list. */
 export function Panel<T>(props: PanelProps<T>): ReactElement {
-  const { inbox, inboxKey, pageSize, texts, isSignedOut } = props;
+  const { inbox, keys, pageSize, texts, isSignedOut } = props;
   const [view, setView] = useState<InboxView>("inbox");
-  const [isChoosingMute, setChoosingMute] = useState(false);
+  const [showsSettings, setShowsSettings] = useState(false);
   const [wasUndone, setUndone] = useState(false);
-  const otherView = useInbox<T>(view === "inbox" ? null : inboxKey, { view, pageSize });
+  const otherView = useInboxes<T>(view === "inbox" ? null : keys, { view, pageSize });
   const list = view === "inbox" ? inbox : otherView;
   const format = useTimeFormat(props.locale);
   const rememberFocus = useFocusRescue();
@@ -41,17 +42,23 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
 
   function save(change: Promise<void>) {
     setUndone(false);
-    setChoosingMute(false);
     change.catch(() => setUndone(true));
   }
 
+  function mute(until: Date | boolean) {
+    setShowsSettings(false);
+    save(inbox.mute(until));
+  }
+
   const { messages, hasMore } = list;
-  const { unread = 0, mutedUntil } = inbox;
+  const { unread = 0, mutedUntil, categories = [] } = inbox;
+  const hasSwitches = keys?.some((entry) => typeof entry !== "string" && entry.label);
+  const canMute = categories.some(({ mutable, label, isOn }) => mutable && (isOn || !label));
   const error = list.error ?? props.error;
   const problem = isSignedOut
     ? texts.signedOut
     : error && (error.code === "offline" ? texts.offline : texts.failed);
-  const muteFor = (milliseconds: number) => save(inbox.mute(new Date(Date.now() + milliseconds)));
+  const muteFor = (milliseconds: number) => mute(new Date(Date.now() + milliseconds));
   return (
     <div className="gopush-layout" onFocus={rememberFocus}>
       <div className="gopush-header">
@@ -63,18 +70,29 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
           onClick={() => unread && save(inbox.markRead())}
         />
         <IconButton
-          icon="muted"
-          label={texts.mute}
+          icon={hasSwitches ? "settings" : "moon"}
+          label={hasSwitches ? texts.settings : texts.mute}
           aria-disabled={!inbox.messages}
-          aria-expanded={isChoosingMute}
-          onClick={() => inbox.messages && setChoosingMute(!isChoosingMute)}
+          aria-expanded={showsSettings}
+          onClick={() => inbox.messages && setShowsSettings(!showsSettings)}
         />
       </div>
-      {isChoosingMute && (
-        <div className="gopush-choices" role="group" aria-label={texts.mute}>
-          <Button label={texts.muteHour} onClick={() => muteFor(hour)} />
-          <Button label={texts.muteDay} onClick={() => muteFor(day)} />
-          <Button label={texts.muteForever} onClick={() => save(inbox.mute(true))} />
+      {showsSettings && inbox.messages && (
+        <div className="gopush-settings">
+          {hasSwitches && (
+            <Switches
+              categories={categories.filter(({ label }) => label)}
+              texts={texts}
+              onSwitch={(key, isOn) => save(inbox.setCategory(key, isOn))}
+            />
+          )}
+          {canMute && (
+            <div className="gopush-choices" role="group" aria-label={texts.mute}>
+              <Button label={texts.muteHour} onClick={() => muteFor(hour)} />
+              <Button label={texts.muteDay} onClick={() => muteFor(day)} />
+              <Button label={texts.muteForever} onClick={() => mute(true)} />
+            </div>
+          )}
         </div>
       )}
       <div
@@ -113,7 +131,7 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
             {mutedUntil.getUTCFullYear() < 9999
               ? texts.mutedUntil(format.exact(mutedUntil))
               : texts.muted}
-            <Button label={texts.unmute} onClick={() => save(inbox.mute(false))} />
+            <Button label={texts.unmute} onClick={() => mute(false)} />
           </div>
         )}
       </div>
@@ -133,10 +151,10 @@ export function Panel<T>(props: PanelProps<T>): ReactElement {
           <ul className="gopush-list" onKeyDown={moveAmongItems}>
             {messages.map((message) => (
               <Item
-                key={message.firstId ?? message.id}
+                key={`${message.key} ${message.firstId ?? message.id}`}
                 {...props}
                 {...{ message, format }}
-                onMark={(mark) => save(list.mark([message.id], mark))}
+                onMark={(mark) => save(list.mark([message], mark))}
               />
             ))}
           </ul>
@@ -155,13 +173,13 @@ function watchVisibility(onChange: () => void): () => void {
 }
 
 /** Marks the messages as seen while the page is visible. A hidden page must not cancel wake-ups. */
-function useMarkSeen({ status, messages, unseen, markSeen }: Result<Inbox>): void {
+function useMarkSeen({ status, categories, unseen, markSeen }: Result<Inboxes>): void {
   const isVisible = useSyncExternalStore(
     watchVisibility,
     () => !document.hidden,
     () => false,
   );
-  const newest = messages?.[0]?.id;
+  const newest = categories?.map(({ newestId }) => newestId).join();
   // A refusal restores the count, which must not cause another attempt at once.
   const attempted = useRef<string>(undefined);
   useEffect(() => {

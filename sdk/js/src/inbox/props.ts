@@ -1,10 +1,13 @@
 import type { CSSProperties, MouseEvent, ReactNode } from "react";
-import type { InboxMessage } from "../browser/index.js";
+import type { InboxKeys, InboxMessage } from "../browser/index.js";
+import type { InboxAction } from "./content.js";
 import type { InboxTexts } from "./texts.js";
 
 export interface InboxProps<T = unknown> {
   /** The key of the messages. The default is "inbox:#" followed by the ID of the user. */
   inboxKey?: string;
+  /** Up to ten keys, instead of `inboxKey`. A key that ends in "#" gets the ID of the user. */
+  keys?: InboxKeys;
   /** Shows the list in the page, without a bell. */
   inline?: boolean;
   /** Whether the list is open at first. */
@@ -17,6 +20,8 @@ export interface InboxProps<T = unknown> {
   renderItem?: (message: InboxMessage<T>) => ReactNode;
   /** Is called for a click on an item. Call `event.preventDefault()` to navigate by yourself. */
   onItemClick?: (message: InboxMessage<T>, event: MouseEvent) => void;
+  /** Is like `onItemClick`, for a click on one of the message's buttons. */
+  onActionClick?: (message: InboxMessage<T>, event: MouseEvent, action: InboxAction) => void;
   texts?: Partial<InboxTexts>;
   /** The locale of the times. The default is the language of the page. */
   locale?: string;

@@ -1,5 +1,8 @@
 // The styles are a string, so that an app needs no import and no bundler plugin for them. The public
 // variables are only read here, so an app can set them on any ancestor.
+//
+// On a server, React 18 escapes quotes, ampersands and angle brackets even in a style element, so
+// the styles must have none. A missing attribute, attr(data-none), stands for the empty string.
 export const styles: string = `
 :where(.gopush-inbox) {
   --_accent: var(--gopush-accent, light-dark(#0b7468, #4fcbb6));
@@ -16,8 +19,8 @@ export const styles: string = `
 [data-gopush-theme=dark] { color-scheme: dark; }
 [data-gopush-theme=system] { color-scheme: light dark; }
 
-.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-link, .gopush-heading, .gopush-list, .gopush-item { all: unset; box-sizing: border-box; }
-.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-link { cursor: pointer; }
+.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-switch, .gopush-link, .gopush-heading, .gopush-list, .gopush-item { all: unset; box-sizing: border-box; }
+.gopush-bell, .gopush-action, .gopush-tab, .gopush-button, .gopush-switch, .gopush-link { cursor: pointer; }
 .gopush-inbox :is(a, button):focus-visible { outline: 2px solid var(--_accent); outline-offset: -2px; }
 .gopush-hidden { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); white-space: nowrap; }
 .gopush-icon { width: 19px; height: 19px; fill: none; stroke: currentColor; stroke-width: 1.7; stroke-linecap: round; stroke-linejoin: round; }
@@ -48,10 +51,21 @@ export const styles: string = `
 .gopush-button:hover { background: var(--_hover); }
 .gopush-choices { display: flex; flex-wrap: wrap; gap: 6px; padding: 6px 18px; font-size: .93em; }
 
+.gopush-settings { flex: none; max-height: 60%; padding-bottom: 6px; overflow-y: auto; border-bottom: 1px solid var(--_border); scrollbar-width: thin; }
+.gopush-caption { padding: 6px 18px 2px; }
+.gopush-caption, .gopush-hint { color: var(--_muted); font-size: .86em; }
+.gopush-switch { display: flex; gap: 10px; align-items: center; width: 100%; padding: 8px 18px; }
+.gopush-switch:hover { background: var(--_hover); }
+.gopush-switch[aria-disabled=true] { background: none; cursor: default; }
+.gopush-track { box-sizing: border-box; display: flex; flex: none; width: 34px; padding: 2px; border: 1px solid transparent; border-radius: 10px; background: color-mix(in srgb, var(--_muted) 75%, var(--_background)); }
+.gopush-track::after { content: attr(data-none); border: 7px solid var(--_background); border-radius: 50%; }
+.gopush-switch[aria-checked=true] .gopush-track { justify-content: end; background: var(--_accent); }
+.gopush-switch[aria-disabled=true] .gopush-track { opacity: .45; }
+
 .gopush-tabs { display: flex; flex: none; padding: 0 8px; overflow-x: auto; box-shadow: inset 0 -1px var(--_border); }
 .gopush-tab { position: relative; display: flex; gap: 6px; align-items: center; padding: 10px; border-radius: 6px; color: var(--_muted); font-weight: 500; white-space: nowrap; }
 .gopush-tab:is(:hover, [aria-selected=true]) { color: var(--_text); }
-.gopush-tab[aria-selected=true]::after { content: ""; position: absolute; inset: auto 10px 0; border-top: 2px solid var(--_accent); }
+.gopush-tab[aria-selected=true]::after { content: attr(data-none); position: absolute; inset: auto 10px 0; border-top: 2px solid var(--_accent); }
 
 .gopush-notice { display: flex; gap: 12px; align-items: center; justify-content: space-between; padding: 8px 18px; border-bottom: 1px solid var(--_border); background: var(--_hover); font-size: .93em; }
 .gopush-notice[data-kind=warning] { background: light-dark(#fff6e0, #362b13); color: light-dark(#6e4700, #f5d08a); }
@@ -62,16 +76,19 @@ export const styles: string = `
 .gopush-list { display: block; }
 .gopush-item { position: relative; display: flex; gap: 12px; padding-block: 12px; padding-inline: 18px 36px; border-bottom: 1px solid var(--_border); }
 .gopush-item[data-unread] { background: color-mix(in srgb, var(--_accent) 5%, var(--_background)); }
-.gopush-item[data-unread]::after { content: ""; position: absolute; top: 18px; inset-inline-end: 20px; border: 4px solid var(--_accent); border-radius: 50%; pointer-events: none; }
+.gopush-item[data-unread]::after { content: attr(data-none); position: absolute; top: 18px; inset-inline-end: 20px; border: 4px solid var(--_accent); border-radius: 50%; pointer-events: none; }
 .gopush-link { position: absolute; inset: 0; }
-.gopush-item > .gopush-link { background: none; }
+.gopush-item .gopush-link { background: none; }
 .gopush-avatar { flex: none; width: 36px; height: 36px; margin-top: 2px; border-radius: 50%; background: var(--_border); object-fit: cover; }
 .gopush-content { flex: 1; min-width: 0; overflow-wrap: anywhere; }
 .gopush-content :where(a, button, input, select, textarea, label, summary) { position: relative; }
 .gopush-title, .gopush-text { display: -webkit-box; overflow: hidden; -webkit-box-orient: vertical; -webkit-line-clamp: 4; white-space: pre-line; }
-.gopush-link:focus ~ .gopush-content > * { -webkit-line-clamp: unset; }
+.gopush-link:focus ~ .gopush-content :is(.gopush-title, .gopush-text) { -webkit-line-clamp: unset; }
 .gopush-item[data-unread] .gopush-title { font-weight: 600; }
 .gopush-text { margin-top: 1px; color: var(--_muted); }
+.gopush-buttons { display: flex; flex-wrap: wrap; gap: 6px; margin: 8px 0 6px; font-size: .93em; }
+.gopush-buttons .gopush-button { max-width: 100%; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
+.gopush-buttons .gopush-button:first-child { border-color: var(--_accent); color: var(--_accent); }
 .gopush-time { margin-top: 4px; color: var(--_muted); font-size: .86em; }
 .gopush-actions { position: absolute; bottom: 2px; inset-inline-end: 8px; display: flex; }
 .gopush-more { display: block; margin: 12px auto; font-size: .93em; }
@@ -88,7 +105,7 @@ export const styles: string = `
 .gopush-empty { box-sizing: border-box; display: grid; gap: 14px; place-content: center; justify-items: center; min-height: 90%; padding: 24px; color: var(--_muted); text-align: center; }
 .gopush-empty .gopush-icon { box-sizing: content-box; width: 28px; height: 28px; padding: 16px; border-radius: 50%; background: var(--_hover); }
 .gopush-skeleton { padding: 12px 18px; border-bottom: 1px solid var(--_border); }
-.gopush-skeleton::before, .gopush-skeleton::after { content: ""; display: block; width: 85%; height: 10px; margin: 10px 0; border-radius: 5px; background: var(--_border); }
+.gopush-skeleton::before, .gopush-skeleton::after { content: attr(data-none); display: block; width: 85%; height: 10px; margin: 10px 0; border-radius: 5px; background: var(--_border); }
 .gopush-skeleton::before { width: 50%; }
 
 @media (prefers-reduced-motion: no-preference) {

@@ -11,6 +11,11 @@ export const defaultTexts = {
   markUnread: "Mark as unread",
   archive: "Archive",
   unarchive: "Move to inbox",
+  settings: "Settings",
+  /** The heading of the switches. */
+  categories: "Alert me about",
+  alwaysOn: "Always on",
+  unavailable: "Not available",
   mute: "Mute",
   muteHour: "Mute for an hour",
   muteDay: "For a day",
@@ -33,4 +38,9 @@ export const defaultTexts = {
   dismiss: "Dismiss",
 };
 
-export type InboxTexts = typeof defaultTexts;
+export type Texts = typeof defaultTexts;
+
+type CategoryText = "settings" | "categories" | "alwaysOn" | "unavailable";
+
+/** A translation. Only a bell with categories needs the optional texts. */
+export type InboxTexts = Omit<Texts, CategoryText> & Partial<Pick<Texts, CategoryText>>;

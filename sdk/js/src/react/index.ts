@@ -18,6 +18,8 @@ import type {
   FeedOptions,
   FollowOptions,
   Inbox,
+  Inboxes,
+  InboxKeys,
   InboxOptions,
   Live,
   Message,
@@ -72,6 +74,7 @@ const idle = {
   markSeen: doNothing,
   mark: doNothing,
   mute: doNothing,
+  setCategory: doNothing,
   stop: doNothing,
 };
 
@@ -148,6 +151,19 @@ export function useInbox<T = unknown, Info = unknown>(
     `${pageSize} ${view}`,
   );
   return { ...state, loadMore, markRead, markSeen, mark, mute };
+}
+
+/** Returns the inboxes of up to ten keys as one list. The array may be a new one at each render. */
+export function useInboxes<T = unknown, Info = unknown>(
+  keys: InboxKeys | null | undefined,
+  { pageSize, view }: InboxOptions = {},
+): Result<Inboxes<T, Info>> {
+  const [state, { loadMore, markRead, markSeen, mark, mute, setCategory }] = useLive(
+    keys && JSON.stringify(keys),
+    (client) => client.inboxes<T, Info>(keys!, { pageSize, view }),
+    `${pageSize} ${view}`,
+  );
+  return { ...state, loadMore, markRead, markSeen, mark, mute, setCategory };
 }
 
 /** Returns the newest messages of a key, oldest first. */

@@ -1,0 +1,121 @@
+import { useEffect, useRef, useState, type ReactElement } from "react";
+import { toCategories } from "../browser/categories.js";
+import type { InboxKeys } from "../browser/index.js";
+import { useInboxes, useUser } from "../react/index.js";
+import { Icon } from "./icon.js";
+import { formatCount, Panel } from "./panel.js";
+import { Popover } from "./popover.js";
+import type { InboxProps } from "./props.js";
+import { defaultTexts } from "./texts.js";
+
+export interface BellProps<T = unknown> extends InboxProps<T> {
+  styleElement?: ReactElement;
+  /** The list closes when this number changes, because the bell has moved in the document. */
+  placement?: number;
+  onCount?(counts: { count: number; unread: number; unseen: number }): void;
+}
+
+/** Adds the user to each key that ends in "#". It returns undefined until that is possible. */
+function completeKeys(keys: InboxKeys, user: string | undefined): InboxKeys | undefined {
+  const categories = toCategories(keys);
+  for (const category of categories) {
+    if (!category.key.endsWith("#")) continue;
+    if (!user) return undefined;
+    category.key += user;
+  }
+  return categories;
+}
+
+/** The inbox that both the React component and the custom element show. */
+export function Bell<T>(props: BellProps<T>): ReactElement {
+  const { inline, badge = "unseen", pageSize = 20, className = "" } = props;
+  const texts = { ...defaultTexts, ...props.texts };
+  const { user, connection } = useUser();
+  const given = props.keys ?? [props.inboxKey ?? "inbox:#"];
+  const keys = props.inboxKey === "" ? undefined : completeKeys(given, user);
+  const inbox = useInboxes<T>(keys, { view: "inbox", pageSize });
+  const [isOpen, setOpen] = useState(!!props.defaultOpen);
+  const bell = useRef<HTMLButtonElement>(null);
+  const count = inbox[badge] ?? 0;
+
+  const { unread = 0, unseen = 0 } = inbox;
+  useEffect(() => {
+    props.onCount?.({ count, unread, unseen });
+  }, [count, unread, unseen]);
+
+  const [placement, setPlacement] = useState(props.placement);
+  if (placement !== props.placement) {
+    setPlacement(props.placement);
+    setOpen(false);
+  }
+
+  // The other keys keep working, so a developer could overlook a key that the node refuses.
+  const refusal = inbox.categories?.find(({ error }) => error?.code === "forbidden")?.error
+    ?.message;
+  useEffect(() => {
+    if (refusal) console.warn(`gopush: ${refusal}`);
+  }, [refusal]);
+
+  // Without a key, only the connection can say why the list does not load.
+  const error = keys ? inbox.error : connection.error;
+  const isSignedOut = error?.code === "unauthorized" || (!keys && user === "");
+  const lacksKey = !keys && user === undefined && connection.status === "live";
+  useEffect(() => {
+    if (lacksKey)
+      console.error(
+        "gopush: the inbox does not know the user; set user on <GopushProvider> or <gopush-inbox>",
+      );
+  }, [lacksKey]);
+
+  function close() {
+    bell.current?.focus({ preventScroll: true });
+    setOpen(false);
+  }
+
+  const panel = (
+    <Panel
+      key={`${user} ${JSON.stringify(keys)}`}
+      {...props}
+      {...{ inbox, keys, pageSize, texts, error, isSignedOut }}
+      onLeave={close}
+    />
+  );
+  return (
+    <div
+      className={`gopush-inbox ${className}`}
+      style={props.style}
+      data-gopush-theme={props.theme}
+      data-inline={inline || undefined}
+    >
+      {props.styleElement}
+      {inline ? (
+        <div className="gopush-panel" role="region" aria-label={texts.title} tabIndex={-1}>
+          {panel}
+        </div>
+      ) : (
+        <>
+          <button
+            ref={bell}
+            type="button"
+            className="gopush-bell"
+            aria-label={texts.bell(count)}
+            aria-haspopup="dialog"
+            aria-expanded={isOpen}
+            onClick={() => setOpen(!isOpen)}
+          >
+            <Icon name={inbox.mutedUntil ? "muted" : "bell"} />
+            {count > 0 && <span className="gopush-badge">{formatCount(count)}</span>}
+          </button>
+          <span className="gopush-hidden" role="status">
+            {count > 0 && !isOpen && !inbox.mutedUntil && texts.bell(count)}
+          </span>
+          {isOpen && (
+            <Popover anchor={bell} label={texts.title} setOpen={setOpen}>
+              {panel}
+            </Popover>
+          )}
+        </>
+      )}
+    </div>
+  );
+}
