@@ -46,8 +46,9 @@ install: build ## Install gopush and its man page below PREFIX (/usr/local); DES
 	install -m 755 bin/gopush "$(DESTDIR)$(PREFIX)/bin/gopush"
 	install -m 644 packaging/gopush.1 "$(DESTDIR)$(PREFIX)/share/man/man1/gopush.1"
 
-sdk: bin ## Pack the JavaScript package into bin, from where "npm install" takes it (needs Node.js)
+sdk: bin ## Build the npm package and the element's file gopush.js into bin (needs Node.js)
 	@sh tools/deps.sh sdk >/dev/null
+	@cp sdk/js/dist/gopush.js bin
 	@cd sdk/js && echo "$(CURDIR)/bin/$$(npm pack --silent --pack-destination ../../bin)"
 
 VITEPRESS := tools/site/node_modules/.bin/vitepress

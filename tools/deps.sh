@@ -97,13 +97,20 @@ modules() {
 buildSDK() {
 	modules sdk/js "the dependencies of the JavaScript package"
 	output=$sdk/dist/cjs/package.json # the build writes this file last
-	if [ -f "$output" ] && [ -z "$(find "$sdk/src" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
+	if [ -f "$output" ] && [ -z "$(find "$sdk/src" "$sdk/scripts" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
 		echo "found    $sdk/dist (the JavaScript package)"
 		return
 	fi
 	echo "build    $sdk/dist (the JavaScript package)"
 	rm -rf "$sdk/dist"
 	npm run --prefix "$sdk" --silent build >&2
+}
+
+# copyElement puts the element's file into the Python package, where Django looks for static files.
+copyElement() {
+	static=$sdk/../python/src/gopush/static
+	mkdir -p "$static"
+	cmp -s "$sdk/dist/gopush.js" "$static/gopush.js" || cp "$sdk/dist/gopush.js" "$static"
 }
 
 # buildReleasedSDK builds the JavaScript package of the latest release in bin, from the git history.
@@ -182,7 +189,10 @@ tests)
 esac
 [ -z "$missing" ] || install
 case ${1:-tests} in
-sdk | examples | lint | tests) buildSDK ;;
+sdk | examples | lint | tests)
+	buildSDK
+	copyElement
+	;;
 esac
 case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
@@ -200,7 +210,7 @@ tests)
 	modules test/clients/cent "cent.js"
 	modules test/clients/pusher "pusher-js, laravel-echo and pusher"
 	modules test/clients/tutorial "the libraries of the tutorial and the recipes"
-	modules test/clients/sdk "React and Vite, for the tests of the JavaScript package"
+	modules test/clients/sdk "React, Vue, Turbo and Vite, for the tests of the JavaScript package"
 	modules test/clients/react18 "React 18"
 	unpackReactNative
 	modules test/clients/axe "axe-core, which checks the console"

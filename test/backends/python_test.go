@@ -66,6 +66,7 @@ func TestPythonMatchesOpenAPI(t *testing.T) {
 const prepareInstallation = `
 git init -q gopush
 (cd "$ROOT" && git ls-files -co --exclude-standard LICENSE sdk/python | tar -c -T -) | tar -x -C gopush
+cp -R "$ROOT/sdk/python/src/gopush/static" gopush/sdk/python/src/gopush
 git -C gopush add .
 git -C gopush -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -q -m test
 python -m venv --without-pip --system-site-packages venv
@@ -101,6 +102,9 @@ func TestPythonPackageInstalls(t *testing.T) {
 				testkit.WriteFile(t, filepath.Join(dir, name), []byte(testkit.DocsBlock(t, pythonPage, "python "+name)))
 			}
 			install := strings.Replace(testkit.DocsBlock(t, pythonPage, "sh "+source), "URL", "file://$PWD/gopush", 1)
+			if source == "wheel" {
+				install += "ls venv/lib/python3.*/site-packages/gopush/static/gopush.js\n"
+			}
 			out := runScript(t, dir, prepareInstallation+install+checkInstallation, variables)
 			if !strings.HasSuffix(out, "Version: "+version+"\n") {
 				t.Errorf("set the version in sdk/python/pyproject.toml to %s:\n%s", version, out)

@@ -160,7 +160,7 @@ func (p *tab) expectAccessible() {
 	}
 	for _, scheme := range []string{"dark", "light"} {
 		p.expectValue(`document.documentElement.style = "background: Canvas; color-scheme: `+scheme+`";
-			axe.run(".gopush-inbox").then((r) => r.violations.map((v) => v.id + ": " + v.nodes.map((n) => n.html)).join("\n"))`, "")
+			axe.run(".gopush-inbox, gopush-inbox").then((r) => r.violations.map((v) => v.id + ": " + v.nodes.map((n) => n.html)).join("\n"))`, "")
 	}
 }
 

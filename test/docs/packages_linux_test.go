@@ -17,6 +17,7 @@ import (
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "dpkg")
+	testenv.File(t, "the JavaScript package", "../../sdk/js/dist/gopush.js")
 	testenv.Root(t) // The packages are installed into mounts, which needs root.
 	dir := t.TempDir()
 	tool := server.PackagesTool(t)
@@ -157,6 +158,7 @@ func (m *sandbox) checkInstalled() {
 	}
 	m.run("test -L /etc/systemd/system/multi-user.target.wants/gopush.service")
 	m.run("sed -n 's/.* manual: \\([^#]*\\).*/\\1/p' /usr/share/gopush/alerts.yml | sort -u | (cd /usr/share/doc/gopush && xargs ls)")
+	m.run("grep -q gopush-inbox /usr/share/gopush/gopush.js")
 	m.run("gzip --test /usr/share/man/man1/gopush.1.gz")
 }
 

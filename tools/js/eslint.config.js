@@ -13,6 +13,7 @@ export default [
       "tools/site/.vitepress/.temp/",
       // These files are generated.
       "sdk/js/dist/",
+      "sdk/python/src/gopush/static/",
       "sdk/js/src/server/openapi.ts",
     ],
   },
@@ -21,6 +22,6 @@ export default [
   { files: ["**/*.jsx"], languageOptions: { parser: typescript.parser, parserOptions: { ecmaFeatures: { jsx: true } } } },
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
-  { files: ["examples/**", "tools/**"], ignores: ["examples/*/public/**"], languageOptions: { globals: globals.node } },
+  { files: ["examples/**", "tools/**", "sdk/js/scripts/**"], ignores: ["examples/*/public/**"], languageOptions: { globals: globals.node } },
   { files: ["test/**", "sdk/js/test/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

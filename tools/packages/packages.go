@@ -84,6 +84,7 @@ func (r *release) sharedFiles() (files []string, err error) {
 		}
 		files = append(files, found...)
 	}
+	files = append(files, filepath.Join(r.source, "sdk", "js", "dist", "gopush.js"))
 	// This file is installed in /etc/gopush instead.
 	configuration := func(path string) bool { return filepath.Base(path) == "gopush.toml" }
 	return slices.DeleteFunc(files, configuration), nil

@@ -50,6 +50,10 @@ func (r *release) buildAll() error {
 	if err := r.readMetadata(native); err != nil {
 		return err
 	}
+	// This also builds the element's file, which the archives and the packages contain.
+	if err := r.writeNPMPackage(); err != nil {
+		return err
+	}
 	for _, t := range targets() {
 		binary, err := r.build(t)
 		if err != nil {
@@ -64,7 +68,7 @@ func (r *release) buildAll() error {
 			}
 		}
 	}
-	return r.writeNPMPackage()
+	return nil
 }
 
 // buildLinux builds the deb, the rpm and the container folder for a binary.

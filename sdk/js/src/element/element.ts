@@ -1,0 +1,169 @@
+import { toCategories } from "../browser/categories.js";
+import type { Client, InboxKeys } from "../browser/index.js";
+import type { InboxTexts } from "../inbox/texts.js";
+import { Login } from "./login.js";
+import type { RenderItem } from "./types.js";
+import { clearView, showView } from "./view.js";
+
+/** The milliseconds for which a removed element keeps its client, because it may only be moving. */
+const teardownDelay = 100;
+
+// A server can import this module, but has no DOM.
+const Base: typeof HTMLElement = globalThis.HTMLElement ?? Object;
+
+/** The custom element `<gopush-inbox>`. */
+export class GopushInboxElement extends Base {
+  static readonly observedAttributes = [
+    "url",
+    "user",
+    "token-url",
+    "keys",
+    "inline",
+    "badge",
+    "locale",
+    "theme",
+  ];
+
+  #appClient?: Client;
+  #login?: Login;
+  #texts?: Partial<InboxTexts>;
+  #renderItem?: RenderItem;
+  /** Once the page has named a user, a missing attribute means that nobody is signed in. */
+  #namesUser = false;
+  /** How often the element has been inserted into the page. */
+  #insertions = 0;
+  #isRenderDue = false;
+  #teardown?: ReturnType<typeof setTimeout>;
+
+  constructor() {
+    super();
+    // A value that was set before this class was defined would hide its accessor.
+    for (const name of ["client", "keys", "texts", "renderItem"] as const) {
+      if (!Object.hasOwn(this, name)) continue;
+      const value = this[name];
+      Reflect.deleteProperty(this, name);
+      Reflect.set(this, name, value);
+    }
+  }
+
+  /** The client. If you set it, the element ignores `url` and `token-url`, and never closes it. */
+  get client(): Client | undefined {
+    if (this.isConnected) this.#updateLogin();
+    return this.#appClient ?? this.#login?.client;
+  }
+
+  set client(client: Client | undefined) {
+    this.#appClient = client;
+    this.#scheduleRender();
+  }
+
+  /** The attribute `keys`. It can also be set to an array. */
+  get keys(): string | null {
+    return this.getAttribute("keys");
+  }
+
+  set keys(keys: InboxKeys | string | null | undefined) {
+    if (!keys) this.removeAttribute("keys");
+    else this.setAttribute("keys", typeof keys === "string" ? keys : JSON.stringify(keys));
+  }
+
+  get texts(): Partial<InboxTexts> | undefined {
+    return this.#texts;
+  }
+
+  set texts(texts: Partial<InboxTexts> | undefined) {
+    this.#texts = texts;
+    this.#scheduleRender();
+  }
+
+  get renderItem(): RenderItem | undefined {
+    return this.#renderItem;
+  }
+
+  set renderItem(renderItem: RenderItem | undefined) {
+    this.#renderItem = renderItem;
+    this.#scheduleRender();
+  }
+
+  connectedCallback(): void {
+    clearTimeout(this.#teardown);
+    this.#insertions++;
+    this.#updateLogin();
+    void this.#login?.verify();
+    this.#scheduleRender();
+  }
+
+  disconnectedCallback(): void {
+    this.#teardown = setTimeout(() => {
+      clearView(this);
+      this.#setLogin(undefined);
+    }, teardownDelay);
+  }
+
+  attributeChangedCallback(name: string): void {
+    if (name === "user") this.#namesUser = true;
+    this.#scheduleRender();
+  }
+
+  #updateLogin(): void {
+    const url = this.#appClient ? null : this.getAttribute("url");
+    this.#setLogin(url ? Login.join(this, url, this.getAttribute("token-url")) : undefined);
+  }
+
+  #setLogin(login: Login | undefined): void {
+    if (login !== this.#login) this.#login?.leave(this);
+    this.#login = login;
+  }
+
+  /** Renders once after all changes, so that a new user never meets the previous user's keys. */
+  #scheduleRender(): void {
+    if (this.#isRenderDue) return;
+    this.#isRenderDue = true;
+    queueMicrotask(() => {
+      this.#isRenderDue = false;
+      try {
+        if (this.isConnected) this.#render();
+      } catch (error) {
+        clearView(this);
+        console.error(`gopush: <gopush-inbox>: ${error}`);
+      }
+    });
+  }
+
+  #render(): void {
+    const { client } = this;
+    if (!client && this.hasAttribute("token-url"))
+      throw new TypeError("the attribute url is missing");
+    if (!client) return clearView(this); // The app may still set the property.
+
+    const user = this.getAttribute("user") || null;
+    showView(this, this.#namesUser ? { client, user } : { client }, {
+      keys: parseKeys(this.keys?.trim()),
+      // Vue writes false as text.
+      inline: (this.getAttribute("inline") ?? "false") !== "false",
+      badge: this.#readChoice("badge", ["unseen", "unread"]),
+      theme: this.#readChoice("theme", ["light", "dark", "system"]),
+      locale: this.getAttribute("locale") || undefined,
+      texts: this.#texts,
+      renderItem: this.#renderItem,
+      placement: this.#insertions,
+    });
+  }
+
+  #readChoice<const Choice extends string>(name: string, choices: Choice[]): Choice | undefined {
+    const value = this.getAttribute(name) as Choice | null;
+    if (value && !choices.includes(value))
+      throw new TypeError(`the attribute ${name} must be one of ${choices.join(", ")}`);
+    return value || undefined;
+  }
+}
+
+/** Parses a JSON array, or keys with spaces between them. */
+function parseKeys(text: string | undefined): InboxKeys | undefined {
+  if (!text) return undefined;
+  try {
+    return toCategories(/^[[{]/.test(text) ? JSON.parse(text) : text.split(/\s+/));
+  } catch (cause) {
+    throw new TypeError(`the attribute keys is invalid: ${(cause as Error).message}`, { cause });
+  }
+}
