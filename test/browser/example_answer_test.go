@@ -196,7 +196,7 @@ func TestAnswerRecipe(t *testing.T) {
 		request.expectCancelled()
 
 		name := p.evaluate(`location.search.slice("?key=".length)`)
-		token := s.signIn(b, "ben").evaluate(`fetch("/token", { method: "POST" }).then(r => r.json()).then(r => r.token)`)
+		token := s.signIn(b, "ben").evaluate(`fetch("/token").then(r => r.json()).then(r => r.token)`)
 		if got := testkit.DoHTTP(t, "GET", s.node.PublicURL("/v1/stream/"+name+"?token="+token), ""); got.Status != http.StatusForbidden {
 			t.Errorf("another user who reads the answer gets %v, want the status 403", got)
 		}

@@ -77,13 +77,10 @@ func newShop(t *testing.T) *shop {
 	s.run(tutorialPage, "sh setup")
 	testkit.WriteFile(t, filepath.Join(s.dir, "backend.env"), []byte(strings.Replace(s.read("backend.env"), "127.0.0.1:6970", admin, 1)))
 	s.node.Admin = []string{s.startProxyWithAPIKey(admin)}
-	s.save(tutorialPage, firstMessageFiles...)
-	s.save(tutorialPage, "toml gopush.toml", "html public/index.html continued", "css public/style.css")
+	s.save(tutorialPage, "toml gopush.toml")
+	s.save(tutorialPage, "js server.mjs", "js login.mjs", "html public/index.html", "css public/style.css", "js public/client.js")
 	return s
 }
-
-// firstMessageFiles are the code blocks that the reader saves before the first message appears.
-var firstMessageFiles = []string{"js server.mjs", "js gopush.mjs", "html public/index.html"}
 
 // read returns the content of a file of the app.
 func (s *shop) read(name string) string {
@@ -168,7 +165,7 @@ func (s *shop) signIn(b *browser, user string) *tab {
 	p.navigate(s.url)
 	p.fill("[name=user]", user)
 	p.click("Sign in")
-	p.awaitList("#state", "live")
+	p.await(element + `.client.connection.state.status === "live"`)
 	return p
 }
 

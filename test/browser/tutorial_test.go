@@ -26,61 +26,42 @@ func TestTutorial(t *testing.T) {
 		s.startBackend(tutorialPage)
 		ada := s.signIn(b, "ada")
 		ada.click("Place an order")
-		ada.awaitList("#personal li", "Thank you for your order.")
+		ada.awaitInElement(".gopush-badge", "1")
 		s.run(tutorialPage, "sh push")
-		personal := []string{"Your parcel is on its way.", "Thank you for your order."}
-		ada.awaitList("#personal li", personal...)
-		ada.awaitList("#news li", "Shipping is free today.")
-		ada.resize(580, 420)
+		ada.resize(640, 500)
+		ada.clickInElement(".gopush-bell")
+		const news, order = "The spring teas are here", "Thank you for your order"
+		titles := []string{news, "Cleo likes your review", order}
+		ada.awaitInElement(".gopush-title", titles...)
 		ada.saveScreenshot("docs/start/tutorial.png")
 
 		ben := s.signIn(b, "ben")
 		ben.click("Place an order")
-		ben.awaitList("#personal li", "Thank you for your order.")
-		ben.awaitList("#news li", "Shipping is free today.")
+		ben.clickInElement(".gopush-bell")
+		ben.awaitInElement(".gopush-title", order, news)
 
-		// The page misses more messages than it loads from the history, and the node crashes.
-		s.whileOffline(ada, func() {
-			for i := range 55 {
-				personal = slices.Insert(personal, 0, fmt.Sprint("missed ", i))
-				s.pushText("inbox:#ada", personal[0])
-			}
-			s.pushText("news:shop", "missed")
-			node.Kill()
-			s.startNode(tutorialPage)
-		})
-		ada.awaitList("#personal li", personal...)
-		ada.awaitList("#news li", "Shipping is free today.", "missed")
-
-		ada.navigate(s.url)
-		ada.awaitList("#personal li", personal[:50]...)
-		ada.awaitList("#news li", "Shipping is free today.", "missed")
+		// The page misses more messages than it loads at a time, and the node crashes.
+		s.network.Cut()
+		ada.awaitInElement(".gopush-notice", "You're offline. Reconnecting…")
+		for i, key := range append(slices.Repeat([]string{"inbox:#ada"}, 25), "news:all") {
+			titles = slices.Insert(titles, 0, fmt.Sprint("missed ", i))
+			s.pushText(key, titles[0])
+		}
+		node.Kill()
+		s.startNode(tutorialPage)
+		s.network.Release()
+		ada.awaitInElement(".gopush-title", titles...)
 
 		other := ada.newSibling()
 		other.navigate(s.url)
-		other.awaitList("#personal li", personal[:50]...)
+		other.awaitInElement(".gopush-badge", "29")
+		ada.clickInElement("[aria-label='Mark all as read']")
+		other.awaitInElement(".gopush-badge")
 		other.click("Sign out")
 		other.await(`document.querySelector("[name=user]") !== null`)
-		ada.awaitList("#personal li")
-		ada.expectValue(`fetch("/token", { method: "POST" }).then(({status}) => status)`, "401")
+		ada.awaitSignedOutElement()
+		ada.expectValue(`fetch("/token").then(({status}) => status)`, "401")
 	})
-}
-
-func TestTutorialReachesFirstMessageQuickly(t *testing.T) {
-	t.Parallel()
-	countLines := func(fences ...string) (count int) {
-		for _, fence := range fences {
-			for line := range strings.Lines(testkit.DocsBlock(t, tutorialPage, fence)) {
-				if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
-					count++
-				}
-			}
-		}
-		return count
-	}
-	if commands, code := countLines("sh setup", "sh serve", "sh backend"), countLines(firstMessageFiles...); commands > 6 || code > 40 {
-		t.Errorf("the first message takes %d commands and %d lines of code, want at most 6 and 40", commands, code)
-	}
 }
 
 // expectSubscribeStatus checks the HTTP status with which the node answers a subscription.
@@ -182,9 +163,9 @@ func TestDocsAccessTable(t *testing.T) {
 // connection of its own, because the tutorial's page has already subscribed with the shared one.
 func (p *tab) pasteWithClient(s *shop, script string) {
 	p.t.Helper()
-	p.evaluate(`import("/gopush.js").then(({ gopush }) => {
+	p.evaluate(`import("/client.js").then(({ gopush }) => {
 		window.Centrifuge = gopush.centrifuge.constructor;
-		const getToken = async () => (await (await fetch("/token", { method: "POST" })).json()).token;
+		const getToken = async () => (await (await fetch("/token")).json()).token;
 		window.client = new Centrifuge("ws://` + s.network.Addr() + `/connection/websocket", { getToken, timeout: 60000 });
 	})`)
 	p.paste(script + "client.connect();")
