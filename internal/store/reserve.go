@@ -1,6 +1,10 @@
 package store
 
-import "context"
+import (
+	"context"
+	"errors"
+	"strings"
+)
 
 type reserveKey struct{}
 
@@ -18,3 +22,21 @@ func WithReserve(ctx context.Context) context.Context {
 
 // MayUseReserve reports whether ctx is derived from a result of [WithReserve].
 func MayUseReserve(ctx context.Context) bool { return ctx.Value(reserveKey{}) != nil }
+
+// redisFullReply is part of the error with which Redis refuses a write above its maxmemory.
+const redisFullReply = ": OOM "
+
+// MayBeFull reports whether a push may have failed with err because the store s is full.
+//
+// The health of Redis does not suffice: it is up to a second old, and ignores the memory of most
+// shards of a Redis Cluster. An error from the key's owner keeps only its kind and its text.
+func MayBeFull(s Store, err error) bool {
+	if !errors.Is(err, ErrUnavailable) {
+		return false
+	}
+	if strings.Contains(err.Error(), ErrUnavailable.Error()+redisFullReply) {
+		return true
+	}
+	health, ok := s.(Health)
+	return ok && health.Healthy() != nil
+}

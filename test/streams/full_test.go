@@ -28,9 +28,8 @@ func TestStreamsCanBeDeletedFromAFullRedis(t *testing.T) {
 	source.append("1")
 	fork := create(t, n, "fork", "Stream-Forked-From", source.path())
 	callRedis(t, store, "CONFIG", "SET", "maxmemory", "1")
-	testkit.Eventually(t, "the node finds Redis full, and deletes the fork", func() bool {
-		return fork.admin("DELETE", "").Status == http.StatusNoContent
-	})
+	// The node's health check has usually not noticed the change yet.
+	expect(t, fork.admin("DELETE", ""), http.StatusNoContent, "")
 	expect(t, source.admin("DELETE", ""), http.StatusNoContent, "")
 	expect(t, source.public("GET", ""), http.StatusNotFound, "stream_not_found")
 }

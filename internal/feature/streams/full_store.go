@@ -10,9 +10,7 @@ package streams
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -54,10 +52,7 @@ func (s *Service) dropDeletionNote(ctx context.Context, key string, st *State) {
 }
 
 // isStoreFull reports whether a request may have failed with err because the store is full.
-func (s *Service) isStoreFull(err error) bool {
-	health, ok := s.cfg.Store.(store.Health)
-	return ok && errors.Is(err, message.ErrUnavailable) && health.Healthy() != nil
-}
+func (s *Service) isStoreFull(err error) bool { return store.MayBeFull(s.cfg.Store, err) }
 
 // removeIfGone removes a stream that has expired or was deleted, and reports whether it did.
 func (s *Service) removeIfGone(ctx context.Context, key string) bool {

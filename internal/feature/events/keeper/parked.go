@@ -3,7 +3,6 @@ package keeper
 import (
 	"context"
 	"encoding/json"
-	"errors"
 
 	"gopush/internal/feature/events"
 	"gopush/internal/message"
@@ -26,8 +25,7 @@ func (r *round) storeCopies(ctx context.Context, originals []event) error {
 		copies[i] = e.toCopy()
 	}
 	err := r.cfg.Events.Append(ctx, copies...)
-	health, ok := r.cfg.Store.(store.Health)
-	if ok && errors.Is(err, message.ErrUnavailable) && health.Healthy() != nil {
+	if store.MayBeFull(r.cfg.Store, err) {
 		return r.park(ctx, originals...)
 	}
 	return err
