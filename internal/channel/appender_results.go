@@ -114,6 +114,9 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		default:
 			if isUnknown(err) {
 				h.clock.advanceGeneration(e.Owner)
+				if e.Replaces {
+					h.onRemove(e.Key, store.UnknownVersion)
+				}
 			}
 			firstErr = w.channel.failEntry(p, err, firstErr)
 		}

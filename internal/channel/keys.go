@@ -84,7 +84,8 @@ func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err e
 
 // OnRemove makes the hub call f whenever a caller may have deleted messages of a key. The IDs name
 // the messages. If there are none, the key was trimmed or deleted, or a push is about to trim it.
-// The function must not block. OnRemove must be called before the hub is used.
+// An ID can be store.UnknownVersion. The function must not block. OnRemove must be called before
+// the hub is used.
 func (h *Hub) OnRemove(f func(key string, ids ...int64)) { h.onRemove = f }
 
 // NoteRemoved calls the function of OnRemove for messages that were deleted without the hub.

@@ -50,6 +50,10 @@ type VersionQuery struct {
 // Version identifies a message by its ID and its message.Message.FirstID.
 type Version struct{ ID, First int64 }
 
+// UnknownVersion takes the place of a message ID in the report of a removal. It means that any
+// message of the key may be gone, because the store's answer, which names the version, was lost.
+const UnknownVersion int64 = -1
+
 // VersionOf returns the Version of m.
 func VersionOf(m *message.Message) Version { return Version{m.ID, m.FirstID()} }
 

@@ -1,7 +1,9 @@
 package versions
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"gopush/internal/store"
@@ -9,11 +11,17 @@ import (
 
 // Delete deletes the messages that have a version with one of the IDs, and returns their number.
 func (s *Service) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
-	deleted, err := s.deleteStored(ctx, key, ids, true)
-	if err != nil {
-		return 0, err
+	ctx = store.WithReserve(ctx)
+	mayHaveItems, err := s.mayHaveItems(ctx, key)
+	if err == nil && mayHaveItems {
+		err = s.enterDuplicates(ctx, key, ids)
 	}
-	more, err := s.deleteByItems(store.WithReserve(ctx), key, slices.Concat(ids, otherIDs(deleted, ids)))
+	// The items may be in another shard, whose failure must not keep the messages readable.
+	deleted, deleteErr := s.deleteStored(ctx, key, ids, true)
+	if err = cmp.Or(deleteErr, err); err != nil || !mayHaveItems {
+		return len(deleted), err
+	}
+	more, err := s.deleteByItems(ctx, key, slices.Concat(ids, otherIDs(deleted, ids)))
 	return len(deleted) + more, err
 }
 
@@ -26,6 +34,9 @@ func (s *Service) DeleteExactly(ctx context.Context, key string, ids ...int64) (
 // deleteStored calls store.Versions.DeleteVersions, and reports the deletions.
 func (s *Service) deleteStored(ctx context.Context, key string, ids []int64, byAnyID bool) ([]store.Version, error) {
 	deleted, err := s.cfg.Store.DeleteVersions(ctx, key, ids, byAnyID)
+	if byAnyID && errors.Is(err, store.ErrUnknown) {
+		s.cfg.OnRemove(key, store.UnknownVersion)
+	}
 	others := otherIDs(deleted, ids)
 	s.cfg.OnRemove(key, slices.Concat(ids, others)...)
 	if len(others) > 0 {

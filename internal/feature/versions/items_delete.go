@@ -9,6 +9,36 @@ import (
 	"gopush/internal/store"
 )
 
+// mayHaveItems reports whether key has items, or may get some at any moment.
+func (s *Service) mayHaveItems(ctx context.Context, key string) (bool, error) {
+	if s.UsesItems() {
+		return true, nil
+	}
+	items, err := s.cfg.Store.ListItems(ctx, setOf(key), "", "", 1)
+	return len(items) > 0, err
+}
+
+// enterDuplicates prepares the deletion of the messages with the given IDs. When gopush 0.5.0
+// replaces a version that has no items, it leaves that version beside the new one. The older version
+// gets its items here, so that deleteByItems finds both.
+func (s *Service) enterDuplicates(ctx context.Context, key string, ids []int64) error {
+	return parallel.Each(len(ids), maxParallel, func(i int) error {
+		m, err := s.Current(ctx, key, ids[i])
+		if err != nil || m == nil || !m.Meta.IsVersion() {
+			return err
+		}
+		older, err := s.readSeries(ctx, m)
+		if err != nil || older == nil {
+			return err
+		}
+		x, err := s.readIndex(ctx, key, seriesOf(m))
+		if err != nil || len(x.ids) == 0 || slices.Max(x.ids) <= older.ID {
+			return err
+		}
+		return s.enter(ctx, older)
+	})
+}
+
 // deleteByItems deletes the series that the items know for the IDs. The messages with these IDs must be
 // deleted already. It returns the number of further messages that it has deleted.
 func (s *Service) deleteByItems(ctx context.Context, key string, ids []int64) (deleted int, err error) {

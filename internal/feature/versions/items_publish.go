@@ -28,16 +28,20 @@ func (s *Service) enterOlder(ctx context.Context, versions []*message.Message) e
 	}
 	versions = slices.Collect(maps.Values(bySeries))
 	return parallel.Each(len(versions), maxParallel, func(i int) error {
-		q := store.VersionQuery{Name: versions[i].Name()}
-		if q.Name == "" {
-			q.ID = versions[i].FirstID()
-		}
-		older, err := s.cfg.Store.CurrentVersion(ctx, versions[i].Key, q)
+		older, err := s.readSeries(ctx, versions[i])
 		if err != nil || older == nil || !older.Meta.IsVersion() {
 			return err
 		}
 		return s.enter(ctx, older)
 	})
+}
+
+// readSeries returns the message that the store takes for the current version of m, or nil.
+func (s *Service) readSeries(ctx context.Context, m *message.Message) (*message.Message, error) {
+	if name := m.Name(); name != "" {
+		return s.cfg.Store.CurrentVersion(ctx, m.Key, store.VersionQuery{Name: name})
+	}
+	return s.read(ctx, m.Key, m.FirstID())
 }
 
 // enter writes the items of a stored message, which may have none.

@@ -7,10 +7,11 @@ import (
 
 	"gopush/internal/feature/events"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // deletion says that a message may have been deleted. The ID 0 stands for the messages before the
-// oldest one that the key still has.
+// oldest one that the key still has, and store.UnknownVersion for all that it no longer has.
 type deletion struct {
 	Key string
 	ID  int64
@@ -59,7 +60,7 @@ func (r *round) findDeleted(ctx context.Context, requests []request) (found []in
 		if k.ids[0] && k.firstKept == 0 {
 			k.firstKept = r.findFirst(ctx, k.key)
 		}
-		if k.ids[t.message] || t.message < k.firstKept {
+		if k.ids[t.message] || t.message < k.firstKept || k.ids[store.UnknownVersion] && r.isGone(ctx, k, t.message) {
 			found = append(found, t.event)
 		}
 	}
@@ -92,6 +93,20 @@ func (r *round) findFirst(ctx context.Context, key string) int64 {
 		return 1
 	}
 	return cmp.Or(info.First, info.Last+1)
+}
+
+// isGone reports whether k lacks the message with the given ID. Like findFirst, it gives up on a key
+// that cannot be read.
+func (r *round) isGone(ctx context.Context, k *deletedKey, id int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	defer cancel()
+	found, err := r.cfg.Store.Range(ctx, k.key, id, id, false, 1, 0)
+	if err != nil {
+		r.cfg.Log.Warn("the texts of deleted messages may stay in their events", "key", k.key, "err", err)
+		delete(k.ids, store.UnknownVersion)
+		return false
+	}
+	return len(found) == 0
 }
 
 // withdrawTexts withdraws the events with the given IDs. A wake-up is still needed if it covers a

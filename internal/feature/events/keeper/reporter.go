@@ -45,7 +45,8 @@ const (
 )
 
 // NoteDeleted makes the leader withdraw the events that have the texts of the given messages.
-// Without IDs, it means all messages before the oldest one that key still has. It does not block.
+// Without IDs, it means all messages before the oldest one that key still has. An ID can be
+// store.UnknownVersion. NoteDeleted does not block.
 func (k *Keeper) NoteDeleted(key string, ids ...int64) {
 	if key == events.Key || len(key) > message.MaxKeyBytes {
 		return
