@@ -117,12 +117,16 @@ type MarkQuery struct {
 	// Only holds the suffixes of some marks, one after the other. If it is not empty, the store may
 	// leave out all other marks, and treats no mark as plain.
 	Only []byte
+	// ExtraNames names a few distinct items of ExtraSet, which are read in the same round trip.
+	ExtraSet   string
+	ExtraNames []string
 }
 
-// A MarkList answers a MarkQuery. Its parts are in any order.
+// A MarkList answers a MarkQuery. Its marks and positions are in any order.
 type MarkList struct {
 	Plain     []byte // the suffixes of the plain marks, one after the other
 	Marks     []Item // the other marks
 	Count     int    // at least the number of all marks
 	Positions []Item
+	Extra     []*Item // the items of MarkQuery.ExtraNames, as Items.GetItems returns them
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
+	"gopush/internal/feature/notify/devices"
+	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -51,12 +53,20 @@ func newService(s store.Backend, now func() time.Time, isFull *atomic.Bool, limi
 	nodes := peers.Single{Name: "n1"}
 	p := positions.New(positions.Config{
 		Nodes: nodes, Store: s, StoreTimeout: time.Minute, Now: now, Quota: fakeQuota{isFull},
-		Limits: func() positions.Limits { return limits },
+		Limits:  func() positions.Limits { return limits },
+		Devices: newDevices(s),
 	})
 	return New(Config{
 		Nodes: nodes, Positions: p, Store: s, Messages: s, Now: now, StoreTimeout: time.Minute,
 		MaxStored: func(string) int { return 0 }, ReplacesAtomically: func() bool { return false },
 	})
+}
+
+// newDevices returns a service that records removals from keys, as it does after gopush init.
+func newDevices(s store.Items) *devices.Service {
+	webPush, _ := webpush.New(webpush.Config{Contact: "mailto:a@example.com"}) // Only a key can be invalid.
+	settings := func() devices.Settings { return devices.Settings{} }
+	return devices.New(devices.Config{WebPush: webPush, Store: s, StoreTimeout: time.Minute, Settings: settings})
 }
 
 func (f *fixture) now() time.Time { return time.Unix(1_800_000_000, f.elapsed.Load()) }

@@ -146,3 +146,25 @@ func TestTrafficToTheStore(t *testing.T) {
 		})
 	}
 }
+
+// A click reads the user's membership together with the marks.
+func TestClickUndoesARemovalFromTheKey(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"memory", "redis", "postgres"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := &fullInbox{t: t, store: openModelStore(t, kind).Backend}
+			f.service = newService(f.store, time.Now, new(atomic.Bool), positions.Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4})
+			phones := newDevices(f.store)
+			f.push(1)
+			f.must(phones.RemoveFromKey(t.Context(), "inbox:#ann", "ann"))
+			f.markRead(f.ids...)
+			set, names := phones.MembershipNames("inbox:#ann", "ann")
+			items, err := f.store.GetItems(t.Context(), set, names)
+			f.must(nil, err)
+			if removed, returned := items[0], items[3]; returned == nil || returned.Version != removed.Version {
+				t.Errorf("the return is %+v, want the version of %+v", returned, removed)
+			}
+		})
+	}
+}

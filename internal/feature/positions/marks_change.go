@@ -72,7 +72,7 @@ func (s *Service) SetMarks(ctx context.Context, g grant.Grant, h message.Holder,
 	if err := s.makeRoom(ctx, at, stored, changed, survey); err != nil {
 		return err
 	}
-	err = s.join(ctx, g, h)
+	err = s.join(ctx, g, h, state.membership...)
 	if _, isStored := state.owned[h]; err == nil && !isStored {
 		err = s.registry.register(ctx, at, state.current, len(state.owned) == 0)
 	}

@@ -36,6 +36,9 @@ type markerState struct {
 	owned     map[message.Holder]record
 	marks     Marks
 	markCount int // at least the number of all marks
+	// membership holds the items for Service.join. It is read only before a change of marks, and only
+	// from a shared store, where that saves a round trip.
+	membership []*store.Item
 }
 
 // loadMarker is like loadGranted, for a read marker together with its marks. If "only" is empty, it
@@ -47,12 +50,15 @@ func (s *Service) loadMarker(ctx context.Context, g grant.Grant, h message.Holde
 	for name := range only {
 		q.Only = name.appendTo(q.Only)
 	}
+	if len(only) > 0 && s.cfg.Devices != nil {
+		q.ExtraSet, q.ExtraNames = s.cfg.Devices.MembershipNames(g.Key(), h.User)
+	}
 	unwritten := s.writer.lookup(slot{g.Key(), h}) // The method load explains why this comes first.
 	list, err := s.readMarks(ctx, q)
 	if err != nil {
 		return markerState{}, fmt.Errorf("read marks: %w", err)
 	}
-	state := markerState{owned: recordsOf(list.Positions), markCount: list.Count}
+	state := markerState{owned: recordsOf(list.Positions), markCount: list.Count, membership: list.Extra}
 	state.current = state.owned[h].merge(unwritten)
 	state.marks = make(Marks, len(list.Marks)+len(list.Plain)/markNameBytes)
 	for rest := list.Plain; len(rest) >= markNameBytes; rest = rest[markNameBytes:] {

@@ -219,9 +219,10 @@ func (s *Service) loadJoining(ctx context.Context, g grant.Grant, h message.Hold
 }
 
 // join must be called before a request gives h a position. It fails if g has ended by then.
-func (s *Service) join(ctx context.Context, g grant.Grant, h message.Holder) error {
+// The caller passes markerState.membership if it has read that.
+func (s *Service) join(ctx context.Context, g grant.Grant, h message.Holder, membership ...*store.Item) error {
 	if h.User != "" && s.cfg.Devices != nil {
-		if err := s.cfg.Devices.Join(ctx, g, h.User); err != nil {
+		if err := s.cfg.Devices.Join(ctx, g, h.User, membership...); err != nil {
 			return err
 		}
 	}

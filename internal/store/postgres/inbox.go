@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -70,6 +71,16 @@ func (s *Store) GetMessages(ctx context.Context, queries []store.MessageQuery) [
 // ReadMarks implements store.InboxReader.
 func (s *Store) ReadMarks(ctx context.Context, queries []store.MarkQuery) []store.Result[store.MarkList] {
 	results := make([]store.Result[store.MarkList], len(queries))
+	var extraNumbers []int32
+	var extraSets, extraNames [][]byte
+	for i, q := range queries {
+		results[i].Value.Extra = make([]*store.Item, len(q.ExtraNames))
+		for _, name := range q.ExtraNames {
+			extraNumbers = append(extraNumbers, int32(i+1))
+			extraSets = append(extraSets, []byte(q.ExtraSet))
+			extraNames = append(extraNames, []byte(name))
+		}
+	}
 	scan := func(rows pgx.Rows) error {
 		var name []byte
 		var number int
@@ -89,16 +100,19 @@ func (s *Store) ReadMarks(ctx context.Context, queries []store.MarkQuery) []stor
 		case "p":
 			it.Set = q.PositionSet
 			list.Positions = append(list.Positions, it)
+		case "x":
+			it.Set = q.ExtraSet
+			list.Extra[slices.Index(q.ExtraNames, it.Name)] = &it
 		}
 		return nil
 	}
-	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_marks_v1($1, $2, $3, $4, $5, $6)",
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_marks_v1($1, $2, $3, $4, $5, $6, $7, $8, $9)",
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.MarkSet) }),
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.PositionSet) }),
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.Prefix) }),
 		column(queries, func(q store.MarkQuery) int64 { return q.Fresh }),
 		column(queries, func(q store.MarkQuery) []byte { return q.Only }),
-		s.now())
+		extraNumbers, extraSets, extraNames, s.now())
 	if err != nil {
 		return failAll[store.MarkList](len(queries), err)
 	}

@@ -19,6 +19,7 @@ var (
 	headsScript       = newReader("record", "heads")
 	getMessagesScript = newReader("getmessages")
 	marksScript       = newReader("items", "marks")
+	getItemsScript    = newReader("getitems")
 )
 
 // ReadHeads implements store.InboxReader.
@@ -94,6 +95,9 @@ func (s *itemStore) ReadMarks(ctx context.Context, queries []store.MarkQuery) []
 	for i, q := range queries {
 		calls[i] = scriptCall{marksScript, s.keyspace.itemNames(q.MarkSet), []string{now, q.Prefix, formatInt(q.Fresh), string(q.Only)}}
 		calls[n+i] = scriptCall{marksScript, s.keyspace.itemNames(q.PositionSet), []string{now, q.Prefix, "", ""}}
+		if len(q.ExtraNames) > 0 {
+			calls = append(calls, scriptCall{getItemsScript, []string{s.keyspace.name(itemKind, q.ExtraSet)}, q.ExtraNames})
+		}
 	}
 	var replies []reply
 	if s.redis.pool.isCluster() || s.redis.isSharded.Load() { // Only one server keeps the order of a pipeline.
@@ -102,11 +106,19 @@ func (s *itemStore) ReadMarks(ctx context.Context, queries []store.MarkQuery) []
 	}
 	replies = append(replies, s.redis.runBatch(ctx, calls)...)
 	results := make([]store.Result[store.MarkList], n)
+	extra := replies[2*n:]
 	for i, q := range queries {
 		list, marksErr := parseMarkList(q.MarkSet, replies[i])
 		positions, positionsErr := parseMarkList(q.PositionSet, replies[n+i])
 		list.Positions = positions.Marks
-		results[i] = store.Result[store.MarkList]{Value: list, Err: cmp.Or(marksErr, positionsErr)}
+		var extraErr error
+		if len(q.ExtraNames) > 0 {
+			if extraErr = extra[0].Err; extraErr == nil {
+				list.Extra, extraErr = appendStoredItems(nil, q.ExtraSet, q.ExtraNames, &extra[0].Value, s.now())
+			}
+			extra = extra[1:]
+		}
+		results[i] = store.Result[store.MarkList]{Value: list, Err: cmp.Or(marksErr, positionsErr, extraErr)}
 	}
 	return results
 }

@@ -119,7 +119,11 @@ func testReadMarks(t *testing.T, open Open) {
 		}
 		for only, want := range map[string]string{"": "fresh.... lasting.. phone=5 stale....=3 unset....=3", "absent...fresh....": "fresh....=3 phone=5"} {
 			q := store.MarkQuery{MarkSet: "marks", PositionSet: "positions", Prefix: user + "\xff", Fresh: soon + 1, Only: []byte(only)}
+			q.ExtraSet, q.ExtraNames = "marks", []string{"absent", user + "a\xffother....", user + "\xffexpired.."}
 			r := reader.ReadMarks(f.ctx, []store.MarkQuery{{MarkSet: "a", PositionSet: "b", Prefix: "c"}, q})[1]
+			if x := r.Value.Extra; len(x) != 3 || x[0] != nil || x[1] == nil || x[1].Version != 3 || x[2] != nil {
+				t.Errorf("the extra items of %.5q are %v, want only the second of three", user, x)
+			}
 			var got []string
 			for suffix := range slices.Chunk(r.Value.Plain, store.MarkSuffixBytes) {
 				got = append(got, string(suffix))

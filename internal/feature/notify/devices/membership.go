@@ -107,13 +107,29 @@ func (s *Service) endMembership(ctx context.Context, key, user string) error {
 	return s.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{s.memberItem(memberName(UserID(user), "e", key), version)})
 }
 
-// Join notes that user uses the key of g, which undoes an earlier removal. It usually only reads.
-func (s *Service) Join(ctx context.Context, g grant.Grant, user string) error {
+// MembershipNames returns the items that Join needs, so that a caller can read them together with
+// other data. There are none if Join has nothing to do.
+func (s *Service) MembershipNames(key, user string) (set string, names []string) {
+	if !s.tracksMembers() || user == "" {
+		return "", nil
+	}
+	for _, item := range appendMemberNames(nil, key, UserID(user)) {
+		names = append(names, item.Name)
+	}
+	return phoneSet, names
+}
+
+// Join notes that user uses the key of g, which undoes an earlier removal. It rarely writes. It
+// reads the items of MembershipNames, unless the caller passes them.
+func (s *Service) Join(ctx context.Context, g grant.Grant, user string, items ...*store.Item) error {
 	if !s.tracksMembers() || user == "" {
 		return nil
 	}
 	// The grant is checked after the read, so it cannot undo a removal that is newer than itself.
 	m, err := grant.Use(g, grant.Subscribe, func(key string) (Membership, error) {
+		if len(items) > 0 {
+			return decodeMembership(items), nil
+		}
 		return s.readMembership(ctx, key, user)
 	})
 	tokenHash := s.neededToken(g)

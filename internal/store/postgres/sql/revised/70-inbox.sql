@@ -113,10 +113,12 @@ END $$;
 
 -- read_marks_v1 returns the store.MarkList of each query. Each row has the number of its query,
 -- from 1. The column "part" says what a row is: a position ('p'), a mark that is not plain ('m'),
--- or the summary ('s'), whose value has the plain marks and whose version is the number of marks.
+-- an extra item ('x'), or the summary ('s'), whose value has the plain marks and whose version is
+-- the number of marks. The three arrays p_extra_* have one element for each extra item.
 CREATE OR REPLACE FUNCTION gopush.read_marks_v1(
     p_mark_sets bytea[], p_position_sets bytea[], p_prefixes bytea[], p_fresh bigint[],
-    p_only bytea[], p_now bigint
+    p_only bytea[], p_extra_queries integer[], p_extra_sets bytea[], p_extra_names bytea[],
+    p_now bigint
 ) RETURNS TABLE (name bytea, version bigint, value bytea, expires bigint, query integer, part text)
 LANGUAGE plpgsql STABLE
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
@@ -171,4 +173,17 @@ BEGIN
         WHERE i.set_name = p_position_sets[q] AND i.head BETWEEN v_low AND v_high
             AND substr(i.head || i.tail, 1, v_length) = v_prefix AND i.expires > p_now;
     END LOOP;
+
+    IF cardinality(p_extra_names) > 0 THEN
+        RETURN QUERY
+        SELECT u.name, i.version, i.value, i.expires, u.query, 'x'
+        FROM unnest(p_extra_queries, p_extra_sets, p_extra_names) u (query, set_name, name),
+        LATERAL (
+            SELECT * FROM gopush.items i
+            WHERE i.set_name = u.set_name AND i.head = gopush.name_head_v1(u.name)
+                AND i.tail_hash = gopush.name_tail_hash_v1(u.name)
+            LIMIT 1 -- keeps the planner from reading the whole set
+        ) i
+        WHERE i.expires > p_now;
+    END IF;
 END $$;
