@@ -111,18 +111,57 @@ func TestExpiredMessageHidesNoDeletionFromTheCache(t *testing.T) {
 			t.Parallel()
 			m := &model{t: t, store: openModelStore(t, kind), key: "k"}
 			service := newService(m.store.forNode(), m.store.now, nil, positions.Limits{})
-			expectUnread := func(want int) {
-				counts, err := service.CountEach(t.Context(), []string{"k"}, []positions.Receipt{{}})
-				m.expect("the count", []any{counts, err}, []any{[]int{want}, nil})
-			}
 			for range minCachedEntries {
 				m.append(&modelItem{Message: message.Message{Expires: message.Never}})
 			}
-			expectUnread(minCachedEntries)
+			m.expectUnread(service, minCachedEntries)
 			m.must(m.store.Delete(t.Context(), "k", m.last))
 			m.append(&modelItem{Message: message.Message{Expires: m.store.now().Add(time.Second)}})
 			m.store.clock.Add(int64(time.Second))
-			expectUnread(minCachedEntries - 1)
+			m.expectUnread(service, minCachedEntries-1)
 		})
 	}
+}
+
+// expectUnread checks the count of the key "k" for a new user.
+func (m *model) expectUnread(s *Service, want int) {
+	m.t.Helper()
+	counts, err := s.CountEach(m.t.Context(), []string{"k"}, []positions.Receipt{{}})
+	m.expect("the count", []any{counts, err}, []any{[]int{want}, nil})
+}
+
+// An old node stores a version without removing the previous one, and then leaves the cluster.
+func TestLeftoverVersionHidesNoDeletionFromTheCache(t *testing.T) {
+	t.Parallel()
+	m := &model{t: t, store: openModelStore(t, "memory"), key: "k"}
+	service := newService(m.store, m.store.now, nil, positions.Limits{})
+	push := func(name int) {
+		m.append(&modelItem{Message: message.Message{Expires: message.Never, Meta: &message.Meta{Name: fmt.Sprint(name)}}})
+	}
+	for name := range minCachedEntries {
+		push(name)
+	}
+	m.expectUnread(service, minCachedEntries)
+	m.must(m.store.Delete(t.Context(), "k", m.last))
+	push(1)
+	service.cfg.ReplacesAtomically = func() bool { return true }
+	m.expectUnread(service, minCachedEntries-1)
+}
+
+func TestOutlineOfABusyKeyIsReadAnew(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, make([]string, minCachedEntries)...)
+	synctest.Test(t, func(t *testing.T) {
+		reads := 0
+		f.service.source.messages = hookedMessages{f.memory, func(string) { reads++ }}
+		for range 15 {
+			if _, err := f.service.outlineOf(t.Context(), "k", need{limit: fullCount}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(maxOutlineAge / 10)
+		}
+		if reads != 2 {
+			t.Errorf("the messages were read %d times, want 2", reads)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"slices"
+	"time"
 
 	"gopush/internal/store"
 )
@@ -90,6 +91,9 @@ type outline struct {
 	isCheckable bool
 	// isSnapshot means that the record also counts no other message between "after" and "last".
 	isSnapshot bool
+	// isAtomic is the value of Config.ReplacesAtomically before the first read.
+	isAtomic bool
+	created  time.Time
 }
 
 // A need says how far back an outline must reach.

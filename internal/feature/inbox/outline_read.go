@@ -5,12 +5,17 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"gopush/internal/store"
 )
 
 // maxPageHeads is the number of messages that one read of the store adds to an outline at most.
 const maxPageHeads = 2048
+
+// maxOutlineAge is the time after which even the outline of a busy key is read anew. If a store goes
+// back in time unnoticed, later writes can make the key's record fit an outdated outline.
+const maxOutlineAge = 10 * time.Minute
 
 // outlineOf returns an outline of key that was current at some moment during the call.
 func (s *Service) outlineOf(ctx context.Context, key string, n need) (outline, error) {
@@ -27,7 +32,7 @@ func (s *Service) outlineOf(ctx context.Context, key string, n need) (outline, e
 
 // refresh brings a cached outline up to date, or reads a new one. The cached outline may be nil.
 func (s *Service) refresh(ctx context.Context, key string, cached *outline, n need) (outline, error) {
-	if cached != nil && cached.satisfies(n, s.now()) {
+	if cached != nil && time.Since(cached.created) < maxOutlineAge && cached.satisfies(n, s.now()) {
 		o, err := s.catchUp(ctx, key, *cached, n.limit)
 		if err != nil || o.isCheckable && o.satisfies(n, s.now()) {
 			return o, err
@@ -52,12 +57,14 @@ func (s *Service) catchUp(ctx context.Context, key string, o outline, limit coun
 	if err != nil || newer.after > o.last {
 		return newer, err
 	}
-	o.addNewer(newer, s.cfg.ReplacesAtomically(), s.now())
+	// An old node that has left meanwhile may have stored some of the newer messages.
+	o.addNewer(newer, o.isAtomic && s.cfg.ReplacesAtomically(), s.now())
 	return o, nil
 }
 
 // readOutline reads a new outline, and returns the number of pages that it has read.
 func (s *Service) readOutline(ctx context.Context, key string, n need) (o outline, pages int, err error) {
+	o.isAtomic, o.created = s.cfg.ReplacesAtomically(), time.Now()
 	q := store.HeadQuery{Key: key, After: n.after, To: math.MaxInt64, Limit: min(int(n.limit)+1, maxPageHeads)}
 	for ; pages == 0 || !o.satisfies(n, s.now()); pages++ {
 		q.Min = max(n.least-len(o.entries), 0)
