@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -119,6 +120,9 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if f.Stored, err = e.readAround(ctx, key, id, f.Records); err != nil {
 		return answer, err
 	}
+	if err := e.addPositions(ctx, f, user, id, id); err != nil {
+		return answer, err
+	}
 	if f.IsReplaced, err = e.cfg.Hub.IsReplaced(ctx, key, id); err != nil {
 		return answer, err
 	}
@@ -165,6 +169,9 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 		return list, err
 	}
 	if f.Stored, err = e.readNewest(ctx, key, limit, f.Records); err != nil {
+		return list, err
+	}
+	if err := e.addPositions(ctx, f, user, 0, math.MaxInt64); err != nil {
 		return list, err
 	}
 	if len(f.Stored) > 0 {

@@ -23,8 +23,8 @@ const (
 	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
-// collectFacts collects the facts about a key, except for its messages. If user is not empty, the
-// facts explain what happened for that user.
+// collectFacts collects the facts about a key, except for its messages and positions. If user is
+// not empty, the facts explain what happened for that user.
 func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Facts, error) {
 	f := &why.Facts{Key: key, Now: e.cfg.Now(), User: records.UserOf(user), OldNodes: e.cfg.Nodes.Outdated()}
 	info, err := e.cfg.Hub.Info(ctx, key)
@@ -50,9 +50,6 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 		return nil, err
 	}
 	if err := e.addUserDisconnectCauses(ctx, f.Records); err != nil {
-		return nil, err
-	}
-	if err := e.addPositions(ctx, f, user); err != nil {
 		return nil, err
 	}
 	if len(f.Records) == maxRecords {

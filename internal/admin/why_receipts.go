@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -36,20 +37,38 @@ func convertReceipts(source []why.Receipt) (all []Receipt) {
 // maxPositions is the maximum number of saved positions that are read for one answer.
 const maxPositions = 5 * positions.MaxPageSize
 
+// maxMarks is the number of marks after which no further positions are read for one answer.
+const maxMarks = 200_000
+
 // addPositions adds the saved positions of the key to f. If user is not empty, it adds only the
-// positions of that user.
-func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string) error {
-	q := positions.Query{Key: f.Key, User: user, WithMarks: true}
-	for {
+// positions of that user. It keeps only the marks on the message "from", and on the messages of
+// f.Stored with from <= ID <= to.
+func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string, from, to int64) error {
+	ids := map[int64]bool{from: true}
+	for _, m := range f.Stored {
+		if from <= m.ID && m.ID <= to {
+			ids[cmp.Or(m.First, m.ID)] = true
+		}
+	}
+	q := positions.Query{Key: f.Key, User: user, Limit: maxMarks / len(ids)}
+	for markCount := 0; ; {
 		page, err := e.cfg.Receipts.List(ctx, q)
 		if err != nil {
 			return err
 		}
+		err = e.cfg.Receipts.VisitMarks(ctx, f.Key, page.Receipts, func(i int, marks positions.Marks) error {
+			page.Receipts[i].Marks = marks.About(ids)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
 		for _, r := range page.Receipts {
+			markCount += len(r.Marks)
 			r.User = records.UserOf(r.User)
 			f.Positions = append(f.Positions, why.Position{Holder: r.Holder, ID: r.Acknowledged, Time: r.Time, Marks: r.Marks})
 		}
-		if q.After = page.Next; q.After == "" || len(f.Positions) >= maxPositions {
+		if q.After = page.Next; q.After == "" || len(f.Positions) >= maxPositions || markCount >= maxMarks {
 			f.HasMorePositions = q.After != ""
 			return nil
 		}

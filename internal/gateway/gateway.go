@@ -45,6 +45,7 @@ type sharedParts struct {
 	pages     pageReader
 	keyQueues keyQueues
 	replies   replyBudget
+	work      replyBudget // see ReserveWork
 	memory    memoryBudget
 	pool      *pool
 	askers    askers
@@ -92,6 +93,7 @@ func newGateway(cfg Config) *Gateway {
 	g.checker = checker{cfg: &g.cfg, slots: make(chan struct{}, g.pool.MaxWorkers)}
 	g.pages = pageReader{cfg: &g.cfg, limits: &g.limits, replies: &g.replies, checker: &g.checker}
 	g.keyQueues = keyQueues{limit: g.memory.ReplyLimit}
+	g.work.limit = g.memory.ReplyLimit
 	g.replies = replyBudget{maxReaders: cfg.Readers, limit: g.memory.ReplyLimit}
 	g.memory = memoryBudget{limits: &g.limits, loops: &g.loops}
 	g.inspector = scans{running: make(chan struct{}, 1)}

@@ -36,7 +36,7 @@ func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, key string
 		g.replies.Finish(t.size)
 		g.keyQueues.Leave(t)
 	}
-	for g.awaitMemory(t) {
+	for g.awaitMemory(t, &g.replies) {
 		if !t.isWanted(time.Now()) {
 			g.keyQueues.Refused.Add(1)
 			finish()
@@ -56,11 +56,11 @@ func (g *Gateway) ReserveRead(ctx context.Context, from fair.Address, key string
 
 // awaitMemory reports whether t was admitted and has got its memory. The wait cannot be cancelled,
 // but it is limited, because earlier reads time out.
-func (g *Gateway) awaitMemory(t *ticket) bool {
+func (g *Gateway) awaitMemory(t *ticket, budget *replyBudget) bool {
 	decided := make(chan bool, 1)
 	t.decide = func(isAdmitted bool) {
 		if isAdmitted && t.size > 0 {
-			g.replies.Reserve(t.from, t.size, func() { decided <- true })
+			budget.Reserve(t.from, t.size, func() { decided <- true })
 		} else {
 			decided <- isAdmitted
 		}

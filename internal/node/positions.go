@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"gopush/internal/base/fair"
 	"gopush/internal/config"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/positions"
@@ -50,6 +51,9 @@ func (n *Node) openInbox() {
 
 		StoreTimeout:       time.Duration(n.settings.config().StoreTimeout),
 		ReplacesAtomically: func() bool { return len(peers.BeforeVersion6(n.peers())) == 0 },
+		ReserveWork: func(ctx context.Context, from fair.Address, key string, size int) (func(), error) {
+			return n.gateway.ReserveWork(ctx, from, key, size) // n.gateway is opened later
+		},
 	})
 	n.inbox.RegisterMetrics(n.metrics)
 	n.tasks = append(n.tasks, n.inbox.Run)

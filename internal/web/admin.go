@@ -28,7 +28,7 @@ func (h *AdminHandler) handleV1() {
 	h.handlePush(batch, l.pushHandler(batch))
 	one := &pushRoute{pattern: "/v1/push/{key}", access: apiKeyAccess, read: l.readPush, parseInLoop: l.parsePushInLoop, appendResponse: l.appendPushResponse, appendError: l.appendError}
 	h.handlePush(one, l.pushHandler(one))
-	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Backend: true, Right: auth.Read, JSON: l.serveKeyInfo})
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Backend: true, Right: auth.Read, HasShortAnswer: true, JSON: l.serveKeyInfo})
 	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", Backend: true, JSON: l.serveMessages})
 	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Backend: true, Audit: "delete messages", JSON: l.serveDeleteMessages})
 	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Backend: true, Audit: "disconnect clients", JSON: l.serveDisconnect})

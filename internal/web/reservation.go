@@ -13,28 +13,24 @@ import (
 //   - A route for clients reserves memory when package clients grants access. So neither a refused
 //     client nor a slow hook holds any.
 //   - A route for operators must work while the memory is in use, so only the number of its
-//     concurrent requests is limited.
+//     concurrent requests is limited. The same holds for a route with HasShortAnswer.
 
 // answerFactor is the size for which an answer is planned, as a multiple of the largest message.
 // An answer has a text both as a string and in base64.
 const answerFactor = 2
 
-// countBytes is the size for which the marks and the IDs of one key are planned.
-const countBytes = 128 << 10
-
 // A reservation is the turn of one request.
 type reservation struct {
 	listener *listener
-	request  *http.Request // its context ends when the caller disconnects
-	release  func()        // nil until the turn has begun; set by the request's goroutine
+	release  func() // nil until the turn has begun; set by the request's goroutine
 }
 
 type reservationKey struct{}
 
-// withReservation returns a request for which ReserveAnswer and ReserveCount work, and the function
-// that ends the reservation.
+// withReservation returns a request for which ReserveAnswer works, and the function that ends the
+// reservation.
 func (l *listener) withReservation(r *http.Request) (_ *http.Request, release func()) {
-	res := &reservation{listener: l, request: r}
+	res := &reservation{listener: l}
 	return r.WithContext(context.WithValue(r.Context(), reservationKey{}, res)), func() {
 		if res.release != nil {
 			res.release()
@@ -53,24 +49,10 @@ func awaitTurn(r *http.Request, key string, messages int) (err error) {
 	if !ok || r.Method != http.MethodGet || res.release != nil {
 		return nil
 	}
-	res.release, err = res.reserve(key, messages*res.listener.cfg.largestPage(maxPageBytes))
+	l := res.listener
+	maxBytes := messages * l.cfg.largestPage(maxPageBytes)
+	_, res.release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, maxBytes)
 	return err
-}
-
-// ReserveCount waits for the memory with which a request counts the messages of one of its many
-// keys. It may be called concurrently, and does nothing unless ctx belongs to a JSON route.
-func ReserveCount(ctx context.Context, key string) (release func(), err error) {
-	res, ok := ctx.Value(reservationKey{}).(*reservation)
-	if !ok || res.release != nil {
-		return func() {}, nil
-	}
-	return res.reserve(key, countBytes)
-}
-
-func (res *reservation) reserve(key string, maxBytes int) (release func(), err error) {
-	l, r := res.listener, res.request
-	_, release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, maxBytes)
-	return release, err
 }
 
 // largestPage returns the size of a page with the given limit, which always has its first message.
@@ -80,10 +62,14 @@ func (cfg *Config) largestPage(maxBytes int) int {
 
 // serveInTurn calls the JSON function of a route that needs an API key.
 func (rt Route) serveInTurn(_ http.ResponseWriter, r *http.Request) (_ any, err error) {
-	if rt.Backend {
+	queue := "\x00" + rt.Pattern // The prefix keeps the route apart from keys.
+	switch {
+	case rt.HasShortAnswer:
+		err = awaitTurn(r, queue+r.PathValue("key"), 0)
+	case rt.Backend:
 		err = ReserveAnswer(r, r.PathValue("key"))
-	} else {
-		err = awaitTurn(r, "\x00"+rt.Pattern, 0) // The prefix keeps the route apart from keys.
+	default:
+		err = awaitTurn(r, queue, 0)
 	}
 	if err != nil {
 		return nil, err

@@ -22,6 +22,10 @@ type Route struct {
 	// the setting public_api, public listeners serve such routes below BackendPrefix.
 	Backend bool
 
+	// HasShortAnswer means that a GET route for backends returns no messages or members, and so
+	// reserves no memory. It then delays no reads while it waits for another node.
+	HasShortAnswer bool
+
 	// CentrifugoKeys means that the API key may also be sent as "Authorization: apikey SECRET", or in
 	// the query parameter "api_key".
 	CentrifugoKeys bool

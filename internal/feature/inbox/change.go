@@ -20,6 +20,11 @@ func (s *Service) Change(ctx context.Context, g grant.Grant, h message.Holder, c
 	if err := peers.RequireInbox(s.cfg.Nodes); err != nil {
 		return State{}, err
 	}
+	release, err := s.reserve(ctx, g.Key(), h, countBytes)
+	if err != nil {
+		return State{}, err
+	}
+	defer release()
 	return grant.Use(g, grant.Subscribe, func(key string) (State, error) {
 		// Most users have few unread messages, so that this outline also serves for the counts.
 		n := need{after: math.MaxInt64, least: maxInboxMessages, limit: fullCount}

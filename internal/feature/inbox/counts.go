@@ -9,7 +9,6 @@ import (
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
-	"gopush/internal/web"
 )
 
 const (
@@ -18,6 +17,8 @@ const (
 	// concurrentCounts is how many keys of one request are counted at the same time.
 	concurrentCounts = 8
 )
+
+var errAbandoned = fmt.Errorf("%w: the request has timed out, or its client has left", message.ErrUnavailable)
 
 // CountsRequest is a request for the unread counts of several keys, in the JSON of all protocols.
 type CountsRequest struct {
@@ -77,11 +78,14 @@ func (s *Service) Count(ctx context.Context, keys []string, holderOf HolderFunc)
 		} else if err != nil {
 			return err
 		}
-		release, err := web.ReserveCount(ctx, count.Key)
+		release, err := s.reserve(ctx, count.Key, holder, countBytes)
 		if err != nil {
 			return err
 		}
 		defer release()
+		if message.CallerOf(ctx).HasLeft() {
+			return errAbandoned
+		}
 		receipt, err := s.status(ctx, g, holder, shortCount)
 		count.statusJSON = new(receipt.status())
 		return err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"gopush/internal/base/fair"
 	"gopush/internal/base/metric"
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/positions"
@@ -54,6 +55,8 @@ type Config struct {
 	// ReplacesAtomically reports whether all nodes remove the old version of a message in the commit
 	// that stores the new one.
 	ReplacesAtomically func() bool
+	// ReserveWork is gateway.Gateway.ReserveWork. If it is nil, memory is unlimited.
+	ReserveWork func(ctx context.Context, from fair.Address, key string, size int) (release func(), err error)
 }
 
 // Service serves the inboxes on one node. It is safe for concurrent use.

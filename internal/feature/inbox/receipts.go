@@ -2,6 +2,8 @@ package inbox
 
 import (
 	"context"
+	"math"
+	"sync"
 
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
@@ -21,6 +23,15 @@ type Receipt struct {
 // Acknowledge is like positions.Service.Acknowledge. It also counts the unread messages, and
 // notifies the user's connections.
 func (s *Service) Acknowledge(ctx context.Context, a positions.Ack) (Receipt, error) {
+	size := countBytes
+	if a.Holder.IsReadMarker() {
+		size = moveMarkerBytes
+	}
+	release, err := s.reserve(ctx, a.Grant.Key(), a.Holder, size)
+	if err != nil {
+		return Receipt{}, err
+	}
+	defer release()
 	result, err := s.cfg.Positions.Acknowledge(ctx, a)
 	if err != nil {
 		return Receipt{}, err
@@ -48,21 +59,37 @@ func (s *Service) status(ctx context.Context, g grant.Grant, h message.Holder, l
 // describe returns r with its counts.
 func (s *Service) describe(ctx context.Context, g grant.Grant, r positions.Receipt, limit countLimit) (Receipt, error) {
 	return grant.Use(g, grant.Subscribe, func(key string) (Receipt, error) {
-		receipts, err := s.count(ctx, key, []positions.Receipt{r}, limit)
-		if err != nil {
-			return Receipt{}, err
-		}
-		return receipts[0], nil
+		return s.count(ctx, key, r, limit)
 	})
 }
 
 // List is like positions.Service.List, and also counts the unread messages.
 func (s *Service) List(ctx context.Context, q positions.Query) (receipts []Receipt, next string, err error) {
-	q.WithMarks = true
 	page, err := s.cfg.Positions.List(ctx, q)
+	if err != nil || len(page.Receipts) == 0 {
+		return nil, page.Next, err
+	}
+	lowest := int64(math.MaxInt64)
+	for _, r := range page.Receipts {
+		lowest = min(lowest, r.Acknowledged)
+	}
+	recent, err := s.outlineOf(ctx, q.Key, need{after: lowest, limit: fullCount})
 	if err != nil {
 		return nil, "", err
 	}
-	receipts, err = s.count(ctx, q.Key, page.Receipts, fullCount)
+	// A user may have marked an older message as unread.
+	readWhole := sync.OnceValues(func() (outline, error) { return s.outlineOf(ctx, q.Key, need{limit: fullCount}) })
+	receipts = make([]Receipt, len(page.Receipts))
+	err = s.cfg.Positions.VisitMarks(ctx, q.Key, page.Receipts, func(i int, marks positions.Marks) (err error) {
+		position := page.Receipts[i]
+		position.Marks = marks
+		r, o := s.newReader(position), recent
+		if r.floor < lowest && r.floor < o.after {
+			o, err = readWhole()
+		}
+		receipts[i] = r.count(&o, fullCount)
+		receipts[i].Marks = nil
+		return err
+	})
 	return receipts, page.Next, err
 }

@@ -3,7 +3,6 @@ package inbox
 import (
 	"context"
 	"fmt"
-	"math"
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/feature/positions"
@@ -99,26 +98,14 @@ func (r *reader) count(o *outline, limit countLimit) Receipt {
 	return receipt
 }
 
-// count returns the given positions in key with their counts.
-func (s *Service) count(ctx context.Context, key string, all []positions.Receipt, limit countLimit) ([]Receipt, error) {
-	if len(all) == 0 {
-		return nil, nil
-	}
-	readers := make([]reader, len(all))
-	n := need{after: math.MaxInt64, limit: limit}
-	for i := range all {
-		readers[i] = s.newReader(all[i])
-		n.after = min(n.after, readers[i].floor)
-	}
-	o, err := s.outlineOf(ctx, key, n)
+// count returns a position in key with its counts.
+func (s *Service) count(ctx context.Context, key string, position positions.Receipt, limit countLimit) (Receipt, error) {
+	r := s.newReader(position)
+	o, err := s.outlineOf(ctx, key, need{after: r.floor, limit: limit})
 	if err != nil {
-		return nil, fmt.Errorf("count unread messages: %w", err)
+		return Receipt{}, fmt.Errorf("count unread messages: %w", err)
 	}
-	receipts := make([]Receipt, len(all))
-	for i := range readers {
-		receipts[i] = readers[i].count(&o, limit)
-	}
-	return receipts, nil
+	return r.count(&o, limit), nil
 }
 
 // CountEach returns the number of unread messages of each read marker in the key with the same
@@ -127,10 +114,8 @@ func (s *Service) CountEach(ctx context.Context, keys []string, markers []positi
 	const concurrentKeys = 128
 	counts := make([]int, len(keys))
 	err := parallel.Each(len(keys), concurrentKeys, func(i int) error {
-		receipts, err := s.count(ctx, keys[i], markers[i:i+1], fullCount)
-		if err == nil {
-			counts[i] = receipts[0].Unread
-		}
+		receipt, err := s.count(ctx, keys[i], markers[i], fullCount)
+		counts[i] = receipt.Unread
 		return err
 	})
 	return counts, err

@@ -31,15 +31,16 @@ func TestUnreadCountsOnlyTheDataOfAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	markers := []positions.Receipt{{}, {Acknowledged: int64(appends + 1)}}
 	hub, err := channel.Open(t.Context(), channel.Config{Store: f.memory})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.service.source.messages = hub
-	got, err := f.service.count(t.Context(), "k", markers, shortCount)
-	if err != nil || got[0].Unread != appends || got[0].MoreUnread || got[1].Unread != 0 {
-		t.Errorf("got %+v, %v; want exactly %d unread at the start, and none after the last append", got, err, appends)
+	for position, want := range map[int64]int{0: appends, int64(appends + 1): 0} {
+		got, err := f.service.count(t.Context(), "k", positions.Receipt{Acknowledged: position}, shortCount)
+		if err != nil || got.Unread != want || got.MoreUnread {
+			t.Errorf("got %+v, %v; want exactly %d unread after %d", got, err, want, position)
+		}
 	}
 }
 

@@ -18,8 +18,6 @@ type Query struct {
 	Token uint64 // if set and User is not, only the receipts of the token with this tag are selected
 	After string // Page.Next of the previous page, or empty
 	Limit int    // 0 means MaxPageSize
-
-	WithMarks bool // also read the marks of the read markers
 }
 
 // Page is a part of the receipts of a key. The receipts of one user or token follow each other,
@@ -62,10 +60,7 @@ func (s *Service) List(ctx context.Context, q Query) (Page, error) {
 			page.Receipts = append(page.Receipts, newReceipt(h, recordOf(&items[i]).position, nil))
 		}
 	}
-	if q.WithMarks {
-		err = s.registry.addMarks(ctx, q.Key, page.Receipts)
-	}
-	return page, err
+	return page, nil
 }
 
 // scan calls visit for each page of the items of key.

@@ -107,6 +107,11 @@ func (ms Marks) filter(keep func(markName, mark) bool) Marks {
 	return kept
 }
 
+// About returns the marks on the given messages, and those that concern the whole key.
+func (ms Marks) About(ids map[int64]bool) Marks {
+	return ms.filter(func(name markName, _ mark) bool { return name.id == 0 || ids[name.id] })
+}
+
 // IDs returns, sorted, the ID of each mark that is on a message.
 func (ms Marks) IDs() (ids []int64) {
 	for name := range ms {
@@ -164,14 +169,23 @@ func (r *registry) loadMarks(ctx context.Context, at slot) (Marks, error) {
 	return marks, nil
 }
 
-// addMarks sets the marks of the given receipts. That takes one read if the key has no marks.
-func (r *registry) addMarks(ctx context.Context, key string, receipts []Receipt) error {
-	if first, err := r.cfg.Store.ListItems(ctx, markSet(key), "", "", 1); err != nil || len(first) == 0 {
-		return err
+// VisitMarks calls visit with the index and the marks of each receipt, perhaps concurrently. That
+// takes one read if the key has no marks. The marks of a thousand users can take hundreds of
+// megabytes, so visit must keep only what it needs.
+func (s *Service) VisitMarks(ctx context.Context, key string, receipts []Receipt, visit func(int, Marks) error) error {
+	first, err := s.cfg.Store.ListItems(ctx, markSet(key), "", "", 1)
+	if err != nil {
+		return fmt.Errorf("read marks: %w", err)
 	}
-	return parallel.Each(len(receipts), concurrentMarkReads, func(i int) (err error) {
-		receipts[i].Marks, err = r.loadMarks(ctx, slot{key, receipts[i].Holder})
-		return err
+	return parallel.Each(len(receipts), concurrentMarkReads, func(i int) error {
+		if len(first) == 0 {
+			return visit(i, nil)
+		}
+		marks, err := s.registry.loadMarks(ctx, slot{key, receipts[i].Holder})
+		if err != nil {
+			return err
+		}
+		return visit(i, marks)
 	})
 }
 

@@ -29,9 +29,9 @@ func (s *Service) Routes(describe Describer) []web.Route {
 		{Pattern: "POST /v1/users/online", Backend: true, Right: auth.Read, Serve: h.serveOnline},
 		// The path above takes precedence over /v1/users/{user}. The next two routes keep GET and
 		// DELETE working for a user whose ID is "online".
-		{Pattern: "GET /v1/users/online", Backend: true, Right: auth.Read, JSON: forUserOnline(h.serveDetails)},
+		{Pattern: "GET /v1/users/online", Backend: true, Right: auth.Read, HasShortAnswer: true, JSON: forUserOnline(h.serveDetails)},
 		{Pattern: "DELETE /v1/users/online", Backend: true, Audit: "erase a user", JSON: forUserOnline(h.serveErase)},
-		{Pattern: "GET /v1/users/{user}", Backend: true, Right: auth.Read, JSON: forUser(h.serveDetails)},
+		{Pattern: "GET /v1/users/{user}", Backend: true, Right: auth.Read, HasShortAnswer: true, JSON: forUser(h.serveDetails)},
 		{Pattern: "DELETE /v1/users/{user}/connections", Backend: true, Audit: "disconnect a user", JSON: forUser(h.serveDisconnect)},
 		{Pattern: "DELETE /v1/users/{user}/tokens", Backend: true, Audit: "revoke a user's tokens", JSON: forUser(h.serveRevoke)},
 		{Pattern: "DELETE /v1/users/{user}", Backend: true, Audit: "erase a user", JSON: forUser(h.serveErase)},

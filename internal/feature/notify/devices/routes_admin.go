@@ -16,7 +16,7 @@ func (s *Service) Routes() []web.Route {
 	return []web.Route{
 		{Pattern: "GET /v1/keys/{key}/webpush", Backend: true, Right: auth.Read, JSON: s.serveList},
 		{Pattern: "DELETE /v1/keys/{key}/webpush", Backend: true, Audit: "remove Web Push subscriptions", JSON: s.serveRemove},
-		{Pattern: "GET /v1/users/{user}/phones", Backend: true, Right: auth.Read, JSON: ForUser(s.serveListPhones)},
+		{Pattern: "GET /v1/users/{user}/phones", Backend: true, Right: auth.Read, HasShortAnswer: true, JSON: ForUser(s.serveListPhones)},
 		{Pattern: "POST /v1/users/{user}/phones", Backend: true, JSON: ForUser(s.serveAddPhone)},
 		{Pattern: "DELETE /v1/users/{user}/phones", Backend: true, Audit: "remove phones", JSON: ForUser(s.serveRemovePhones, "id")},
 		{Pattern: "POST /v1/phones/import", Backend: true, JSON: s.serveImport},
