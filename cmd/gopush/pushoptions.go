@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/base/timetext"
 	"gopush/internal/config"
 	"gopush/internal/message"
 )
@@ -50,7 +51,7 @@ func (f *pushOptionFlags) applyTo(push *client.Push) (err error) {
 	case f.Delay != nil:
 		client.Delay(time.Duration(*f.Delay))(push)
 	case f.At != nil:
-		if push.At, err = message.ParseTime(*f.At); err != nil {
+		if push.At, err = timetext.ParseTime(*f.At); err != nil {
 			return fmt.Errorf("--at: %w", err)
 		}
 	case f.Schedule != nil:

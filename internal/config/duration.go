@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"gopush/internal/base/timetext"
 )
 
 // Duration is a span of time. Its text form is that of time.Duration, optionally preceded by a
@@ -40,23 +42,10 @@ func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil
 
 // UnmarshalText implements encoding.TextUnmarshaler. A negative duration is an error.
 func (d *Duration) UnmarshalText(text []byte) error {
-	var total time.Duration
-	rest := strings.TrimSpace(string(text))
-	if days, after, found := strings.Cut(rest, "d"); found {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
-			return errDuration
-		}
-		total, rest = time.Duration(n)*day, after
-		if rest == "" {
-			*d = Duration(total)
-			return nil
-		}
-	}
-	parsed, err := time.ParseDuration(rest)
-	if err != nil || parsed < 0 || total+parsed < total {
+	parsed, ok := timetext.ParseDuration(string(text))
+	if !ok {
 		return errDuration
 	}
-	*d = Duration(total + parsed)
+	*d = Duration(parsed)
 	return nil
 }

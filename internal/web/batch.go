@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -28,10 +27,10 @@ type batchItem struct {
 	Base64  *string         `json:"base64"`
 	// Expire is the message's lifetime in seconds. If it is absent, the key's namespace or
 	// default_expire decides.
-	Expire *uint32 `json:"expire"`
+	Expire *timeText `json:"expire"`
 	// WakeAfter is the time in seconds within which users must acknowledge the message. If it is
 	// absent, the key's namespace decides.
-	WakeAfter *uint32 `json:"wake_after"`
+	WakeAfter *timeText `json:"wake_after"`
 	// IdemKey is the message's idempotency key. If it is absent, one is derived from the request's
 	// Idempotency-Key header.
 	IdemKey *string `json:"idempotency_key"`
@@ -199,17 +198,18 @@ func (m *batchItem) toPush(idempotencyKey []byte, n int) (p message.Push, keys [
 	payload, payloadErr := m.decodePayload()
 	itemKey, idemErr := m.idempotencyKey(idempotencyKey, n)
 	p = message.Push{Payload: payload, Text: m.Base64 == nil, IdemKey: itemKey, Expire: namespace.DefaultLifetime}
+	var expireErr, wakeErr error
 	if m.Expire != nil {
-		p.Expire = time.Duration(*m.Expire) * time.Second
+		p.Expire, expireErr = parseSeconds("expire", string(*m.Expire), BadBody)
 	}
 	if m.WakeAfter != nil {
-		p.WakeAfter = wakeAfter(*m.WakeAfter)
+		p.WakeAfter, wakeErr = parseWakeAfter(string(*m.WakeAfter), BadBody)
 	}
 	if len(m.Tags) > 0 {
 		p.Meta = &message.Meta{Tags: m.Tags}
 	}
 	optionsErr := m.apply(&p, m.Expire != nil, BadBody)
-	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr, optionsErr)
+	return p, keys, cmp.Or(m.err, expireErr, wakeErr, payloadErr, keyErr, idemErr, optionsErr)
 }
 
 var errEmptyKey = fmt.Errorf("%w: it is empty", message.ErrKey)

@@ -22,11 +22,8 @@ func parseJSON(body []byte, v any) error {
 	err := d.Decode(v)
 	if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
 		hint := ""
-		switch kind := typeErr.Type.Kind(); {
-		case kind == reflect.String && strings.HasPrefix(typeErr.Value, "number"):
+		if typeErr.Type.Kind() == reflect.String && strings.HasPrefix(typeErr.Value, "number") {
 			hint = "; write it in quotation marks"
-		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
-			hint = "; write a whole number of seconds from 0 to 4294967295, without quotation marks"
 		}
 		field := strings.TrimPrefix(typeErr.Field, "pushOptions.") // The path includes embedded structs.
 		return BadBody("%s cannot be %s%s", cmp.Or(field, "the body"), typeErr.Value, hint)

@@ -57,7 +57,7 @@ func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.
 // the parameter is required, unless a namespace sets the lifetime for each of the keys.
 func (l *legacyAPI) setExpire(r *http.Request, pushes []message.Push) error {
 	q, namespaces := r.URL.Query(), l.cfg.Settings().Namespaces
-	expire, err := parseExpire(q.Get("expire"))
+	expire, err := parseLegacyExpire(q.Get("expire"))
 	if !q.Has("expire") {
 		expire = namespace.Forever
 	} else if err != nil {
@@ -80,7 +80,7 @@ func (l *legacyAPI) parsePushInLoop(_ []byte, r *http1.Request) []message.Push {
 		return nil
 	}
 	key, keyErr := l.checkKey(q[0])
-	expire, err := parseExpire(q[1])
+	expire, err := parseLegacyExpire(q[1])
 	idempotencyKey, ok := readIdempotencyKeyInLoop(r)
 	if keyErr != nil || err != nil || !ok {
 		return nil
@@ -143,7 +143,7 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 // a query parameter other than "expire", or names more than MaxBatchItems keys.
 func (l *legacyAPI) parseManyInLoop(_ []byte, r *http1.Request) []message.Push {
 	q, ok := parseQueryInLoop(r.Query, "expire")
-	expire, err := parseExpire(q[0])
+	expire, err := parseLegacyExpire(q[0])
 	if !ok || err != nil || !isPlainText(r) {
 		return nil
 	}

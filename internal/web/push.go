@@ -64,7 +64,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	}
 	s.Namespaces.SetLifetime(&push, lifetime)
 	if q.Has("wake_after") {
-		if push.WakeAfter, err = parseWakeAfter(q.Get("wake_after")); err != nil {
+		if push.WakeAfter, err = parseWakeAfter(q.Get("wake_after"), BadParameter); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -143,7 +143,7 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 		case string(name) == "expire" && push.Expire == namespace.DefaultLifetime:
 			push.Expire, err = parseExpire(string(value))
 		case string(name) == "wake_after" && push.WakeAfter == 0:
-			push.WakeAfter, err = parseWakeAfter(string(value))
+			push.WakeAfter, err = parseWakeAfter(string(value), BadParameter)
 		// net/http refuses a semicolon in a query.
 		case string(name) == "replace" && push.Meta == nil && !bytes.ContainsRune(value, ';'):
 			push.Meta = new(message.Meta)

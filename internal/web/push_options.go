@@ -7,10 +7,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
-	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/base/timetext"
 	"gopush/internal/message"
 )
 
@@ -20,8 +19,8 @@ type pushOptions struct {
 	Replace  *string         `json:"replace"`
 	Edit     *string         `json:"edit"`
 	Phone    json.RawMessage `json:"phone"`
-	At       *string         `json:"at"`
-	Delay    *uint32         `json:"delay"` // in seconds
+	At       *timeText       `json:"at"`
+	Delay    *timeText       `json:"delay"`
 	Schedule *string         `json:"schedule"`
 }
 
@@ -33,16 +32,10 @@ func applyQueryOptions(q url.Values, p *message.Push) error {
 		}
 		return &q[name][0]
 	}
-	o := pushOptions{Replace: get("replace"), Edit: get("edit"), At: get("at"), Schedule: get("schedule")}
+	o := pushOptions{Replace: get("replace"), Edit: get("edit"), Schedule: get("schedule")}
+	o.At, o.Delay = (*timeText)(get("at")), (*timeText)(get("delay"))
 	if q.Has("phone") {
 		o.Phone = []byte(q.Get("phone"))
-	}
-	if q.Has("delay") {
-		seconds, err := strconv.ParseUint(q.Get("delay"), 10, 32)
-		if err != nil {
-			return BadParameter("delay is a whole number of seconds, such as 3600")
-		}
-		o.Delay = new(uint32(seconds))
 	}
 	return o.apply(p, q.Has("expire"), BadParameter)
 }
@@ -93,8 +86,10 @@ func (o *pushOptions) toSchedule() (s *message.Schedule, err error) {
 	}
 	s = new(message.Schedule)
 	if o.Delay != nil {
-		s.Delay = time.Duration(*o.Delay) * time.Second
-	} else if s.At, err = message.ParseTime(*o.At); err != nil {
+		if s.Delay, err = parseSeconds("delay", string(*o.Delay), BadParameter); err != nil {
+			return nil, err
+		}
+	} else if s.At, err = timetext.ParseTime(string(*o.At)); err != nil {
 		return nil, fmt.Errorf("at: %w", err)
 	}
 	if o.Schedule != nil {

@@ -91,8 +91,8 @@ func parameterHint(r *http.Request, known []string) string {
 	return "; this path takes " + strings.ReplaceAll(strings.Join(known, ", "), "*", "")
 }
 
-// parseExpire parses the query parameter "expire", a number of seconds that fits in a uint32.
-func parseExpire(s string) (time.Duration, error) {
+// parseLegacyExpire parses the query parameter "expire" as gopush-cluster does.
+func parseLegacyExpire(s string) (time.Duration, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
 		return 0, BadParameter("expire is a number of seconds from 0 to 4294967295")

@@ -140,7 +140,7 @@ func TestJSONSyntaxErrorsHavePosition(t *testing.T) {
 		"a no-break space":            {"", "{\n \u00a0\"messages\":[]}", "bad_body", "line 2, column 2: it has an invisible character, U+00A0 (no-break space)"},
 		"a comma too many":            {"", "{\"messages\":[\n{\"key\":\"é\",\"payload\":1},]}", "bad_body", "line 2, column 25: invalid character ']'"},
 		"the end is missing":          {"", `{"messages":[`, "bad_body", "line 1, column 14: unexpected end of JSON input"},
-		"seconds as text":             {"", `{"messages":[{"key":"k","payload":1,"expire":"60"}]}`, "bad_body", "expire cannot be string; write a whole number of seconds"},
+		"seconds as a word":           {"", `{"messages":[{"key":"k","payload":1,"expire":"sixty"}]}`, "bad_body", "expire is a number of seconds"},
 		"a form":                      {"multipart/form-data; boundary=x", "--x\r\n\r\n{}\r\n--x--", "bad_body", "the body is a form (multipart/form-data)"},
 		"nothing":                     {"", "", "bad_body", "the body has no text"},
 		"a mark and nothing else":     {"application/json", "\ufeff", "bad_body", "the body has no text"},

@@ -24,7 +24,7 @@ type registerRequest struct {
 	User *jwtkey.Text `json:"user"`
 	// Lifetime is how many seconds the token stays valid after its last use. The default is 30
 	// days, or revocations_keep if that is shorter and the token has a user.
-	Lifetime *uint32 `json:"lifetime"`
+	Lifetime *timeText `json:"lifetime"`
 }
 
 // lifetime returns the lifetime of the requested token. Revoking a user does not delete the user's
@@ -33,7 +33,10 @@ type registerRequest struct {
 func (r *registerRequest) lifetime(revocationsKeep time.Duration) (time.Duration, error) {
 	lifetime, limit := auth.DefaultLifetime, revocationsKeep.Truncate(time.Second)
 	if r.Lifetime != nil {
-		lifetime = time.Duration(*r.Lifetime) * time.Second
+		var err error
+		if lifetime, err = parseSeconds("lifetime", string(*r.Lifetime), BadBody); err != nil {
+			return 0, err
+		}
 	}
 	switch {
 	case lifetime == 0:

@@ -190,7 +190,7 @@ func TestV1Refusals(t *testing.T) {
 		{"batch, neither key nor keys", "POST /v1/push", `{"messages":[{"payload":1}]}`, 400, "bad_body", []string{"messages[0]", "keys"}},
 		{"batch, both key and keys", "POST /v1/push", `{"messages":[{"key":"k","keys":["l"],"payload":1}]}`, 400, "bad_body", []string{"messages[0]", "keys"}},
 		{"batch, expire negative", "POST /v1/push", `{"messages":[{"key":"k","payload":1,"expire":-1}]}`, 400, "bad_body", []string{"expire", "-1"}},
-		{"batch, expire a fraction", "POST /v1/push", `{"messages":[{"key":"k","payload":1,"expire":1.5}]}`, 400, "bad_body", []string{"expire", "1.5"}},
+		{"batch, expire a list", "POST /v1/push", `{"messages":[{"key":"k","payload":1,"expire":[1]}]}`, 400, "bad_body", []string{"expire", "seconds"}},
 		{"batch, too many keys", "POST /v1/push", `{"messages":[{"key":"k","payload":1},{"payload":1,"keys":["k"` + strings.Repeat(`,"k"`, web.MaxBatchItems-1) + `]}]}`, 400, "bad_body", []string{"1000 messages times keys"}},
 		{"batch past its limit", "POST /v1/push", strings.Repeat(" ", web.MaxBatchBytes+1), 413, "too_large", []string{"8388608 bytes"}},
 
@@ -292,7 +292,7 @@ func TestInvalidBatchItemDoesNotAffectOthers(t *testing.T) {
 		{"no payload", `{"key":"a"}`, "a", "bad_body", "exactly one of payload"},
 		{"a text that is null", `{"key":"a","text":null}`, "a", "bad_body", "exactly one of payload"},
 		{"bad base64", `{"key":"a","base64":"%"}`, "a", "bad_body", "base64"},
-		{"an expire that is a word", `{"key":"a","payload":2,"expire":"1h"}`, "a", "bad_body", "expire cannot be string"},
+		{"an expire that is a word", `{"key":"a","payload":2,"expire":"soon"}`, "a", "bad_body", "expire is a number of seconds"},
 		{"an unknown member", `{"key":"a","payload":2,"ttl":3}`, "a", "bad_body", "ttl"},
 		{"null", `null`, "", "bad_body", "exactly one"},
 		{"a bad idempotency key", `{"key":"a","payload":2,"idempotency_key":""}`, "a", "bad_idempotency_key", "empty"},

@@ -1,25 +1,21 @@
 package web
 
 import (
-	"strconv"
 	"time"
 
+	"gopush/internal/base/timetext"
 	"gopush/internal/message"
 )
 
-// parseWakeAfter converts the query parameter wake_after to a value of message.Push.WakeAfter.
-func parseWakeAfter(s string) (time.Duration, error) {
-	seconds, err := strconv.ParseUint(s, 10, 32)
-	if err != nil {
-		return 0, BadParameter("wake_after is a number of seconds from 0 to %d", message.MaxWakeAfter/time.Second)
+// parseWakeAfter converts wake_after to a value of message.Push.WakeAfter. 0 seconds turn the
+// wake-up off. The function "refuse" makes the error.
+func parseWakeAfter(text string, refuse func(string, ...any) *Error) (time.Duration, error) {
+	d, ok := timetext.ParseSeconds(text)
+	switch {
+	case !ok:
+		return 0, refuse("wake_after is a number of seconds from 0 to %d, or a duration such as 90s or 2h", message.MaxWakeAfter/time.Second)
+	case d == 0:
+		return message.NoWake, nil
 	}
-	return wakeAfter(uint32(seconds)), nil
-}
-
-// wakeAfter converts seconds to a value of message.Push.WakeAfter. 0 seconds turn the wake-up off.
-func wakeAfter(seconds uint32) time.Duration {
-	if seconds == 0 {
-		return message.NoWake
-	}
-	return time.Duration(seconds) * time.Second
+	return d, nil
 }

@@ -84,7 +84,7 @@ func TestPushOptionsRefuseMistakes(t *testing.T) {
 		expectAnswerWith(n, "POST /v1/push/k?"+query, "1", want)
 	}
 	expectAnswerWith(n, "POST /v1/push/k?delay=1", strings.Repeat("x", 128<<10+1), "too_large")
-	expectAnswerWith(n, "POST /v1/push", `{"messages":[{"key":"k","payload":1,"delay":"5"}]}`, "messages[0]: delay cannot be string")
+	expectAnswerWith(n, "POST /v1/push", `{"messages":[{"key":"k","payload":1,"delay":"soon"}]}`, "messages[0]: delay is a number of seconds")
 	expectFired(n, "k")
 }
 

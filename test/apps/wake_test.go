@@ -116,7 +116,7 @@ func TestWakeAfterThatCannotWorkIsRefused(t *testing.T) {
 		"wake_after=5&expire=5":               "expires after 5s",
 		"wake_after=2592001&expire=9999999":   "the limit is 30 days",
 		"wake_after=5&expire=60":              "nothing to notify",
-		"wake_after=30s":                      "a number of seconds",
+		"wake_after=soon":                     "a number of seconds",
 		"wake_after=-1":                       "a number of seconds",
 		"wake_after=":                         "a number of seconds",
 		"wake_after=0&wake_after=0&expire=60": "wake_after",

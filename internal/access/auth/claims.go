@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"gopush/internal/access/jwtkey"
+	"gopush/internal/base/timetext"
 	"gopush/internal/message"
 )
 
@@ -99,7 +100,7 @@ func parseClaims(payload []byte, userClaim string) (*claims, error) {
 }
 
 // A date is a time in whole seconds since 1970. In JSON it is a number, which may have a fraction,
-// or a string with such a number or with a time in the format of RFC 3339.
+// or a string with such a number or with a time that has an offset.
 type date int64
 
 // maxDate is the end of the year 9999. Later dates are reduced to it, so that they cannot
@@ -112,7 +113,7 @@ func (d *date) UnmarshalJSON(value []byte) error {
 		*d = date(min(max(seconds, -1), maxDate))
 		return nil
 	}
-	t, err := time.Parse(time.RFC3339, text)
+	t, err := timetext.ParseTime(text)
 	if err != nil {
 		return errors.New("not a date")
 	}

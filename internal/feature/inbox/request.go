@@ -1,13 +1,12 @@
 package inbox
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"gopush/internal/base/timetext"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -122,16 +121,17 @@ const forEver Mute = store.NeverMilli - 999
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *Mute) UnmarshalJSON(data []byte) error {
-	var end time.Time
-	switch {
-	case string(data) == "true":
+	switch text := timetext.FromJSON(data); text {
+	case "true":
 		*m = forEver
-	case string(data) == "false":
+	case "false":
 		*m = 0
-	case json.Unmarshal(data, &end) == nil:
-		*m = min(Mute(end.UnixMilli()), forEver)
 	default:
-		return errors.New(`mute is true, false, or a time with an offset, such as "2027-01-31T08:00:00+01:00"`)
+		end, err := timetext.ParseTime(text)
+		if err != nil {
+			return errors.New(`mute is true, false, or a time with an offset, such as "2027-01-31T08:00:00+01:00"`)
+		}
+		*m = min(Mute(end.UnixMilli()), forEver)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"gopush/internal/base/timetext"
 	"gopush/internal/feature/streams"
 	"gopush/internal/web"
 )
@@ -35,6 +36,7 @@ func parseNumber(name, text string, limit int64) (int64, error) {
 	return int64(n), nil
 }
 
+// parseSeconds accepts only a whole number, as the protocol demands for a TTL.
 func parseSeconds(name, text string) (time.Duration, error) {
 	n, err := parseNumber(name, text, maxSeconds)
 	return time.Duration(n) * time.Second, err
@@ -60,8 +62,10 @@ func parseCreate(h http.Header, writerTimeout time.Duration) (c streams.Create, 
 	}
 	c.ContentType, c.Close, c.WriterTimeout = h.Get("Content-Type"), isTrue(h.Get(headerClosed)), writerTimeout
 	if text := h.Get(headerWriterTimeout); text != "" {
-		if c.WriterTimeout, err = parseSeconds(headerWriterTimeout, text); err != nil {
-			return c, err
+		timeout, ok := timetext.ParseSeconds(text)
+		c.WriterTimeout = timeout
+		if !ok || timeout > maxSeconds*time.Second {
+			return c, badHeader("%s is %.50q; it must be a number of seconds from 0 to %d, or a duration such as 30s", headerWriterTimeout, text, int64(maxSeconds))
 		}
 	}
 	if c.Fork, err = parseFork(h); c.Fork == nil {
@@ -85,8 +89,7 @@ func parseExpiry(h http.Header, s *streams.Settings) (err error) {
 		s.HasTTL = true
 		s.TTL, err = parseSeconds(headerTTL, ttl)
 	case at != "":
-		// RFC 3339 also allows "t" and "z" in lower case.
-		if s.ExpiresAt, err = time.Parse(time.RFC3339, strings.ToUpper(at)); err != nil || s.ExpiresAt.Unix() <= 0 {
+		if s.ExpiresAt, err = timetext.ParseTime(at); err != nil || s.ExpiresAt.Unix() <= 0 {
 			return badHeader("%s is %.50q; it must be a time after 1970 in RFC 3339, such as 2030-01-31T12:00:00Z", headerExpiresAt, at)
 		}
 	}

@@ -1,0 +1,84 @@
+package timetext
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// MaxSeconds is the highest number of seconds that ParseSeconds accepts.
+const MaxSeconds = math.MaxUint32
+
+// The groups of these patterns are days, hours, minutes and seconds.
+var (
+	// isoDuration matches ISO 8601, without months and years, whose length varies.
+	isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:([\d.]+)H)?(?:([\d.]+)M)?(?:([\d.]+)S)?)?$`)
+	// clockDuration matches what Python, .NET and PostgreSQL print.
+	clockDuration = regexp.MustCompile(`^(?:(\d+)(?:\.| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+)
+
+// ParseDuration parses a duration that names its units, such as 250ms, 1d12h, PT1H or 1:30:00. A day
+// has 24 hours. It reports whether the text is valid, which a negative duration is not.
+func ParseDuration(text string) (time.Duration, bool) {
+	rest := withUnits(strings.TrimSpace(text))
+	var total time.Duration
+	if days, after, found := strings.Cut(rest, "d"); found {
+		n, err := strconv.ParseUint(days, 10, 16)
+		if err != nil {
+			return 0, false
+		}
+		total, rest = time.Duration(n)*24*time.Hour, cmp.Or(after, "0")
+	}
+	parsed, err := time.ParseDuration(rest)
+	if err != nil || parsed < 0 || total+parsed < total {
+		return 0, false
+	}
+	return total + parsed, true
+}
+
+// withUnits rewrites the forms of other languages to the form 1d2h3m4s.
+func withUnits(text string) string {
+	groups := isoDuration.FindStringSubmatch(text)
+	if groups == nil {
+		groups = clockDuration.FindStringSubmatch(text)
+	}
+	if groups == nil {
+		return text
+	}
+	var b strings.Builder
+	for i, number := range groups[1:] {
+		if number != "" {
+			b.WriteString(number)
+			b.WriteByte("dhms"[i])
+		}
+	}
+	return b.String()
+}
+
+// ParseSeconds is like ParseDuration, but also accepts a number of seconds. It rounds up to whole
+// seconds, so that a short duration does not become 0, which often has a meaning of its own.
+func ParseSeconds(text string) (time.Duration, bool) {
+	seconds, ok := parseNumber(text)
+	if !ok {
+		var d time.Duration
+		// The copy keeps the argument from escaping, so that a plain number needs no allocation.
+		d, ok = ParseDuration(strings.Clone(text))
+		seconds = d.Seconds()
+	}
+	if !ok || seconds > MaxSeconds {
+		return 0, false
+	}
+	return time.Duration(math.Ceil(seconds)) * time.Second, true
+}
+
+// parseNumber parses a decimal number without a sign. It may have a fraction and an exponent.
+func parseNumber(text string) (float64, bool) {
+	if text == "" || text[0] < '0' || text[0] > '9' || strings.ContainsAny(text, "xX_") {
+		return 0, false
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	return n, err == nil
+}
