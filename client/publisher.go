@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -107,13 +108,31 @@ func parseBase(addr, all string) (*url.URL, error) {
 // newHTTPClient returns the default HTTP client of a Publisher. The client allows many idle
 // connections to one host, so that each concurrent caller can reuse a connection.
 func newHTTPClient(tlsConfig *tls.Config) *http.Client {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport := newTransport()
 	if tlsConfig != nil {
 		transport.TLSClientConfig = tlsConfig.Clone()
 	}
-	transport.MaxIdleConnsPerHost = transport.MaxIdleConns
+	transport.MaxIdleConnsPerHost = cmp.Or(transport.MaxIdleConns, maxIdleConns)
 	return &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+const maxIdleConns = 100
+
+// newTransport returns a copy of http.DefaultTransport. If the program has wrapped that transport,
+// as libraries for tracing do, it returns a transport with the defaults of net/http.
+func newTransport() *http.Transport {
+	if transport, ok := http.DefaultTransport.(*http.Transport); ok {
+		return transport.Clone()
+	}
+	return &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: 30 * time.Second}).DialContext,
+		ForceAttemptHTTP2:   true,
+		MaxIdleConns:        maxIdleConns,
+		IdleConnTimeout:     90 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second,
 	}
 }
