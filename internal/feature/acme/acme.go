@@ -35,10 +35,11 @@ type Config struct {
 
 // Manager keeps the certificate of one domain. Its methods are safe for concurrent use.
 type Manager struct {
-	cfg        Config
-	current    atomic.Pointer[tls.Certificate]
-	err        atomic.Pointer[error]
-	challenges challenges
+	cfg          Config
+	current      atomic.Pointer[tls.Certificate]
+	err          atomic.Pointer[error]
+	challenges   challenges
+	hasChallenge atomic.Bool // an order of this node waits for its validation
 
 	// Only Open and Run use the following fields.
 	record record
@@ -112,15 +113,15 @@ func (m *Manager) isDue() bool {
 	if m.record.Failures == 0 {
 		return elapsed >= m.checkInterval()
 	}
-	return !m.hasFailed() || elapsed >= retryDelay(m.record.Failures)
+	return !m.hasFailed() || elapsed >= m.record.retryDelay()
 }
 
-func retryDelay(failures int) time.Duration {
+func (r *record) retryDelay() time.Duration {
 	delay := firstRetry
-	for ; failures > 1 && delay < maxRetry; failures-- {
+	for failures := r.Failures; failures > 1 && delay < maxRetry; failures-- {
 		delay *= 3
 	}
-	return min(delay, maxRetry)
+	return max(min(delay, maxRetry), r.RetryAfter)
 }
 
 // check obtains or renews the certificate if necessary, and saves the outcome. It returns only
@@ -129,13 +130,9 @@ func (m *Manager) check(ctx context.Context) error {
 	if err := m.syncRecord(ctx); err != nil || !m.isDue() {
 		return err
 	}
-	files, err := m.runCertmagic(ctx)
-	if err != nil && ctx.Err() != nil {
+	next := m.nextRecord(ctx)
+	if next.Failures > 0 && ctx.Err() != nil {
 		return nil
-	}
-	next := record{Version: m.record.Version + 1, Files: files, Checked: time.Now()}
-	if err != nil {
-		next.Failures, next.Failure = m.record.Failures+1, explain(err)
 	}
 	m.use(next)
 	// A node that is stopping must still save a certificate that the CA has issued.
@@ -149,7 +146,7 @@ func (m *Manager) report(storeErr error) {
 	case storeErr != nil:
 		err = fmt.Errorf("%s: the store fails: %w", m.cfg.Domain, storeErr)
 	case m.hasFailed():
-		next := r.Checked.Add(retryDelay(r.Failures)).UTC().Format("15:04 MST")
+		next := r.Checked.Add(r.retryDelay()).UTC().Format("15:04 MST")
 		err = errors.New(m.cfg.Domain + ": " + r.Failure + " The next attempt is at " + next)
 	}
 	before := m.err.Swap(&err)

@@ -30,12 +30,17 @@ type challenges struct {
 
 // shareChallenge stores a challenge, and returns when no node uses an earlier read any more.
 func (m *Manager) shareChallenge(ctx context.Context, challenge []byte) error {
+	m.hasChallenge.Store(true)
 	item := store.Item{Set: challengeSet, Name: m.itemName(), Value: challenge, Expires: time.Now().Add(orderTimeout)}
 	if err := m.cfg.Items.PutItems(store.WithReserve(ctx), []store.Item{item}); err != nil {
 		return err
 	}
 	return sleep.For(ctx, challengeMaxAge)
 }
+
+// ExpectsChallenge reports whether the CA may be about to connect. A node does not know when another
+// node orders, so it also expects the CA for as long as the orders fail.
+func (m *Manager) ExpectsChallenge() bool { return m.hasChallenge.Load() || m.Err() != nil }
 
 // Challenge returns the certificate that answers the CA's challenge (RFC 8737), whichever node has
 // placed the order. It may wait for the store, and returns an error if there is no challenge.

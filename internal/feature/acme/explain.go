@@ -9,13 +9,17 @@ import (
 )
 
 // explain returns sentences with the cause of a failed order and its likely remedy.
-func explain(err error) string {
+func explain(err error, concernsAccount bool) string {
 	problem, ok := errors.AsType[acme.Problem](err)
 	if !ok {
 		return fmt.Sprintf("%.1000s. Check acme_directory, and that the node can reach the CA and trusts its certificate.", err)
 	}
 	kind := strings.TrimPrefix(problem.Type, acme.ProblemTypeNamespace)
-	return fmt.Sprintf("the CA says %.1000q (%.100s). %s", problem.Detail, kind, remedyFor(kind))
+	remedy := remedyFor(kind)
+	if concernsAccount {
+		remedy = "The CA also refuses a new account. Ask its operator why, or choose another acme_directory."
+	}
+	return fmt.Sprintf("the CA says %.1000q (%.100s). %s", problem.Detail, kind, remedy)
 }
 
 // remedyFor returns the advice for a type of error of RFC 8555, section 6.7.

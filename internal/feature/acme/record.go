@@ -30,6 +30,8 @@ type record struct {
 	Checked  time.Time         `json:"checked"`
 	Failures int               `json:"failures,omitempty"` // failed checks since the last success
 	Failure  string            `json:"failure,omitempty"`
+	// RetryAfter is how long after the failed check the CA has asked the nodes to wait.
+	RetryAfter time.Duration `json:"retry_after,omitempty"`
 }
 
 // itemName includes the CA, so that a certificate of a staging CA is not used in production.
