@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"net"
@@ -91,7 +90,7 @@ func verifiableHost(a config.Address, addr netip.Addr) (host, ca string, ok bool
 	if a.ACME != "" {
 		return a.ACME, "", true
 	}
-	pair, err := tls.LoadX509KeyPair(a.TLSCert, a.TLSKey)
+	pair, err := config.LoadPair(a.TLSCert, a.TLSKey)
 	if err != nil {
 		return "", "", false
 	}

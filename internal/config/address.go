@@ -18,10 +18,10 @@ import (
 // An empty host means every address of the machine, and port 0 means any free port.
 type Address struct {
 	HostPort string // in the form that net.Listen accepts
-	TLSCert  string // certificate chain file; empty without TLS
-	TLSKey   string // private key file; empty without TLS
+	TLSCert  string `placeholder:"FILE"` // certificate chain file; empty without TLS
+	TLSKey   string `placeholder:"FILE"` // private key file; empty without TLS
 	// file with the CAs that verify client certificates; if empty, clients need no certificate
-	ClientCA string
+	ClientCA string `placeholder:"FILE"`
 	ACME     string // domain for which the node obtains a certificate, in lower case; or empty
 }
 

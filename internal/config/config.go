@@ -233,7 +233,7 @@ type Config struct {
 	// Process.
 	LogLevel        slog.Level `group:"process" default:"info" reload:"yes" help:"Lowest level that is logged: debug, info, warn or error."`
 	LogFormat       string     `group:"process" default:"text" oneof:"text,json" help:"Format of log lines."`
-	DrainRate       int        `group:"process" default:"1000" min:"1" max:"1000000" reload:"yes" help:"Number of subscribers that the node disconnects per second while it drains, after SIGTERM or POST /v1/drain."`
+	DrainRate       int        `group:"process" default:"1000" min:"1" max:"1000000" reload:"yes" help:"Number of subscribers that the node disconnects per second while it drains, after SIGTERM or POST /v1/drain. If all drain settings have their defaults, a node without a cluster disconnects all subscribers at once after SIGTERM."`
 	DrainTimeout    Duration   `group:"process" default:"30s" min:"0s" max:"1d" reload:"yes" help:"Time within which a draining node disconnects all subscribers. If drain_rate is too low to meet this time, the node disconnects them faster."`
 	DrainDelay      Duration   `group:"process" default:"0s" min:"0s" max:"1h" reload:"yes" help:"How long /readyz answers 503 before the node begins to drain, so that load balancers notice."`
 	ShutdownTimeout Duration   `group:"process" default:"10s" min:"0s" max:"1h" help:"How long the node waits for open requests to finish after the drain. After this time, it closes all connections."`

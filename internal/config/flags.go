@@ -104,6 +104,7 @@ func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
 // validates the configuration and returns all mistakes.
 func (f *Flags) AfterApply(l *loader) error {
 	l.checkVariables()
+	f.Config.findFilesBeside(l.file)
 	f.readAPIKeyFiles(l)
 	f.apiKeysRead = !l.mistakes.mayConcern("api_key")
 	f.readSecrets(l)

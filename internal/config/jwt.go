@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -150,7 +149,7 @@ func (s jwtSection) readPublicKey() ([]byte, error) {
 	if s.publicKey == "" || isKeyText(s.publicKey) {
 		return []byte(s.publicKey), nil
 	}
-	content, err := os.ReadFile(s.publicKey)
+	content, err := ReadPEM(s.publicKey)
 	if err == nil && len(content) == 0 {
 		err = fmt.Errorf("%s is empty", s.publicKey)
 	}

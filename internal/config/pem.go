@@ -7,15 +7,27 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
-
-	"gopush/internal/base/charset"
 )
+
+// ReadPEM reads a file with certificates or keys, in any encoding that other secrets may have.
+// Files that were concatenated may each have a byte-order mark.
+func ReadPEM(file string) ([]byte, error) {
+	_, text, err := readRawAndText(file)
+	return bytes.ReplaceAll(text, []byte("\ufeff"), nil), err
+}
 
 // LoadPair is like tls.LoadX509KeyPair, but its errors explain what is wrong with the files.
 func LoadPair(certificate, key string) (tls.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(certificate, key)
+	certificateText, err := ReadPEM(certificate)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	keyText, err := ReadPEM(key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	pair, err := tls.X509KeyPair(certificateText, keyText)
 	if err == nil {
 		return pair, nil
 	}
@@ -32,7 +44,7 @@ func LoadPair(certificate, key string) (tls.Certificate, error) {
 
 // LoadCAs returns the certificates in a PEM file. The error says what is wrong with the file.
 func LoadCAs(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
+	text, err := ReadPEM(file)
 	if err != nil {
 		return nil, err
 	}
@@ -55,16 +67,12 @@ func missingPEMError(kind, file string) error {
 // diagnosePEM explains why a PEM file cannot be used or is only partly readable. It returns "" if
 // it finds no problem or cannot read the file.
 func diagnosePEM(file string) string {
-	raw, err := os.ReadFile(file)
+	text, err := ReadPEM(file)
 	if err != nil {
 		return ""
 	}
-	text, err := charset.Decode(raw)
-	if err != nil {
-		text = raw
-	}
 	found, encrypted := 0, false
-	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		encrypted = encrypted || block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != ""
 		found++
 	}
@@ -82,8 +90,6 @@ func diagnosePEM(file string) string {
 		return file + " is empty"
 	case seen == 0:
 		return file + " has no line -----BEGIN …-----: if it is binary (DER or PKCS #12), convert it to PEM with openssl"
-	case !bytes.Equal(text, raw), bytes.Contains(raw, []byte("\ufeff")):
-		return file + " was saved with a byte-order mark or as UTF-16: save it as ASCII, or UTF-8 without a mark"
 	}
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }

@@ -19,8 +19,8 @@ func TestUnreadableCertificateIsExplained(t *testing.T) {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	for name, tt := range map[string]struct{ text, want string }{
 		"CR LF":                     {crlf, ""},
-		"with a mark":               {"\ufeff" + text, "byte-order mark"},
-		"UTF-16":                    {encodings(text)["UTF-16"], "byte-order mark or as UTF-16"},
+		"with a mark":               {"\ufeff" + text, ""},
+		"UTF-16":                    {encodings(text)["UTF-16"], ""},
 		"indented as in YAML":       {"  " + strings.ReplaceAll(text, "\n", "\n  "), "a line of its own"},
 		"with \\n as in JSON":       {strings.ReplaceAll(text, "\n", `\n`), "a line of its own"},
 		"in quotation marks":        {`"` + text + `"`, "quotation marks"},
@@ -50,8 +50,8 @@ func TestSkippedPEMBlocksCauseWarning(t *testing.T) {
 	one := certificateAndKey(t)
 	for name, tt := range map[string]struct{ text, want string }{
 		"two files":                {one + one, ""},
-		"the second with a mark":   {one + "\ufeff" + one, "byte-order mark"},
-		"the first with a mark":    {"\ufeff" + one + one, "byte-order mark"},
+		"the second with a mark":   {one + "\ufeff" + one, ""},
+		"the first with a mark":    {"\ufeff" + one + one, ""},
 		"the second after a space": {one + " " + one, "a line of its own"},
 	} {
 		file := writeFile(t, "ca.pem", tt.text)

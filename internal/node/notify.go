@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"time"
 
 	"gopush/internal/config"
@@ -123,7 +122,7 @@ func addToSystemCAs(file string) (*x509.CertPool, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	text, err := os.ReadFile(file)
+	text, err := config.ReadPEM(file)
 	pool.AppendCertsFromPEM(text)
 	return pool, err
 }
