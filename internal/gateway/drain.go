@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ type DrainPlan struct {
 	Rate     int           // maximum number of disconnects in any second
 	Deadline time.Time     // the rate is raised if necessary to finish by then; zero if unlimited
 	Retry    time.Duration // retry time in the disconnect notice
+	Spread   time.Duration // each subscriber gets a random part of it added to Retry
 
 	// Progress, if not nil, is called on the goroutine of Drain whenever its arguments have
 	// changed. The argument "left" is the number of subscribers still to be disconnected, and
@@ -53,6 +55,10 @@ const (
 // notified or ctx ends.
 func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	p := &pacer{loops: g.loops, plan: plan, rate: max(plan.Rate, 1), left: make([]int, len(g.loops))}
+	p.patientUntil = time.Now().Add(firstPageWait)
+	if !plan.Deadline.IsZero() && plan.Deadline.Before(p.patientUntil) {
+		p.patientUntil = plan.Deadline
+	}
 	for p.count(ctx) > 0 {
 		for p.sum() > 0 {
 			if !p.runRound(ctx) {
@@ -62,12 +68,14 @@ func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	}
 }
 
-// pacer limits the rate of disconnects. Only the goroutine of Drain uses it.
+// pacer limits the rate of disconnects. Only the goroutine of Drain changes it.
 type pacer struct {
 	loops loopSet
 	plan  DrainPlan
 	rate  int
 	left  []int // estimated subscribers left on each loop; some disconnect by themselves
+	// patientUntil is the time until which the drain skips subscribers that wait for their first page.
+	patientUntil time.Time
 }
 
 func (p *pacer) sum() (n int) {
@@ -109,7 +117,7 @@ func (p *pacer) runRound(ctx context.Context) bool {
 	for i, quota := range p.divide(batch) {
 		if quota > 0 {
 			asked++
-			p.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Retry, done) })
+			p.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p, done) })
 		}
 	}
 	for range asked {
@@ -123,6 +131,16 @@ func (p *pacer) runRound(ctx context.Context) bool {
 	// The pause starts only after the last disconnect of the round, and is not shortened if the
 	// round was late. This ensures that no second has more disconnects than the rate allows.
 	return sleep.For(ctx, time.Duration(float64(batch)*rateMargin/float64(p.rate)*float64(time.Second))) == nil
+}
+
+// firstPageWait limits how long a slow store can delay a drain; see pacer.postpones.
+const firstPageWait = 5 * time.Second
+
+// postpones reports whether c is disconnected in a later round, because its first read of the store
+// is in progress. New messages wait behind that read, and the client may have no ID to resume from.
+func (p *pacer) postpones(c *conn) bool {
+	r := c.firstCatchUp()
+	return r != nil && r.reading && !r.started && time.Now().Before(p.patientUntil)
 }
 
 // neededRate returns the rate that is necessary to disconnect all subscribers by the deadline.
@@ -165,11 +183,11 @@ func (dr *drainer) countSubscribers(l *loop, found chan<- int) {
 }
 
 // disconnectSome disconnects up to "quota" subscribers and then signals the channel "done".
-func (dr *drainer) disconnectSome(l *loop, quota int, retry time.Duration, done chan<- struct{}) {
+func (dr *drainer) disconnectSome(l *loop, quota int, p *pacer, done chan<- struct{}) {
 	l.startTask(func(budget int) bool {
 		for remaining := maxVisitsPerTurn; dr.next <= l.conns.Top() && remaining > 0 && quota > 0 && budget > 0; remaining-- {
-			if c := l.connAt(dr.next); c != nil && dr.mustDisconnect(c) {
-				dr.disconnect(l, c, retry)
+			if c := l.connAt(dr.next); c != nil && dr.mustDisconnect(c) && !p.postpones(c) {
+				dr.disconnect(l, c, p.plan.Retry+rand.N(max(p.plan.Spread, 1)))
 				quota--
 				budget--
 			}

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/admin"
 	"gopush/internal/base/sleep"
 	"gopush/internal/cluster"
+	"gopush/internal/config"
 	"gopush/internal/gateway"
 )
 
@@ -25,6 +26,7 @@ import (
 //	drained   pushes, reads and links continue until the process stops or the drain is cancelled
 //
 // A single node accepts pushes in all phases. Clients get the stored messages when they reconnect.
+// When it stops, it disconnects all subscribers at once, unless the drain has been configured.
 
 // drain is the drain state of a node. A drained node stays drained until it stops or Cancel is
 // called.
@@ -192,11 +194,10 @@ func (d *drain) run(ctx context.Context) {
 		return
 	}
 	d.setPhase(phaseLeaving)
-	timeout := time.Duration(cfg.DrainTimeout)
-	delay := d.reconnectDelay(cfg.DrainRate, timeout)
-	d.gateway.RejectSubscribers(d.retryPolicy(delay))
+	plan, rejection := d.plan(cfg)
+	d.gateway.RejectSubscribers(rejection)
 	if d.onDisconnecting != nil {
-		defer d.onDisconnecting(delay)()
+		defer d.onDisconnecting(plan.Retry + plan.Spread)()
 	}
 	if d.member != nil {
 		d.member.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
@@ -205,13 +206,40 @@ func (d *drain) run(ctx context.Context) {
 		return
 	}
 	d.setPhase(phaseDisconnecting)
-	d.disconnectAll(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(timeout), Retry: delay})
+	plan.Deadline = time.Now().Add(time.Duration(cfg.DrainTimeout))
+	d.disconnectAll(ctx, plan)
 	if ctx.Err() != nil {
 		return
 	}
 	d.setPhase(phaseDrained)
 	v := d.Status()
 	d.log.Info("drained", "told", v.Disconnected, "seconds", v.Seconds)
+}
+
+// These constants apply to a single node that disconnects all subscribers at once.
+const (
+	immediateRate    = 10_000_000  // a rate of disconnects that never causes a wait
+	quickRestartTime = time.Second // the shortest retry time
+	returnRate       = 2000        // subscribers that return per second
+)
+
+// plan returns how to disconnect the subscribers, and how to reject new ones. A slow drain protects
+// the nodes that take over. Without such nodes, it would only delay the restart.
+func (d *drain) plan(cfg *config.Config) (gateway.DrainPlan, *gateway.Rejection) {
+	timeout := time.Duration(cfg.DrainTimeout)
+	if d.member != nil || !d.isStopping() || !hasDefaultDrain(cfg) {
+		delay := d.reconnectDelay(cfg.DrainRate, timeout)
+		return gateway.DrainPlan{Rate: cfg.DrainRate, Retry: delay}, d.retryPolicy(delay)
+	}
+	spread := time.Duration(d.gateway.Connections()) * time.Second / returnRate
+	spread = min(max(spread, restartSpread), timeout)
+	rejection := &gateway.Rejection{Until: time.Now().Add(quickRestartTime), Spread: spread}
+	return gateway.DrainPlan{Rate: immediateRate, Retry: quickRestartTime, Spread: spread}, rejection
+}
+
+func hasDefaultDrain(cfg *config.Config) bool {
+	defaults := config.Default()
+	return cfg.DrainRate == defaults.DrainRate && cfg.DrainTimeout == defaults.DrainTimeout && cfg.DrainDelay == defaults.DrainDelay
 }
 
 // reconnectDelay returns how long a subscriber should wait after its disconnect notice. In a

@@ -145,10 +145,6 @@ func TestHTTP2SubscriberGetsNoticeAtShutdown(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, testkit.HTTP2Flags(t)...)
 	s := dialHTTP2(n).Subscribe("k")
-	// A subscriber that is still catching up would get the message only when it resumes. An unstored
-	// message arrives after the catch-up.
-	n.Push("k", "0", "?expire=0")
-	s.Expect("k", "0")
 	n.Push("k", "1", "")
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
