@@ -106,6 +106,16 @@ groups:
           manual: docs/operate/run.md#slow-clients
 
       # The threshold is 1 % of the clients per minute, and at least 10. A few slow clients are normal on mobile networks.
+      - alert: GopushLimitReached
+        expr: gopush_limit_reached == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'New clients of {{ $labels.instance }} have reached a limit'
+          description: >-
+            "gopush top" shows the cause. The log names refused addresses. If the clients are legitimate, raise the setting that the cause names, or add a node.
+          manual: docs/reference/https.md#at-the-limits
+
       - alert: GopushSlowClients
         expr: |
           60 * sum without (reason) (rate(gopush_connections_closed_total{reason=~"slow|max_memory"}[10m]))

@@ -97,6 +97,9 @@ type Limits struct {
 	// MaxConnections limits all connections, including those that net/http serves. Above it, public
 	// listeners refuse connections.
 	MaxConnections int
+	// MaxWithReserve is the number of connections above which even the reserve for backends admits
+	// none, because the file descriptors would run out; 0 means no limit.
+	MaxWithReserve int
 
 	MaxMessageBytes int // maximum payload size of a message; if 0, only Config.Keys checks the size
 	// MaxPublishFrame is the maximum size of a WebSocket message with which a client publishes. It

@@ -56,7 +56,7 @@
 //
 //	loops.go          running a function on all loops, or for all connections
 //	listeners.go      the listening sockets
-//	limiter*.go       max_connections and the limits of each address
+//	limiter*.go       max_connections, the limits of each address, and the reserve for backends
 //	admission*.go     whether a new client is served, waits or is rejected
 //	refusals.go       logging why clients could not connect
 //	tls_handshake.go  the limits on concurrent TLS handshakes

@@ -29,6 +29,10 @@ type http2Stream struct {
 	loop      *loop // nil unless the request has subscribed; owned by the request's goroutine
 	id        id    // owned by the loop
 
+	// The request's goroutine owns these fields.
+	size    int64  // the result of requestMemory
+	release func() // stops counting the memory of a subscriber; may be nil
+
 	mu         sync.Mutex // guards the following fields
 	changed    sync.Cond
 	buffer     []byte
@@ -146,6 +150,9 @@ func (s *http2Stream) sendHeaders(w http.ResponseWriter) (rest []byte) {
 
 // finish removes the stream from its loop, if it has one, when the request ends.
 func (s *http2Stream) finish() {
+	if s.release != nil {
+		s.release()
+	}
 	if s.loop == nil {
 		return
 	}
@@ -179,9 +186,16 @@ func (s *http2Stream) abort() {
 	})
 }
 
+// close ends the response. A browser keeps its connection after the last subscriber has left, so
+// that connection may then be closed to make room.
+func (s *http2Stream) close(*loop, *conn) {
+	s.end()
+	s.subscribers.Add(-1)
+	s.addUnproven()
+}
+
 func (s *http2Stream) flush(*loop, *conn)                    { s.update(func() { s.hasQueue = true }) }
 func (s *http2Stream) shutdown(*loop, *conn)                 { s.end() }
-func (s *http2Stream) close(*loop, *conn)                    { s.end() }
 func (s *http2Stream) peerAddr(*conn) netip.AddrPort         { return remoteAddrPort(s.socket) }
 func (s *http2Stream) detach(*loop, *conn) (net.Conn, error) { return nil, errors.ErrUnsupported }
 func (s *http2Stream) unacknowledged(*conn) int              { return -1 }

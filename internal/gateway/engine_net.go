@@ -104,7 +104,7 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 	defer cancel()
 	if first == expectsProxyHeader {
 		var why Reason
-		if plain, o, why = ln.readProxyHeader(ctx, plain); why != 0 {
+		if plain, o, why = ln.readProxyHeader(ctx, plain, o); why != 0 {
 			plain.Close()
 			g.limiter.Drop(&o, why)
 			return
@@ -112,10 +112,12 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 	}
 	closeConn := func() { plain.Close() }
 	defer g.tls.Active[ln.kind].remove(g.tls.Active[ln.kind].add(o.client, closeConn))
-	defer g.limiter.Unproven.remove(g.limiter.Unproven.add(o.client, func() {
-		closeConn()
-		g.limiter.EndEviction()
-	}))
+	if o.place == nil {
+		defer g.limiter.Unproven.remove(g.limiter.Unproven.add(o.client, func() {
+			closeConn()
+			g.limiter.EndEviction()
+		}))
+	}
 	nc := tls.Server(plain, ln.tls)
 	if err := nc.HandshakeContext(ctx); err != nil {
 		g.cfg.Log.Debug("TLS handshake failed", "peer", o.remote(plain), "err", err)
@@ -135,7 +137,7 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 
 // readProxyHeader reads the PROXY header that a trusted proxy may send first. The returned
 // connection continues after the header.
-func (ln *Listener) readProxyHeader(ctx context.Context, nc net.Conn) (_ net.Conn, o origin, why Reason) {
+func (ln *Listener) readProxyHeader(ctx context.Context, nc net.Conn, o origin) (_ net.Conn, _ origin, why Reason) {
 	defer context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })()
 	var b []byte
 	for {
@@ -153,7 +155,7 @@ func (ln *Listener) readProxyHeader(ctx context.Context, nc net.Conn) (_ net.Con
 		case h.Size == 0:
 			continue
 		default:
-			o, why = ln.g.limiter.OriginOf(ln.kind, &h)
+			o, why = ln.g.limiter.OriginOf(ln.kind, &h, o.place)
 		}
 		return PrefixConn(nc, b[h.Size:]), o, why
 	}

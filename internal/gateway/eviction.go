@@ -16,8 +16,11 @@ type evictionSet struct {
 	evicted atomic.Int64 // number of connections closed in favor of others
 
 	mu    sync.Mutex
-	conns fair.EvictionSet[func()] // each function closes its connection without blocking
+	conns evictable
 }
+
+// evictable holds a function for each connection, which closes it without blocking.
+type evictable = fair.EvictionSet[func()]
 
 // evictionEntry is the entry of a connection in an evictionSet.
 type evictionEntry = fair.Entry[func()]
@@ -46,8 +49,13 @@ func (s *evictionSet) remove(entry *evictionEntry) {
 // evictAbove closes one connection if the number of connections in the set exceeds the given size.
 // It reports whether it closed one.
 func (s *evictionSet) evictAbove(size int) bool {
+	return s.evictIf(func(conns *evictable) bool { return conns.Len() > size })
+}
+
+// evictIf closes one connection if the set meets the condition, and reports whether it did.
+func (s *evictionSet) evictIf(condition func(*evictable) bool) bool {
 	s.mu.Lock()
-	if s.conns.Len() <= size {
+	if s.conns.Len() == 0 || !condition(&s.conns) {
 		s.mu.Unlock()
 		return false
 	}

@@ -3,12 +3,9 @@ package gateway
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"net"
 	"net/http"
 	"runtime"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -22,23 +19,22 @@ const (
 	http2Preface = "PRI * HTTP/2.0\r\n"
 	// maxStreams limits the requests in progress on one connection. net/http also closes a
 	// connection on which four times as many have been reset before their handlers could start.
-	maxStreams = 250
-	// streamMemory is about how many bytes a stream needs besides its request's headers and body.
-	streamMemory = 24 << 10
+	maxStreams   = 250
 	streamWindow = 64 << 10 // bytes of a request's body that net/http buffers
 	// http2Timeout is the silence after which a peer gets a ping, and the time for its answer. It is
 	// also the time in which a client must read the rest of a stream that a loop has closed.
 	http2Timeout = 30 * time.Second
 )
 
-type httpConnKey struct{}
-
 // http2Conn is a connection that a loop has handed over to the HTTP/2 server.
-type http2Conn struct{ *httpConn }
+type http2Conn struct {
+	*httpConn
+	release func() // stops counting the memory of the connection
+}
 
 // Write yields after writing. Meanwhile the other streams that got the same message queue their
 // frames, which net/http then sends with one system call.
-func (c http2Conn) Write(p []byte) (int, error) {
+func (c *http2Conn) Write(p []byte) (int, error) {
 	defer runtime.Gosched()
 	return c.Conn.Write(p)
 }
@@ -54,12 +50,10 @@ func (ln *Listener) ServeHTTP2(s *http.Server) *Listener {
 		MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: 4 * streamWindow,
 		SendPingTimeout: http2Timeout, PingTimeout: http2Timeout,
 	}
-	next, connContext := s.Handler, s.ConnContext
-	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(connContext(ctx, c.(http2Conn).httpConn), httpConnKey{}, c)
-	}
+	ln.ConfigureServer(s)
+	next := s.Handler
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Context().Value(httpConnKey{}).(http2Conn).serveStream(next, w, r)
+		r.Context().Value(httpConnKey{}).(*httpConn).serveStream(next, w, r)
 	})
 	queue := &Listener{addr: ln.addr}
 	queue.nonEmpty.L = &queue.mu
@@ -75,56 +69,21 @@ func (ln *Listener) isHTTP2(first []byte) bool {
 // serveStream serves one request of an HTTP/2 connection. A subscriber's output is sent after the
 // handler has returned, so that the handler releases its resources as it does with HTTP/1.1.
 func (c *httpConn) serveStream(handler http.Handler, w http.ResponseWriter, r *http.Request) {
-	m, s, size := &c.g.memory, &http2Stream{httpConn: c}, requestMemory(r)
+	s := &http2Stream{httpConn: c, size: requestMemory(r)}
 	defer s.finish()
-	release := m.Requests.hold(c, size, m.Limit()/4)
+	release := c.g.memory.Requests.hold(c, s.size)
 	defer release()
 	writer := http2Writer{w, s}
+	if !c.fitsRequests() {
+		c.refuseStream(writer)
+		return
+	}
 	if handler.ServeHTTP(writer, r); s.loop == nil {
 		writer.Flush() // A response that the client does not read must still count.
 		return
 	}
 	release()
-	defer m.Streams.hold(c, size, m.Limit()/2)()
 	s.send(r.Context(), w)
-}
-
-// requestMemory estimates the bytes of memory that the stream of r needs.
-func requestMemory(r *http.Request) int64 {
-	size := streamMemory + len(r.RequestURI) + len(r.Host)
-	for name, values := range r.Header {
-		for _, value := range values {
-			size += len(name) + len(value) + headerFieldOverhead
-		}
-	}
-	if r.ContentLength < 0 {
-		return int64(size) + streamWindow
-	}
-	return int64(size) + min(r.ContentLength, streamWindow)
-}
-
-// streamShare is a share of max_memory_bytes for HTTP/2 streams. They need a limit of their own,
-// because a stream costs its client neither a socket nor a handshake.
-type streamShare struct {
-	bytes   atomic.Int64
-	streams evictionSet
-}
-
-// hold counts a stream of c until release is first called. While the streams use more than "limit"
-// bytes, it closes connections of the address that has the most streams.
-func (s *streamShare) hold(c *httpConn, size, limit int64) (release func()) {
-	s.bytes.Add(size)
-	uncount := sync.OnceFunc(func() { s.bytes.Add(-size) })
-	entry := s.streams.add(c.origin.client, func() {
-		if uncount(); c.socket.Close() == nil {
-			c.g.Stats.Closed[Memory].Add(1)
-			c.g.refusals.Log(Memory, c.RemoteAddr().String())
-		}
-	})
-	for s.bytes.Load() > limit && s.streams.evictAbove(1) {
-		continue
-	}
-	return func() { s.streams.remove(entry); uncount() }
 }
 
 // http2Writer is the http.ResponseWriter of a request over HTTP/2.
@@ -160,10 +119,16 @@ func (w http2Writer) Hijack() (net.Conn, *bufio.ReadWriter, error) { return w.st
 // connection. If o is zero, the stream has the origin of its socket. The error is a *Refusal.
 func (ln *Listener) adoptStream(s *http2Stream, o origin, begin func(*loop, *conn)) error {
 	g := ln.g
+	s.release = g.memory.Streams.hold(s.httpConn, s.size)
+	if !s.fitsStreams(g.memory.Limit() / 2) {
+		s.release()
+		g.refusals.Log(Memory, s.RemoteAddr().String())
+		return errHTTP2Memory
+	}
 	if g.limiter.Open.Add(1); !g.limiter.MakeRoom(s.origin.client) {
 		g.limiter.Open.Add(-1)
 		g.refusals.Log(MaxConnections, s.RemoteAddr().String())
-		return &Refusal{http.StatusServiceUnavailable, "busy", "the node has reached max_connections, try again later", addressRetry, MaxConnections}
+		return errMaxConnections
 	}
 	if o == (origin{}) {
 		// A stream has no handshake, so it does not count towards the rate of its address.
@@ -179,6 +144,7 @@ func (ln *Listener) adoptStream(s *http2Stream, o origin, begin func(*loop, *con
 	s.loop.do(func(l *loop) {
 		defer g.wg.Done()
 		c := l.add(ln, -1)
+		s.subscribers.Add(1)
 		s.id, c.ensureAux().net = c.id, &netConn{nc: s}
 		if l.peers.SetUnproven(l, c, o); l.closed {
 			l.close(c, Shutdown)

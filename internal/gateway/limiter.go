@@ -30,6 +30,10 @@ type limiter struct {
 	// closes one of them must call EndEviction when the descriptor is free.
 	Unproven evictionSet
 
+	backends         backendSet
+	reserved         atomic.Int64 // connections in the reserve; see limiter_reserve.go
+	expectsChallenge atomic.Pointer[func() bool]
+
 	evicting       atomic.Int64 // open connections that are about to be closed in favor of new ones
 	lastSample     atomic.Pointer[sample]
 	isSampling     atomic.Bool
@@ -58,22 +62,36 @@ func (lm *limiter) EndEviction() { lm.evicting.Add(-1) }
 
 // Admit applies the connection limits to a connection that was just accepted from the given
 // address. It returns the origin and the initial state, and reports whether the connection is
-// admitted. Backends and operators are always admitted, so that clients cannot lock them out.
+// admitted. Admin and ops listeners admit everybody, so that clients cannot lock them out.
 func (lm *limiter) Admit(kind Kind, from netip.AddrPort) (o origin, first state, ok bool) {
 	lm.stats.Accepted.Add(1)
-	if why := lm.countAddress(&o, kind, from.Addr()); why != 0 {
+	if why := lm.admitAddress(&o, kind, from.Addr()); why != 0 {
 		lm.stats.Closed[why].Add(1)
 		return o, 0, false
 	}
-	if lm.Open.Add(1); !lm.fitsMaxConnections() && kind == Public && !lm.evictFor(o.client) {
+	lm.Open.Add(1)
+	isProxy := lm.limits.Load().trustsProxy(from.Addr())
+	if !lm.findRoom(&o, kind, isProxy) {
 		lm.Drop(&o, MaxConnections)
 		lm.refusals.Log(MaxConnections, from.String())
 		return o, 0, false
 	}
-	if lm.limits.Load().trustsProxy(from.Addr()) {
+	if isProxy {
 		return o, expectsProxyHeader, true
 	}
 	return o, sniffing, true
+}
+
+// findRoom reports whether a new connection, which is already counted as open, may stay within
+// max_connections or in the reserve.
+func (lm *limiter) findRoom(o *origin, kind Kind, isProxy bool) bool {
+	if o.place != nil || lm.fitsMaxConnections() || kind != Public || lm.evictFor(o.client) {
+		return true
+	}
+	if isProxy && !lm.backends.isEmpty() {
+		return lm.takePlace(o, MaxConnections, reserveSize) // The proxy has yet to name its client.
+	}
+	return lm.tryReserve(o, MaxConnections)
 }
 
 // MakeRoom reports whether a new client from the given address, which is already counted as open,
@@ -85,14 +103,31 @@ func (lm *limiter) MakeRoom(from fair.Address) bool {
 // fitsMaxConnections reports whether a new connection, which is already counted as open, fits
 // within max_connections. If necessary, it closes a connection without a credential to make room.
 func (lm *limiter) fitsMaxConnections() bool {
-	if lm.Open.Load()-lm.evicting.Load() <= int64(lm.limits.Load().MaxConnections) {
+	if lm.Open.Load()-lm.evicting.Load()-lm.reserved.Load() <= int64(lm.limits.Load().MaxConnections) {
 		return true
 	}
-	if !lm.Unproven.evictAbove(toleratedUnproven) {
+	if !lm.Unproven.evictIf(lm.hasSpareUnproven) {
 		return false
 	}
 	lm.evicting.Add(1)
 	return true
+}
+
+// hasSpareUnproven reports whether the next connection without a credential may be closed. In a
+// burst of pushes, most of these connections are a backend's, and are about to send its API key.
+func (lm *limiter) hasSpareUnproven(conns *evictable) bool {
+	top, count := conns.Top()
+	return conns.Len() > toleratedUnproven && (count > reserveSize || !lm.IsBackend(top))
+}
+
+// admitAddress is like countAddress, but also tries the reserve, and logs a refusal.
+func (lm *limiter) admitAddress(o *origin, kind Kind, a netip.Addr) Reason {
+	why := lm.countAddress(o, kind, a)
+	if why == 0 || lm.tryReserve(o, why) {
+		return 0
+	}
+	lm.refusals.Log(why, a.String())
+	return why
 }
 
 // countAddress counts a connection from the given address towards the per-address limits, or
@@ -105,20 +140,27 @@ func (lm *limiter) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 		return 0
 	}
 	why := lm.Addresses.add(o.client, limits.MaxPerAddress, limits.MaxHandshakesPerAddress, time.Now())
-	if o.counted = why == 0; !o.counted {
-		lm.refusals.Log(why, a.String())
-	}
+	o.counted = why == 0
 	return why
 }
 
 // OriginOf returns the origin that the PROXY header h reports, and the reason if the connection is
-// refused.
-func (lm *limiter) OriginOf(kind Kind, h *proxy.Header) (o origin, why Reason) {
-	if h.Local {
-		return o, 0
+// refused. If the proxy's connection had a place in the reserve, OriginOf releases that place, and
+// the client needs one of its own.
+func (lm *limiter) OriginOf(kind Kind, h *proxy.Header, place *reservePlace) (o origin, why Reason) {
+	if !h.Local {
+		o = origin{addr: h.Source, forwarded: true}
+		why = lm.admitAddress(&o, kind, h.Source.Addr())
 	}
-	o = origin{addr: h.Source, forwarded: true}
-	return o, lm.countAddress(&o, kind, h.Source.Addr())
+	if place == nil {
+		return o, why
+	}
+	place.release()
+	if why == 0 && o.place == nil && !lm.tryReserve(&o, MaxConnections) {
+		lm.refusals.Log(MaxConnections, h.Source.String())
+		return o, MaxConnections
+	}
+	return o, why
 }
 
 // ForwardedFor returns the origin that the headers of r report, or a refusal. The argument "peer"
@@ -132,18 +174,22 @@ func (lm *limiter) ForwardedFor(r *http.Request, peer netip.Addr) (o origin, ref
 	}
 	if o.forwarded {
 		if why := lm.countAddress(&o, Public, o.addr.Addr()); why != 0 {
+			lm.refusals.Log(why, o.addr.Addr().String())
 			return o, tooManyConnections(why)
 		}
 	}
 	return o, nil
 }
 
-// Uncount removes a connection with origin o from the per-address counts and from limiter.Unproven,
-// the set of connections without a credential.
+// Uncount removes a connection with origin o from the per-address counts, from the reserve, and
+// from limiter.Unproven, the set of connections without a credential.
 func (lm *limiter) Uncount(o *origin) {
 	if o.counted {
 		lm.Addresses.remove(o.client)
 		o.counted = false
+	}
+	if o.place != nil {
+		o.place.release()
 	}
 	lm.Unproven.remove(o.entry)
 	o.entry = nil

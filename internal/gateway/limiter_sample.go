@@ -85,13 +85,16 @@ func closeRandomOf(l *loop, from fair.Address) {
 }
 
 // randomPublicConn returns the connection at a random index of l.conns. It returns nil if that
-// index does not hold a connection to a public listener.
+// index does not hold a connection to a public listener, or if a backend may be pushing on it.
 func randomPublicConn(l *loop) *conn {
 	if l.conns.Top() == 0 {
 		return nil
 	}
 	c := l.connAt(1 + rand.Uint32N(l.conns.Top()))
 	if c == nil || c.kind() != Public {
+		return nil
+	}
+	if !c.hasSubscriptions() && l.g.limiter.IsBackend(l.peers.Address(l, c)) {
 		return nil
 	}
 	return c

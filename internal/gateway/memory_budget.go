@@ -23,7 +23,7 @@ type memoryBudget struct {
 	CatchUpProgress  atomic.Pointer[time.Time]  // when a waiting catch-up of any loop last got memory
 
 	Requests streamShare // HTTP/2 requests in progress
-	Streams  streamShare // HTTP/2 subscribers
+	Streams  streamShare // HTTP/2 connections and subscribers
 
 	Closes pace.Throttle // limits the log lines about connections that are closed for memory
 }

@@ -35,6 +35,12 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	gauge(reg, "gopush_connections", "Open connections of all kinds.", g.limiter.Open.Load)
 	gauge(reg, "gopush_connections_unproven", "Open connections that have sent no credential and have not subscribed.", g.limiter.Unproven.size)
 	counter(reg, "gopush_connections_unproven_closed_total", "Connections without a credential that were closed to make room, because max_connections was reached.", nil, &g.limiter.Unproven.evicted)
+	gauge(reg, "gopush_limit_reached", "1 if a limit per address or a share of max_memory_bytes has turned clients away in the last minute, otherwise 0.", func() int64 {
+		if g.CheckLimits() != nil {
+			return 1
+		}
+		return 0
+	})
 	gauge(reg, "gopush_addresses", "Client addresses whose connections are counted for max_connections_per_address and max_handshakes_per_address.", g.limiter.Addresses.size)
 	gauge(reg, "gopush_joining", "TLS handshakes, token checks and reads of missed messages that are in progress or queued. The limit is max_joining.", g.admission.Size)
 	gauge(reg, "gopush_redis_connections_blocked", "Redis connections that wait for a message, for example in XREAD BLOCK.", s.Blocked.Load)

@@ -43,6 +43,7 @@ type origin struct {
 	// entry is the connection's entry in limiter.Unproven. It is nil once the client has sent a
 	// credential or subscribed.
 	entry *evictionEntry
+	place *reservePlace // nil unless the connection is in the reserve for backends
 }
 
 // trustsProxy reports whether a peer with the given address is trusted to report client addresses.

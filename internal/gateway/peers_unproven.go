@@ -3,7 +3,8 @@ package gateway
 // A connection is unproven until it sends a credential, or subscribes on a node that requires none.
 // When max_connections is reached, each new connection, on any listener, replaces an unproven one.
 // The gateway picks the address with the most unproven connections and closes the oldest of them. A
-// well-behaved client is proven long before that could affect it.
+// well-behaved client is proven long before that could affect it. An HTTP/2 connection becomes
+// unproven again when its last subscriber has left.
 //
 //	accept ─> unproven ─┬─ subscribes, sends an API key or token, or may push ─> proven
 //	                    └─ closed in favor of a newer connection
@@ -14,6 +15,10 @@ func (ps *peers) SetUnproven(l *loop, c *conn, o origin) {
 	ps.RemoveOrigin(l, c)
 	id := c.id
 	c.flags |= isUnproven
+	if o.place != nil {
+		ps.SetOrigin(c, o) // Closing a connection in the reserve would make no room.
+		return
+	}
 	o.entry = l.g.limiter.Unproven.add(o.client, func() {
 		l.do(func(l *loop) {
 			if c := l.find(id); c != nil && c.flags&isUnproven != 0 {
@@ -29,6 +34,11 @@ func (ps *peers) SetUnproven(l *loop, c *conn, o origin) {
 // addUnproven registers c as a connection without a credential. Until Prove is called, c may be
 // closed to make room for a new connection.
 func (c *httpConn) addUnproven() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entry != nil || c.isClosed.Load() || c.subscribers.Load() > 0 || c.origin.place != nil {
+		return
+	}
 	c.entry = c.g.limiter.Unproven.add(c.origin.client, func() {
 		go func() {
 			// Close the socket first, so that sending the TLS close alert cannot block.
@@ -58,4 +68,9 @@ func (ps *peers) Prove(l *loop, c *conn) {
 
 // Prove records that the peer of c has sent a valid credential. It removes c from limiter.Unproven,
 // the connections that are closed first to make room.
-func (c *httpConn) Prove() { c.g.limiter.Unproven.remove(c.entry) }
+func (c *httpConn) Prove() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.g.limiter.Unproven.remove(c.entry)
+	c.entry = nil
+}

@@ -1,8 +1,11 @@
 package gateway
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/pace"
@@ -43,14 +46,34 @@ func refusalAdvice(why Reason) string {
 type refusalLog struct {
 	log       *slog.Logger
 	throttles [numReasons]pace.Throttle
+	last      [numReasons]atomic.Int64 // the time of the last refusal, in Unix seconds
 }
 
 // Log logs a refusal. Any client can cause refusals, so each reason is logged at most once in
 // refusalLogInterval.
 func (rl *refusalLog) Log(why Reason, peer string, attrs ...any) {
+	rl.last[why].Store(time.Now().Unix())
 	if advice := refusalAdvice(why); advice != "" && rl.throttles[why].Allow(refusalLogInterval) {
 		rl.log.Warn("client refused", append([]any{"reason", why.String(), "cause", advice, "peer", peer}, attrs...)...)
 	}
+}
+
+// CheckLimits returns an error that names the limits which have turned clients away in the last
+// minute. It leaves out max_connections, which the number of connections shows.
+func (g *Gateway) CheckLimits() error {
+	var causes []string
+	if g.IsHTTP2Full() {
+		causes = append(causes, "HTTP/2 has nearly used up its share of max_memory_bytes, so new clients get HTTP/1.1")
+	}
+	for _, why := range []Reason{Memory, AddressLimit, AddressRate} {
+		if time.Since(time.Unix(g.refusals.last[why].Load(), 0)) < time.Minute {
+			causes = append(causes, refusalAdvice(why))
+		}
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(causes, ". Also, "))
 }
 
 // LogRequest logs the refusal of the request r, with its Origin header if that is the cause.

@@ -71,6 +71,11 @@ func (ln *Listener) allServices() []Service {
 
 // matchProtocol detects the protocol of c, whose first bytes are not HTTP.
 func (st *setup) matchProtocol(l *loop, c *conn, b []byte) {
+	if place := l.peers.Place(c); place != nil {
+		l.g.refusals.Log(place.why, l.peers.AddrText(l, c))
+		l.close(c, place.why)
+		return
+	}
 	for _, s := range l.listenerOf(c).allServices() {
 		if s.Requests {
 			continue
@@ -112,6 +117,7 @@ func (st *setup) matchRequest(l *loop, c *conn, b []byte) bool {
 	for _, s := range l.listenerOf(c).allServices() {
 		if s.Requests && s.Match(b) == Yes {
 			c.flags |= mayHandOver
+			l.peers.LimitTrial(l, c)
 			l.requests.SetProtocol(l, c, s.Protocol)
 			return true
 		}
@@ -150,7 +156,7 @@ func (st *setup) ReadProxyHeader(l *loop, c *conn, b []byte) int {
 		l.close(c, BadProxyHeader)
 	case h.Size == 0:
 	default:
-		o, why := l.g.limiter.OriginOf(c.kind(), &h)
+		o, why := l.g.limiter.OriginOf(c.kind(), &h, l.peers.Place(c))
 		l.peers.SetUnproven(l, c, o)
 		if c.state = l.listenerOf(c).initialState(); why != 0 {
 			l.close(c, why)

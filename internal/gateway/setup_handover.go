@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -25,12 +26,16 @@ type httpConn struct {
 	caller trust.Caller
 	// isCounted is the initial value of origin.counted, which Close changes.
 	isCounted bool
-	// socket is the connection below TLS. HandOver sets the fields "socket" and "entry", and they
-	// never change.
-	socket    net.Conn
-	entry     *evictionEntry // entry in limiter.Unproven
+	kind      Kind
+	socket    net.Conn // the connection below TLS
 	closeOnce sync.Once
+	isClosed  atomic.Bool
 	headers   headerMeter
+
+	subscribers atomic.Int32 // HTTP/2 streams that are connections of a loop
+
+	mu    sync.Mutex
+	entry *evictionEntry // entry in limiter.Unproven; guarded by mu
 
 	written atomic.Int64 // number of bytes written since the handover
 }
@@ -53,9 +58,42 @@ func (c *httpConn) Close() (err error) {
 	c.closeOnce.Do(func() {
 		err = c.Conn.Close()
 		c.g.limiter.Release(&c.origin)
+		c.isClosed.Store(true)
 		c.Prove()
 	})
 	return err
+}
+
+// closeFor closes the socket because of a limit. net/http then notices that, and calls Close.
+func (c *httpConn) closeFor(why Reason) {
+	if c.socket.Close() == nil {
+		c.g.Stats.Closed[why].Add(1)
+		c.g.refusals.Log(why, c.RemoteAddr().String())
+	}
+}
+
+// httpConnKey is the key of the *httpConn in the context of a request.
+type httpConnKey struct{}
+
+// ConfigureServer prepares s for the connections of ln. It sets Request.TLS, which net/http cannot
+// do because the gateway makes the handshake. s must have a Handler and a ConnContext.
+func (ln *Listener) ConfigureServer(s *http.Server) {
+	next, connContext := s.Handler, s.ConnContext
+	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		if h2, ok := c.(*http2Conn); ok {
+			c = h2.httpConn
+		}
+		return context.WithValue(connContext(ctx, c), httpConnKey{}, c)
+	}
+	if ln.tls == nil {
+		return
+	}
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, ok := r.Context().Value(httpConnKey{}).(*httpConn).Conn.(*tls.Conn); ok {
+			r.TLS = new(conn.ConnectionState())
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // Caller returns the listener's trust information about the peer. See trust.FromConn.
@@ -67,15 +105,16 @@ func (c *httpConn) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
 // HandOver gives c's socket to net/http, together with the input that has been read but not
 // consumed.
 func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
-	ln := l.listenerOf(c)
+	ln, client := l.listenerOf(c), l.peers.Address(l, c)
 	if nc, o, from := st.detach(l, c); nc != nil {
 		l.g.Stats.HandedToHTTP.Add(1)
 		l.g.limiter.Unproven.remove(o.entry)
-		o.entry = nil
-		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, origin: o, isCounted: o.counted, caller: from, socket: tlsconn.Socket(nc)}
+		o.entry, o.client = nil, client
+		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, kind: ln.kind, origin: o, isCounted: o.counted, caller: from, socket: tlsconn.Socket(nc)}
 		h.addUnproven()
+		h.limitTrial()
 		if ln.isHTTP2(unread) {
-			ln.http2.Load().enqueue(http2Conn{h})
+			ln.http2.Load().enqueue(newHTTP2Conn(h))
 			return
 		}
 		ln.enqueue(h)
@@ -126,6 +165,10 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 	g := ln.g
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p := ln.webSocketAt(path).protocol
+		if refused := g.checkReserve(r); refused != nil {
+			g.refuseRequest(w, r, refused)
+			return
+		}
 		if retry, why := g.admission.Refuses(fair.AddressOf(requestPeer(r))); why != 0 {
 			g.refuseRequest(w, r, retryLater(retry, why))
 			return

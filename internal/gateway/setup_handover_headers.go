@@ -44,6 +44,9 @@ func (c *httpConn) SetHTTPState(state http.ConnState) {
 	if state == http.StateActive {
 		return // the headers stay in memory until the request ends
 	}
+	if state == http.StateIdle {
+		c.endTrial()
+	}
 	if h.entry != nil {
 		c.g.memory.LargeHeaders.remove(h.entry)
 		c.g.memory.LargeHeaderBytes.Add(int64(-h.counted))

@@ -106,6 +106,11 @@ func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) i
 		st.HandOver(l, c, b)
 		return 0
 	}
+	if place := l.peers.Place(c); place != nil {
+		l.g.refusals.Log(place.why, l.peers.AddrText(l, c))
+		st.refuseHTTP(l, c, place.refusal())
+		return size
+	}
 	if retry, why := l.g.admission.Refuses(l.peers.Address(l, c)); why != 0 {
 		st.refuseHTTP(l, c, retryLater(retry, why))
 		return size

@@ -111,6 +111,10 @@ func (ln *Listener) checkClient(r *http.Request) (o origin, err error) {
 	if err := ln.g.CheckOrigin(r); err != nil {
 		return o, err
 	}
+	if refused := ln.g.checkReserve(r); refused != nil {
+		ln.g.refusals.Log(refused.why, r.RemoteAddr)
+		return o, refused
+	}
 	o, refused := ln.g.limiter.ForwardedFor(r, requestPeer(r))
 	if refused != nil {
 		return o, refused

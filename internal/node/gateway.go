@@ -87,9 +87,12 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 			l.MaxPublishFrame = l.MaxMessageBytes + publishOverhead
 		}
 	}
+	possible := possibleConnections(cfg.Loops)
 	if l.MaxConnections == 0 {
-		l.MaxConnections = possibleConnections(cfg.Loops)
+		l.MaxConnections = possible
 	}
+	// Backends may borrow a quarter of the descriptors that are not meant for connections.
+	l.MaxWithReserve = possible + (descriptorLimit()-possible)/4
 	return l
 }
 

@@ -44,6 +44,16 @@ func (n *Node) openACME(ctx context.Context, cfg *config.Config) {
 		func() bool { return domains.checkIssued() != nil })
 }
 
+// expectsChallenge reports whether the CA may be about to validate one of the domains.
+func (d acmeDomains) expectsChallenge() bool {
+	for _, m := range d {
+		if m.ExpectsChallenge() {
+			return true
+		}
+	}
+	return false
+}
+
 // checkOrders returns the failure of the first domain that has one.
 func (d acmeDomains) checkOrders() error {
 	for _, domain := range slices.Sorted(maps.Keys(d)) {
@@ -66,7 +76,7 @@ func (d acmeDomains) checkIssued() error {
 
 // loadCertificate returns the certificate of s, or nil if s does not use TLS.
 func (n *Node) loadCertificate(s socket) (*certs.Certificate, error) {
-	options := certs.Options{MinVersion: n.settings.config().TLSMinVersion, HTTP2: n.servesHTTP2(s)}
+	options := certs.Options{MinVersion: n.settings.config().TLSMinVersion, HTTP2: n.servesHTTP2(s), PrefersHTTP1: n.gateway.IsHTTP2Full}
 	if m := n.monitor.acme[s.addr.ACME]; m != nil {
 		options.Source = m
 	}

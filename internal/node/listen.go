@@ -15,6 +15,7 @@ import (
 
 // listen sets up the protocols and the HTTP server for each bound socket.
 func (n *Node) listen() error {
+	n.gateway.AdmitChallenges(n.monitor.acme.expectsChallenge)
 	shared := n.webConfig()
 	stopBackups := n.storage.serveBackups(&shared)
 	for i, s := range n.sockets.all {
@@ -51,6 +52,7 @@ func (n *Node) listenOn(index int, s socket, shared web.Config) error {
 	}
 	shared.Metrics.CountMalformedRequests(server)
 	cert.AddChainToContext(server, gateway.PeerCertificates)
+	ln.ConfigureServer(server)
 	n.http = slices.Insert(n.http, index, httpServer{listener: ln, tls: cert, Server: server})
 	return nil
 }

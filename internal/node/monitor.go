@@ -148,6 +148,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		integer(fmt.Sprintf("gopush_pushes_total{outcome=%q}", outcome), count)
 	}
 	g := m.gateway
+	metrics.AddFailure("gopush_limit_reached", g.CheckLimits)
 	integer("gopush_connections", func() int64 { return int64(g.Connections()) })
 	integer("gopush_connections_max", func() int64 { return int64(m.settings.maxConnections()) })
 	integer("gopush_accept_failures_total", g.Stats.AcceptFailed.Load)

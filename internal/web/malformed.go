@@ -79,12 +79,12 @@ func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 // wasRefused reports whether net/http wrote a response without calling a handler.
 func (x *requestState) wasRefused(c net.Conn) bool { return !x.handled && bytesWritten(c) > x.written }
 
-// markAuthenticated notes that the sender of r has sent a valid credential or needs none. When
-// max_connections is reached, connections without this mark are closed first.
+// markAuthenticated notes that the sender of r has sent the credential of a backend, or needs none.
+// The gateway then protects the connection and its address from the limits for clients.
 func markAuthenticated(r *http.Request) {
 	if x, ok := r.Context().Value(requestStateKey{}).(*requestState); ok {
-		if c, ok := x.conn.(interface{ Prove() }); ok {
-			c.Prove()
+		if c, ok := x.conn.(interface{ ProveBackend() }); ok {
+			c.ProveBackend()
 		}
 	}
 }

@@ -54,13 +54,5 @@ func (l *listener) isDNSRebinding(r *http.Request) bool {
 		return false // The name belongs to this node, so no other site controls its DNS records.
 	}
 	site := url.URL{Scheme: "http", Host: r.Host}
-	return cmp.Or(site.Port(), defaultPort(r)) == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
-}
-
-// defaultPort returns the default port of the request's scheme, which browsers omit from Host.
-func defaultPort(r *http.Request) string {
-	if r.TLS != nil {
-		return "443"
-	}
-	return "80"
+	return cmp.Or(site.Port(), "80") == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
 }

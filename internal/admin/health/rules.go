@@ -84,6 +84,9 @@ func rules() []rule {
 			"too_many_connections", 0, atLevel(Warning, detectConnectionLimit),
 			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.",
 		}, {
+			"limit_reached", 0, atLevel(Warning, detectFailure("gopush_limit_reached", "New clients of {node} have reached a limit")),
+			"The log names refused addresses. If the clients are legitimate, raise the setting that the cause names, or add a node.",
+		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
 			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
 		}, {
@@ -257,7 +260,7 @@ func detectConnectionLimit(m *Metrics) string {
 	failures := m.rate(5*time.Minute, "gopush_accept_failures_total")
 	switch {
 	case open > 0.8*limit:
-		return fmt.Sprintf("%.0f of %.0f possible connections to {node} are open. At the limit, new clients are refused.", open, limit)
+		return fmt.Sprintf("%.0f of %.0f possible connections to {node} are open. At the limit (max_connections), new clients are refused.", open, limit)
 	case failures > 0:
 		return "New clients of {node} are refused, because file descriptors or memory have run out."
 	}

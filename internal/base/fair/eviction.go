@@ -41,6 +41,22 @@ func (c *EvictionSet[T]) Majority() Address {
 	return c.order[0].from
 }
 
+// Top returns the address whose item Evict would remove, and the number of its items.
+func (c *EvictionSet[T]) Top() (Address, int) {
+	if c.size == 0 {
+		return Address{}, 0
+	}
+	return c.order[0].from, c.order[0].count
+}
+
+// Count returns the number of items of an address.
+func (c *EvictionSet[T]) Count(from Address) int {
+	if items := c.byAddress[from]; items != nil {
+		return items.count
+	}
+	return 0
+}
+
 // Add adds an item of an address, and returns its entry for Remove.
 func (c *EvictionSet[T]) Add(from Address, item T) *Entry[T] {
 	if c.byAddress == nil {

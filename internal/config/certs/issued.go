@@ -30,7 +30,7 @@ func (c *Certificate) issued(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 // configFor returns the configuration for the handshake of a client or of the CA.
 func (c *Certificate) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if c.options.Source == nil || !slices.Equal(hello.SupportedProtos, []string{challengeProtocol}) {
-		return c.current.Load().config, nil
+		return c.clientConfig(), nil
 	}
 	if conn, ok := hello.Conn.(interface{ Yield() (resume func()) }); ok {
 		defer conn.Yield()() // Other handshakes must not wait for the store.
@@ -40,4 +40,14 @@ func (c *Certificate) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error)
 		return nil, err
 	}
 	return &tls.Config{NextProtos: hello.SupportedProtos, Certificates: []tls.Certificate{*pair}, SessionTicketsDisabled: true}, nil
+}
+
+// clientConfig returns the configuration for the handshake of a client.
+func (c *Certificate) clientConfig() *tls.Config {
+	config := c.current.Load().config
+	if o := &c.options; o.HTTP2 && o.PrefersHTTP1 != nil && o.PrefersHTTP1() {
+		config = config.Clone()
+		config.NextProtos = []string{"http/1.1", "h2"}
+	}
+	return config
 }

@@ -65,7 +65,13 @@ func (*Protocol) Match(first []byte) gateway.Match {
 }
 
 // connection is the state of a connection.
-type connection struct{ pusher Pusher }
+type connection struct {
+	pusher    Pusher
+	nextProof uint32 // when to call Session.ProveBackend again, on the clock of Session.Now
+}
+
+// proofInterval is the number of seconds between two calls of Session.ProveBackend.
+const proofInterval = 60
 
 // Name returns the name of the protocol in records and in the admin API.
 func (*Protocol) Name(bool) string { return "http" }
@@ -78,7 +84,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	}
 	c, _ := s.State().(*connection)
 	if c == nil {
-		c = &connection{p.Pushers(s.Caller(), s.Peer())}
+		c = &connection{pusher: p.Pushers(s.Caller(), s.Peer())}
 		s.SetState(c)
 	}
 	r, _ := do.Scratch.(*http1.Request)
@@ -100,7 +106,10 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		do.HandOver = true
 		return 0
 	}
-	s.Prove()
+	if now := s.Now(); now >= c.nextProof {
+		s.ProveBackend()
+		c.nextProof = now + proofInterval
+	}
 	s.SetDue(min(p.idleTimeout(s), s.IdleTimeout()))
 	p.Requests.Add(1)
 	return n
