@@ -7,6 +7,7 @@ import (
 
 	"gopush/internal/config"
 	"gopush/internal/node"
+	"gopush/internal/tool/setup"
 )
 
 type checkConfigCmd struct {
@@ -30,6 +31,9 @@ func (c *checkConfigCmd) Run(app *kong.Kong) error {
 		text = config.Example()
 	}
 	for _, warning := range c.Config.Warnings() {
+		fmt.Fprintln(app.Stderr, "gopush: warning:", warning)
+	}
+	for _, warning := range setup.CheckServiceAccess(c.File, c.Config.Files()) {
 		fmt.Fprintln(app.Stderr, "gopush: warning:", warning)
 	}
 	_, err := fmt.Fprint(app.Stdout, text)

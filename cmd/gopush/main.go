@@ -47,6 +47,7 @@ type cli struct {
 	Bench       benchCmd         `cmd:"" help:"Measure the speed, CPU time and memory of a node."`
 	Ring        ringCmd          `cmd:"" help:"Print which node of a cluster owns a key."`
 	CheckConfig checkConfigCmd   `cmd:"" help:"Check the configuration and print all settings."`
+	Reload      reloadCmd        `cmd:"" hidden:"" help:"Reload a node on this machine, and fail if its new configuration is invalid."`
 	Version     versionCmd       `cmd:"" help:"Print the version."`
 	HelpCmd     helpCmd          `cmd:"" name:"help" help:"Print the help of a command."`
 	VersionFlag kong.VersionFlag `name:"version" help:"Print the version."`

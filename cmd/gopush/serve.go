@@ -28,7 +28,7 @@ func (*serveCmd) Help() string {
     gopush serve --config gopush.toml --log-level debug
     gopush serve --public ':6969?tls_cert=push.pem&tls_key=push.key' --auth token
 
-On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect elsewhere (--drain-rate per second), closes the store and exits with 0. A second signal stops the node immediately. On SIGHUP, the node reads the configuration again and applies the log level, limits, API keys, rules, keys for JWTs and certificates. If the configuration is invalid at startup, the exit code is 78.
+On SIGTERM or Ctrl-C, the node asks its subscribers to reconnect (in a cluster, --drain-rate per second), closes the store and exits with 0. A second signal stops the node immediately. On SIGHUP, the node reads the configuration again and applies the log level, limits, API keys, rules, keys for JWTs and certificates. If the configuration is invalid at startup, the exit code is 78.
 `
 }
 
@@ -68,7 +68,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	wg.Go(func() {
 		for range hangups {
 			manager.reloading()
-			err := s.reload(ctx, line, n, log)
+			err := reportReload(func() error { return s.reload(ctx, line, n, log) })
 			if isClosed(n.Ready()) {
 				manager.ready(err)
 			}

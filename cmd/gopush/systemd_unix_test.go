@@ -5,6 +5,8 @@ package main
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,18 +85,31 @@ func TestUnitDoesNotRestartAfterInvalidConfiguration(t *testing.T) {
 	}
 }
 
-// TestTheUnitReloadsWithOnlyAShell runs ExecReload without any program in PATH.
-func TestTheUnitReloadsWithOnlyAShell(t *testing.T) {
-	t.Parallel()
-	reload := readUnit(t)["ExecReload"]
-	if !strings.HasPrefix(reload, "/bin/sh ") {
-		t.Fatalf("ExecReload=%s needs a program that minimal systems lack", reload)
+func TestTheUnitReportsTheResultOfAReload(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has systemd")
 	}
-	s := startNode(t)
-	command := exec.Command("/bin/sh", "-c", reload)
-	command.Env = []string{"PATH=" + t.TempDir(), "MAINPID=" + strconv.Itoa(s.cmd.Process.Pid)}
-	if text, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", reload, err, text)
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "gopush.toml")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("")
+	s := startNode(t, "--config="+file)
+	words := strings.Fields(strings.ReplaceAll(readUnit(t)["ExecReload"], "$MAINPID", strconv.Itoa(s.cmd.Process.Pid)))
+	for _, step := range []struct{ config, failure string }{
+		{`max_connections = "many"`, "max_connections"},
+		// This file is valid. Only the running node knows that it cannot apply the change.
+		{`webhook = {url = "http://127.0.0.1:1", secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}`, "needs a restart"},
+		{`max_connections = 100`, ""},
+	} {
+		write(step.config)
+		text, err := exec.Command(filepath.Base(words[0]), words[1:]...).CombinedOutput()
+		if (err == nil) != (step.failure == "") || !strings.Contains(string(text), step.failure) {
+			t.Errorf("the reload of %s ends with %v and prints %q, want the failure %q", step.config, err, text, step.failure)
+		}
 	}
 	readUntil(t, s.log, "configuration reloaded")
 }

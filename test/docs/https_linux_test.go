@@ -167,3 +167,32 @@ func TestDocsBehindCaddy(t *testing.T) {
 		t.Errorf("a client without a token gets %v, want the status 403", got)
 	}
 }
+
+func TestInitPrintsWhyTheServiceDoesNotStart(t *testing.T) {
+	t.Parallel()
+	s := prepareServer(t, testkit.StartNode(t).Public[0], "")
+	testkit.WriteFile(t, filepath.Join(s.root, "bin/journalctl"), []byte("#!/bin/sh\ncat \"$ROOT/log\"\n"))
+	output := s.run(s.adapt.Replace("chmod +x bin/journalctl; gopush init --service 2>&1 || rm pid"))
+	if !strings.Contains(output, "address already in use") {
+		t.Errorf("the command does not name the port that is in use:\n%s", output)
+	}
+}
+
+func TestCheckConfigWarnsOfFilesThatTheServiceCannotRead(t *testing.T) {
+	t.Parallel()
+	s := prepareServer(t, testenv.FreeAddress(t), "")
+	s.run("gopush init --dir etc/gopush; chmod -R g=rX,o= etc")
+	const check = "gopush check-config --config etc/gopush/gopush.toml 2>&1"
+	for _, step := range []struct {
+		change string
+		warns  bool
+	}{
+		{"true", false},
+		{"chmod 600 etc/gopush/api-keys", true},
+		{"mkdir home; install -m 644 etc/gopush/api-keys home; ln -sf ../../home/api-keys etc/gopush", true},
+	} {
+		if got := strings.Contains(s.run(step.change+"; "+check), "service cannot read"); got != step.warns {
+			t.Errorf("after %q, the presence of a warning is %v", step.change, got)
+		}
+	}
+}

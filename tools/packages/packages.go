@@ -44,9 +44,9 @@ func (r *release) stageFiles(t target) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const manualPath, packed = "ExecStart=/usr/local/bin/gopush ", "ExecStart=/usr/bin/gopush "
+	const manualPath, packed = "=/usr/local/bin/gopush ", "=/usr/bin/gopush "
 	if !bytes.Contains(unit, []byte(manualPath)) {
-		return "", fmt.Errorf("packaging/gopush.service has no line %q", manualPath)
+		return "", fmt.Errorf("packaging/gopush.service has no line with %q", manualPath)
 	}
 	if err := writeFile(filepath.Join(stagingDir, "gopush.service"), bytes.ReplaceAll(unit, []byte(manualPath), []byte(packed)), 0o644); err != nil {
 		return "", err

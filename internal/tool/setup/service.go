@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"gopush/packaging"
 )
@@ -60,8 +61,12 @@ func (p *Plan) StartService(ctx context.Context) error {
 		{"systemctl", "enable", "gopush"},
 		{"systemctl", "restart", "gopush"}, // A package has already started the service.
 	}
+	began := time.Now()
 	for i, command := range commands {
 		if output, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+			if command[1] == "restart" {
+				output = append(output, serviceLog(ctx, began)...)
+			}
 			var remaining strings.Builder
 			for _, next := range commands[i:] {
 				remaining.WriteString("\n  " + strings.Join(next, " "))
@@ -70,4 +75,16 @@ func (p *Plan) StartService(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// serviceLog returns the end of the service's log since the given time, or "" if it is unavailable.
+// systemctl reports only that the node has failed, and the log has the reason.
+func serviceLog(ctx context.Context, since time.Time) string {
+	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run() // At worst, the last lines are missing.
+	lines, err := exec.CommandContext(ctx, "journalctl", "--unit=gopush", fmt.Sprintf("--since=@%d", since.Unix()),
+		"--lines=20", "--output=cat", "--no-pager", "--quiet").Output()
+	if err != nil || len(lines) == 0 {
+		return ""
+	}
+	return "The log of the service ends with:\n  " + strings.ReplaceAll(string(lines), "\n", "\n  ")
 }
