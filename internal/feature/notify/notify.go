@@ -16,18 +16,6 @@ import (
 	"gopush/internal/base/pace"
 )
 
-// A Notification asks for the devices of users to be notified of the messages from Message to Last.
-type Notification struct {
-	Key           string
-	Message, Last int64
-	Time          time.Time     // when the wake-up was decided; the same if the notification is repeated
-	Expires       time.Time     // when the first of the messages expires
-	Keep          time.Duration // the value for Result.Keep
-	Users         []string      // the user "" stands for the clients without a user
-	HasBrowsers   bool          // browsers have subscriptions for the key
-	IsBulk        bool          // other notifications must not wait for this one
-}
-
 // An ErrorLog counts the errors that delay notifications, and logs at most one a minute.
 type ErrorLog struct {
 	Log      *slog.Logger

@@ -61,11 +61,6 @@ func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit i
 	return found, nil
 }
 
-// ReadItems implements store.Items.
-func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]store.Item, error) {
-	return store.ListSpans(ctx, s, spans)
-}
-
 // CountItems implements store.Items. It reads the whole set.
 func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err error) {
 	err = s.scanItems(ctx, set, "", "", func([]byte, itemValue) bool {
@@ -96,10 +91,8 @@ func (s *itemStore) scanItems(ctx context.Context, set, from, to string, visit f
 // readItems calls read with an iterator over a range of names, as ListItems defines it. Any error
 // that it returns wraps store.ErrUnavailable.
 func (s *itemStore) readItems(ctx context.Context, set, from, to string, read func(*pebbledb.Iterator) error) error {
-	bounds := &pebbledb.IterOptions{LowerBound: appendItemKey(nil, set, from), UpperBound: appendItemKey(nil, set, to)}
-	if to == "" {
-		bounds.UpperBound = prefixEnd(bounds.UpperBound)
-	}
+	bounds := new(pebbledb.IterOptions)
+	bounds.LowerBound, bounds.UpperBound = itemBounds(set, from, to)
 	return s.db.withInstance(ctx, func(in *instance) error {
 		if to != "" && from >= to {
 			return nil

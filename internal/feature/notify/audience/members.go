@@ -19,6 +19,8 @@ type Page struct {
 	Members map[string]int64
 	Owners  []string // the users for whom the key is reserved, who need not be members
 	Banned  []string // those of the members and owners who must not be woken
+	// Phones has the phones of those users who are members only because of them, and possibly more.
+	Phones map[string][]*devices.Device
 
 	HasBrowsers          bool // the key has subscriptions
 	HasAnonymousBrowsers bool // some of them have no user
@@ -116,18 +118,21 @@ func (a *Audience) addOwners(ctx context.Context, keys []string, pages []Page) e
 	if err != nil {
 		return err
 	}
-	var targets []Target
-	var pageOfTarget []*Page
+	var refs []devices.Ref
+	var withPhones []int // indexes of users
 	for n, user := range users {
-		for _, phone := range phones[user] {
-			targets = append(targets, NewTarget(keys[pageOfUser[n]], phone))
-			pageOfTarget = append(pageOfTarget, &pages[pageOfUser[n]])
+		if len(phones[user]) > 0 {
+			refs = append(refs, devices.Ref{Key: keys[pageOfUser[n]], ID: phones[user][0].ID})
+			withPhones = append(withPhones, n)
 		}
 	}
-	verdicts, err := a.Recheck(ctx, targets)
-	for n, v := range verdicts {
-		if v.Err == nil {
-			pageOfTarget[n].add(v.Device.Credential.User, 0)
+	memberships, err := a.cfg.Devices.Memberships(ctx, refs)
+	for i, m := range memberships {
+		user, p := users[withPhones[i]], &pages[pageOfUser[withPhones[i]]]
+		serves := func(phone *devices.Device) bool { return !a.isRemoved(NewTarget(refs[i].Key, phone), phone, m) }
+		if slices.ContainsFunc(phones[user], serves) {
+			p.add(user, 0)
+			p.Phones = phones
 		}
 	}
 	return err

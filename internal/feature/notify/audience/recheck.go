@@ -62,10 +62,16 @@ func (a *Audience) judge(t *Target, d *devices.Device, m devices.Membership) Ver
 		return Verdict{Device: d}
 	}
 	d.Credential.TokenHash = m.TokenHash
-	if m.Returned < a.removalInForce(t.Key, d, m) || t.Decided.UnixMicro() < m.LastRemoval() {
+	if a.isRemoved(*t, d, m) {
 		return Verdict{d, ErrRemovedFromKey}
 	}
 	return Verdict{Device: d}
+}
+
+// isRemoved reports whether the user of a phone is removed from the key, or was removed after the
+// notification was decided.
+func (a *Audience) isRemoved(t Target, phone *devices.Device, m devices.Membership) bool {
+	return m.Returned < a.removalInForce(t.Key, phone, m) || t.Decided.UnixMicro() < m.LastRemoval()
 }
 
 // removalInForce returns the time of the latest removal that registering the phone has not undone.

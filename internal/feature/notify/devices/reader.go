@@ -133,3 +133,19 @@ func (r *Reader) Find(ctx context.Context, refs []Ref) ([]Found, error) {
 	}
 	return found, nil
 }
+
+// Memberships is like Find, for a caller that has already read the phones.
+func (r *Reader) Memberships(ctx context.Context, refs []Ref) (all []Membership, _ error) {
+	var names []store.ItemName
+	for _, ref := range refs {
+		names = appendMemberNames(names, ref.Key, ref.ID.Owner())
+	}
+	items, err := store.LookUp(ctx, r.items, names)
+	if err != nil {
+		return nil, fmt.Errorf("read removals from keys: %w", err)
+	}
+	for own := range slices.Chunk(items, memberItems) {
+		all = append(all, decodeMembership(own))
+	}
+	return all, nil
+}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
-	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/peers"
@@ -17,11 +16,26 @@ import (
 // enqueueUsers is the number of users whose devices are read, and whose jobs are stored, together.
 const enqueueUsers = 500
 
+// A Notification asks for the devices of users to be notified of the messages from Message to Last.
+type Notification struct {
+	Key           string
+	Message, Last int64
+	Time          time.Time     // when the wake-up was decided; the same if the notification is repeated
+	Expires       time.Time     // when the first of the messages expires
+	Keep          time.Duration // the value for notify.Result.Keep
+	Users         []string      // the user "" stands for the clients without a user
+	HasBrowsers   bool          // browsers have subscriptions for the key
+	IsBulk        bool          // other notifications must not wait for this one
+	// Phones has the phones of those users for whom the caller has just read them. It may be nil.
+	Phones map[string][]*devices.Device
+}
+
 // An order asks for a copy of a job for each device of a user.
 type order struct {
 	user        string
 	job         *job
-	hasBrowsers bool // the job's key has subscriptions
+	hasBrowsers bool              // the job's key has subscriptions
+	phones      []*devices.Device // nil unless they are known
 }
 
 // A delivery is the copy of a job for one device.
@@ -39,7 +53,7 @@ func (o order) deliveryTo(d *devices.Device) delivery {
 // Notify stores a job for each phone of the notifications' users, and for each subscription that they
 // have for the key. The notifications of a key must be in the order of their messages. Notify does not
 // wait for push services, fails only if the store does, and is safe to repeat.
-func (s *Service) Notify(ctx context.Context, notifications []notify.Notification) error {
+func (s *Service) Notify(ctx context.Context, notifications []Notification) error {
 	var named []order
 	for _, o := range s.toOrders(notifications) {
 		if o.user != "" {
@@ -57,7 +71,7 @@ func (s *Service) Notify(ctx context.Context, notifications []notify.Notificatio
 }
 
 // toOrders returns one order for each user in each key. Of several jobs, the newest replaces the others.
-func (s *Service) toOrders(notifications []notify.Notification) (orders []order) {
+func (s *Service) toOrders(notifications []Notification) (orders []order) {
 	type userInKey struct{ user, key string }
 	places := map[userInKey]int{}
 	hasMarks := len(peers.BeforeVersion6(s.cfg.Nodes)) == 0
@@ -76,7 +90,7 @@ func (s *Service) toOrders(notifications []notify.Notification) (orders []order)
 				orders[i].job = &newer
 			} else {
 				places[userInKey{user, n.Key}] = len(orders)
-				orders = append(orders, order{user, j, n.HasBrowsers})
+				orders = append(orders, order{user, j, n.HasBrowsers, n.Phones[user]})
 			}
 		}
 	}
@@ -100,7 +114,9 @@ func (s *Service) enqueueOrders(ctx context.Context, orders []order) error {
 	var users []string
 	var queries []devices.BrowserQuery
 	for _, o := range orders {
-		users = append(users, o.user)
+		if o.phones == nil {
+			users = append(users, o.user)
+		}
 		if o.hasBrowsers {
 			queries = append(queries, devices.BrowserQuery{Key: o.job.Key, User: o.user})
 		}
@@ -119,7 +135,10 @@ func (s *Service) enqueueOrders(ctx context.Context, orders []order) error {
 		if o.hasBrowsers {
 			found, pages = pages[0].Devices, pages[1:]
 		}
-		for _, phone := range phones[o.user] {
+		if o.phones == nil {
+			o.phones = phones[o.user]
+		}
+		for _, phone := range o.phones {
 			// A browser that is registered both with and without the key gets one notification.
 			isFound := slices.ContainsFunc(found, func(d *devices.Device) bool { return d.ID == phone.ID.InKey() })
 			if !isFound && (!o.job.IsBadge || hasBadge(s.cfg.Devices.FindApp(phone.App))) {

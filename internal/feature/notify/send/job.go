@@ -31,7 +31,7 @@ type job struct {
 	// Expires is when the message expires that the job was last going to show.
 	Expires  time.Time     `json:"expires"`
 	Failures int           `json:"failures,omitempty"`
-	Keep     time.Duration `json:"keep,omitempty"` // see notify.Notification
+	Keep     time.Duration `json:"keep,omitempty"` // see Notification
 	// IsShort is set when the push service has found the whole notification too large.
 	IsShort bool `json:"omits_msg,omitempty"`
 	// IsBadge means that the job only updates the badge. First then orders such jobs.
@@ -55,10 +55,12 @@ const jobGrace = 7 * 24 * time.Hour
 
 // item returns j as an item of a queue.
 func (j *job) item(q *queue, due time.Time) store.Item {
-	if j.IsBulk {
-		due = jobs.BulkTime(due)
+	it := store.Item{Set: q.set, Expires: j.Expires}
+	if j.IsBulk { // With the key first, a page reads neighbouring data.
+		it.Name = fmt.Sprintf("%s %s %s %d", jobs.HexMillis.Prefix(jobs.BulkTime(due)), j.Key, j.Device, j.First)
+	} else {
+		it.Name = fmt.Sprintf("%s %s %d %s", jobs.HexMillis.Prefix(due), j.Device, j.First, j.Key)
 	}
-	it := store.Item{Set: q.set, Name: fmt.Sprintf("%s %s %d %s", jobs.HexMillis.Prefix(due), j.Device, j.First, j.Key), Expires: j.Expires}
 	it.Value, _ = json.Marshal(j) // A job can always be encoded.
 	if !j.IsBadge && !j.Expires.IsZero() {
 		it.Expires = j.Expires.Add(jobGrace)
@@ -95,6 +97,9 @@ func (j *job) replace(older []span) {
 // is woken again before all its jobs are done, the rest are replaced. In a fixed order, that would
 // always be the jobs of the same members, who would never be notified.
 func (j *job) firstDue() time.Time {
+	if j.IsBulk { // See takeOver for such jobs.
+		return j.Created
+	}
 	hash := sha256.Sum256(fmt.Append(nil, j.Device, j.First))
 	return j.Created.Add(-time.Duration(hash[0]) * time.Millisecond)
 }

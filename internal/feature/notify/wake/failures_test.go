@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -67,7 +67,7 @@ func (r *rooms) readMembers(key string) (audience.Page, error) {
 	return p, r.check("members", key)
 }
 
-func (r *rooms) Notify(_ context.Context, all []notify.Notification) error {
+func (r *rooms) Notify(_ context.Context, all []send.Notification) error {
 	for _, n := range all {
 		time.Sleep(r.latency * time.Duration(len(n.Users)) / 1000)
 		if err := r.check("notify", n.Key); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
-	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/store"
 )
 
@@ -70,7 +70,7 @@ const maxPromptUsers = 256
 
 // notify passes the wake-ups of decisions to the sender.
 func (s *Service) notify(ctx context.Context, decisions []*decision) error {
-	var all []notify.Notification
+	var all []send.Notification
 	for _, d := range decisions {
 		for _, w := range d.wakeUps {
 			users := w.Users
@@ -78,9 +78,9 @@ func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 				users = users[1:]
 			}
 			if len(users) > 0 {
-				all = append(all, notify.Notification{
+				all = append(all, send.Notification{
 					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: retentionFor(d.woken),
-					Users: users, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers,
+					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers,
 				})
 			}
 		}

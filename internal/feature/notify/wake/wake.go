@@ -28,6 +28,7 @@ import (
 	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/message"
@@ -49,7 +50,7 @@ type Audience interface {
 // Sender is the part of send.Service that the package uses.
 type Sender interface {
 	IsOn() bool
-	Notify(ctx context.Context, notifications []notify.Notification) error
+	Notify(ctx context.Context, notifications []send.Notification) error
 }
 
 // Config configures a Service. All fields are required, except where a comment says otherwise.

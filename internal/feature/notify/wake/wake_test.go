@@ -18,6 +18,7 @@ import (
 	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/audience"
+	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -105,7 +106,7 @@ func (f *fixture) append(_ context.Context, all ...events.Event) error {
 
 func (*fixture) IsOn() bool { return true }
 
-func (f *fixture) Notify(_ context.Context, all []notify.Notification) error {
+func (f *fixture) Notify(_ context.Context, all []send.Notification) error {
 	for _, n := range all {
 		f.locked(func() { f.notified = append(f.notified, n.Users...) })
 	}
