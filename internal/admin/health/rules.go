@@ -140,7 +140,7 @@ func rules() []rule {
 		}, {
 			"schedule_dropped", 0,
 			atLevel(Warning, detectFailure("gopush_schedule_dropped", "Scheduled pushes were refused when they were due, and dropped at {node}")),
-			"The log names each push. Correct the setting that refused it, and push it again. The problem is shown for a day.",
+			"The log names each push. Correct the setting that refused it, and push it again.",
 		}, {
 			"jobs_overdue", 0,
 			atLevel(Warning, detectFailure("gopush_jobs_overdue", "Timed work is overdue at {node}")),

@@ -1,0 +1,73 @@
+package apps
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
+)
+
+// The schedules alternate between crowds and single pushes, so that they use two lanes.
+func TestSchedulesAreStoredOnceDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for _, isLeaderOld := range []bool{true, false} {
+		t.Run(fmt.Sprint("old leader=", isLeaderOld), func(t *testing.T) {
+			t.Parallel()
+			testenv.Slow(t)
+			flags := append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", "10s")
+			c := testkit.NewCluster(t, testkit.ClusterConfig{
+				Nodes: 2, Idle: true, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" },
+			})
+			leader, other := c.Members[0], c.Members[1]
+			if testkit.RingOf(c.Members).Owner("$gopush:events") != leader.Name {
+				leader, other = other, leader
+			}
+			old := other
+			if isLeaderOld {
+				old = leader
+			}
+			old.Binary = server.Release(t, "0.5.0")
+			c.StartAll()
+			keys, at := []string{c.KeyOf(leader), c.KeyOf(other)}, time.Now()
+			var messages []string
+			for i := 1; i <= 300; i++ {
+				if i%100 > 80 {
+					at = at.Add(60 * time.Millisecond)
+				}
+				messages = append(messages, fmt.Sprintf(`{"keys":[%q,%q],"payload":%d,"at":%q}`, keys[0], keys[1], i, at.Format(time.RFC3339Nano)))
+			}
+			expectAnswerWith(other.Node, "POST /v1/push", `{"messages":[`+strings.Join(messages, ",")+`]}`, "200 {")
+			testkit.Eventually(t, "the leader fires", func() bool { return leader.MetricValue("gopush_schedule_pushed_total") > 0 })
+			leader.Kill()
+			for _, key := range keys {
+				expectFired(other.Node, key, testkit.NumberRange(1, 300)...)
+			}
+		})
+	}
+}
+
+func TestWaitingCampaignSurvivesAChangeOfVersion(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	released, services := server.Release(t, "0.5.0"), testkit.StartPhoneServices(t)
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(testkit.FaultFreeConfig().Flags, userNodeFlags(), services.Flags())})
+	member := c.Members[0]
+	for round, next := range []string{released, ""} {
+		n, user := phoneNode{member.Node, services}, fmt.Sprint("user", round)
+		phone := n.newPhone("expo", user)
+		services.Fail(phone.token, 503, "Unavailable")
+		keys := `"` + strings.Join(testkit.NumberRange(1, 100), `","`) + `","inbox:#` + user + `"`
+		n.admin("POST", "/v1/push", `{"messages":[{"keys":[`+keys+`],"payload":{"text":"sale"},"wake_after":1}]}`, "")
+		services.Await(t, phone.token, 1)
+		member.Kill()
+		services.Recover(phone.token)
+		member.Binary = next
+		member.Start()
+		n.expect(phone, "sale")
+	}
+}
