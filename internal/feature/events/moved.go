@@ -8,9 +8,9 @@ import (
 	"gopush/internal/store"
 )
 
-// movedSet has an item for each event that was stored again with the current text of its message, and
-// then deleted. The name is the event's old message ID, and the version is the ID before it. So readers
-// can tell the hole from a loss.
+// movedSet has an item for each event that was stored again with the current text of its message,
+// and then deleted. The name is the event's old message ID, and the version is the ID before it. So
+// readers can tell the hole from a loss.
 const movedSet = "events:moved"
 
 // movedName sorts the newest event first, because readers follow the items backwards.
@@ -21,8 +21,8 @@ func MovedItem(m *message.Message) store.Item {
 	return store.Item{Set: movedSet, Name: movedName(m.ID), Version: m.Prev, Expires: m.Expires}
 }
 
-// LastLost returns the highest ID that is really lost, given that the events with after < ID <= last are
-// not stored. The result is at most "after" if they have all been moved.
+// LastLost returns the highest ID that is really lost, given that the events with after < ID <=
+// last are not stored. The result is at most "after" if they have all been moved.
 func LastLost(ctx context.Context, items store.Items, after, last int64) (int64, error) {
 	const pageItems = 256
 	for last > after {

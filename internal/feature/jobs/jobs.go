@@ -1,22 +1,23 @@
-// Package jobs runs all work that is due at certain times: deadlines, notifications, scheduled pushes
-// and the timeouts of streams.
+// Package jobs runs all work that is due at certain times: deadlines, notifications, scheduled
+// pushes and the timeouts of streams.
 //
-// A queue is a set of items whose names begin with their times. A feature stores the items and supplies
-// a handler. On the leader, the Runner finds the due items, passes them to the handler in pages, stores
-// the follow-up items, deletes the finished ones, and reports delays. An item is deleted last, so any
-// node can take over, and a handler must be safe to repeat.
+// A queue is a set of items whose names begin with their times. A feature stores the items and
+// supplies a handler. On the leader, the Runner finds the due items, passes them to the handler in
+// pages, stores the follow-up items, deletes the finished ones, and reports delays. An item is
+// deleted last, so any node can take over, and a handler must be safe to repeat.
 //
 // # Lanes
 //
-// A queue is served in three lanes, which are ranges of its names. Each lane has its own scans and its
-// own limit on the jobs in progress, so no lane waits for another one, and none can starve.
+// A queue is served in three lanes, which are ranges of its names. Each lane has its own scans and
+// its own limit on the jobs in progress, so no lane waits for another one, and none can starve.
 //
 //	│ bulk             │ backlog                   │ prompt     │ not due yet
 //	1970               1987                        boundary     now
 //
-// A feature puts a due job into the bulk lane by naming it with BulkTime. The backlog is usually empty.
-// The prompt lane moves the boundary to leave jobs to it: crowds of jobs with the same time, and the old
-// jobs of a queue that is behind. Nodes before 0.6.0 know no lanes, and serve the same set from its front.
+// A feature puts a due job into the bulk lane by naming it with BulkTime. The backlog is usually
+// empty. The prompt lane moves the boundary to leave jobs to it: crowds of jobs with the same time,
+// and the old jobs of a queue that is behind. Nodes before 0.6.0 know no lanes, and serve the same
+// set from its front.
 package jobs
 
 import (
@@ -41,12 +42,12 @@ type Queue struct {
 	Times  TimeCode
 	Now    func() time.Time // nil means time.Now
 
-	// Handle works on a page of due jobs, and sets their results. After an error, the jobs stay, and
-	// the lane begins again with its oldest job a second later.
+	// Handle works on a page of due jobs, and sets their results. After an error, the jobs stay,
+	// and the lane begins again with its oldest job a second later.
 	Handle   func(ctx context.Context, p *Page) error
 	PageSize int
-	// MaxJobs returns how many jobs of a lane may be in progress. If it is nil, a lane handles one page
-	// after the other.
+	// MaxJobs returns how many jobs of a lane may be in progress. If it is nil, a lane handles one
+	// page after the other.
 	MaxJobs func() int
 	HasBulk bool // the feature uses BulkTime
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
@@ -56,8 +57,8 @@ type Queue struct {
 
 	// IsOn reports whether the jobs can be handled. Otherwise they wait. It may be nil.
 	IsOn func() bool
-	// Observe is called concurrently with the outcome of each call that the runner makes to the store
-	// for this queue. It may be nil.
+	// Observe is called concurrently with the outcome of each call that the runner makes to the
+	// store for this queue. It may be nil.
 	Observe func(error)
 }
 
@@ -120,8 +121,8 @@ func (r *Runner) Notice(items []store.Item) {
 	}
 }
 
-// AwaitPages returns when this node has handled the jobs of the given sets that it had begun to read
-// before the call. The only error is that of ctx.
+// AwaitPages returns when this node has handled the jobs of the given sets that it had begun to
+// read before the call. The only error is that of ctx.
 func (r *Runner) AwaitPages(ctx context.Context, sets ...string) error {
 	var scans []chan struct{}
 	for _, q := range r.allQueues() {

@@ -38,7 +38,8 @@ func (f *fixture) PutItems(ctx context.Context, items []store.Item) error {
 	return f.Store.PutItems(ctx, items)
 }
 
-// run runs a test with a queue that handles its pages in turn, and with one that handles two at once.
+// run runs a test with a queue that handles its pages in turn, and with one that handles two at
+// once.
 func run(t *testing.T, test func(*fixture)) {
 	t.Parallel()
 	for _, maxJobs := range []func() int{nil, func() int { return 200 }} {

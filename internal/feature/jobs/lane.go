@@ -16,16 +16,17 @@ import (
 const (
 	// PollInterval is how often the leader looks for jobs that other nodes have added.
 	PollInterval = time.Second
-	// minPause is the least time between two passes, except after Notice. It lets jobs accumulate into
-	// pages.
+	// minPause is the least time between two passes, except after Notice. It lets jobs accumulate
+	// into pages.
 	minPause = 100 * time.Millisecond
-	// rewindInterval is how often a pass begins at the front of its lane. Other passes skip the part
-	// that was emptied, because deleted items slow down the stores. A job that another node has written
-	// after it was due may therefore wait for this long.
+	// rewindInterval is how often a pass begins at the front of its lane. Other passes skip the
+	// part that was emptied, because deleted items slow down the stores. A job that another node
+	// has written after it was due may therefore wait for this long.
 	rewindInterval = 5 * time.Second
 )
 
-// A lane serves a range of a queue in passes. A pass visits each job that was due at its start once.
+// A lane serves a range of a queue in passes. A pass visits each job that was due at its start
+// once.
 type lane struct {
 	queue   *queue
 	wake    chan struct{} // capacity 1; ends a pause
@@ -54,14 +55,15 @@ func (l *lane) locked(f func()) {
 	f()
 }
 
-// include makes the next pass begin at once, at the latest at the given name. The caller holds queue.mu.
+// include makes the next pass begin at once, at the latest at the given name. The caller holds
+// queue.mu.
 func (l *lane) include(name string) {
 	l.start = min(l.start, name)
 	sleep.Signal(l.wake)
 }
 
-// idlePause returns the pause of a lane without jobs. Only the prompt lane gets jobs from other nodes,
-// and it wakes the other lanes when the node begins to work.
+// idlePause returns the pause of a lane without jobs. Only the prompt lane gets jobs from other
+// nodes, and it wakes the other lanes when the node begins to work.
 func (l *lane) idlePause() time.Duration {
 	switch l {
 	case l.queue.prompt:
@@ -111,7 +113,8 @@ func (l *lane) nameAfter(t time.Time) string {
 	return l.queue.Times.after(t)
 }
 
-// beginPass returns the range of names for a pass. The result "to" is empty if the range has no end.
+// beginPass returns the range of names for a pass. The result "to" is empty if the range has no
+// end.
 func (l *lane) beginPass(now time.Time) (from, to string) {
 	q := l.queue
 	q.mu.Lock()
@@ -173,7 +176,8 @@ func (l *lane) list(ctx context.Context, from, to string, limit int) ([]store.It
 	return items, nil
 }
 
-// scan reads the first jobs of a range, and starts them. It returns where the rest of the range begins.
+// scan reads the first jobs of a range, and starts them. It returns where the rest of the range
+// begins.
 func (l *lane) scan(ctx context.Context, from, to string) (next string, err error) {
 	q := l.queue
 	var pages sync.WaitGroup

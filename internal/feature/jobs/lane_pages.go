@@ -8,8 +8,8 @@ import (
 	"gopush/internal/store"
 )
 
-// takePage waits until the lane has room, and returns a page with the first items. It returns nil if
-// the node should no longer work.
+// takePage waits until the lane has room, and returns a page with the first items. It returns nil
+// if the node should no longer work.
 func (l *lane) takePage(ctx context.Context, items []store.Item) *Page {
 	q := l.queue
 	l.locked(func() { l.waiting = delay{since: q.Times.Due(items[0].Name)} })
@@ -29,8 +29,8 @@ func (l *lane) takePage(ctx context.Context, items []store.Item) *Page {
 	return p
 }
 
-// awaitRoom returns how many of the wanted jobs may start, which is at least one unless ctx ends. It
-// waits briefly for room for all of them, because small pages cost more round trips.
+// awaitRoom returns how many of the wanted jobs may start, which is at least one unless ctx ends.
+// It waits briefly for room for all of them, because small pages cost more round trips.
 func (l *lane) awaitRoom(ctx context.Context, wanted int) int {
 	if l.queue.MaxJobs == nil {
 		return wanted

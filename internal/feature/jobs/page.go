@@ -20,12 +20,12 @@ type Job struct {
 // A Result says what becomes of a job. The zero value deletes it.
 type Result struct {
 	Next []store.Item // stored before the job is deleted; for example, a retry at a later time
-	// Keep leaves the job in its place, where it is tried again after about a second. It does not block
-	// later jobs.
+	// Keep leaves the job in its place, where it is tried again after about a second. It does not
+	// block later jobs.
 	Keep bool
 	Err  error // why the job is delayed, for the status
-	// Rest is how much longer the job counts as in progress. With Queue.MaxJobs, this limits the rate of
-	// failing attempts.
+	// Rest is how much longer the job counts as in progress. With Queue.MaxJobs, this limits the
+	// rate of failing attempts.
 	Rest time.Duration
 }
 
@@ -33,8 +33,8 @@ type Result struct {
 type Page struct {
 	Jobs   []*Job
 	IsBulk bool
-	// IsAhead means that older jobs outside the bulk lane may be waiting. A handler that promises an
-	// order must then look for them.
+	// IsAhead means that older jobs outside the bulk lane may be waiting. A handler that promises
+	// an order must then look for them.
 	IsAhead bool
 
 	lane *lane // nil if no Runner has made the page
@@ -49,8 +49,8 @@ func NewPage(items []store.Item) *Page {
 	return p
 }
 
-// Complete applies the results of some jobs before the handler returns, so that they do not wait for a
-// slow job of the page. Only the handler's goroutine may call it.
+// Complete applies the results of some jobs before the handler returns, so that they do not wait
+// for a slow job of the page. Only the handler's goroutine may call it.
 func (p *Page) Complete(ctx context.Context, done []*Job) {
 	if len(done) == 0 || p.lane == nil {
 		return
@@ -77,8 +77,8 @@ func (p *Page) incomplete() []*Job {
 	return slices.DeleteFunc(slices.Clone(p.Jobs), func(j *Job) bool { return j.isComplete })
 }
 
-// Save applies the results of jobs with two calls of the store, and returns the jobs for which that has
-// failed. It deletes the jobs without follow-up items even if the store is full.
+// Save applies the results of jobs with two calls of the store, and returns the jobs for which that
+// has failed. It deletes the jobs without follow-up items even if the store is full.
 func Save(ctx context.Context, items store.Items, done []*Job) (unsaved []*Job, err error) {
 	var next, ended []store.Item
 	for _, j := range done {

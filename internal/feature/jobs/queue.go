@@ -118,8 +118,8 @@ func (q *queue) endBacklog(boundary string) {
 	}
 }
 
-// beginScan returns the jobs in progress, and a function to call when the jobs of the scan are handled.
-// The scan must skip these jobs, because it may still find one that ends meanwhile.
+// beginScan returns the jobs in progress, and a function to call when the jobs of the scan are
+// handled. The scan must skip these jobs, because it may still find one that ends meanwhile.
 func (q *queue) beginScan() (active map[string]bool, end func()) {
 	done := make(chan struct{})
 	q.mu.Lock()

@@ -26,8 +26,8 @@ func (d *delay) merge(other delay) {
 	d.err = cmp.Or(other.err, d.err)
 }
 
-// noteFailure records the error that has ended a pass. It may be unknown whether any jobs are due. The
-// lane then assumes that some are, unless it has never had one.
+// noteFailure records the error that has ended a pass. It may be unknown whether any jobs are due.
+// The lane then assumes that some are, unless it has never had one.
 func (l *lane) noteFailure(ctx context.Context, err error) {
 	isDelayed := false
 	l.locked(func() {

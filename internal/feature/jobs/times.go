@@ -9,8 +9,9 @@ import (
 	"gopush/internal/message"
 )
 
-// A TimeCode is the way in which the names of a queue's items begin with their times. The byte order of
-// the names is the order of the times. There are several codes, because released versions use them.
+// A TimeCode is the way in which the names of a queue's items begin with their times. The byte
+// order of the names is the order of the times. There are several codes, because released versions
+// use them.
 type TimeCode int
 
 // These are the time codes.
@@ -61,6 +62,6 @@ const (
 	endOfBulk   = 1 << 39
 )
 
-// BulkTime returns the time for the name of a job in the bulk lane that is due at t. The job may begin a
-// few milliseconds early. A node before 0.6.0 would begin it at once.
+// BulkTime returns the time for the name of a job in the bulk lane that is due at t. The job may
+// begin a few milliseconds early. A node before 0.6.0 would begin it at once.
 func BulkTime(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli() / bulkDivisor) }

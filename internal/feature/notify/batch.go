@@ -8,7 +8,8 @@ import (
 	"gopush/internal/store"
 )
 
-// After a batch has failed, its queries are tried alone, this many at a time, and for at most this long.
+// After a batch has failed, its queries are tried alone, this many at a time, and for at most this
+// long.
 const (
 	maxSingleCalls = 32
 	maxSingleTime  = 2 * time.Second
@@ -17,8 +18,8 @@ const (
 // A BatchFunc returns one answer for each query, or fails as a whole. It limits its own time.
 type BatchFunc[Q, A any] func(ctx context.Context, queries []Q) ([]A, error)
 
-// Isolate calls f for all queries. If that fails, it repeats them one by one, so that the damaged data
-// of one key does not delay the other keys of a page.
+// Isolate calls f for all queries. If that fails, it repeats them one by one, so that the damaged
+// data of one key does not delay the other keys of a page.
 func Isolate[Q, A any](ctx context.Context, queries []Q, f BatchFunc[Q, A]) []store.Result[A] {
 	results := make([]store.Result[A], len(queries))
 	if len(queries) == 0 {

@@ -12,7 +12,8 @@ import (
 const (
 	// smallBytes limits the messages that one query gets from a combined read.
 	smallBytes = 64 << 10
-	// maxCalls limits the concurrent reads that cannot be combined. Each may return a large message.
+	// maxCalls limits the concurrent reads that cannot be combined. Each may return a large
+	// message.
 	maxCalls = 8
 )
 
@@ -22,8 +23,8 @@ type Messages struct {
 	Store interface {
 		Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	}
-	// Current returns the current version of a message that has been replaced or edited, or nil. The
-	// field may be nil.
+	// Current returns the current version of a message that has been replaced or edited, or nil.
+	// The field may be nil.
 	Current func(ctx context.Context, key string, id int64) (*message.Message, error)
 	Timeout time.Duration // for each read
 }
@@ -35,8 +36,8 @@ type query struct {
 }
 
 // A Reader reads messages for one job. Give each job of a page a copy of the same new Reader. Their
-// reads are then combined, and a message that many of them need is read once. The results are shared,
-// and must not be changed.
+// reads are then combined, and a message that many of them need is read once. The results are
+// shared, and must not be changed.
 type Reader struct {
 	source   *Messages
 	combined func(context.Context, query) (message.Excerpt, error)
@@ -44,8 +45,8 @@ type Reader struct {
 	hasLarge bool
 }
 
-// NewReader returns a Reader. The capacity of the semaphore "large" limits the jobs that hold a large
-// message, and thus their memory.
+// NewReader returns a Reader. The capacity of the semaphore "large" limits the jobs that hold a
+// large message, and thus their memory.
 func (ms *Messages) NewReader(large chan struct{}) Reader {
 	return Reader{source: ms, combined: Combine(ms.readSmall), large: large}
 }
@@ -118,7 +119,8 @@ func (ms *Messages) readOne(ctx context.Context, q query) ([]message.Message, er
 	return []message.Message{*m}, err
 }
 
-// readSmall answers the queries. An excerpt is empty and incomplete if its first message is too large.
+// readSmall answers the queries. An excerpt is empty and incomplete if its first message is too
+// large.
 func (ms *Messages) readSmall(ctx context.Context, queries []query) ([]message.Excerpt, error) {
 	batcher, hasBatches := ms.Store.(store.MessageBatcher)
 	found := make(map[query]*message.Excerpt, len(queries))

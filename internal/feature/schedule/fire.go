@@ -69,7 +69,8 @@ func (s *Service) handlePage(ctx context.Context, p *jobs.Page) (err error) {
 	return err
 }
 
-// fire pushes jobs, and deletes those that need no further attempt. The runner then deletes their entries.
+// fire pushes jobs, and deletes those that need no further attempt. The runner then deletes their
+// entries.
 func (s *Service) fire(ctx context.Context, all []*firing, blocked map[string]error) error {
 	if err := s.claim(ctx, all); err != nil {
 		return err
@@ -153,8 +154,8 @@ func (s *Service) push(ctx context.Context, all []*firing, blocked map[string]er
 	}
 }
 
-// pushAlone pushes p. If its wake-up has become impossible since it was scheduled, for example because
-// the node no longer has a phone app, the message is stored without that.
+// pushAlone pushes p. If its wake-up has become impossible since it was scheduled, for example
+// because the node no longer has a phone app, the message is stored without that.
 func (s *Service) pushAlone(ctx context.Context, p message.Push) message.Receipt {
 	r := s.cfg.Publish(ctx, []message.Push{p})[0]
 	if !errors.Is(r.Err, message.ErrWakeAfter) {

@@ -11,9 +11,10 @@ import (
 	"gopush/internal/store"
 )
 
-// A reminder passes a campaign that is due before it, but the jobs of one key keep their order. So a job
-// that is ahead in the queue takes the earlier jobs of its key along. Their entries stay behind, and are
-// dropped when their turn comes. Firing a job twice is harmless, as with two leaders.
+// A reminder passes a campaign that is due before it, but the jobs of one key keep their order. So
+// a job that is ahead in the queue takes the earlier jobs of its key along. Their entries stay
+// behind, and are dropped when their turn comes. Firing a job twice is harmless, as with two
+// leaders.
 
 const (
 	// fewJobs is the number of jobs that are read for each key at first, together with other keys.
@@ -24,8 +25,8 @@ const (
 
 var errManyJobs = errors.New("the key has too many scheduled pushes to search")
 
-// addOvertaken returns the firings together with the earlier jobs of their keys, in order. It leaves out
-// and keeps the firings that must wait for their turn.
+// addOvertaken returns the firings together with the earlier jobs of their keys, in order. It
+// leaves out and keeps the firings that must wait for their turn.
 func (s *Service) addOvertaken(ctx context.Context, page []*firing) (all []*firing, _ error) {
 	byKey := map[string][]*firing{}
 	for _, f := range page {
@@ -61,8 +62,8 @@ func (s *Service) addOvertaken(ctx context.Context, page []*firing) (all []*firi
 
 func compareFirings(a, b *firing) int { return bytes.Compare(a.id[:], b.id[:]) }
 
-// findEarlier returns firings for the other jobs of a key that precede any of the given ones. The items
-// are the first jobs of the key.
+// findEarlier returns firings for the other jobs of a key that precede any of the given ones. The
+// items are the first jobs of the key.
 func (s *Service) findEarlier(ctx context.Context, own []*firing, items []store.Item) (earlier []*firing, err error) {
 	last := slices.MaxFunc(own, compareFirings)
 	searched := 0

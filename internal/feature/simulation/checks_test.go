@@ -141,8 +141,8 @@ func (c *checker) checkWakeUps() {
 // coveredIDs is how far beyond the ID of its message a wake-up may reach.
 const coveredIDs = int64(wakeAfter / message.IDTick)
 
-// checkNotifications is like checkWakeUps, for notifications. A notification names only the first of its
-// messages that the user has not acknowledged.
+// checkNotifications is like checkWakeUps, for notifications. A notification names only the first
+// of its messages that the user has not acknowledged.
 func (c *checker) checkNotifications() {
 	for user, m := range c.missed {
 		for _, device := range []string{inBrowser, onPhone} {

@@ -9,7 +9,8 @@ import (
 const (
 	// maxFaultTime is how long one fault may last.
 	maxFaultTime = 6 * time.Second
-	// sessionTimeout is the longest time until a node that does not answer is removed from the ring.
+	// sessionTimeout is the longest time until a node that does not answer is removed from the
+	// ring.
 	sessionTimeout = 2 * time.Second
 )
 

@@ -60,8 +60,9 @@ func (p *process) registerPhone(ctx context.Context, user string) error {
 	return err
 }
 
-// pushDuringOutage pushes the last messages of a run while the push service is down, so that some expire
-// or are deleted while the notifications of their neighbours wait. No later notification hides a loss.
+// pushDuringOutage pushes the last messages of a run while the push service is down, so that some
+// expire or are deleted while the notifications of their neighbours wait. No later notification
+// hides a loss.
 func (w *world) pushDuringOutage(r *rand.Rand) {
 	w.logf("FAULT: the push service is down")
 	w.locked(func() { w.isServiceDown = true })

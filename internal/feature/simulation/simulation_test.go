@@ -6,8 +6,8 @@
 //	checks <──── what the workload, the store and the receivers have done
 //
 // A process has the real hub, events log, keeper, occupancy, webhook, wake-ups, notifications of
-// browsers and phones, schedules, streams, positions and users. The members of the cluster, its links
-// and the clients are simulated. The outbox is left out, because it needs PostgreSQL.
+// browsers and phones, schedules, streams, positions and users. The members of the cluster, its
+// links and the clients are simulated. The outbox is left out, because it needs PostgreSQL.
 //
 // To run many seeds:
 //
@@ -47,8 +47,9 @@ const (
 const (
 	// busyTime is how long the workload and new faults go on.
 	busyTime = 12 * time.Second
-	// After the last fault, the nodes have recoveryTime to keep all promises. That is enough for the
-	// longest backoff, but not for the regular sweep of package occupancy, which would hide faults.
+	// After the last fault, the nodes have recoveryTime to keep all promises. That is enough for
+	// the longest backoff, but not for the regular sweep of package occupancy, which would hide
+	// faults.
 	recoveryTime = 3 * time.Minute
 	// quietTime is how long the promises must then stay kept.
 	quietTime = 2*grace + time.Second
@@ -121,8 +122,8 @@ type world struct {
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, seed: seed, browser: newBrowser(t), processes: map[string]*process{}, lossRates: map[link]float64{}}
 	w.history.reminded = map[string][]time.Time{}
-	// The numbers of occupancy's events depend on the period of ten minutes. Begin shortly before its
-	// end.
+	// The numbers of occupancy's events depend on the period of ten minutes. Begin shortly before
+	// its end.
 	time.Sleep(10*time.Minute - upTo(w.newRandom("start"), 3*busyTime))
 	w.began, w.store = time.Now(), memory.New(memory.Config{})
 	return w

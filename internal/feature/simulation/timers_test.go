@@ -14,8 +14,8 @@ import (
 	"gopush/internal/store/timed"
 )
 
-// This file has the workload and the checks of scheduled pushes and of the writer timeouts of streams.
-// The leader owns their keys.
+// This file has the workload and the checks of scheduled pushes and of the writer timeouts of
+// streams. The leader owns their keys.
 
 const reminderKey = "reminders"
 

@@ -64,7 +64,8 @@ func (w *world) visit(r *rand.Rand) {
 	v.end()
 }
 
-// These are the payloads of the messages that must not affect the notifications of their neighbours.
+// These are the payloads of the messages that must not affect the notifications of their
+// neighbours.
 const (
 	shortLived = `"expires soon after its deadline"`
 	silent     = `"wakes nobody"`

@@ -18,7 +18,8 @@ func (s *Service) SignIn(ctx context.Context, user string, at int64) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	// As in Accept, the terms are read first, so that the call cannot lift a revocation that follows.
+	// As in Accept, the terms are read first, so that the call cannot lift a revocation that
+	// follows.
 	t, isRevoked := s.revocations.get(user)
 	if !isRevoked {
 		return nil
@@ -26,7 +27,8 @@ func (s *Service) SignIn(ctx context.Context, user string, at int64) error {
 	if s.Revoked(user, at) {
 		return auth.ErrRevoked
 	}
-	// Unlike Accept, this waits for the write, because no later connection of the user may repeat it.
+	// Unlike Accept, this waits for the write, because no later connection of the user may repeat
+	// it.
 	returned := store.Item{Set: returnedSet, Name: user, Version: t.version(), Expires: time.Unix(t.end(), 0)}
 	if err := s.cfg.Store.PutItems(ctx, []store.Item{returned}); err != nil {
 		return fmt.Errorf("record the sign-in: %w", err)

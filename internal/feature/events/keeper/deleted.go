@@ -95,8 +95,8 @@ func (r *round) findFirst(ctx context.Context, key string) int64 {
 	return cmp.Or(info.First, info.Last+1)
 }
 
-// isGone reports whether k lacks the message with the given ID. Like findFirst, it gives up on a key
-// that cannot be read.
+// isGone reports whether k lacks the message with the given ID. Like findFirst, it gives up on a
+// key that cannot be read.
 func (r *round) isGone(ctx context.Context, k *deletedKey, id int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
@@ -134,8 +134,9 @@ func (r *round) withdrawTexts(ctx context.Context, ids []int64) error {
 	return r.apply(ctx, &w)
 }
 
-// findLaterVersion returns the message that has replaced the text of e, or nil. It also returns nil if all
-// readers have got e, and if the key cannot be read, which must not keep the old text in the store.
+// findLaterVersion returns the message that has replaced the text of e, or nil. It also returns nil
+// if all readers have got e, and if the key cannot be read, which must not keep the old text in the
+// store.
 func (r *round) findLaterVersion(ctx context.Context, e event) *message.Message {
 	if r.cfg.Current == nil || e.id <= r.readers.done {
 		return nil

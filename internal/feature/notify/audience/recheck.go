@@ -20,8 +20,8 @@ var (
 // A Target is a device for which a notification of a key was decided.
 type Target struct {
 	devices.Ref
-	// PhoneSince is devices.Device.Since. It keeps a later registration of the same token from reviving
-	// the notifications that a ban, an erasure or a sign-out has ended.
+	// PhoneSince is devices.Device.Since. It keeps a later registration of the same token from
+	// reviving the notifications that a ban, an erasure or a sign-out has ended.
 	PhoneSince int64
 	Decided    time.Time
 }
@@ -75,9 +75,9 @@ func (a *Audience) isRemoved(t Target, phone *devices.Device, m devices.Membersh
 }
 
 // removalInForce returns the time of the latest removal that registering the phone has not undone.
-// Registering restores only keys that are reserved for the user. After the removal of all users, which
-// is part of an erasure, the phone must be new. After a removal from all keys, a renewal is enough, but
-// it restores no key that the user shares with others.
+// Registering restores only keys that are reserved for the user. After the removal of all users,
+// which is part of an erasure, the phone must be new. After a removal from all keys, a renewal is
+// enough, but it restores no key that the user shares with others.
 func (a *Audience) removalInForce(key string, phone *devices.Device, m devices.Membership) int64 {
 	owners := a.cfg.Authority.Access().ReservedFor(key)
 	isRenewed := phone.Renewed*1000 > m.RemovedEverywhere

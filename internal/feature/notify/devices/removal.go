@@ -12,16 +12,16 @@ func (s *Service) RemoveUser(ctx context.Context, user string) error {
 	return wrapRemoval(err, s.registry.removeOfOwner(ctx, UserID(user), ""))
 }
 
-// RemoveFromKey removes the subscriptions that user has for key, or all subscriptions of key if user
-// is empty. It returns their number. It also ends the key's notifications for the phones of these
-// users, until Join is called. Waiting notifications are not sent.
+// RemoveFromKey removes the subscriptions that user has for key, or all subscriptions of key if
+// user is empty. It returns their number. It also ends the key's notifications for the phones of
+// these users, until Join is called. Waiting notifications are not sent.
 func (s *Service) RemoveFromKey(ctx context.Context, key, user string) (int, error) {
 	count, err := s.registry.removeOfKey(ctx, key, prefixOf(user))
 	return count, wrapRemoval(err, s.endMembership(ctx, key, user))
 }
 
-// Unsubscribe is like RemoveFromKey for one user, and applies to all keys if key is empty. On a node
-// without Web Push and phones, it does nothing, and so works without the store.
+// Unsubscribe is like RemoveFromKey for one user, and applies to all keys if key is empty. On a
+// node without Web Push and phones, it does nothing, and so works without the store.
 func (s *Service) Unsubscribe(ctx context.Context, key, user string) error {
 	if !s.tracksMembers() {
 		return nil

@@ -97,7 +97,8 @@ func (s *Service) serveAddPhone(r *http.Request, user string) (any, error) {
 	return answer, err
 }
 
-// RevokedRemedy says how a backend restores the notifications of a user whose tokens it has revoked.
+// RevokedRemedy says how a backend restores the notifications of a user whose tokens it has
+// revoked.
 const RevokedRemedy = `When the user has signed in again, register the phone with "signed_in":true.`
 
 // warnIfRevoked returns a warning if any of the users is not woken because of a revocation.

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// maxResponseBytes is how much of a response is read. It has room for a page of Expo's receipts.
+	// maxResponseBytes is how much of a response is read. It has room for a page of Expo's
+	// receipts.
 	maxResponseBytes = 256 << 10
 	// maxRetryAfter is the longest wait that a push service can ask for.
 	maxRetryAfter = 24 * time.Hour

@@ -149,8 +149,8 @@ func (c *Config) newPost(ctx context.Context, url, bearer string, body []byte) (
 	if err != nil {
 		return nil, outbound.WithoutURL(err)
 	}
-	// The nil header is not sent. It lets net/http repeat the request if the service has just closed
-	// an idle connection.
+	// The nil header is not sent. It lets net/http repeat the request if the service has just
+	// closed an idle connection.
 	r.Header = http.Header{"Content-Type": {"application/json"}, "User-Agent": {c.UserAgent}, "Idempotency-Key": nil}
 	if bearer != "" {
 		r.Header.Set("Authorization", "Bearer "+bearer)

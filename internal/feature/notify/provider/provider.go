@@ -33,11 +33,11 @@ type Notification struct {
 	OmitsContent bool
 	Options      []byte // the push's option "phone", as JSON; may be nil
 	Badge        *int   // the number on the icon of an iOS app; nil leaves it unchanged
-	// IsSeparate means that only a later version of the message replaces the notification. Otherwise
-	// the next notification of the key does.
+	// IsSeparate means that only a later version of the message replaces the notification.
+	// Otherwise the next notification of the key does.
 	IsSeparate bool
-	// IsShort means that only the beginning of the text is sent, without Options and without a link;
-	// see Answer.IsTooBig.
+	// IsShort means that only the beginning of the text is sent, without Options and without a
+	// link; see Answer.IsTooBig.
 	IsShort bool
 
 	TTL     time.Duration // how long the service keeps the notification; at least one second

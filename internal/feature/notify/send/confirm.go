@@ -23,8 +23,9 @@ const maxConfirmationAge = 250 * time.Millisecond
 
 var errUnconfirmed = errors.New("the subscription cannot be confirmed")
 
-// confirm returns an error that wraps errUnconfirmed unless the target may still be notified, and its
-// credential has not been revoked. The read that it shares with other attempts begins after the call.
+// confirm returns an error that wraps errUnconfirmed unless the target may still be notified, and
+// its credential has not been revoked. The read that it shares with other attempts begins after the
+// call.
 func (a *attempt) confirm(ctx context.Context, target audience.Target) error {
 	verdict, err := a.recheck(ctx, target)
 	if err = cmp.Or(err, verdict.Err); err == nil {
@@ -36,8 +37,8 @@ func (a *attempt) confirm(ctx context.Context, target audience.Target) error {
 	return nil
 }
 
-// send sends n through the provider of q. If the function "confirm" fails, the answer has its error.
-// That function may still be called after send has returned.
+// send sends n through the provider of q. If the function "confirm" fails, the answer has its
+// error. That function may still be called after send has returned.
 func (q *queue) send(ctx context.Context, n *provider.Notification, confirm func() error) provider.Answer {
 	p, _ := q.provider()
 	if p == nil {

@@ -19,8 +19,8 @@ const (
 )
 
 // EraseUser deletes the jobs, tickets and states of the devices of user, whose keys may contain the
-// user's ID. Call it after the devices have been removed. In very long queues, it leaves the jobs that
-// it has not reached in time, which are dropped when they are due.
+// user's ID. Call it after the devices have been removed. In very long queues, it leaves the jobs
+// that it has not reached in time, which are dropped when they are due.
 func (s *Service) EraseUser(ctx context.Context, user string) error {
 	queues := slices.Clone(s.queues)
 	var sets, ticketSets []string

@@ -35,8 +35,8 @@ import (
 
 const testService = "push.example.com"
 
-// fixture is a Service with real devices and positions, and with one app. It is also the store, which
-// counts its round trips, the provider of the app, and the service of users.
+// fixture is a Service with real devices and positions, and with one app. It is also the store,
+// which counts its round trips, the provider of the app, and the service of users.
 type fixture struct {
 	*Service
 	*memory.Store
@@ -240,7 +240,8 @@ func (f *fixture) push(key, text string, changes ...func(*message.Message)) mess
 	return m
 }
 
-// wake queues notifications for the users, which cover the messages from m up to the key's last one.
+// wake queues notifications for the users, which cover the messages from m up to the key's last
+// one.
 func (f *fixture) wake(m message.Message, users ...string) {
 	info, err := f.Info(f.t.Context(), m.Key)
 	f.must(errors.Join(err, f.Notify(f.t.Context(), []Notification{{

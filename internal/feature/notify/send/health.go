@@ -32,8 +32,8 @@ type health struct {
 }
 
 const (
-	// minRefusals is how many refusals in a row count as a failure of the service. A single refusal is
-	// more likely the fault of a subscription.
+	// minRefusals is how many refusals in a row count as a failure of the service. A single refusal
+	// is more likely the fault of a subscription.
 	minRefusals = 3
 	// retryMargin is added to the time at which a failed request is expected to be repeated.
 	retryMargin = time.Minute

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store"
 )
 
-// completeInterval is how long finished jobs wait for the slower jobs of their page. A crash repeats the
-// notifications of about this time.
+// completeInterval is how long finished jobs wait for the slower jobs of their page. A crash
+// repeats the notifications of about this time.
 const completeInterval = 100 * time.Millisecond
 
 // handlePage makes one attempt for each job of a page, all at the same time.
@@ -119,8 +119,8 @@ func (q *queue) load(ctx context.Context, attempts []*attempt) ([]facts, error) 
 	return all, err
 }
 
-// complete stores the outcomes of attempts. If the first writes fail, a notification may be repeated,
-// but none is lost.
+// complete stores the outcomes of attempts. If the first writes fail, a notification may be
+// repeated, but none is lost.
 func (q *queue) complete(ctx context.Context, p *jobs.Page, attempts []*attempt) {
 	var notes, outdated []store.Item
 	var done []*jobs.Job

@@ -23,8 +23,8 @@ const (
 
 const (
 	pageJobs = 64
-	// maxJobs limits the jobs in progress in each lane of a queue. APNs and FCM get maxFastJobs while
-	// they accept requests.
+	// maxJobs limits the jobs in progress in each lane of a queue. APNs and FCM get maxFastJobs
+	// while they accept requests.
 	maxJobs     = webpush.MaxRequests
 	maxFastJobs = 512
 	// maxLargeMessages limits the jobs of a queue that hold a large message.
@@ -79,7 +79,8 @@ func (q *queue) isExpo() bool {
 	return app != nil && app.Service == "expo"
 }
 
-// maxJobs is low for Expo, because further requests would only wait for its rate, ahead of urgent ones.
+// maxJobs is low for Expo, because further requests would only wait for its rate, ahead of urgent
+// ones.
 func (q *queue) maxJobs() int {
 	if q.browsers != nil || q.isExpo() || q.health.err() != nil {
 		return maxJobs
@@ -89,8 +90,8 @@ func (q *queue) maxJobs() int {
 
 var errUnknownApp = errors.New("no phone_app has the name of this phone's app")
 
-// provider returns the provider of q, or nil if its app is not configured. The fingerprint changes with
-// the settings of an app, and is empty for browsers.
+// provider returns the provider of q, or nil if its app is not configured. The fingerprint changes
+// with the settings of an app, and is empty for browsers.
 func (q *queue) provider() (_ provider.Provider, fingerprint string) {
 	if q.browsers != nil {
 		return q.browsers, ""

@@ -32,8 +32,8 @@ func (s *Service) serveTest(r *http.Request, user string) (any, error) {
 
 var errRevoked = errors.New("the tokens of the user were revoked, and no message notifies the user after a revocation")
 
-// sendTest sends a notification to a phone now, without a job. It is accepted only if real notifications
-// would be sent too.
+// sendTest sends a notification to a phone now, without a job. It is accepted only if real
+// notifications would be sent too.
 func (s *Service) sendTest(ctx context.Context, phone *devices.Device) provider.Answer {
 	q, err := s.queueOf(phone)
 	if err != nil {
@@ -70,8 +70,8 @@ func (q *queue) endPause(ctx context.Context, id devices.ID) error {
 // testReceiptWait is how long a test notification waits for its receipt.
 const testReceiptWait = 4 * time.Second
 
-// awaitReceipt returns the final answer for a test notification to p, whose first answer is a. Wrong
-// credentials often appear only in the receipt.
+// awaitReceipt returns the final answer for a test notification to p, whose first answer is a.
+// Wrong credentials often appear only in the receipt.
 func (s *Service) awaitReceipt(ctx context.Context, p *devices.Device, a provider.Answer) provider.Answer {
 	app := s.cfg.Devices.FindApp(p.App)
 	if a.Ticket == "" || app == nil {

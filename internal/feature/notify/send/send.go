@@ -6,8 +6,8 @@
 //	answer ──> result for operators, and possibly a retry                                (answer.go)
 //
 // Notify only stores jobs, so package wake never waits for a push service. Each service has its own
-// queue and connections, so it cannot delay another. A job leaves its queue only after the service has
-// answered, so a notification is sent at least once, and any node can take over.
+// queue and connections, so it cannot delay another. A job leaves its queue only after the service
+// has answered, so a notification is sent at least once, and any node can take over.
 package send
 
 import (
@@ -66,8 +66,8 @@ type Service struct {
 	cfg               Config
 	stats, phoneStats stats
 	queues            []*queue // of the push services for browsers; empty while Web Push is off
-	// apps has a *queue for the name of each app that the node has met. The queue of an app that has
-	// left the configuration rests with its jobs until the app is back.
+	// apps has a *queue for the name of each app that the node has met. The queue of an app that
+	// has left the configuration rests with its jobs until the app is back.
 	apps        sync.Map
 	staleBadges chan string // the users who have read messages
 }

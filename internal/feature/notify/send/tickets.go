@@ -14,8 +14,9 @@ import (
 	"gopush/internal/store"
 )
 
-// A ticket is a job that Expo has accepted. Only its receipt tells later whether Apple or Google has
-// accepted it too. The tickets of an app are stored in the order in which their receipts are due.
+// A ticket is a job that Expo has accepted. Only its receipt tells later whether Apple or Google
+// has accepted it too. The tickets of an app are stored in the order in which their receipts are
+// due.
 type ticket struct {
 	ID   string    `json:"id"`
 	Sent time.Time `json:"sent"`

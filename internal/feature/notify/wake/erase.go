@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// eraseTime limits the time for which EraseUser searches. The records of large and busy rooms can
-	// be too many to read within a request.
+	// eraseTime limits the time for which EraseUser searches. The records of large and busy rooms
+	// can be too many to read within a request.
 	eraseTime = 4 * time.Second
 	// erasePage is the number of items that EraseUser reads at once, for each of eraseKeys keys.
 	erasePage, eraseKeys = 128, 32
@@ -49,8 +49,8 @@ func (s *Service) EraseUser(ctx context.Context, user string, keys []string) err
 }
 
 // EraseKeys deletes the records, results and deadlines of keys that have been deleted. It must read
-// all deadlines for that, and has a time limit like EraseUser. The deadlines that it has not reached
-// wake nobody, and are deleted when they are due.
+// all deadlines for that, and has a time limit like EraseUser. The deadlines that it has not
+// reached wake nobody, and are deleted when they are due.
 func (s *Service) EraseKeys(ctx context.Context, keys []string) error {
 	end := time.Now().Add(eraseTime / 2)
 	for _, key := range keys {
@@ -79,8 +79,8 @@ func (s *Service) EraseKeys(ctx context.Context, keys []string) error {
 	return nil
 }
 
-// eraseDeadlines removes deadlines from an item. If the leader has just deleted the item, it handles
-// the other deadlines again, which wakes nobody twice.
+// eraseDeadlines removes deadlines from an item. If the leader has just deleted the item, it
+// handles the other deadlines again, which wakes nobody twice.
 func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased func(message.Deadline) bool) error {
 	misses, deadlines, _ := decodeDeadlines(it.Value) // The leader reports a malformed item.
 	if !slices.ContainsFunc(deadlines, isErased) {

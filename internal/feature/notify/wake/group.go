@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// maxBulkMembers is the most positions of a key with bulk deadlines that are read together with other
-	// keys. It limits the time and the memory that a batch to many rooms takes at once.
+	// maxBulkMembers is the most positions of a key with bulk deadlines that are read together with
+	// other keys. It limits the time and the memory that a batch to many rooms takes at once.
 	maxBulkMembers = 128
-	// maxEarlierRecords limits the records that are read for a key. If it has more, a user may be woken
-	// more often than necessary.
+	// maxEarlierRecords limits the records that are read for a key. If it has more, a user may be
+	// woken more often than necessary.
 	maxEarlierRecords = 4096
 )
 
-// handleGroup decides which users to wake in some keys, stores the records and events, and queues the
-// notifications. The keys share each round trip. It only marks the keys that are large.
+// handleGroup decides which users to wake in some keys, stores the records and events, and queues
+// the notifications. The keys share each round trip. It only marks the keys that are large.
 func (s *Service) handleGroup(ctx context.Context, keys []*dueKey) error {
 	var decisions []*decision
 	for i, loaded := range notify.Isolate(ctx, keys, s.loadDecisions) {
@@ -49,7 +49,8 @@ func (s *Service) handleGroup(ctx context.Context, keys []*dueKey) error {
 	return nil
 }
 
-// loadDecisions reads the members and the earlier wake-ups of keys. The result is nil for a large key.
+// loadDecisions reads the members and the earlier wake-ups of keys. The result is nil for a large
+// key.
 func (s *Service) loadDecisions(ctx context.Context, keys []*dueKey) ([]*decision, error) {
 	queries := make([]audience.Query, len(keys))
 	for i, k := range keys {

@@ -26,12 +26,12 @@ const (
 	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
-	// maxPromptBulkBytes is the size of the bulk deadlines in a page, about 500, from which they move to
-	// the bulk lane. Fewer delay nobody, and keep their order with the other deadlines.
+	// maxPromptBulkBytes is the size of the bulk deadlines in a page, about 500, from which they
+	// move to the bulk lane. Fewer delay nobody, and keep their order with the other deadlines.
 	maxPromptBulkBytes = 12 << 10
-	// maxMisses is how often the leader looks again for a message that it has not found, after 2, 4,
-	// 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow append
-	// may also store it after its deadline.
+	// maxMisses is how often the leader looks again for a message that it has not found, after 2,
+	// 4, 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow
+	// append may also store it after its deadline.
 	maxMisses = 5
 )
 
@@ -125,8 +125,8 @@ func (s *Service) readPart(items []*jobs.Job, isInBulkLane bool) *part {
 	return p
 }
 
-// sortDeadlines sorts deadlines by message ID, and removes duplicates. A deadline is in the queue twice
-// if it was stored again, but its old item was not removed.
+// sortDeadlines sorts deadlines by message ID, and removes duplicates. A deadline is in the queue
+// twice if it was stored again, but its old item was not removed.
 func sortDeadlines(all []dueDeadline) []dueDeadline {
 	slices.SortFunc(all, func(a, b dueDeadline) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.misses, b.misses)) })
 	return slices.CompactFunc(all, func(a, b dueDeadline) bool { return a.Deadline == b.Deadline })
@@ -134,8 +134,8 @@ func sortDeadlines(all []dueDeadline) []dueDeadline {
 
 var errNotLeader = errors.New("the node is no longer the leader")
 
-// handlePart is safe to repeat after a failure at any point. It does not return a failure that concerns
-// only some keys, but keeps their deadlines.
+// handlePart is safe to repeat after a failure at any point. It does not return a failure that
+// concerns only some keys, but keeps their deadlines.
 func (s *Service) handlePart(ctx context.Context, p *part) error {
 	if !s.cfg.Nodes.Leads(events.Key) {
 		return errNotLeader
@@ -168,8 +168,8 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 	return nil
 }
 
-// laterDeadlines returns the items for the deadlines that are handled later: those of large keys, which
-// move to the bulk lane, and those whose messages were not found.
+// laterDeadlines returns the items for the deadlines that are handled later: those of large keys,
+// which move to the bulk lane, and those whose messages were not found.
 func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	type place struct {
 		due    time.Time
@@ -201,8 +201,8 @@ func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	return items
 }
 
-// keepFailed leaves the deadlines of the failed keys in their items, so that they keep their order with
-// the later deadlines of these keys.
+// keepFailed leaves the deadlines of the failed keys in their items, so that they keep their order
+// with the later deadlines of these keys.
 func (p *part) keepFailed() {
 	for _, j := range p.items {
 		misses, all, _ := decodeDeadlines(j.Value) // readPart has reported a malformed item.

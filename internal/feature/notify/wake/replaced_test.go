@@ -15,8 +15,9 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// Messages that replace each other wake a user as plain messages do: the first one when its deadline
-// passes, and then the first one that this wake-up does not cover. That also holds after an outage.
+// Messages that replace each other wake a user as plain messages do: the first one when its
+// deadline passes, and then the first one that this wake-up does not cover. That also holds after
+// an outage.
 func TestReplacingNeitherLosesNorPostponesNorAddsWakeUps(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testenv.Seed(t), 0))

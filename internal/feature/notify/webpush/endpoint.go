@@ -133,8 +133,8 @@ var (
 	globalIPv6 = netip.MustParsePrefix("2000::/3")
 	nat64      = netip.MustParsePrefix("64:ff9b::/96")
 
-	// specialNetworks are the networks for special purposes (RFC 6890) that the methods of netip.Addr
-	// do not know.
+	// specialNetworks are the networks for special purposes (RFC 6890) that the methods of
+	// netip.Addr do not know.
 	specialNetworks = []netip.Prefix{
 		netip.MustParsePrefix("0.0.0.0/8"),
 		netip.MustParsePrefix("100.64.0.0/10"), // carrier-grade NAT

@@ -1,5 +1,5 @@
-// Package webpush is the provider for browsers: RFC 8030, 8291 and 8292. It checks endpoints, keeps the
-// VAPID key, encrypts notifications, and classifies the answers of push services.
+// Package webpush is the provider for browsers: RFC 8030, 8291 and 8292. It checks endpoints, keeps
+// the VAPID key, encrypts notifications, and classifies the answers of push services.
 package webpush
 
 import (
@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// MaxRequests is how many requests to one push service should be in progress for one kind of work.
+	// MaxRequests is how many requests to one push service should be in progress for one kind of
+	// work.
 	MaxRequests = 128
 	// MaxPayloadBytes is the size above which a payload would hardly fit into a notification, even
 	// without its white space.
