@@ -73,6 +73,13 @@ func (s *evictionSet) majority() fair.Address {
 	return s.conns.Majority()
 }
 
+// count returns the number of connections that an address has in the set.
+func (s *evictionSet) count(from fair.Address) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conns.Count(from)
+}
+
 // size returns the number of connections in the set.
 func (s *evictionSet) size() int64 {
 	s.mu.Lock()

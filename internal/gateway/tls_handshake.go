@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"runtime"
+	"time"
 
 	"gopush/internal/base/fair"
 	"gopush/internal/gateway/tlsconn"
@@ -57,7 +58,7 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 			ts.refusePlaintext(l, c, b)
 			return 0
 		}
-		if !complete {
+		if !complete || ts.postpone(l, c) {
 			return 0
 		}
 		if !ts.startHandshake(l, c) {
@@ -69,6 +70,32 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 		l.setReading(c, false)
 	}
 	return len(b)
+}
+
+const (
+	// minBackendHandshakes is the number of handshakes that a backend may always have in progress.
+	minBackendHandshakes = 16
+	handshakePause       = 20 * time.Millisecond
+)
+
+// postpone delays the handshake of a backend while memory is short, and reports whether it did. A
+// burst of pushes would otherwise exceed max_memory_bytes, and lose some of its connections.
+func (ts *tlsSessions) postpone(l *loop, c *conn) bool {
+	g, id, from := l.g, c.id, l.peers.Address(l, c)
+	if !g.limiter.IsBackend(from) || g.tls.Active[c.kind()].count(from) < minBackendHandshakes {
+		return false
+	}
+	if g.memory.Used()+l.memory.Ledger.Growth() < g.memory.Limit()/4*3 {
+		return false
+	}
+	l.setReading(c, false)
+	l.after(handshakePause, func(l *loop) {
+		if c := l.find(id); c != nil && c.state == handshaking {
+			l.setReading(c, true)
+			l.input(c, nil)
+		}
+	})
+	return true
 }
 
 // startHandshake starts the TLS handshake of c. It returns false if too many handshakes are
