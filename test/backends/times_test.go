@@ -13,7 +13,7 @@ import (
 
 func TestAllRoutesReadTimesAndDurationsAlike(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t, "--events")
+	n := testkit.StartNode(t, "--events", "--auth", "token")
 	expect := func(path, body, want string) {
 		t.Helper()
 		if got := testkit.DoHTTP(t, "POST", n.AdminURL(path), body); got.Status >= http.StatusBadRequest || !strings.Contains(got.Body, want) {
