@@ -75,7 +75,7 @@ func TestPushOptionsRefuseMistakes(t *testing.T) {
 	n := testkit.StartNode(t, "--store", "memory")
 	for query, want := range map[string]string{
 		"at=2030-01-31T09:00:00": "has no offset", "at=": "is not a time", "at=9999-01-01T00:00:00Z": "366 days",
-		"delay=-1": "whole number", "delay=40000000": "bad_schedule", "delay=1&at=x": "exactly one", "schedule=a": "exactly one",
+		"delay=-1": "number of seconds", "delay=40000000": "bad_schedule", "delay=1&at=x": "exactly one", "schedule=a": "exactly one",
 		"delay=1&schedule=": "1 to 255 bytes", "delay=1&expire=0": "bad_schedule", "delay=1&wake_after=5": "bad_wake_after",
 		"delay=1&edit=1-1": "cannot be scheduled", "replace=": "1 to 255 bytes", "replace=a&edit=1-1": "only one",
 		"edit=0": "the ID 0", "edit=1-1&expire=5": "keeps the expiry", "phone=": "JSON object", `phone={"ios":{}}`: "unknown service",
