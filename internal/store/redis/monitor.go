@@ -41,11 +41,7 @@ func (m *monitor) watchHealth(ctx context.Context) {
 // a Redis Cluster outage that findOutage has recorded stays in effect until the next check.
 func (m *monitor) checkHealth(ctx context.Context) {
 	var err error
-	wasFrozen := sleep.FrozenDuring(func() {
-		probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
-		defer cancel()
-		err = m.probeServers(probeCtx)
-	})
+	wasFrozen := sleep.FrozenDuring(func() { err = m.probeServers(ctx) })
 	m.pool.reconnectIfReplica(err)
 	if ctx.Err() != nil || err != nil && wasFrozen {
 		return
@@ -62,18 +58,35 @@ func (m *monitor) checkHealth(ctx context.Context) {
 // (see readFormat), and checks for losses. It returns an error if Redis cannot store messages now,
 // for some or all keys.
 func (m *monitor) probeServers(ctx context.Context) error {
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	if !m.pool.isCluster() {
-		m.topology.refreshMasters(ctx)
-		return cmp.Or(m.readFormat(ctx), m.guard.check(ctx, nil), m.checkReplicas())
+		m.topology.refreshMasters(probeCtx)
+		err := m.readFormat(probeCtx)
+		if err != nil && !isReply(err) {
+			return err
+		}
+		return cmp.Or(err, m.probeForLosses(ctx), m.checkReplicas())
 	}
 	format, losses := make(chan error, 1), make(chan error, 1)
-	if !m.pool.startGoroutine(func() { format <- m.readFormat(ctx) }) {
+	if !m.pool.startGoroutine(func() { format <- m.readFormat(probeCtx) }) {
 		return errClosed
 	}
-	if !m.pool.startGoroutine(func() { losses <- m.guard.check(ctx, nil) }) {
+	if !m.pool.startGoroutine(func() { losses <- m.probeForLosses(ctx) }) {
 		return errClosed
 	}
-	return cmp.Or(m.topology.findOutage(ctx), <-format, <-losses, m.checkReplicas())
+	return cmp.Or(m.topology.findOutage(probeCtx), <-format, <-losses, m.checkReplicas())
+}
+
+// probeForLosses runs the guard's check. That check takes several round trips, so its timeout does
+// not show that Redis is unreachable, and is ignored. The guard still refuses an unchecked server.
+func (m *monitor) probeForLosses(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if err := m.guard.check(ctx, nil); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return nil
 }
 
 // Healthy implements store.Health.
