@@ -122,7 +122,7 @@ LATER = RAPID_CHECKS=$(CHECKS) $(STAGE)
 test-all: override QUICK := all
 test-all: QUICK_CHECKS := 100
 test-all: QUICK_FLAGS := -left-out bin/left-out.json -limit 10s
-test-all: test stage-deps others ## Run the quick tests of all packages, then install the dependencies of the other tests and run them and the race detector
+test-all: test stage-deps others ## Run the tests of CI, and install Redis, PostgreSQL and browsers for them (needs root on Debian 12)
 	@$(LATER) -packages servers -only bin/left-out.json 'tests with servers' $(GOTEST)
 	@$(LATER) -packages alone -only bin/left-out.json 'conformance of streams' $(GOTEST)
 	@CGO_ENABLED=1 $(LATER) -packages race 'race detector' $(GOTEST) -race -p $$(($(PACKAGES) + 1))
@@ -133,7 +133,7 @@ others: stages
 	CGO_ENABLED=1 $(STAGE) 'tools module' $(GO) -C tools test -race -vet=off ./...
 
 check: BESIDE_LINT := stage-deps
-check: lint test-all ## Run all checks that must pass before you push
+check: lint test-all ## Run "make lint" and "make test-all", which must pass before you push (needs root on Debian 12)
 
 check-release: SELECTION := release
 check-release: CHECKS := 100
