@@ -117,9 +117,20 @@ func (r *Runner) RegisterMetrics(reg prometheus.Registerer, overdue func() error
 		"1 if notifications, checks of streams or other jobs are overdue. Deadlines and scheduled pushes have their own metrics.", overdue)
 	const help = "For how long the oldest job of each queue has been due. Only the leader reports more than 0."
 	lag := prometheus.NewDesc("gopush_jobs_lag_seconds", help, []string{"queue"}, nil)
-	reg.MustRegister(prometheus.CollectorFunc(func(metrics chan<- prometheus.Metric) {
-		for _, name := range r.names() {
-			metrics <- prometheus.MustNewConstMetric(lag, prometheus.GaugeValue, r.Status(name).Lag.Seconds(), name)
-		}
-	}))
+	reg.MustRegister(lagCollector{r, lag})
+}
+
+// A lagCollector reports the lag of each queue. Unlike a prometheus.CollectorFunc, it describes its
+// metric even before the first queue is added, which the generated reference of metrics needs.
+type lagCollector struct {
+	runner *Runner
+	lag    *prometheus.Desc
+}
+
+func (c lagCollector) Describe(descriptions chan<- *prometheus.Desc) { descriptions <- c.lag }
+
+func (c lagCollector) Collect(metrics chan<- prometheus.Metric) {
+	for _, name := range c.runner.names() {
+		metrics <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, c.runner.Status(name).Lag.Seconds(), name)
+	}
 }
