@@ -133,7 +133,7 @@ var onlyNamedBy = map[string]string{
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
-		feature/inbox/routes_receipts.go feature/inbox/routes_counts.go feature/positions/dismissals.go
+		feature/inbox/routes_receipts.go feature/inbox/routes_counts.go feature/positions/dismissals.go feature/positions/lasting.go
 		protocol/durablestreams/durablestreams.go protocol/redis/step.go protocol/sse/handler.go`,
 }
 

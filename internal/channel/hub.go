@@ -38,6 +38,9 @@ type Config struct {
 
 	// ReservedKey, if not empty, is a key that accepts only pushes with message.Push.ByNode.
 	ReservedKey string
+	// CheckKey returns an error if a key accepts no pushes. It must not block, and may be nil. It
+	// does not apply to streams, because closing or deleting an existing stream is a push too.
+	CheckKey func(key string) error
 
 	MaxKeyBytes          int           // default: message.MaxKeyBytes
 	MaxMessageBytes      int           // default: 1 MiB
@@ -107,6 +110,7 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	}
 	h.table.init(h.clock.lowerBound.Load(), initial)
 	h.limits.reservedKey = cfg.ReservedKey
+	h.limits.checkKey = cfg.CheckKey
 	h.SetLimits(cfg.MaxKeyBytes, cfg.MaxMessageBytes, cfg.MaxSubscribersPerKey)
 	h.emitter.stats, h.emitter.patterns.maxPatterns = &h.Stats, cfg.MaxPatterns
 	h.loader.init(&cfg)

@@ -9,7 +9,8 @@ import (
 
 // limits contains the settings that may be reloaded while the hub runs.
 type limits struct {
-	reservedKey string // Config.ReservedKey; never changes
+	reservedKey string                 // Config.ReservedKey; never changes
+	checkKey    func(key string) error // Config.CheckKey; never changes
 
 	maxKeyBytes     atomic.Int64 // the setting max_key_bytes
 	maxMessageBytes atomic.Int64 // the setting max_message_bytes
@@ -30,6 +31,11 @@ func (l *limits) checkPush(p *message.Push) error {
 	}
 	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
 		return err
+	}
+	if l.checkKey != nil && !isForStream(p) {
+		if err := l.checkKey(p.Key); err != nil {
+			return err
+		}
 	}
 	if p.Key == l.reservedKey {
 		return fmt.Errorf("%w: only nodes may push to %s while events are on", message.ErrKey, p.Key)
@@ -66,9 +72,13 @@ func checkVersion(p *message.Push) error {
 	return nil
 }
 
+func isForStream(p *message.Push) bool {
+	return p.Meta != nil && p.Meta.Stream.Kind != message.NoStream
+}
+
 // isStreamBatch reports whether p is for a stream, and no larger than a producer's batch may be.
 func isStreamBatch(p *message.Push, maxMessageBytes int) bool {
-	return p.Meta != nil && p.Meta.Stream.Kind != message.NoStream && len(p.Payload) <= message.MaxStreamBatchBytes(maxMessageBytes)
+	return isForStream(p) && len(p.Payload) <= message.MaxStreamBatchBytes(maxMessageBytes)
 }
 
 // checkIdemKey checks a push that has an idempotency key. It returns an error if the idempotency

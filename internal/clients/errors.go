@@ -68,6 +68,8 @@ func accessError(err error) error {
 		return ErrNamespace
 	case errors.Is(err, auth.ErrKeyPattern):
 		return ErrInvalid
+	case errors.Is(err, auth.ErrNoOwner):
+		return Explained{ErrInvalid, err}
 	case errors.Is(err, auth.ErrExpired):
 		return ErrExpired
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):

@@ -42,7 +42,7 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 		case verdict == auth.NeedsToken:
 			j.Why, j.Err = gateway.TokenRefused, verdict.Err()
 		default:
-			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: verdict.Err()}
+			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: g.Access().Refusal(j.Key, verdict)}
 		}
 	}
 	if !needsConnect && !needsBackend {

@@ -61,7 +61,12 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		if valueOrZero(n.KeyEvents) && !c.HasEvents() {
 			add("key_events has no effect while events are off; set events = true or webhook.url")
 		}
-		if valueOrZero(n.WakeAfter) > 0 && !c.HasEvents() && c.WebPushContact == "" && len(c.PhoneApps) == 0 {
+		ignoresOwners := p.Markers == namespace.MarkersPrivate || p.Markers == namespace.MarkersDefault && c.RulesIgnoreMarkers
+		if valueOrZero(n.RequireOwner) && ignoresOwners && p.PersonalPrefix == "" {
+			add("require_owner refuses all keys but personal ones, because subscribe_markers or rules_ignore_markers turns off the marker #")
+		}
+		// An inbox is useful before it has a phone app, and adding one should be the only step.
+		if valueOrZero(n.WakeAfter) > 0 && !p.IsInbox && !c.HasEvents() && c.WebPushContact == "" && len(c.PhoneApps) == 0 {
 			add("wake_after has nothing to notify; set webhook.url or events = true, or webpush.contact, or add a phone_app")
 		}
 		if p.WakeAfter > 0 && p.WakeAfter >= p.Expire && (n.WakeAfter != nil || valueOrZero(n.Expire) > 0) {

@@ -209,6 +209,8 @@ func (c *Config) describeBadPrefix(prefix string) string {
 		return fmt.Sprintf("%q overlaps %s, the key of the events", prefix, eventsKey)
 	case c.PersonalKeyPrefix != "" && overlaps(prefix, c.PersonalKeyPrefix):
 		return fmt.Sprintf("%q overlaps the personal keys, whose prefix is %q", prefix, c.PersonalKeyPrefix)
+	case slices.ContainsFunc(c.NamespaceTable().PersonalPrefixes(), func(personal string) bool { return overlaps(prefix, personal) }):
+		return fmt.Sprintf("%q overlaps the personal keys of a namespace with inbox = true", prefix)
 	}
 	return ""
 }

@@ -37,6 +37,7 @@ type Namespace struct {
 	Hooks      Hooks
 
 	HidesHistory, HidesMembers *bool
+	IsInbox, RequiresOwner     *bool
 
 	KeepsPresence *bool
 	JoinLeave     *JoinLeave

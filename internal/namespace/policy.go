@@ -3,6 +3,7 @@ package namespace
 import (
 	"cmp"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,14 @@ type Policy struct {
 	Markers    Markers
 	Resume     Resume
 	Hooks      Hooks
+
+	// IsInbox means that each message is a notification of its own, which wakes a user even if a
+	// device has received it.
+	IsInbox bool
+	// PersonalPrefix is the key's shortest prefix that ends in "#" and is an inbox. The rest of the
+	// key is one user's ID. It is empty if the key has no such prefix.
+	PersonalPrefix string
+	RequiresOwner  bool // keys that are not reserved for any user are refused
 
 	HidesHistory bool // requests for the history are answered as not available
 	HidesMembers bool // the same for the list of members; joins and leaves are not affected
@@ -112,6 +121,8 @@ func (p *Policy) apply(n *Namespace) {
 	p.Hooks.Subscribe = cmp.Or(n.Hooks.Subscribe, p.Hooks.Subscribe)
 	p.Hooks.Publish = cmp.Or(n.Hooks.Publish, p.Hooks.Publish)
 	p.Hooks.SubRefresh = cmp.Or(n.Hooks.SubRefresh, p.Hooks.SubRefresh)
+	p.applyInbox(n)
+	override(&p.RequiresOwner, n.RequiresOwner)
 	override(&p.HidesHistory, n.HidesHistory)
 	override(&p.HidesMembers, n.HidesMembers)
 	override(&p.KeepsPresence, n.KeepsPresence)
@@ -137,6 +148,17 @@ func (p *Policy) apply(n *Namespace) {
 	}
 	if n.Expire != nil {
 		p.Expire, p.ExpireFrom = *n.Expire, origin
+	}
+}
+
+func (p *Policy) applyInbox(n *Namespace) {
+	override(&p.IsInbox, n.IsInbox)
+	if p.PersonalPrefix != "" && p.PersonalPrefix != n.Prefix {
+		return // The rest of n.Prefix is a part of a user's ID.
+	}
+	p.PersonalPrefix = ""
+	if p.IsInbox && strings.HasSuffix(n.Prefix, "#") {
+		p.PersonalPrefix = n.Prefix
 	}
 }
 

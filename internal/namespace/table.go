@@ -23,6 +23,8 @@ type Defaults struct {
 type Table struct {
 	entries []entry // sorted by prefix; the first one has the empty prefix
 
+	personalPrefixes []string
+
 	separator string
 	unknown   Policy // for the keys that name a namespace which does not exist
 }
@@ -60,7 +62,25 @@ func New(defaults Defaults, namespaces ...Namespace) *Table {
 		}
 		t.entries[at].apply(&n)
 	}
+	for prefix, policy := range t.All() {
+		if prefix != "" && prefix == policy.PersonalPrefix {
+			t.personalPrefixes = append(t.personalPrefixes, prefix)
+		}
+	}
 	return t
+}
+
+// PersonalPrefixes returns the values of Policy.PersonalPrefix. The caller must not change the slice.
+func (t *Table) PersonalPrefixes() []string {
+	if t == nil {
+		return nil
+	}
+	return t.personalPrefixes
+}
+
+// HasInboxes reports whether any key is an inbox.
+func (t *Table) HasInboxes() bool {
+	return t != nil && slices.ContainsFunc(t.entries, func(e entry) bool { return e.policy.IsInbox })
 }
 
 // unknownPolicy returns the policy of base without any rights for clients.

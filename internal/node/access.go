@@ -23,6 +23,9 @@ func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	}
 }
 
+// checkOwner applies the setting require_owner to a key that is being written.
+func (s *settings) checkOwner(key string) error { return s.access().CheckOwner(key) }
+
 // noteKick invalidates the permissions for a key whose connections are about to be closed.
 func (n *Node) noteKick(ctx context.Context, key string) error {
 	return n.gateway.NoteRemoval(ctx, grant.Removal{Key: key, AllUsers: true})

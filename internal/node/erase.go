@@ -99,15 +99,13 @@ func (n *Node) awaitLocalWork(ctx context.Context, _ struct{}) ([]struct{}, erro
 	return nil, err
 }
 
-// personalKeys returns the keys that belong to user: the personal key, and the channel of a Pusher
-// user. The user may have neither.
+// personalKeys returns the keys that belong to user: the personal keys, and the channel of a Pusher
+// user. The user may have none.
 func (n *Node) personalKeys(user string) (keys []string) {
 	if key := n.settings.pusherApps().UserKey(user); key != "" {
 		keys = append(keys, key)
 	}
-	if prefix := n.settings.config().PersonalKeyPrefix; prefix != "" {
-		keys = append(keys, prefix+user)
-	}
+	keys = append(keys, n.settings.access().PersonalKeys(user)...)
 	return slices.DeleteFunc(keys, func(key string) bool { return message.CheckKey(key, message.MaxKeyBytes) != nil })
 }
 

@@ -51,6 +51,9 @@ func (n *Node) openDevices(cfg *config.Config) (err error) {
 			return n.events.log.Append(ctx, all...) // n.events is opened later
 		}
 	}
+	dc.RenewEnrolments = func(ctx context.Context, user string) error {
+		return n.positions.RenewEnrolments(ctx, user) // n.positions is opened later
+	}
 	n.devices = devices.New(dc)
 	n.devices.RegisterMetrics(n.metrics)
 	n.users.OnRevoke(n.removeDevices)

@@ -20,7 +20,7 @@ func (n *Node) openPositions(cfg *config.Config) {
 			c := n.settings.config()
 			return positions.Limits{Keep: time.Duration(c.PositionsKeep), MaxDevices: c.MaxDevicesPerUser, MaxKeys: c.MaxPositionKeysPerUser}
 		},
-		Devices: n.devices, Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
+		Access: n.settings.access, Devices: n.devices, Quota: n.quota, Now: n.faults.now(), Log: partLogger(n.log, "receipts"),
 	}
 	rc.StartOfDevice = func(ctx context.Context, key string) (int64, error) {
 		return n.access.clients.StartOfDevice(ctx, key) // n.access.clients is opened later

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"strings"
+
 	"gopush/internal/access/readers"
 	"gopush/internal/config"
 	"gopush/internal/namespace"
@@ -12,9 +14,11 @@ func newReaderSettings(cfg *config.Config) readers.Settings {
 		HasUsers: cfg.HasJWT(), PersonalPrefix: cfg.PersonalKeyPrefix, Separator: cfg.NamespaceSeparator, RequiresTokens: cfg.ClientTokens == "required",
 	}
 	for _, n := range cfg.AllNamespaces() {
-		// With a separator, even a namespace without settings makes its keys known.
+		// With a separator, even a namespace without settings makes its keys known. A prefix that
+		// ends in "#" can make its keys personal.
 		rights := readers.Rights{Prefix: n.Prefix, Subscribe: n.Subscribe, History: n.History, IsRule: n.IsRule, Markers: n.Markers, Resume: n.Resume}
-		if rights != (readers.Rights{Prefix: n.Prefix}) || s.Separator != "" {
+		rights.IsInbox, rights.RequiresOwner = n.IsInbox, n.RequiresOwner
+		if rights != (readers.Rights{Prefix: n.Prefix}) || s.Separator != "" || strings.HasSuffix(n.Prefix, "#") {
 			s.Prefixes = append(s.Prefixes, rights)
 		}
 	}

@@ -46,6 +46,11 @@ func DescribeRights(cfg *config.Config) string {
 	if cfg.PersonalKeyPrefix != "" {
 		fmt.Fprintf(&out, "# A key that begins with %q is reserved for the user whose ID follows.\n", cfg.PersonalKeyPrefix)
 	}
+	for _, prefix := range access.Namespaces.PersonalPrefixes() {
+		if prefix != cfg.PersonalKeyPrefix {
+			fmt.Fprintf(&out, "# A key that begins with %q is the inbox of the user whose ID follows.\n", prefix)
+		}
+	}
 	for _, app := range cfg.Pusher {
 		fmt.Fprintf(&out, "# Pusher clients ignore this table. Anybody can read the public channels that begin with %q.\n", app.KeyPrefix())
 	}

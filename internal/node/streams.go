@@ -17,6 +17,7 @@ func (n *Node) openStreams(cfg *config.Config) {
 	}
 	scheduler := n.newStreamScheduler(cfg)
 	sc.Schedule = scheduler.Add
+	sc.CheckKey = n.settings.checkOwner
 	sc.IgnoresNotes = func() bool { return len(peers.BeforeVersion6(n.peers())) > 0 }
 	service := streams.New(sc)
 	n.streamService = service

@@ -3,7 +3,7 @@
 
 self.addEventListener("push", (event) => {
   // The member "msg" is missing if the message is too large for a notification.
-  const { key, id, msg } = event.data.json();
+  const { key, id, msg, tag = key } = event.data.json();
   const {
     title = "New message",
     body,
@@ -12,11 +12,11 @@ self.addEventListener("push", (event) => {
     url,
   } = typeof msg === "string" ? { text: msg } : (msg ?? {});
   // Safari withdraws the permission unless every push shows a notification. The tag makes the
-  // notification replace the previous one of its key.
+  // notification replace the previous one of its key, or in an inbox, of its message.
   const options = {
     body: text,
     icon: ownURL(icon),
-    tag: key,
+    tag,
     renotify: true,
     data: { key, id, url: ownURL(url) },
   };

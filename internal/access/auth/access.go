@@ -73,6 +73,7 @@ type Access struct {
 	Sealed   string // a key that no client may use, whatever its token says; may be empty
 	// PersonalPrefix precedes a user's ID in the user's personal key. It is empty if there are no
 	// personal keys. Such a key is reserved for its user, and for clients with a token for it.
+	// Namespaces can add further personal keys, to which the server does not subscribe clients.
 	PersonalPrefix string
 	Apps           Apps // may be nil
 
@@ -96,7 +97,7 @@ func (a *Access) Decide(r Request) Verdict {
 		return NeedsToken
 	}
 	marker := unmarked
-	switch owner, isPersonal := a.ownerOf(r.Key); {
+	switch owner, isPersonal := a.OwnerOf(r.Key); {
 	case policy.Markers != namespace.MarkersDefault:
 		if isPersonal && (owner != r.User || owner == "") && r.Action != Publish && r.Proof != message.TokenProof {
 			return NeedsToken
@@ -135,13 +136,16 @@ func (r Request) meetsSubscriberClass(class namespace.Class) bool {
 	return true
 }
 
-// CheckKey returns ErrNamespace or ErrKeyPattern if no client may ask for key, whatever its rights.
+// CheckKey returns ErrNamespace, ErrKeyPattern or ErrNoOwner if no client may ask for key, whatever
+// its rights.
 func (a *Access) CheckKey(key string) error {
 	switch policy := a.Namespaces.For(key); {
 	case policy.IsUnknown:
 		return ErrNamespace
 	case !a.matchesPattern(key, policy):
 		return ErrKeyPattern
+	case a.LacksOwner(key):
+		return ErrNoOwner
 	}
 	return nil
 }
@@ -171,7 +175,7 @@ func (a *Access) MayResume(r Request, isRequested bool, override *bool) bool {
 // therefore considers the setting "rules", and the personal key to which the node itself subscribes
 // a client.
 func (a *Access) DecideAnyProtocol(r Request) Verdict {
-	if owner, _ := a.ownerOf(r.Key); owner == r.User && owner != "" && r.Proof == message.IdentityProof && !a.IsSealed(r.Key) {
+	if a.isSubscribedByServer(r) && r.Proof == message.IdentityProof && !a.IsSealed(r.Key) {
 		return Allowed
 	}
 	verdict := a.Decide(r)
@@ -180,7 +184,9 @@ func (a *Access) DecideAnyProtocol(r Request) Verdict {
 }
 
 // HasOpenHistory reports whether /1/msg/get needs no token for key.
-func (a *Access) HasOpenHistory(key string) bool { return a.OpenHistory && a.IsDefault(key) }
+func (a *Access) HasOpenHistory(key string) bool {
+	return a.OpenHistory && a.IsDefault(key) && !a.LacksOwner(key)
+}
 
 // holdsKey reports whether the client belongs to the class namespace.Token. A client that the
 // backend's hook has admitted as a subscriber also belongs to that class, for all actions except
@@ -191,21 +197,13 @@ func (r Request) holdsKey() bool {
 
 // IsSealed reports whether key is closed to all clients, even to those that the server subscribes.
 func (a *Access) IsSealed(key string) bool {
-	return key == a.Sealed && key != "" || a.Namespaces.IsUnknown(key)
-}
-
-// ownerOf returns the user whose personal key is key, and reports whether key is a personal key.
-func (a *Access) ownerOf(key string) (user string, isPersonal bool) {
-	if a.PersonalPrefix == "" {
-		return "", false
-	}
-	return strings.CutPrefix(key, a.PersonalPrefix)
+	return key == a.Sealed && key != "" || a.Namespaces.IsUnknown(key) || a.LacksOwner(key)
 }
 
 // ReservedFor returns the users for whom key is reserved: the owner of a personal key, or the users
 // after the marker "#". It returns nil for any other key.
 func (a *Access) ReservedFor(key string) []string {
-	if owner, isPersonal := a.ownerOf(key); isPersonal {
+	if owner, isPersonal := a.OwnerOf(key); isPersonal {
 		return []string{owner}
 	}
 	if at := strings.LastIndexByte(key, usersMarker); at >= 0 && a.hasUsersMarker(key) {
@@ -221,7 +219,7 @@ func (a *Access) hasUsersMarker(key string) bool {
 }
 
 func (a *Access) isPersonal(key string) bool {
-	_, isPersonal := a.ownerOf(key)
+	_, isPersonal := a.OwnerOf(key)
 	return isPersonal
 }
 

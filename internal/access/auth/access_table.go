@@ -138,7 +138,7 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
 // key in any way. It ignores the Action of r.
 func (a *Access) decideRead(r Request) Verdict {
-	if owner, isPersonal := a.ownerOf(r.Key); isPersonal && owner == r.User && r.WithRules && a.MayResume(r, false, nil) {
+	if a.isSubscribedByServer(r) && r.WithRules && a.MayResume(r, false, nil) {
 		return Allowed // The server subscribes the client, whatever the namespace says.
 	}
 	subscribe, history := r, r

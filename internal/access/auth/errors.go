@@ -37,6 +37,7 @@ var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the set
 var (
 	ErrNamespace  = withDetail(ErrNotAllowed, "the namespace does not exist")
 	ErrKeyPattern = withDetail(ErrNotAllowed, "the key does not match key_pattern")
+	ErrNoOwner    = withDetail(ErrNotAllowed, "%s", noOwnerText)
 	ErrResume     = withDetail(ErrNotAllowed, "the setting resume does not let this client read missed messages; subscribe without a position and a device")
 )
 

@@ -54,7 +54,7 @@ func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
 	case verdict == auth.AskBackend:
 		return grant.Grant{}, ErrAsk
 	case verdict != auth.Allowed:
-		return grant.Grant{}, verdict.Err()
+		return grant.Grant{}, a.Access().Refusal(c.Key, verdict)
 	case c.Need&grant.Resume != 0 && !a.MayResume(c):
 		return grant.Grant{}, auth.ErrResume
 	}

@@ -47,6 +47,9 @@ type Rights struct {
 	IsRule    bool              `json:"is_rule,omitzero"`
 	Markers   namespace.Markers `json:"markers,omitzero"`
 	Resume    namespace.Resume  `json:"resume,omitzero"`
+
+	IsInbox       *bool `json:"inbox,omitzero"`
+	RequiresOwner *bool `json:"require_owner,omitzero"`
 }
 
 // readersSet is the set of the one item that holds the Settings of the node that has started
@@ -62,7 +65,10 @@ func NewLog(initial Settings, items store.Items, log *slog.Logger) *Log {
 func (s Settings) access() *auth.Access {
 	var all []namespace.Namespace
 	for _, p := range s.Prefixes {
-		all = append(all, namespace.Namespace{Prefix: p.Prefix, Subscribe: p.Subscribe, History: p.History, IsRule: p.IsRule, Markers: p.Markers, Resume: p.Resume})
+		all = append(all, namespace.Namespace{
+			Prefix: p.Prefix, Subscribe: p.Subscribe, History: p.History, IsRule: p.IsRule, Markers: p.Markers, Resume: p.Resume,
+			IsInbox: p.IsInbox, RequiresOwner: p.RequiresOwner,
+		})
 	}
 	return &auth.Access{
 		Namespaces: namespace.New(namespace.Defaults{Separator: s.Separator}, all...), OpenByDefault: !s.NeedsToken, IgnoreMarkers: s.IgnoreMarkers,

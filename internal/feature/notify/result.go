@@ -47,6 +47,7 @@ type Result struct {
 	Reason    string `json:",omitempty"` // the receiver's own words for a failure; Error contains them too
 	IsRetried bool   `json:",omitempty"` // the node has planned another attempt
 	IsRemoved bool   `json:",omitempty"` // the node has removed the subscription
+	IsPaused  bool   `json:",omitempty"` // the device gets no requests for a while
 	IsPhone   bool   `json:",omitempty"` // Receiver is the name of an app
 	Remedy    string `json:",omitempty"` // what the operator should probably do
 

@@ -9,9 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/access/quota"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
+	"gopush/internal/namespace"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
@@ -37,8 +39,10 @@ func newFixture(t *testing.T) *fixture {
 	f.memory = memory.New(memory.Config{Now: f.now})
 	t.Cleanup(func() { f.memory.Close() })
 	f.Store = f.memory
+	access := &auth.Access{Namespaces: namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "news", IsInbox: new(true)})}
 	f.service = New(Config{
-		Nodes: peers.Single{Name: "n1"}, Store: f, StoreTimeout: time.Minute, Now: f.now,
+		Access: func() *auth.Access { return access },
+		Nodes:  peers.Single{Name: "n1"}, Store: f, StoreTimeout: time.Minute, Now: f.now,
 		Limits:    func() Limits { return Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4} },
 		HighWater: func(string) int64 { return f.highWater.Load() },
 		Quota:     fakeQuota{&f.isFull},

@@ -12,6 +12,7 @@ import (
 
 // This file reads the positions for a page of wake-ups or notifications in one round trip. Call Sync
 // first, so that the results include the positions that wait to be written.
+// In an inbox, a delivery prevents no wake-up, so the position of a device counts as 0 here.
 
 // UserPosition is the highest of a user's positions in a key: those of the devices, and the read
 // marker. An empty User stands for all tokens without a user together.
@@ -50,6 +51,7 @@ func (s *Service) Users(ctx context.Context, queries []UserQuery) ([]UserPage, e
 	pages := make([]UserPage, len(queries))
 	for i, items := range found {
 		p := &pages[i]
+		s.discountDeliveries(queries[i].Key, items)
 		p.Users = appendHighest(nil, items)
 		switch last := len(p.Users) - 1; {
 		case len(items) < queries[i].Limit:
@@ -61,6 +63,18 @@ func (s *Service) Users(ctx context.Context, queries []UserQuery) ([]UserPage, e
 		}
 	}
 	return pages, nil
+}
+
+// discountDeliveries sets the positions of the devices among items to 0 if key is an inbox.
+func (s *Service) discountDeliveries(key string, items []store.Item) {
+	if !s.cfg.isInbox(key) {
+		return
+	}
+	for i := range items {
+		if h, _ := parseName(items[i].Name); !h.IsReadMarker() {
+			items[i].Version = 0
+		}
+	}
 }
 
 func appendHighest(users []UserPosition, items []store.Item) []UserPosition {
@@ -99,6 +113,7 @@ func (s *Service) HighestOf(ctx context.Context, owners []Owner) ([]int64, error
 	}
 	highest := slices.Repeat([]int64{None}, len(owners))
 	for i, items := range found {
+		s.discountDeliveries(owners[i].Key, items)
 		for _, it := range items {
 			highest[i] = max(highest[i], it.Version)
 		}

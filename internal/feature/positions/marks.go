@@ -193,6 +193,9 @@ func (s *Service) VisitMarks(ctx context.Context, key string, receipts []Receipt
 func (r *registry) saveMarks(ctx context.Context, at slot, marker position, marks Marks) error {
 	now := r.cfg.Now()
 	items := marks.items(at, now.Add(r.cfg.Limits().Keep))
+	if marks.IsMutedForEver() && at.holder.User != "" && r.cfg.isInbox(at.key) {
+		items = withLastingMute(items, at, now)
+	}
 	for i := range items {
 		r.cfg.Quota.Charge(at.payer(), quota.Item(quota.Positions, at.key, &items[i]))
 	}

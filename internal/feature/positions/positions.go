@@ -59,6 +59,8 @@ type Config struct {
 	Store        Store
 	StoreTimeout time.Duration
 	Limits       func() Limits
+	// Access returns the rules that say which keys are inboxes. If it is nil, none is.
+	Access func() *auth.Access
 
 	// HighWater returns an upper bound for the IDs of the messages of key that this node has
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
@@ -108,6 +110,10 @@ type Service struct {
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Access == nil {
+		access := new(auth.Access)
+		cfg.Access = func() *auth.Access { return access }
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -187,7 +193,7 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 		}
 	}
 	s.renew(at, owned)
-	if marker, ok := owned[at.owner()]; ok && s.isStale(marker) {
+	if marker, ok := owned[at.owner()]; ok && s.isStale(slot{at.key, at.owner()}, marker) {
 		_, _ = s.Load(ctx, g, at.owner()) // This renews the marks, which can also be done later.
 	}
 	return current.id, nil
@@ -246,15 +252,15 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 // that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
 	for h, r := range owned {
-		if (h == at.holder || h.IsReadMarker()) && s.isStale(r) {
+		if (h == at.holder || h.IsReadMarker()) && s.isStale(slot{at.key, h}, r) {
 			s.writer.add(slot{at.key, h}, r.position)
 		}
 	}
 }
 
 // isStale reports whether a stored position is due for renewal.
-func (s *Service) isStale(r record) bool {
-	keep := s.cfg.Limits().Keep
+func (s *Service) isStale(at slot, r record) bool {
+	keep := s.cfg.keepOf(at)
 	return r.expires.Before(s.cfg.Now().Add(keep - min(keep/16, time.Hour)))
 }
 

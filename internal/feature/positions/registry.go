@@ -93,11 +93,12 @@ func recordsOf(items []store.Item) map[message.Holder]record {
 // checkPeriod later, because the position may be renewed for that long without renewing the second
 // item. Both are charged to the position's user or token.
 func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.Time) []store.Item {
-	expires, first := now.Add(r.cfg.Limits().Keep), len(dst)
+	first := len(dst)
 	if user := at.holder.User; user != "" {
+		expires := now.Add(r.cfg.keepOf(slot{at.key, at.owner()})) // No device outlasts the read marker.
 		dst = append(dst, store.Item{Set: userSet(user), Name: at.key, Version: now.UnixMicro(), Expires: expires.Add(checkPeriod)})
 	}
-	dst = append(dst, newItem(at, p, expires))
+	dst = append(dst, newItem(at, p, now.Add(r.cfg.keepOf(at))))
 	for i := first; i < len(dst); i++ {
 		r.cfg.Quota.Charge(at.payer(), quota.Item(quota.Positions, at.key, &dst[i]))
 	}
@@ -162,7 +163,9 @@ func (r *registry) limitKeys(ctx context.Context, at slot) error {
 		return err
 	}
 	keys = slices.DeleteFunc(keys, func(it store.Item) bool { return it.Name == at.key })
-	slices.SortFunc(keys, func(a, b store.Item) int { return cmp.Compare(a.Version, b.Version) })
+	slices.SortFunc(keys, func(a, b store.Item) int {
+		return cmp.Or(cmp.Compare(r.evictionRank(a.Name), r.evictionRank(b.Name)), cmp.Compare(a.Version, b.Version))
+	})
 	// Remove a few more keys than necessary, so that not every new key requires listing them all.
 	// Remove at most maxAtOnce keys, which bounds the work after the limit was lowered.
 	const maxAtOnce = 64
@@ -172,6 +175,10 @@ func (r *registry) limitKeys(ctx context.Context, at slot) error {
 		if r.stats.evicted.Add(int64(n)); err != nil {
 			return err
 		}
+	}
+	for _, it := range oldest {
+		it.Set = mutedSet(at.holder.User)
+		oldest = append(oldest, it)
 	}
 	return r.cfg.Store.DeleteItems(ctx, oldest)
 }

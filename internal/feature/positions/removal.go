@@ -61,14 +61,15 @@ func (s *Service) Erase(ctx context.Context, user string) (deleted int, missing 
 	if missing, err = s.stopWrites(ctx, "", user); err != nil {
 		return 0, nil, err
 	}
-	index, err := s.listKeys(ctx, user)
+	index, err := s.listKeysAndMutes(ctx, user)
 	if err != nil {
 		return 0, nil, err
 	}
 	var count atomic.Int64
 	for page := range slices.Chunk(index, batchSize) {
-		err := parallel.Each(len(page), maxStoreCalls, func(i int) error {
-			n, err := s.Forget(ctx, page[i].Name, user)
+		keys := distinctNames(page)
+		err := parallel.Each(len(keys), maxStoreCalls, func(i int) error {
+			n, err := s.Forget(ctx, keys[i], user)
 			count.Add(int64(n))
 			return err
 		})
@@ -82,14 +83,19 @@ func (s *Service) Erase(ctx context.Context, user string) (deleted int, missing 
 	return int(count.Load()), missing, nil
 }
 
-// KeysOf returns the keys in which user has positions, and some in which the user had positions.
+// KeysOf returns the keys in which user has positions or mutes, and some in which the user had them.
 func (s *Service) KeysOf(ctx context.Context, user string) ([]string, error) {
-	index, err := s.listKeys(ctx, user)
+	index, err := s.listKeysAndMutes(ctx, user)
+	return distinctNames(index), err
+}
+
+func distinctNames(index []store.Item) []string {
 	keys := make([]string, len(index))
 	for i := range index {
 		keys[i] = index[i].Name
 	}
-	return keys, err
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // KeptUntil returns a time at which all present positions of user have expired, unless they are

@@ -257,12 +257,12 @@ func (w *writer) requeue(batch []update) {
 
 // write writes positions that are known to be registered.
 func (w *writer) write(ctx context.Context, batch []update) error {
-	items, now, keep := make([]store.Item, len(batch)), w.cfg.Now(), w.cfg.Limits().Keep
+	items, now := make([]store.Item, len(batch)), w.cfg.Now()
 	for i, u := range batch {
 		if u.holder.IsTemporary() {
 			items[i] = newTemporaryItem(u.slot, u.id, now)
 		} else {
-			items[i] = newItem(u.slot, u.position, now.Add(keep))
+			items[i] = newItem(u.slot, u.position, now.Add(w.cfg.keepOf(u.slot)))
 		}
 	}
 	return w.cfg.Store.PutItems(ctx, items)

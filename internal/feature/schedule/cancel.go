@@ -12,14 +12,18 @@ import (
 
 // Cancel cancels the key's scheduled push of that name, or all of them if the name is empty. It
 // returns how many it has cancelled. These pushes are never stored. Cancel works in a full store.
-func (s *Service) Cancel(ctx context.Context, key, name string) (total int, err error) {
+func (s *Service) Cancel(ctx context.Context, key, name string) (int, error) {
+	return s.cancelWithReason(ctx, key, name, "")
+}
+
+func (s *Service) cancelWithReason(ctx context.Context, key, name, reason string) (total int, err error) {
 	// The jobs in the store are cancelled even if the outbox fails.
 	var outboxErr error
 	if s.cfg.CancelInOutbox != nil {
 		total, outboxErr = s.cfg.CancelInOutbox(ctx, key, name)
 	}
 	err = s.eachPage(ctx, spanOf(key, name), func(jobs []*job) error {
-		n, err := s.cancelJobs(ctx, jobs)
+		n, err := s.cancelJobs(ctx, jobs, reason)
 		total += n
 		return err
 	})
@@ -37,7 +41,7 @@ func (s *Service) cancelOnce(ctx context.Context, p *message.Push) error {
 		// Reading the request after the jobs also covers a first attempt that has just ended.
 		found, err := s.cfg.Items.GetItems(ctx, requestSet, []string{request.Name})
 		if err == nil && found[0] == nil {
-			_, err = s.cancelJobs(ctx, jobs)
+			_, err = s.cancelJobs(ctx, jobs, "")
 		}
 		return err
 	})
@@ -48,7 +52,7 @@ func (s *Service) cancelOnce(ctx context.Context, p *message.Push) error {
 }
 
 // cancelJobs cancels and deletes the jobs that have not fired, and returns their number.
-func (s *Service) cancelJobs(ctx context.Context, jobs []*job) (n int, err error) {
+func (s *Service) cancelJobs(ctx context.Context, jobs []*job, reason string) (n int, err error) {
 	outcomes, isNew := make([]store.Item, len(jobs)), make([]bool, len(jobs))
 	err = parallel.Each(len(jobs), maxCalls, func(i int) (err error) {
 		outcomes[i], isNew[i], err = s.cfg.Items.CreateItem(store.WithReserve(ctx), s.outcome(jobs[i].id, cancelled))
@@ -67,6 +71,7 @@ func (s *Service) cancelJobs(ctx context.Context, jobs []*job) (n int, err error
 		}
 	}
 	s.Stats.Cancelled.Add(int64(n))
+	s.noteCancellations(ctx, ended, reason)
 	return n, unknownOutcome(s.remove(ctx, ended, entriesOf(ended)))
 }
 
@@ -77,10 +82,14 @@ func (s *Service) EraseUser(ctx context.Context, user string, personalKeys []str
 	for _, key := range personalKeys {
 		spans = append(spans, spanOf(key, ""))
 	}
-	isShared := func(j *job) bool {
-		return !slices.Contains(personalKeys, j.Key) && !slices.Equal(slices.Compact(reservedFor(j.Key)), []string{user})
+	isOwn := func(key string) bool {
+		return slices.Contains(personalKeys, key) || slices.Equal(slices.Compact(reservedFor(key)), []string{user})
 	}
+	isShared := func(j *job) bool { return !isOwn(j.Key) }
 	for _, names := range spans {
+		if err := s.eraseCancellations(ctx, names, isOwn); err != nil {
+			return err
+		}
 		if err := s.eachPage(ctx, names, func(jobs []*job) error { return s.erase(ctx, slices.DeleteFunc(jobs, isShared)) }); err != nil {
 			return err
 		}

@@ -69,6 +69,6 @@ func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) error {
 
 // cancelFor has no timeout but those of the store's calls, because a key may have any number of jobs.
 func (s *Service) cancelFor(r *http.Request, key, name string) (any, error) {
-	n, err := s.Cancel(context.WithoutCancel(r.Context()), key, name)
+	n, err := s.cancelWithReason(context.WithoutCancel(r.Context()), key, name, r.URL.Query().Get("reason"))
 	return map[string]int{"cancelled": n}, err
 }

@@ -45,6 +45,9 @@ type Store interface {
 
 // Config configures a Service. Only Store and Publish are required.
 type Config struct {
+	// CheckKey returns an error if a key must not become a stream. It may be nil.
+	CheckKey func(key string) error
+
 	Store Store
 	// Publish sends pushes to the owners of their keys. The hub of each node must pass the requests
 	// for streams to that node's Service; see channel.Hub.SetStreams.
@@ -91,6 +94,11 @@ func New(cfg Config) *Service {
 func (s *Service) Create(ctx context.Context, key string, c Create) (Result, error) {
 	if err := cmp.Or(message.CheckKey(key, message.MaxKeyBytes), s.checkNodes()); err != nil {
 		return Result{}, err
+	}
+	if s.cfg.CheckKey != nil {
+		if err := s.cfg.CheckKey(key); err != nil {
+			return Result{}, err
+		}
 	}
 	if c.Fork != nil {
 		return s.createFork(ctx, key, c)

@@ -52,6 +52,14 @@ func (s *Service) Banned(ctx context.Context, users []string) (banned []string, 
 	return banned, nil
 }
 
+// RevokedAt returns when the tokens of user were last revoked, or the zero time. It does no I/O.
+func (s *Service) RevokedAt(user string) time.Time {
+	if t, ok := s.revocations.get(user); ok {
+		return time.UnixMilli(t.version())
+	}
+	return time.Time{}
+}
+
 // appendBanned appends the users of those revocations for which the store knows of no return.
 func (s *Service) appendBanned(ctx context.Context, banned []string, revoked []revocation) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)

@@ -4,6 +4,8 @@
 // for it, and those for whom it is reserved if they have a phone. A member is not woken while banned, or
 // for a message that the member has acknowledged, seen, marked or muted.
 //
+// The owner of a personal inbox is always a member. In any inbox, only the read marker acknowledges.
+//
 // Package wake asks for the members when a deadline is due (members.go). Package send asks again before
 // each request whether the device may still be notified (recheck.go and access.go). The methods take
 // whole pages, and limit the time of each call of the store themselves.

@@ -82,7 +82,7 @@ func (a *Audience) List(ctx context.Context, queries []Query) ([]Page, error) {
 	return pages, a.complete(ctx, keys, pages)
 }
 
-// complete adds the owners with phones to the pages that are not partial, and sets Page.Banned.
+// complete adds the owners who are members to the pages that are not partial, and sets Page.Banned.
 func (a *Audience) complete(ctx context.Context, keys []string, pages []Page) error {
 	if err := a.addOwners(ctx, keys, pages); err != nil {
 		return err
@@ -109,6 +109,9 @@ func (a *Audience) addOwners(ctx context.Context, keys []string, pages []Page) e
 	var pageOfUser []int
 	for i := range pages {
 		for _, user := range pages[i].Owners {
+			if !pages[i].IsPartial && a.cfg.Authority.Access().IsPersonalInbox(keys[i]) {
+				pages[i].add(user, 0)
+			}
 			if _, isMember := pages[i].Members[user]; !isMember && !pages[i].IsPartial && a.cfg.Devices.IsOn() {
 				users, pageOfUser = append(users, user), append(pageOfUser, i)
 			}

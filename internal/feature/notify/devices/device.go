@@ -97,3 +97,11 @@ func (s *Device) shortToken() string {
 	}
 	return "…" + s.Endpoint[len(s.Endpoint)-min(len(s.Endpoint)/4, 6):]
 }
+
+// Label names the device for operators, such as "the phone …a1b2c3 (ios)". It has no secret.
+func (s *Device) Label() string {
+	if s.App == "" {
+		return "the browser at " + s.Host()
+	}
+	return "the phone " + s.shortToken() + " (" + s.App + ")"
+}

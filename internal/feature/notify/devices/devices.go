@@ -51,6 +51,8 @@ type Config struct {
 	// AppendEvents is events.Log.Append, or nil if events are off.
 	AppendEvents func(ctx context.Context, events ...events.Event) error
 	Errors       *notify.ErrorLog
+	// RenewEnrolments is called before a phone of user is stored. It may be nil.
+	RenewEnrolments func(ctx context.Context, user string) error
 }
 
 // Service registers and removes devices. It is safe for concurrent use.
@@ -68,6 +70,9 @@ type Service struct {
 
 // New returns a Service without apps.
 func New(cfg Config) *Service {
+	if cfg.RenewEnrolments == nil {
+		cfg.RenewEnrolments = func(context.Context, string) error { return nil }
+	}
 	s := &Service{cfg: cfg}
 	s.apps.Store(new([]*provider.App))
 	s.registry = registry{

@@ -90,7 +90,7 @@ func (s *Service) readMembership(ctx context.Context, key, user string) (Members
 
 // memberItem returns an item that outlasts the present phones and positions.
 func (s *Service) memberItem(name string, version int64) store.Item {
-	return store.Item{Set: phoneSet, Name: name, Version: version, Expires: time.Now().Add(phoneKeep + s.cfg.Settings().PositionsKeep)}
+	return store.Item{Set: phoneSet, Name: name, Version: version, Expires: time.Now().Add(PhoneKeep + s.cfg.Settings().PositionsKeep)}
 }
 
 // endMembership ends the notifications of key for the phones of user. One of the two may be empty,

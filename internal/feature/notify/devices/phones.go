@@ -30,8 +30,8 @@ import (
 const phoneSet = "phones"
 
 const (
-	// phoneKeep is how long a registration lasts. FCM also forgets a phone after this time.
-	phoneKeep = 270 * 24 * time.Hour
+	// PhoneKeep is how long a registration lasts. FCM also forgets a phone after this time.
+	PhoneKeep = 270 * 24 * time.Hour
 	// maxPhones limits the phones of one user. A further phone replaces the oldest.
 	maxPhones = 20
 	// maxStoreCalls limits the concurrent calls of the store for one batch of users.
@@ -123,7 +123,7 @@ func (r registry) phonesOf(ctx context.Context, users ...string) (phones []*Devi
 // registered, it returns that rival instead.
 func (r registry) putPhone(ctx context.Context, p, old *Device) (rival *Device, err error) {
 	now := time.Now()
-	p.Renewed, p.expires, p.Secret = now.UnixMilli(), now.Add(phoneKeep).Truncate(time.Millisecond), rand.Text()
+	p.Renewed, p.expires, p.Secret = now.UnixMilli(), now.Add(PhoneKeep).Truncate(time.Millisecond), rand.Text()
 	if old != nil {
 		p.Renewed = max(p.Renewed, old.Renewed+1) // Another node's clock may be ahead.
 	}

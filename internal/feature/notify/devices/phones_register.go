@@ -18,6 +18,9 @@ import (
 
 // registerPhone stores or renews p. It takes the token away from any other user.
 func (s *Service) registerPhone(ctx context.Context, p *Device) error {
+	if err := s.cfg.RenewEnrolments(ctx, p.Credential.User); err != nil {
+		return err
+	}
 	old, err := s.registry.getPhone(ctx, p.ID.Hash())
 	if err != nil {
 		return err
@@ -67,6 +70,9 @@ func (s *Service) importPhone(ctx context.Context, p *Device) (bool, error) {
 	}
 	if others, err := s.registry.phonesOf(ctx, p.Credential.User); len(others) >= maxPhones || err != nil {
 		return false, cmp.Or(err, errTooManyPhones)
+	}
+	if err := s.cfg.RenewEnrolments(ctx, p.Credential.User); err != nil {
+		return false, err
 	}
 	p.IsImported = true
 	rival, err := s.registry.putPhone(ctx, p, nil)

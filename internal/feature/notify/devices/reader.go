@@ -34,6 +34,12 @@ func (r *Reader) PhonesOf(ctx context.Context, users []string) (map[string][]*De
 	return byUser, nil
 }
 
+// HadPhone reports whether user has registered a phone within PhoneKeep, even if it is gone.
+func (r *Reader) HadPhone(ctx context.Context, user string) (bool, error) {
+	found, err := r.items.GetItems(ctx, phoneSet, []string{"u" + UserID(user)})
+	return err == nil && found[0] != nil, err
+}
+
 // A BrowserQuery selects subscriptions of a key.
 type BrowserQuery struct {
 	Key   string

@@ -84,6 +84,18 @@ func (n *Notification) CollapseID() string {
 	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(subject)))
 }
 
+// SubjectOf returns a text that all versions of m have in common, and that no other message has.
+func SubjectOf(m *message.Message) string {
+	return (&Notification{Message: m, IsSeparate: true}).CollapseID()
+}
+
+// Headline returns the title that a phone shows for m, or else the start of its text.
+func Headline(m *message.Message) string {
+	c := content{data: object{}}
+	c.readPayload(m)
+	return strings.Clone(cut(cmp.Or(c.title, c.body), shortTitleBytes))
+}
+
 // readPayload sets the title, the body and the link. A payload that is plain text is the body.
 func (c *content) readPayload(m *message.Message) {
 	if m.Form != message.Fields && !utf8.Valid(m.Payload) {

@@ -125,7 +125,9 @@ func (a *attempt) awaitPause(until time.Time) {
 		return
 	}
 	if a.Failures == 0 {
-		a.addResult(provider.Unsent(fmt.Errorf("after an earlier failure, the phone gets no requests until %s", until.UTC().Format(time.RFC3339))))
+		answer := provider.Unsent(fmt.Errorf("after an earlier failure, the phone gets no requests until %s", until.UTC().Format(time.RFC3339)))
+		answer.RetryAfter = time.Until(until)
+		a.addResult(answer)
 	}
 	a.lookAgainWithin(time.Until(until))
 }
@@ -153,7 +155,7 @@ func (s *Service) appendResult(items []store.Item, d *delivery, answer provider.
 	r := notify.Result{
 		User: d.device.Credential.User, Target: string(d.Device), Time: time.Now(), Keep: cmp.Or(d.Keep, notify.Retention),
 		Status: answer.Status, Reason: answer.Reason, IsRetried: answer.Outcome == provider.Failed, IsRemoved: isRemoved,
-		IsPhone: d.device.App != "",
+		IsPhone: d.device.App != "", IsPaused: answer.RetryAfter > 0 && !answer.IsForThisOnly,
 	}
 	if r.IsPhone {
 		r.Receiver, r.Remedy = d.device.App, answer.Remedy

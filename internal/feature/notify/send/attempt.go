@@ -114,6 +114,7 @@ func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider
 	a.shown, a.Expires = m.ID, m.Expires
 	n := a.queue.newNotification(a.device, &m)
 	n.IsShort = a.IsShort
+	n.IsSeparate = a.Subject != ""
 	isTooLarge := len(m.Payload) > maxAppPayload
 	if a.device.App == "" { // A browser gets the whole payload, or none of it.
 		isTooLarge = a.IsShort || len(m.Payload) > webpush.MaxPayloadBytes

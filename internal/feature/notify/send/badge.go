@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -23,10 +22,10 @@ const (
 	badgeKeep = 24 * time.Hour
 )
 
-// NoteRead updates the badges on the phones of user, if key is the user's personal key. Call it on
+// NoteRead updates the badges on the phones of user, if key is a personal key of user. Call it on
 // every node. It does not block.
 func (s *Service) NoteRead(key, user string) {
-	if key == s.personalKey(user) && s.cfg.Nodes.Leads(events.Key) {
+	if owner, _ := s.cfg.Access().OwnerOf(key); owner == user && s.cfg.Nodes.Leads(events.Key) {
 		s.UpdateBadges(key)
 	}
 }
@@ -34,8 +33,7 @@ func (s *Service) NoteRead(key, user string) {
 // UpdateBadges updates the badges of the user whose personal key is key, if there is such a user.
 // Call it on one node. It does not block.
 func (s *Service) UpdateBadges(key string) {
-	prefix := s.personalKey("")
-	if user, ok := strings.CutPrefix(key, prefix); ok && prefix != "" && user != "" && slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
+	if user, _ := s.cfg.Access().OwnerOf(key); user != "" && slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
 		select {
 		case s.staleBadges <- user:
 		default:
@@ -44,14 +42,6 @@ func (s *Service) UpdateBadges(key string) {
 }
 
 func hasBadge(app *provider.App) bool { return app != nil && app.Badge }
-
-// personalKey returns the personal key of user, or "" if there are no personal keys.
-func (s *Service) personalKey(user string) string {
-	if prefix := s.cfg.Access().PersonalPrefix; prefix != "" {
-		return prefix + user
-	}
-	return ""
-}
 
 // runBadges queues jobs for the users of UpdateBadges, until ctx ends.
 func (s *Service) runBadges(ctx context.Context) {
@@ -74,26 +64,36 @@ func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
 	now := time.Now()
 	var orders []order
 	for _, user := range slices.Compact(users) {
+		keys := s.cfg.Access().PersonalKeys(user)
+		if len(keys) == 0 { // A reload has removed them.
+			continue
+		}
 		orders = append(orders, order{user: user, job: &job{
-			Key: s.personalKey(user), IsBadge: true, span: span{First: message.IDAt(now)},
+			Key: keys[0], IsBadge: true, span: span{First: message.IDAt(now)},
 			Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep), IsBulk: len(users) >= message.BulkPushes,
 		}})
 	}
 	return s.enqueueOrders(ctx, orders)
 }
 
-// readBadge returns the number of unread messages in the personal key of the phone's user, or nil if
+// readBadge returns the number of unread messages in the personal keys of the phone's user, or nil if
 // the phone gets no badge.
-func (a *attempt) readBadge(ctx context.Context) (*int, error) {
-	key := a.queue.personalKey(a.device.Credential.User)
-	if key == "" || !hasBadge(a.queue.app()) {
+func (a *attempt) readBadge(ctx context.Context) (total *int, _ error) {
+	if !hasBadge(a.queue.app()) {
 		return nil, nil
 	}
-	unread, err := a.countUnread(ctx, key)
-	if errors.Is(err, message.ErrToken) {
-		return nil, nil
+	for _, key := range a.queue.cfg.Access().PersonalKeys(a.device.Credential.User) {
+		switch unread, err := a.countUnread(ctx, key); {
+		case errors.Is(err, message.ErrToken):
+		case err != nil:
+			return nil, err
+		case total == nil:
+			total = unread
+		case unread != nil:
+			*total += *unread
+		}
 	}
-	return unread, err
+	return total, nil
 }
 
 // countUnread counts the unread messages of key, or returns nil if the phone may not show their content.

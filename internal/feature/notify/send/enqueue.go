@@ -26,6 +26,8 @@ type Notification struct {
 	Users         []string      // the user "" stands for the clients without a user
 	HasBrowsers   bool          // browsers have subscriptions for the key
 	IsBulk        bool          // other notifications must not wait for this one
+	// Subject is set in an inbox. The notification then replaces only those with the same subject.
+	Subject string
 	// Phones has the phones of those users for whom the caller has just read them. It may be nil.
 	Phones map[string][]*devices.Device
 }
@@ -70,26 +72,27 @@ func (s *Service) Notify(ctx context.Context, notifications []Notification) erro
 	return nil
 }
 
-// toOrders returns one order for each user in each key. Of several jobs, the newest replaces the others.
+// toOrders returns one order for each user in each key, or for each subject in an inbox. Of several
+// jobs, the newest replaces the others.
 func (s *Service) toOrders(notifications []Notification) (orders []order) {
-	type userInKey struct{ user, key string }
+	type userInKey struct{ user, key, subject string }
 	places := map[userInKey]int{}
 	hasMarks := len(peers.BeforeVersion6(s.cfg.Nodes)) == 0
 	for _, n := range notifications {
 		j := &job{
 			Key: n.Key, span: span{n.Message, max(n.Last, n.Message)}, Created: n.Time, Expires: n.Expires,
-			Keep: n.Keep, IsBulk: n.IsBulk, HasMarks: hasMarks,
+			Keep: n.Keep, IsBulk: n.IsBulk, HasMarks: hasMarks, Subject: n.Subject,
 		}
 		if now := time.Now(); j.Created.After(now) { // Another leader's clock was ahead.
 			j.Created = now
 		}
 		for _, user := range n.Users {
-			if i, ok := places[userInKey{user, n.Key}]; ok {
+			if i, ok := places[userInKey{user, n.Key, n.Subject}]; ok {
 				newer := *j
 				newer.replace(orders[i].job.spans())
 				orders[i].job = &newer
 			} else {
-				places[userInKey{user, n.Key}] = len(orders)
+				places[userInKey{user, n.Key, n.Subject}] = len(orders)
 				orders = append(orders, order{user, j, n.HasBrowsers, n.Phones[user]})
 			}
 		}

@@ -47,6 +47,7 @@ type job struct {
 	Refused  []int64 `json:"refused,omitempty"` // the messages whose notifications the service has refused
 	IsBulk   bool    `json:"is_bulk,omitempty"`
 	HasMarks bool    `json:"has_marks,omitempty"` // all nodes set message.Meta.Wake
+	Subject  string  `json:"subject,omitempty"`   // see Notification
 }
 
 // jobGrace is how long a job outlives its message. Its next attempt may find another message, or a later

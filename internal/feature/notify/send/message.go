@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -139,6 +140,9 @@ func (s *search) wakes(m *message.Message) bool {
 func (s *search) consider(ctx context.Context, m *message.Message) {
 	if s.isOver() || m.FirstID() <= s.through || slices.Contains(s.Refused, m.ID) {
 		return
+	}
+	if s.Subject != "" && s.Subject != provider.SubjectOf(m) {
+		return // That message has its own job.
 	}
 	owners := []message.Holder{s.device.Credential.Owner()}
 	switch found, err := s.dismissals(ctx, positions.DismissalQuery{Key: s.Key, FirstID: m.FirstID(), Owners: owners}); {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/store"
 )
@@ -14,7 +15,7 @@ import (
 //   - The progress item of a device in a key has the version 2×First of its newest job, plus 1 once
 //     that job is done. An older job is dropped if the newest one is done, or has taken over its
 //     messages. So a device gets one notification for a key after an outage, and a repeated wake-up
-//     does not repeat the notification.
+//     does not repeat the notification. In an inbox, each subject has its own progress item.
 //   - The pause item of a device exists until the time that its push service has given in
 //     Retry-After. The device's jobs wait until then, or until the settings of its app change.
 
@@ -24,6 +25,11 @@ func (j *job) progressItem(isDone bool) store.Item {
 	it := store.Item{Set: stateSetPrefix + j.Device.Owner(), Name: j.Device.Hash() + j.Key, Version: 2 * j.First, Expires: j.Expires}
 	if j.IsBadge {
 		it.Name += "\x00"
+	}
+	if j.Subject != "" {
+		// These items add up, so they last only as long as a wake-up can be repeated.
+		it.Name += "\x00" + j.Subject
+		it.Expires = time.Now().Add(notify.Retention)
 	}
 	if isDone {
 		it.Version++

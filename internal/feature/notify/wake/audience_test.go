@@ -13,6 +13,7 @@ import (
 	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/positions"
+	"gopush/internal/namespace"
 	"gopush/internal/peers"
 	"gopush/internal/store/memory"
 )
@@ -73,6 +74,7 @@ func newConfig(s *memory.Store, members fakeAudience, sender wake.Sender) wake.C
 	return wake.Config{
 		Jobs: jobs.New(jobs.Config{Items: s, Nodes: nodes, Log: log}), Audience: members, Sender: sender,
 		Messages: &notify.Messages{Store: s, Timeout: time.Second}, Store: s, StoreTimeout: time.Second,
+		Namespaces: func() *namespace.Table { return nil },
 		HasWebhook: func() bool { return false }, Nodes: nodes, Now: time.Now, Log: log,
 	}
 }

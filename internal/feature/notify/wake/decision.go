@@ -22,6 +22,7 @@ type decision struct {
 	service  *Service
 	key      *dueKey
 	audience audience.Page
+	inbox    *inbox // nil unless the key is an inbox
 
 	// reached maps each user to the highest message ID for which that user needs no wake-up,
 	// because the user has acknowledged the message or has already been woken for it.
@@ -46,6 +47,9 @@ type wakeUp struct {
 // newDecision returns a decision for a page of members. The argument "named" is from the earlier pages.
 func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decision {
 	d := &decision{service: s, key: k, audience: p, reached: p.Members, named: named}
+	if policy := s.cfg.Namespaces().For(k.name); policy.IsInbox {
+		d.inbox = &inbox{wakesByDefault: policy.WakeAfter > 0}
+	}
 	for user := range p.Members {
 		if user != "" && len(d.named) < 2 {
 			d.named = append(d.named, user)
@@ -65,7 +69,9 @@ func (d *decision) decide(ctx context.Context) error {
 	hasReached := func(user string) bool { return user == "" || d.reached[user] >= highest }
 	slices.Sort(behind)
 	for _, due := range d.key.deadlines {
-		d.coverEarlier(due.Deadline)
+		if d.inbox == nil {
+			d.coverEarlier(due.Deadline)
+		}
 		behind = slices.DeleteFunc(behind, hasReached)
 		if err := d.decideOne(ctx, due, behind); err != nil {
 			return fmt.Errorf("read a message: %w", err)
@@ -101,6 +107,10 @@ func (d *decision) isMember(user string) bool {
 
 // cover notes that the users of r need no further wake-up for the messages that r covers.
 func (d *decision) cover(r *Record) {
+	if d.inbox != nil {
+		d.earlier = append(d.earlier, *r)
+		return
+	}
 	for _, user := range r.Users {
 		if d.isMember(user) {
 			d.reached[user] = max(d.reached[user], r.Last)
@@ -131,6 +141,22 @@ func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []stri
 	if users, err = d.dropDismissed(ctx, m, users); err != nil {
 		return err
 	}
+	draft := Record{Key: due.Key, Message: due.ID, Last: last, bound: coverBound(due.Deadline)}
+	hasOtherParts := len(repeats) > 0 || d.key.isLarge
+	if d.inbox != nil {
+		before := len(users)
+		users = d.dropWoken(due.ID, m.subject, users)
+		hasOtherParts = hasOtherParts || len(users) < before
+		if draft, err = d.draftForInbox(ctx, due.Deadline, m, last); err != nil {
+			return err
+		}
+	}
+	d.addNew(draft, m, users, hasOtherParts)
+	return nil
+}
+
+// addNew adds copies of draft that wake the given users, except for the sender of the message.
+func (d *decision) addNew(draft Record, m *summary, users []string, hasOtherParts bool) {
 	sender := m.details.Sender
 	hasUsers := d.isOnlyForBanned(sender) || slices.ContainsFunc(d.named, func(user string) bool { return user != sender })
 	parts := splitUsers(slices.DeleteFunc(users, func(user string) bool {
@@ -140,8 +166,9 @@ func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []stri
 		return user == sender
 	}))
 	for _, part := range parts {
-		r := Record{Key: due.Key, Message: due.ID, Last: last, Time: d.service.cfg.Now(), Users: part, bound: coverBound(due.Deadline)}
-		if len(parts) > 1 || len(repeats) > 0 || d.key.isLarge {
+		r := draft
+		r.Time, r.Users = d.service.cfg.Now(), part
+		if len(parts) > 1 || hasOtherParts {
 			r.part = events.NewID(part...)
 		}
 		if isForBackend := !hasUsers || part[len(part)-1] != ""; isForBackend && d.service.cfg.AppendEvents != nil {
@@ -150,7 +177,6 @@ func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []stri
 		d.cover(&r)
 		d.add(r, m, false)
 	}
-	return nil
 }
 
 // dropDismissed returns the users without those who have muted the key, or have seen or marked m.
@@ -180,7 +206,7 @@ func (d *decision) dropDismissed(ctx context.Context, m *summary, users []string
 // banned since. They exist if an earlier attempt to handle its deadline has failed.
 func (d *decision) recordsOf(id int64) (records []Record) {
 	for _, r := range d.repeats {
-		if r.Message != id {
+		if r.deadlineID() != id {
 			continue
 		}
 		members := slices.DeleteFunc(slices.Clone(r.Users), func(user string) bool { return !d.isMember(user) })

@@ -44,7 +44,7 @@ type largeWakeUp struct {
 // repeat repeats a record if it is for one of the due deadlines. This is separate from the pages, whose
 // boundaries may have moved, because the event must have all users of the record.
 func (w *largeWakeUp) repeat(ctx context.Context, r Record) error {
-	if !slices.ContainsFunc(w.key.deadlines, func(d dueDeadline) bool { return d.ID == r.Message }) {
+	if !slices.ContainsFunc(w.key.deadlines, func(d dueDeadline) bool { return d.ID == r.deadlineID() }) {
 		return nil
 	}
 	p, err := w.cfg.Audience.Find(ctx, r.Key, r.Users)
@@ -103,7 +103,7 @@ func (x recordIndex) recordsOf(members map[string]int64) (records []Record) {
 		}
 	}
 	for r, users := range usersOf {
-		records = append(records, Record{Message: r.Message, Last: r.Last, Users: users, bound: r.bound})
+		records = append(records, Record{Message: r.Message, Last: r.Last, Users: users, InboxRecord: r.InboxRecord, bound: r.bound})
 	}
 	return records
 }

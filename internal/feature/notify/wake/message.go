@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify"
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 )
@@ -25,6 +26,7 @@ type summary struct {
 	details events.Details
 	firstID int64
 	expires time.Time
+	subject string // see provider.SubjectOf
 }
 
 // readMessage returns the summary for a deadline, or nil if its message is not stored. It also returns
@@ -51,5 +53,5 @@ func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary
 	}
 	// The versions before m are deleted, but each would still cause a wake-up unless it is covered.
 	last = max(last, min(m.FirstID(), coverBound(d)))
-	return &summary{events.Describe(m), m.FirstID(), m.Expires}, last, err
+	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m)}, last, err
 }

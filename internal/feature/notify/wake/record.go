@@ -1,6 +1,7 @@
 package wake
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,10 +34,14 @@ type Record struct {
 	// Users is sorted and not empty. The user "" stands for the clients without a user.
 	Users   []string `json:"u"`
 	EventID string   `json:"e,omitempty"` // empty if the backend gets no event
+	InboxRecord
 
 	bound int64  // the highest message ID that the wake-up may cover; see coverBound
 	part  string // distinguishes the records of one message
 }
+
+// deadlineID returns the message ID of the deadline that has caused r.
+func (r *Record) deadlineID() int64 { return cmp.Or(r.Cause, r.Message) }
 
 // item returns r as a store item. If two nodes both act as the leader and record the same wake-up,
 // the store keeps the record that covers fewer messages. The backend may have got the event of
@@ -46,6 +51,9 @@ type Record struct {
 // covers have long passed.
 func (r *Record) item(keep time.Duration) store.Item {
 	keep = max(keep, time.Duration(r.Last-r.Message)*message.IDTick+minRetention)
+	if r.Cause != 0 { // The deadline of r.Message itself is still to come.
+		keep = max(keep, time.Duration(r.bound-r.Message)*message.IDTick+minRetention)
+	}
 	value, _ := json.Marshal(r) // A Record can always be encoded.
 	return store.Item{
 		Set: notify.SetOf("records", r.Key), Name: notify.NameOf(r.Key, r.bound) + sortable(r.Message) + r.part,

@@ -26,7 +26,7 @@ func (s *Service) saveWakeUps(ctx context.Context, decisions []*decision) error 
 	var b batch
 	for _, d := range decisions {
 		for _, w := range d.wakeUps {
-			if s.addToBatch(&b, w, retentionFor(d.woken)); b.bytes < maxBatchBytes {
+			if s.addToBatch(&b, w, d.retention()); b.bytes < maxBatchBytes {
 				continue
 			}
 			if err := s.saveBatch(ctx, &b); err != nil {
@@ -36,6 +36,15 @@ func (s *Service) saveWakeUps(ctx context.Context, decisions []*decision) error 
 		}
 	}
 	return s.saveBatch(ctx, &b)
+}
+
+// retention returns how long the records and results of d are kept. In a user's own inbox, many
+// wake-ups at once do not shorten that time, because each has a message that is kept much longer.
+func (d *decision) retention() time.Duration {
+	if d.inbox != nil && len(d.audience.Owners) > 0 {
+		return retentionFor(len(d.audience.Members))
+	}
+	return retentionFor(d.woken)
 }
 
 func (s *Service) addToBatch(b *batch, w *wakeUp, keep time.Duration) {
@@ -77,10 +86,10 @@ func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 			if users[0] == "" && !d.audience.HasAnonymousBrowsers {
 				users = users[1:]
 			}
-			if len(users) > 0 {
+			if len(users) > 0 && !w.IsOmitted {
 				all = append(all, send.Notification{
-					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: retentionFor(d.woken),
-					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers,
+					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: d.retention(),
+					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers, Subject: w.Subject,
 				})
 			}
 		}

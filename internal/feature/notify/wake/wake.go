@@ -12,6 +12,7 @@
 //
 // A wake-up covers its message, and the later messages that the key got before the deadline. The
 // users of the wake-up are not woken again for those messages. Other users still are.
+// In an inbox, each message has a wake-up of its own; see inbox.go.
 //
 // The leader reads revocations and positions after the deadlines, so a leader that was frozen
 // cannot apply old facts to a later message.

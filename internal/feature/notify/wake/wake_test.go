@@ -54,6 +54,10 @@ type event struct {
 }
 
 func run(t *testing.T, users []string, test func(*fixture)) {
+	runIn(t, namespace.Namespace{Prefix: key, WakeAfter: new(delay)}, users, test)
+}
+
+func runIn(t *testing.T, n namespace.Namespace, users []string, test func(*fixture)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, store: memory.New(memory.Config{}), positions: map[string]int64{}}
@@ -61,7 +65,7 @@ func run(t *testing.T, users []string, test func(*fixture)) {
 		for _, user := range users {
 			f.positions[user] = 0
 		}
-		table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: key, WakeAfter: new(delay)})
+		table := namespace.New(namespace.Defaults{}, n)
 		cfg := newConfig(f.store, f.members, f)
 		cfg.AppendEvents, cfg.Namespaces = f.append, func() *namespace.Table { return table }
 		f.Service, f.runner = wake.New(cfg), cfg.Jobs

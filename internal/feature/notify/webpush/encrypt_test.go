@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/feature/notify/provider"
 	"gopush/internal/message"
 )
 
@@ -53,7 +54,7 @@ func TestEachBodyHasItsOwnSaltAndKey(t *testing.T) {
 func TestPayloadIsLeftOutUnlessItFits(t *testing.T) {
 	t.Parallel()
 	encode := func(size int) []byte {
-		content, _ := encodeContent(&message.Message{Key: `a"b`, ID: 1, Payload: bytes.Repeat([]byte("x"), size)}, true)
+		content, _ := encodeContent(&provider.Notification{Message: &message.Message{Key: `a"b`, ID: 1, Payload: bytes.Repeat([]byte("x"), size)}})
 		return content
 	}
 	room := maxNotificationBytes - len(encode(1)) + 1

@@ -41,7 +41,7 @@ func (p *Provider) Send(ctx context.Context, n *provider.Notification, r *http.R
 	a := provider.Post(ctx, p.client, r, func(response *http.Response, body []byte) provider.Answer { return newAnswer(r, response, body) })
 	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show that.
 	if a.Status == http.StatusRequestEntityTooLarge {
-		_, a.IsTooBig = encodeContent(n.Message, !n.OmitsContent)
+		_, a.IsTooBig = encodeContent(n)
 	}
 	return a
 }
@@ -51,6 +51,9 @@ func (p *Provider) Send(ctx context.Context, n *provider.Notification, r *http.R
 func topic(n *provider.Notification) string {
 	mac := hmac.New(sha256.New, n.AuthSecret)
 	mac.Write([]byte("topic " + n.Message.Key))
+	if n.IsSeparate {
+		mac.Write([]byte("\x00" + n.CollapseID()))
+	}
 	// RFC 8030, section 5.4, allows 32 characters, which encode 24 bytes.
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:24])
 }
@@ -70,7 +73,7 @@ func (p *Provider) NewRequest(ctx context.Context, n *provider.Notification) (*h
 	if err != nil {
 		return nil, err
 	}
-	content, _ := encodeContent(n.Message, !n.OmitsContent)
+	content, _ := encodeContent(n)
 	keys := BrowserKeys{Public: n.PublicKey, Auth: n.AuthSecret}
 	body, err := keys.encrypt(content)
 	if err != nil {
@@ -107,10 +110,14 @@ func isFCM(endpoint *url.URL) bool {
 }
 
 // encodeContent returns the JSON that the browser gets. It has the payload only if that fits.
-func encodeContent(m *message.Message, withPayload bool) (content []byte, hasMsg bool) {
+func encodeContent(n *provider.Notification) (content []byte, hasMsg bool) {
+	m := n.Message
 	head := message.AppendKey([]byte(`{"key":`), m.Key)
 	head = append(message.AppendID(append(head, `,"id":"`...), m.ID), '"')
-	if withPayload {
+	if n.IsSeparate {
+		head = append(head, `,"tag":"`+n.CollapseID()+`"`...)
+	}
+	if !n.OmitsContent {
 		if whole := append(m.AppendMsg(append(head, `,"msg":`...)), '}'); len(whole) <= maxNotificationBytes {
 			return whole, true
 		}

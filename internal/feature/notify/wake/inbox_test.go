@@ -1,0 +1,67 @@
+package wake_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"gopush/internal/feature/notify/audience"
+	"gopush/internal/namespace"
+)
+
+func runInbox(t *testing.T, users []string, test func(*fixture)) {
+	runIn(t, namespace.Namespace{Prefix: key, WakeAfter: new(delay), IsInbox: new(true)}, users, test)
+}
+
+func TestSteadyFlowShowsTheNewestFiveOfEachBurst(t *testing.T) {
+	runInbox(t, []string{"ada"}, func(f *fixture) {
+		for range 24 { // Eight messages fit into the delay.
+			f.push("")
+			time.Sleep(4 * time.Second)
+		}
+		time.Sleep(2 * delay)
+		reports, err := f.ReportsFor(f.t.Context(), key, "ada", 0, f.ids[23])
+		f.must(err)
+		for i, r := range reports {
+			if r.Message != f.ids[i] || r.IsOmitted != (i%8 < 3) {
+				f.t.Errorf("the record of message %d is %+v", i, r.Record)
+			}
+		}
+		f.locked(func() {
+			if len(reports) != 24 || len(f.events) != 24 || len(f.notified) != 15 {
+				f.t.Errorf("got %d records, %d events and %d notifications, want 24, 24 and 15", len(reports), len(f.events), len(f.notified))
+			}
+		})
+	})
+}
+
+func TestRepeatedAnnouncementsHaveOneEventForEachUser(t *testing.T) {
+	var users []string
+	for i := range audience.PageSize + 500 {
+		users = append(users, fmt.Sprint("user", i))
+	}
+	runInbox(t, users, func(f *fixture) {
+		f.locked(func() { f.failure = errors.New("the outcome is unknown") })
+		f.push("")
+		f.push("")
+		time.Sleep(delay + 3*time.Second)
+		f.locked(func() { f.failure = nil })
+		time.Sleep(2 * delay)
+		eventOf := map[[2]string]string{}
+		f.locked(func() {
+			for _, e := range f.events {
+				for _, user := range e.Users {
+					at := [2]string{e.Message, user}
+					if earlier, ok := eventOf[at]; ok && earlier != e.ID {
+						f.t.Fatalf("%q is in two different events", at)
+					}
+					eventOf[at] = e.ID
+				}
+			}
+		})
+		if len(eventOf) != 2*len(users) {
+			f.t.Errorf("%d users were woken %d times for two messages", len(users), len(eventOf))
+		}
+	})
+}
