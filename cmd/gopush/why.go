@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -17,7 +18,7 @@ import (
 )
 
 type whyCmd struct {
-	Key string `arg:"" help:"The key that the message was pushed to."`
+	Key string `arg:"" optional:"" help:"The key that the message was pushed to. Without a key, the command explains the notifications of --user."`
 	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the stored messages of the key."`
 
 	User string `placeholder:"USER" help:"Explain what happened for this user only."`
@@ -32,11 +33,15 @@ func (*whyCmd) Help() string {
     gopush why alice
     gopush why alice 1797964219429-7236
     gopush why chat:lobby --user 42
+    gopush why --user 42
 `
 }
 
-// Validate checks the message ID. It is called by kong.
+// Validate checks the arguments. It is called by kong.
 func (c *whyCmd) Validate() error {
+	if c.Key == "" && (c.User == "" || c.ID != "") {
+		return errors.New(`expected "<key>" or --user`)
+	}
 	if c.ID == "" {
 		return nil
 	}
@@ -62,6 +67,9 @@ type whyResponse interface {
 
 // Run prints the outcome of one message, or of the stored messages of a key.
 func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
+	if c.Key == "" {
+		return c.explainUser(ctx, app, line)
+	}
 	q, response := url.Values{"key": {c.Key}}, whyResponse(new(outcomes))
 	if c.User != "" {
 		q.Set("user", c.User)
@@ -156,7 +164,7 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	for _, refusal := range o.Refusals {
 		fmt.Fprintln(out, formatEvent(refusal))
 	}
-	for _, push := range o.Scheduled {
+	for _, push := range append(o.Cancelled, o.Scheduled...) {
 		fmt.Fprintln(out, formatEvent(push))
 	}
 	if o.MoreScheduled {

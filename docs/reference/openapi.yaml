@@ -1067,6 +1067,28 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/users/{user}/notifications:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    get:
+      operationId: explainUser
+      tags: [operators]
+      summary: Explain what happened to the recent notifications of a user
+      parameters:
+        - $ref: "#/components/parameters/limit"
+        - name: titles
+          in: query
+          description: Include the titles of the messages. This needs the right admin.
+          schema: {type: boolean}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/UserNotifications"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/audit:
     get:
       operationId: listAudit
@@ -2596,6 +2618,7 @@ components:
         refusals: {type: array, items: {$ref: "#/components/schemas/Step"}}
         scheduled: {type: array, items: {$ref: "#/components/schemas/Step"}}
         more_scheduled: {type: boolean}
+        cancelled: {type: array, items: {$ref: "#/components/schemas/Step"}}
         missing: {$ref: "#/components/schemas/Missing"}
     Outcome:
       type: object
@@ -2633,6 +2656,34 @@ components:
         time: {type: string, format: date-time}
         status: {type: integer}
         error: {type: string}
+    UserNotifications:
+      type: object
+      required: [user, keys, notifications, scheduled, cancelled]
+      properties:
+        user: {type: string}
+        banned: {type: string, format: date-time}
+        keys: {type: array, items: {$ref: "#/components/schemas/UserKey"}}
+        notifications: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
+        scheduled: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
+        cancelled: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
+        more: {type: boolean}
+    UserKey:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        muted_until: {type: string, format: date-time}
+    UserNotification:
+      type: object
+      required: [key, time, text]
+      properties:
+        key: {type: string}
+        id: {$ref: "#/components/schemas/MessageID"}
+        time: {type: string, format: date-time}
+        name: {type: string}
+        title: {type: string}
+        text: {type: string}
+        do: {type: string}
     AuditPage:
       type: object
       required: [entries, missing]

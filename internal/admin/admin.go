@@ -25,12 +25,15 @@ import (
 	"time"
 
 	"gopush/internal/access/auditlog"
+	"gopush/internal/access/auth"
 	"gopush/internal/channel"
+	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
+	"gopush/internal/feature/users"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
 	"gopush/internal/namespace"
@@ -57,9 +60,11 @@ type Config struct {
 
 	Cluster Cluster // nil on a single node
 
-	Schedules    *schedule.Service
-	HasPhoneApps func() bool       // may be nil
-	LastLoss     func() store.Loss // returns the store's latest loss with a known cause; may be nil
+	Schedules *schedule.Service
+	Devices   *devices.Service
+	Users     *users.Service
+	Access    func() *auth.Access // returns the current access rules
+	LastLoss  func() store.Loss   // returns the store's latest loss with a known cause; may be nil
 
 	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
 	// key are stored, or "" if another setting does.

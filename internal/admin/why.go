@@ -26,6 +26,7 @@ type explainer struct {
 func (e *explainer) routes() []web.Route {
 	return []web.Route{
 		{Pattern: "GET /v1/why", Right: auth.Read, JSON: e.serveWhy},
+		{Pattern: "GET /v1/users/{user}/notifications", Right: auth.Read, Serve: e.serveUser},
 		{Pattern: "GET /v1/keys/{key}/connections", Right: auth.Read, JSON: e.servePastConnections},
 	}
 }
@@ -78,6 +79,7 @@ type Outcomes struct {
 
 	Scheduled     []Event `json:"scheduled,omitempty"` // the pushes that wait for their time
 	MoreScheduled bool    `json:"more_scheduled,omitempty"`
+	Cancelled     []Event `json:"cancelled,omitempty"` // the latest cancelled pushes, with the times at which they were due
 }
 
 // Outcome is the delivery outcome of one message.
@@ -129,11 +131,11 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if f.Groups, err = e.readGroups(ctx, key, id, id); err != nil {
 		return answer, err
 	}
-	if err := e.addNotifications(ctx, f, id, id); err != nil {
+	if err := e.addNotifications(ctx, f, user, id, id); err != nil {
 		return answer, err
 	}
 	found := f.Explain(id)
-	if found.Outcome != why.Delivered && found.Outcome != why.Late && !containsMessage(f.Stored, id) {
+	if (f.Policy.IsInbox || found.Outcome != why.Delivered && found.Outcome != why.Late) && !containsMessage(f.Stored, id) {
 		if err := e.addAbsenceFacts(ctx, f, id); err != nil {
 			return answer, err
 		}
@@ -178,12 +180,15 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 		if f.Groups, err = e.readGroups(ctx, key, f.Stored[0].ID, f.Last); err != nil {
 			return list, err
 		}
-		if err := e.addNotifications(ctx, f, f.Stored[0].ID, f.Stored[len(f.Stored)-1].ID); err != nil {
+		if err := e.addNotifications(ctx, f, user, f.Stored[0].ID, f.Stored[len(f.Stored)-1].ID); err != nil {
 			return list, err
 		}
 	}
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
 	if list.Scheduled, list.MoreScheduled, err = e.listScheduled(ctx, key, limit); err != nil {
+		return list, err
+	}
+	if list.Cancelled, err = e.listCancelled(ctx, key, limit); err != nil {
 		return list, err
 	}
 	if f.IsStream {

@@ -23,9 +23,8 @@ const (
 	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
-// collectFacts collects the facts about a key, except for its messages and positions. If user is
-// not empty, the facts explain what happened for that user.
-func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Facts, error) {
+// collectStoreFacts collects what the store's record and the namespace say about a key.
+func (e *explainer) collectStoreFacts(ctx context.Context, key, user string) (*why.Facts, error) {
 	f := &why.Facts{Key: key, Now: e.cfg.Now(), User: records.UserOf(user), OldNodes: e.cfg.Nodes.Outdated()}
 	info, err := e.cfg.Hub.Info(ctx, key)
 	if err != nil {
@@ -40,6 +39,16 @@ func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Fa
 	if e.cfg.LastLoss != nil {
 		loss := e.cfg.LastLoss()
 		f.LostUpTo, f.LossCause = loss.UpTo, loss.Cause
+	}
+	return f, nil
+}
+
+// collectFacts collects the facts about a key, except for its messages. If user is not empty, the
+// facts explain what happened for that user.
+func (e *explainer) collectFacts(ctx context.Context, key, user string) (*why.Facts, error) {
+	f, err := e.collectStoreFacts(ctx, key, user)
+	if err != nil {
+		return nil, err
 	}
 	found, missing, err := e.records.find(ctx, recordQuery{Key: key, Limit: maxRecords, Reads: true})
 	if err != nil {
@@ -65,7 +74,7 @@ func (s Settings) policyOf(key string) (_ why.Policy, maxStored int) {
 	p := s.Namespaces.For(key)
 	return why.Policy{
 		MaxStoredFrom: describeOrigin(p.MaxStoredFrom), ExpireFrom: describeOrigin(p.ExpireFrom),
-		IsUnstored: p.ExpireFrom.IsSet && p.Expire == 0, IsCache: p.Cache,
+		IsUnstored: p.ExpireFrom.IsSet && p.Expire == 0, IsCache: p.Cache, IsInbox: p.IsInbox, WakeAfter: p.WakeAfter,
 	}, cmp.Or(p.MaxStored, s.MaxStoredPerKey)
 }
 

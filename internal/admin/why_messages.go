@@ -43,6 +43,9 @@ func convertMessages(found []message.Message, connections []records.Record) []wh
 	for i := range found {
 		m := &found[i]
 		all[i] = why.Message{ID: m.ID, Prev: m.Prev, First: m.FirstID(), Expires: m.Expires}
+		if m.Meta != nil {
+			all[i].Wake = m.Meta.Wake
+		}
 		if m.Meta != nil && m.Meta.Sender != nil {
 			all[i].Sender = records.UserOf(m.Meta.Sender.User)
 		}

@@ -41,8 +41,9 @@ func convertNotifications(source []why.Notification) (all []Notification) {
 }
 
 // addNotifications adds to f the deadlines and notifications of the messages in a range of IDs.
-func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, from, to int64) (err error) {
-	f.HasPhoneApps = e.cfg.HasPhoneApps != nil && e.cfg.HasPhoneApps()
+func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, user string, from, to int64) (err error) {
+	f.HasPhoneApps = len(e.cfg.Devices.Apps()) > 0
+	from = oldestFirstID(f.Stored, from, to)
 	// Read the deadlines before the wake-ups. A deadline is removed only after its wake-up is
 	// recorded, so in this order at least one of the two is found.
 	if f.Deadlines, err = e.cfg.Wake.Due(ctx, f.Key, from, to); err != nil {
@@ -51,8 +52,33 @@ func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, from, to
 	reports, err := e.cfg.Wake.Reports(ctx, f.Key, from, to)
 	for i := range reports {
 		f.Notifications = append(f.Notifications, notificationsOf(&reports[i])...)
+		if reports[i].IsOmitted {
+			f.Omitted = append(f.Omitted, reports[i].Message)
+		}
 	}
-	return err
+	if owners := e.cfg.Access().ReservedFor(f.Key); user == "" && len(owners) == 1 {
+		user = owners[0]
+	}
+	if err != nil || user == "" || !f.HasPhoneApps && !f.Policy.IsInbox {
+		return err
+	}
+	account, err := e.readAccount(ctx, user)
+	if err != nil {
+		return err
+	}
+	return e.addRecipient(ctx, f, account, from, to)
+}
+
+// oldestFirstID lowers the start of a range of IDs so that it includes the original IDs of its edited
+// messages, to which their wake-ups refer.
+func oldestFirstID(stored []why.Message, from, to int64) int64 {
+	oldest := from
+	for _, m := range stored {
+		if from <= m.ID && m.ID <= to {
+			oldest = min(oldest, m.First)
+		}
+	}
+	return oldest
 }
 
 // notificationsOf returns the notifications that a wake-up has caused.
@@ -85,6 +111,7 @@ func withResult(n why.Notification, r *notify.Result) why.Notification {
 		n.State = why.Failed
 	}
 	n.Reason, n.IsRetried, n.IsRemoved = r.Reason, r.IsRetried, r.IsRemoved
+	n.IsPaused = r.IsPaused
 	if !r.Time.IsZero() {
 		n.Time = r.Time
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"gopush/internal/admin/why"
 )
 
 // listScheduled describes up to limit scheduled pushes of key, without their payloads, and sorts
@@ -19,4 +21,17 @@ func (e *explainer) listScheduled(ctx context.Context, key string, limit int) (e
 	}
 	slices.SortStableFunc(events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return events, more, err
+}
+
+// listCancelled describes the latest cancelled pushes of key.
+func (e *explainer) listCancelled(ctx context.Context, key string, limit int) (events []Event, _ error) {
+	found, err := e.cfg.Schedules.Cancellations(ctx, key, limit)
+	for _, c := range found {
+		text := fmt.Sprintf("The scheduled push %q was cancelled on %s", c.Name, why.FormatMoment(c.Time))
+		if c.Reason != "" {
+			text += fmt.Sprintf(", with the reason %q", c.Reason)
+		}
+		events = append(events, Event{Time: c.Due.UTC(), Text: text + "."})
+	}
+	return events, err
 }

@@ -9,8 +9,8 @@ func (n *Node) openAdmin() {
 	n.monitor.quota = n.quota
 	cfg := admin.Config{
 		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal, Schedules: n.schedules,
-		HasPhoneApps: func() bool { return len(n.devices.Apps()) > 0 },
-		Receipts:     n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
+		Devices: n.devices, Users: n.users, Access: n.settings.access,
+		Receipts: n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 		LastLoss: n.storage.losses.lastLoss,
 	}

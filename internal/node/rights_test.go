@@ -71,6 +71,7 @@ const (
 /v1/users/online            read     (read)   read     (admin)  admin
 /v1/users/{user}            read     (read)   (admin)  (admin)  admin
 /v1/users/{user}/connections (admin) (admin)  (admin)  (admin)  admin
+/v1/users/{user}/notifications read  (read)   (admin)  (admin)  (admin)
 /v1/users/{user}/phones     read     (read)   admin    (admin)  admin
 /v1/users/{user}/phones/test (admin) (admin)  admin    (admin)  (admin)
 /v1/users/{user}/tokens     (admin)  (admin)  (admin)  (admin)  admin

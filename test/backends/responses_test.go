@@ -127,6 +127,7 @@ func (c *checker) callClients(token, id, subscription string) {
 	c.call("unregisterPhone", request{body: `{"app":"ios","token":"0a"}`, header: bearer})
 	c.call("addPhone", request{name: "bob", body: subscription})
 	c.call("listPhones", request{name: "bob"})
+	c.call("explainUser", request{name: "bob", query: "titles=true"})
 	c.call("removePhones", request{name: "bob"})
 	c.call("testPhones", request{name: "bob"})
 	c.call("importPhones", request{body: `{"phones":[{"user":"bob","app":"unknown","token":"0a"}]}`})

@@ -18,7 +18,7 @@ func TestConsole(t *testing.T) {
 		"layout":     consoleLayout,
 		"first push": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "node unreachable": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phone samples": consolePhoneSamples,
 		"keyboard": consoleKeyboard, "cluster": consoleCluster, "simulated users": consoleSimulatedUsers, "users": consoleUsers,
-		"simulated receipts": consoleSimulatedReceipts, "receipts": consoleReceipts, "phones": consolePhones, "stream": consoleStream, "event names": consoleEventNames,
+		"simulated receipts": consoleSimulatedReceipts, "receipts": consoleReceipts, "phones": consolePhones, "notifications": consoleNotifications, "stream": consoleStream, "event names": consoleEventNames,
 		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
 		"rewritten host": consoleWithRewrittenHost, "first client": consoleFirstClient, "names": consoleNames, "samples with tokens": consoleSamplesWithTokens,
 	} {

@@ -40,6 +40,7 @@ func TroubledCluster() http.Handler {
 			{Pattern: "GET /v1/connections", JSON: s.connections},
 			{Pattern: "GET /v1/users/{user}", JSON: s.user},
 			{Pattern: "GET /v1/users/{user}/phones", JSON: s.phones},
+			{Pattern: "GET /v1/users/{user}/notifications", JSON: s.notifications},
 			{Pattern: "GET /v1/keys/{key}/presence", JSON: s.presence},
 			{Pattern: "GET /v1/keys/{key}/receipts", JSON: s.receipts},
 			{Pattern: "GET /v1/keys/{key}/webpush", JSON: s.webPush},
@@ -157,6 +158,16 @@ func (s fakeCluster) user(r *http.Request) (any, error) {
 		answer["last_seen"] = s.ago(3 * time.Hour)
 	}
 	return answer, nil
+}
+
+func (s fakeCluster) notifications(r *http.Request) (any, error) {
+	key, none := "inbox:#"+r.PathValue("user"), []admin.UserNotification{}
+	return admin.UserNotifications{
+		Keys: []admin.UserKey{{Key: key}}, Scheduled: none, Cancelled: none,
+		Notifications: []admin.UserNotification{{
+			Key: key, ID: s.id(time.Hour), Time: s.ago(time.Hour), Title: MarkupKey, Text: "Read; no phone was notified, because the user saw it in time.",
+		}},
+	}, nil
 }
 
 func (s fakeCluster) presence(*http.Request) (any, error) {

@@ -46,6 +46,7 @@ type Notification struct {
 	Error     string
 	Reason    string // what a push service has said about a failure; may be empty
 	IsRetried bool   // the node has planned another attempt to reach the push service
+	IsPaused  bool   // the phone gets no requests for a while
 	IsRemoved bool   // the node has removed the Web Push subscription or the phone
 	Remedy    string // what the operator should probably do about a failure; may be empty
 }
@@ -60,7 +61,7 @@ func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notificat
 			all = append(all, n)
 		}
 	}
-	if m.stored != nil {
+	if m.stored != nil && !f.Policy.IsInbox {
 		all = f.appendLaterNotifications(all, m)
 	}
 	if deadline, ok := f.Deadlines[m.id]; ok && m.stored != nil && f.mayWake(m, found, all) {
@@ -146,11 +147,19 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 		if len(c.positions) == 0 || c.user != "" && c.user == m.sender() {
 			continue
 		}
-		if hasPositions = true; c.isBehind(m) && !c.hasDismissed(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
+		if hasPositions = true; f.isUnacknowledged(c, m) && !c.hasDismissed(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
 			return true
 		}
 	}
 	return !hasPositions && len(sent) == 0
+}
+
+// isUnacknowledged reports whether no position of the client prevents a wake-up for the message.
+func (f *Facts) isUnacknowledged(c *client, m *target) bool {
+	if !f.Policy.IsInbox {
+		return c.isBehind(m)
+	}
+	return !slices.ContainsFunc(c.positions, func(p *Position) bool { return p.IsReadMarker() && p.ID >= m.id })
 }
 
 // addNotifications adds the notifications about the message to the answer. The answer's text
@@ -174,10 +183,18 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 		}
 	}
 	concernsPhones := func(n Notification) bool { return n.Via == ViaPhone || n.State == Due }
-	if f.HasPhoneApps && m.stored != nil && !slices.ContainsFunc(all, concernsPhones) {
-		a.Text += " No phone was notified so far. That needs wake_after, and a user with a phone who has neither acknowledged the message nor been banned or removed from the key."
+	switch {
+	case !f.HasPhoneApps, m.stored == nil, slices.ContainsFunc(all, concernsPhones), slices.Contains(f.Omitted, m.firstID()):
+	case f.Recipient != nil:
+		clause, _ := f.describePhones(m)
+		a.Text += asSentence(clause)
+	default:
+		a.Text += " No phone was notified so far. Ask about one user to learn the cause."
 	}
 	a.Text += f.describeMutes(m)
+	if f.Policy.IsInbox {
+		a = f.addInboxFacts(m, a)
+	}
 	slices.SortStableFunc(a.Events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return a
 }

@@ -66,7 +66,10 @@ type Facts struct {
 	// Deadlines says for message IDs when users are woken unless they have acknowledged the message.
 	Deadlines     map[int64]time.Time
 	Notifications []Notification
-	HasPhoneApps  bool // the node can notify phones
+	HasPhoneApps  bool    // the node can notify phones
+	Omitted       []int64 // the messages of an inbox that phones do not show, because they came in a burst
+	// Recipient is set if the question is about the notifications of one user.
+	Recipient *Recipient
 	// User restricts the answers to one user, given as in records.Record. It may be empty.
 	User string
 	// OldNodes names the nodes whose version does not record users.
@@ -91,6 +94,8 @@ type Policy struct {
 	ResumeOf   string
 	IsUnstored bool // messages are not stored, unless their push asks for it
 	IsCache    bool // subscribers need only the newest message
+	IsInbox    bool
+	WakeAfter  time.Duration
 }
 
 // Message is a stored message.
@@ -100,6 +105,7 @@ type Message struct {
 	Bytes           int   // lower bound for the message's size on the wire; 0 if unknown
 	CompressedBytes int   // like Bytes, for a connection with compression
 	Expires         time.Time
+	Wake            message.WakeMark
 	Sender          string // the user who published the message, as in records.Record; may be empty
 }
 

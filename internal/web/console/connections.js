@@ -6,6 +6,7 @@ import {get, keyPath, userPath} from "./api.js";
 import {ask} from "./ask.js";
 import {ago, apart, bytes, clock, count, duration, isAddress, many, now, protocols, quoted, speaks, time, timeOfID, trim, when} from "./words.js";
 import {nameOf} from "./names.js";
+import {notificationPanels} from "./notifications.js";
 import {phonesPanel} from "./phones.js";
 import {pulse} from "./pulse.js";
 import {link, me} from "./state.js";
@@ -76,7 +77,7 @@ export async function connections({query, signal}) {
 
 export async function user({name, signal, show}) {
   if (!name) return {title: "User", command: "gopush connections", body: [h("section", {class: "panel"}, empty("Which user?", "Type the ID or the name of a user into the search field above."))]};
-  const [state, page, phones] = await Promise.all([get(userPath(name), {}, signal), get("/v1/connections", {user: name, sort: "connected", limit: perPage}, signal), phonesPanel(name, signal)]);
+  const [state, page, phones, notifications] = await Promise.all([get(userPath(name), {}, signal), get("/v1/connections", {user: name, sort: "connected", limit: perPage}, signal), phonesPanel(name, signal), notificationPanels(name, signal)]);
   const [list, rows] = table([["Key"], ["User"], ["Address", "w2"], ["Protocol", "w3"], ["Node", "w2"], ["Connected", "num w2"], ["Queued", "num"], ["Sent up to", "num w3"], ["Actions", "w2", true]]);
   let open = "";
   const draw = () => refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, show, signal)));
@@ -86,6 +87,7 @@ export async function user({name, signal, show}) {
     h("div", {class: "title"}, h("h1", {}, h("span", {class: "muted"}, "User "), h("bdi", {}, nameOf(name) ?? name), nameOf(name) ? [" ", h("bdi", {class: "muted"}, name)] : null), h("div", {class: "end"}, userActions(name, show)),
       h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : "Offline"), " · ",
         state.online ? `${page.next ? "more than " : ""}${many(page.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently")),
+    ...notifications.filter(Boolean),
     panel("Connections of this user", missing.length ? h("span", {class: "warn small"}, `without ${missing.join(", ")}, which did not answer`) : page.next ? h("a", {href: link("connections", "", {user: name})}, "See all") : null,
       page.connections.length ? list : empty("No open connections", "To see whether this user received a message, open the page of its key and enter the user there.")),
     phones]};

@@ -606,6 +606,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/users/{user}/notifications": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        /** Explain what happened to the recent notifications of a user */
+        get: operations["explainUser"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/audit": {
         parameters: {
             query?: never;
@@ -1675,6 +1695,7 @@ export interface components {
             refusals?: components["schemas"]["Step"][];
             scheduled?: components["schemas"]["Step"][];
             more_scheduled?: boolean;
+            cancelled?: components["schemas"]["Step"][];
             missing: components["schemas"]["Missing"];
         };
         Outcome: {
@@ -1707,6 +1728,31 @@ export interface components {
             time: string;
             status?: number;
             error?: string;
+        };
+        UserNotifications: {
+            user: string;
+            /** Format: date-time */
+            banned?: string;
+            keys: components["schemas"]["UserKey"][];
+            notifications: components["schemas"]["UserNotification"][];
+            scheduled: components["schemas"]["UserNotification"][];
+            cancelled: components["schemas"]["UserNotification"][];
+            more?: boolean;
+        };
+        UserKey: {
+            key: string;
+            /** Format: date-time */
+            muted_until?: string;
+        };
+        UserNotification: {
+            key: string;
+            id?: components["schemas"]["MessageID"];
+            /** Format: date-time */
+            time: string;
+            name?: string;
+            title?: string;
+            text: string;
+            do?: string;
         };
         AuditPage: {
             entries: components["schemas"]["AuditEntry"][];
@@ -3271,6 +3317,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Why"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    explainUser: {
+        parameters: {
+            query?: {
+                /** @description The size of a page. The default is 100. */
+                limit?: components["parameters"]["limit"];
+                /** @description Include the titles of the messages. This needs the right admin. */
+                titles?: boolean;
+            };
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserNotifications"];
                 };
             };
             "4XX": components["responses"]["Refused"];

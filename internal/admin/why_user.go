@@ -1,0 +1,245 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"gopush/internal/access/auth"
+	"gopush/internal/admin/why"
+	"gopush/internal/feature/notify/devices"
+	"gopush/internal/feature/notify/provider"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+// maxSharedInboxes limits the keys that one answer examines besides the personal ones.
+const maxSharedInboxes = 20
+
+// UserNotifications is the response to GET /v1/users/{user}/notifications.
+type UserNotifications struct {
+	User string `json:"user"`
+	// Banned is when the user's tokens were revoked. It is absent if the user has signed in since.
+	Banned        time.Time          `json:"banned,omitzero"`
+	Keys          []UserKey          `json:"keys"`
+	Notifications []UserNotification `json:"notifications"`  // newest first
+	Scheduled     []UserNotification `json:"scheduled"`      // earliest first
+	Cancelled     []UserNotification `json:"cancelled"`      // by the time at which they were due, latest first
+	More          bool               `json:"more,omitempty"` // a list is incomplete
+}
+
+// UserKey is a personal key of a user, or a shared inbox that the user has used.
+type UserKey struct {
+	Key        string    `json:"key"`
+	MutedUntil time.Time `json:"muted_until,omitzero"` // in the year 9999 if the mute has no end
+}
+
+// UserNotification explains a message, or a push that is scheduled or was cancelled.
+type UserNotification struct {
+	Key    string    `json:"key"`
+	ID     string    `json:"id,omitempty"`
+	Time   time.Time `json:"time"`
+	Name   string    `json:"name,omitempty"`  // the value of replace
+	Title  string    `json:"title,omitempty"` // a part of the payload, so it needs the right admin
+	Text   string    `json:"text"`
+	Advice string    `json:"do,omitempty"`
+}
+
+// A userReport collects the answer about one user.
+type userReport struct {
+	*explainer
+	account    *account
+	limit      int // for each list
+	withTitles bool
+	answer     UserNotifications
+}
+
+// userReportTimeout limits the time for all reads of one answer.
+const userReportTimeout = 30 * time.Second
+
+// serveUser is not a JSON function, because it needs the caller's rights.
+func (e *explainer) serveUser(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), userReportTimeout)
+	defer cancel()
+	answer, err := devices.ForUser(e.explainUser, "limit", "titles")(r.WithContext(ctx))
+	if err == nil {
+		web.SendJSON(w, web.EncodeJSON(answer))
+	}
+	return err
+}
+
+func (e *explainer) explainUser(r *http.Request, user string) (_ any, err error) {
+	u, q := &userReport{explainer: e}, r.URL.Query()
+	if u.limit, err = parsePageLimit(q.Get("limit")); err != nil {
+		return nil, err
+	}
+	if u.withTitles, err = parseChoice(q.Get("titles"), "titles", "true", "false"); err != nil {
+		return nil, err
+	}
+	if u.withTitles {
+		if err := web.CallerOf(r).CheckRight(auth.Admin); err != nil {
+			return nil, err
+		}
+	}
+	if u.account, err = e.readAccount(r.Context(), user); err != nil {
+		return nil, err
+	}
+	err = u.collect(r.Context())
+	return u.answer, err
+}
+
+func (u *userReport) collect(ctx context.Context) error {
+	a := &u.answer
+	a.User, a.Keys = u.account.user, []UserKey{}
+	if u.account.IsBanned {
+		a.Banned = u.account.RevokedAt.UTC()
+	}
+	keys, err := u.findKeys(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		// In this order, a push that becomes due meanwhile is not missed.
+		if err := u.addSchedules(ctx, key); err != nil {
+			return err
+		}
+		if err := u.addMessages(ctx, key); err != nil {
+			return err
+		}
+	}
+	earliestFirst := func(a, b UserNotification) int { return a.Time.Compare(b.Time) }
+	latestFirst := func(a, b UserNotification) int { return earliestFirst(b, a) }
+	a.Notifications = u.firstPage(a.Notifications, latestFirst)
+	a.Scheduled = u.firstPage(a.Scheduled, earliestFirst)
+	a.Cancelled = u.firstPage(a.Cancelled, latestFirst)
+	return nil
+}
+
+func (u *userReport) firstPage(rows []UserNotification, order func(a, b UserNotification) int) []UserNotification {
+	slices.SortStableFunc(rows, order)
+	u.answer.More = u.answer.More || len(rows) > u.limit
+	return orEmpty(rows[:min(len(rows), u.limit)])
+}
+
+func (u *userReport) findKeys(ctx context.Context) ([]string, error) {
+	access := u.cfg.Access()
+	shared, err := u.cfg.Receipts.KeysOf(ctx, u.account.user)
+	shared = slices.DeleteFunc(shared, func(key string) bool { return !access.IsSharedInbox(key) })
+	if len(shared) > maxSharedInboxes {
+		shared, u.answer.More = shared[:maxSharedInboxes], true
+	}
+	return append(access.PersonalKeys(u.account.user), shared...), err
+}
+
+func (u *userReport) addSchedules(ctx context.Context, key string) error {
+	scheduled, more, err := u.listScheduled(ctx, key, maxPageSize) // The store sorts them by name.
+	if err != nil {
+		return err
+	}
+	u.answer.More = u.answer.More || more
+	for _, e := range scheduled {
+		u.answer.Scheduled = append(u.answer.Scheduled, UserNotification{Key: key, Time: e.Time, Text: e.Text})
+	}
+	cancelled, err := u.listCancelled(ctx, key, u.limit+1)
+	for _, e := range cancelled {
+		u.answer.Cancelled = append(u.answer.Cancelled, UserNotification{Key: key, Time: e.Time, Text: e.Text})
+	}
+	return err
+}
+
+// addMessages adds key and its newest messages, including those that are known to be gone.
+func (u *userReport) addMessages(ctx context.Context, key string) error {
+	f, stored, err := u.readKey(ctx, key)
+	if err != nil {
+		return err
+	}
+	row := UserKey{Key: key}
+	if end := message.IDTime(f.Recipient.Marks.MuteEnd()); end.After(f.Now) {
+		row.MutedUntil = end.UTC().Truncate(time.Second)
+	}
+	u.answer.Keys = append(u.answer.Keys, row)
+	for i := range stored {
+		n := explainToUser(f, stored[i].ID)
+		n.Name = stored[i].Name()
+		if u.withTitles {
+			n.Title = provider.Headline(&stored[i])
+		}
+		u.answer.Notifications = append(u.answer.Notifications, n)
+	}
+	return u.addGone(ctx, f)
+}
+
+func (u *userReport) readKey(ctx context.Context, key string) (f *why.Facts, stored []message.Message, err error) {
+	if f, err = u.collectStoreFacts(ctx, key, u.account.user); err != nil {
+		return nil, nil, err
+	}
+	if stored, err = u.cfg.Hub.Range(ctx, key, 0, math.MaxInt64, true, u.limit+1, maxReadSize); err != nil {
+		return nil, nil, err
+	}
+	slices.Reverse(stored)
+	f.Stored = convertMessages(stored, nil)
+	var from int64
+	if len(stored) > 0 {
+		from = oldestFirstID(f.Stored, stored[0].ID, math.MaxInt64)
+		if f.Deadlines, err = u.cfg.Wake.Due(ctx, key, from, math.MaxInt64); err != nil {
+			return nil, nil, err
+		}
+		from = min(from, cmp.Or(stored[0].Prev, from))
+	}
+	return f, stored, u.addRecipient(ctx, f, u.account, from, math.MaxInt64)
+}
+
+func explainToUser(f *why.Facts, id int64) UserNotification {
+	n := UserNotification{Key: f.Key, ID: message.FormatID(id), Time: message.IDTime(id).UTC()}
+	n.Text, n.Advice = f.ExplainToUser(id)
+	return n
+}
+
+// addGone adds the messages that have expired or were deleted.
+func (u *userReport) addGone(ctx context.Context, f *why.Facts) error {
+	var gone []int64
+	for _, id := range absentIDs(f, u.limit) {
+		// The message may only be older than the page.
+		found, err := u.cfg.Hub.Range(ctx, f.Key, id, id, false, 1, 1)
+		if err != nil {
+			return err
+		}
+		isReplaced, err := u.cfg.Hub.IsReplaced(ctx, f.Key, id)
+		switch {
+		case err != nil:
+			return err
+		case len(found) > 0:
+			u.answer.More = true
+		case !isReplaced:
+			gone = append(gone, id)
+		}
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	var err error
+	f.Deletions, err = u.readDeletions(ctx, f.Key)
+	for _, id := range gone {
+		u.answer.Notifications = append(u.answer.Notifications, explainToUser(f, id))
+	}
+	return err
+}
+
+// absentIDs returns the newest IDs that the key's record, its messages or its wake-ups name, but that
+// are not in f.Stored.
+func absentIDs(f *why.Facts, limit int) []int64 {
+	ids := []int64{f.Last}
+	for _, m := range f.Stored {
+		ids = append(ids, m.Prev)
+	}
+	for _, w := range f.Recipient.WakeUps {
+		ids = append(ids, w.First)
+	}
+	ids = slices.DeleteFunc(ids, func(id int64) bool { return id <= f.CompleteAfter || containsMessage(f.Stored, id) })
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return ids[max(0, len(ids)-limit):]
+}

@@ -1,0 +1,66 @@
+// The notifications of a user: what became of each, and what keeps them from the user.
+
+import {get, userPath} from "./api.js";
+import {empty, h, panel, table} from "./dom.js";
+import {link, me} from "./state.js";
+import {time, when} from "./words.js";
+
+const limit = 25;
+
+/**
+ * Returns the panels about a user's ban, notifications and mutes. Some of them may be null.
+ * @param {string} user
+ * @param {AbortSignal} signal
+ * @returns {Promise<(HTMLElement | null)[]>}
+ */
+export async function notificationPanels(user, signal) {
+  let report;
+  try {
+    report = await get(userPath(user, "/notifications"), {limit, titles: String(Boolean(me.admin))}, signal);
+  } catch (error) {
+    return [panel("Notifications", null, empty("Not known", error.message))];
+  }
+  if (!report.keys.length) return [banPanel(report)];
+  return [banPanel(report), messagePanel(report, user), schedulePanel(report, user), mutePanel(report, user)];
+}
+
+function banPanel({banned}) {
+  if (!banned) return null;
+  const text = `The user's tokens were revoked (${when(time(banned))}). Nothing notifies the user until the next sign-in.`;
+  return panel("Banned or signed out everywhere", null, h("div", {class: "hint"}, h("span", {class: "warn"}, text)));
+}
+
+const keyLink = (key, query) => h("a", {class: "mono", href: link("key", key, query)}, h("bdi", {}, key));
+const timeCell = text => h("td", {class: "nowrap", title: text}, when(time(text)));
+
+function messagePanel({notifications, more}, user) {
+  if (!notifications.length) {
+    return panel("Notifications", null, empty("No notifications", "The keys below have no messages."));
+  }
+  const rows = notifications.map(({key, id, time: pushed, title, name, text, do: advice}) => h("tr", {},
+    timeCell(pushed),
+    h("td", {class: "wrap"}, h("div", {}, h("bdi", {}, title ?? name)), keyLink(key, {id, user})),
+    h("td", {class: "wrap"}, text, advice ? h("div", {class: "muted"}, advice) : null)));
+  const note = more ? h("span", {class: "muted small"}, "the pages of the keys have more") : null;
+  return panel("Notifications", note, table([["Pushed"], ["Message"], ["What happened"]], rows)[0]);
+}
+
+function schedulePanel({scheduled, cancelled}, user) {
+  const rows = [...scheduled, ...cancelled].map(({key, time: due, text}) => h("tr", {},
+    timeCell(due),
+    h("td", {class: "wrap"}, keyLink(key, {user})),
+    h("td", {class: "wrap"}, text)));
+  return rows.length ? panel("Scheduled and cancelled", null, table([["Due"], ["Key"], ["Push"]], rows)[0]) : null;
+}
+
+function mutePanel({keys}, user) {
+  const rows = keys.map(({key, muted_until: end}) => h("tr", {},
+    h("td", {class: "wrap"}, keyLink(key, {user})),
+    h("td", {class: end ? "warn" : "muted"}, describeMute(end))));
+  return panel("Inboxes and mutes", null, table([["Key"], ["Mute"]], rows)[0]);
+}
+
+function describeMute(end) {
+  if (!end) return "not muted";
+  return end.startsWith("9999") ? "muted without an end" : `muted until ${when(time(end))}`;
+}

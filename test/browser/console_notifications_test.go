@@ -1,0 +1,23 @@
+package browser
+
+import (
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+// The page of a user who has never connected shows the notifications, the mutes and the ban.
+func consoleNotifications(t *testing.T, b *browser) {
+	n := testkit.StartNode(t, "--namespace", `[{"prefix":"inbox:#","inbox":true}]`)
+	n.Push("inbox:%23ada", `{"title":"<b>Dentist</b>"}`, "?expire=3600")
+	n.Push("inbox:%23ada", "1", "?expire=3600&delay=3600&schedule=invoice")
+	testkit.DoHTTP(t, "POST", n.AdminURL("/v1/keys/inbox:%23ada/inbox?user=ada"), `{"mute":true}`)
+	testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/users/ada/tokens"), "")
+	p := b.openConsoleTab(t, n.AdminURL("/#/user/ada"))
+	p.awaitText(`[aria-label="Notifications"]`, "<b>Dentist</b>")
+	p.awaitText(`[aria-label="Notifications"]`, "Not seen; no phone was notified")
+	p.awaitText(`[aria-label="Scheduled and cancelled"]`, "invoice")
+	p.awaitText(`[aria-label="Inboxes and mutes"]`, "muted without an end")
+	p.awaitText(`[aria-label^="Banned"]`, "were revoked")
+	p.expectClean(n.AdminURL(""))
+}
