@@ -77,7 +77,6 @@ func newShop(t *testing.T) *shop {
 	s.run(tutorialPage, "sh setup")
 	testkit.WriteFile(t, filepath.Join(s.dir, "backend.env"), []byte(strings.Replace(s.read("backend.env"), "127.0.0.1:6970", admin, 1)))
 	s.node.Admin = []string{s.startProxyWithAPIKey(admin)}
-	s.save(tutorialPage, "toml gopush.toml")
 	s.save(tutorialPage, "js server.mjs", "js login.mjs", "html public/index.html", "css public/style.css", "js public/client.js")
 	return s
 }

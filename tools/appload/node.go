@@ -31,7 +31,10 @@ key_id = "ABC123DEFG"
 team_id = "DEF123GHIJ"
 topic = "com.example.app"
 badge = false
+`
 
+// sharedNamespace is for the versions before 0.6.0, whose "gopush init" writes no namespaces.
+const sharedNamespace = `
 [[namespace]]
 prefix = "news:"
 subscribe = "users"
@@ -40,7 +43,8 @@ subscribe = "users"
 // configure runs "gopush init", and adds the store, a phone app and a shared namespace.
 func (r *rig) configure() {
 	r.output(r.command(r.binary, "init", "--domain", "push.example.com", "--dns", "off", "--acme-directory", r.apns.URL))
-	replaced := regexp.MustCompile(`(?m)^(public|acme_directory|advertise_tcp|data) .*$`)
+	// Without the namespaces' wake_after, each load decides about its deadlines in every version.
+	replaced := regexp.MustCompile(`(?m)^(public|acme_directory|advertise_tcp|data|wake_after) .*$`)
 	settings, tables, hasTables := strings.Cut(replaced.ReplaceAllString(r.readFile("gopush.toml"), ""), "\n[")
 	settings += fmt.Sprintf("\nstore = %q\n%s\n", r.store.name, r.store.setting)
 	if r.store.setting == "" {
@@ -52,6 +56,8 @@ func (r *rig) configure() {
 	settings += fmt.Sprintf(appSettings, r.apns.URL)
 	if hasTables {
 		settings += "\n[" + tables
+	} else {
+		settings += sharedNamespace
 	}
 	r.writeFile("gopush.toml", []byte(settings))
 	for line := range strings.Lines(r.readFile("backend.env")) {
