@@ -3,6 +3,7 @@
 
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitepress";
+import { writeLLMsText } from "./llms.js";
 import { copyLinkedFiles, renderLikeGitHub, slugify } from "./markdown.js";
 import { readSidebar } from "./sidebar.js";
 
@@ -48,5 +49,8 @@ export default defineConfig({
     plugins: [resolveVue],
     build: { chunkSizeWarningLimit: 2000 }, // The search index is one chunk, which loads on demand.
   },
-  buildEnd: ({ outDir }) => copyLinkedFiles(repository, outDir),
+  buildEnd(config) {
+    copyLinkedFiles(repository, config.outDir);
+    writeLLMsText(repository, config);
+  },
 });

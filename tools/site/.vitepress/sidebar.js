@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 
 /** An entry of an index is a table row or a list item that begins with a link to a page. */
-const indexEntry = /^[|-] \[([^\]]+)\]\(([^)#]+\.md)\)/gm;
+const indexEntry = /^[|-] \[([^\]]+)\]\(([^)#]+\.md)\)(?: \| (.*) \|$)?/gm;
 
 /**
  * Returns the sidebar: the sections in the index of the manual, each with the pages in its own
@@ -10,12 +10,20 @@ const indexEntry = /^[|-] \[([^\]]+)\]\(([^)#]+\.md)\)/gm;
  * @param {string} repository
  */
 export function readSidebar(repository) {
-  const sections = readIndex(repository, "docs/README.md").filter(({ page }) => page.endsWith("/README.md"));
-  return sections.map((section, i) => ({
+  return readSections(repository).map((section, i) => ({
     ...toItem(section),
     collapsed: i > 0,
-    items: readIndex(repository, section.page).map(toItem),
+    items: section.pages.map(toItem),
   }));
+}
+
+/**
+ * Returns the sections of the manual with their pages. The paths begin at the repository's root.
+ * @param {string} repository
+ */
+export function readSections(repository) {
+  const sections = readIndex(repository, "docs/README.md").filter(({ page }) => page.endsWith("/README.md"));
+  return sections.map((section) => ({ ...section, pages: readIndex(repository, section.page) }));
 }
 
 /**
@@ -24,7 +32,11 @@ export function readSidebar(repository) {
  */
 function readIndex(repository, index) {
   const entries = readFileSync(repository + index, "utf8").matchAll(indexEntry);
-  return Array.from(entries, ([, title, target]) => ({ title, page: posix.join(posix.dirname(index), target) }));
+  return Array.from(entries, ([, title, target, summary = ""]) => ({
+    title,
+    summary,
+    page: posix.join(posix.dirname(index), target),
+  }));
 }
 
 /** @param {{title: string, page: string}} entry */
