@@ -101,7 +101,7 @@ func consolePhoneSamples(t *testing.T, b *browser) {
 	}
 	n := testkit.StartNode(t)
 	p := b.openConsoleTab(t, n.AdminURL("/#/try?key=user-17"))
-	same := strings.NewReplacer("ws://"+n.Public[0], "wss://HOST", `"`, `'`)
+	same := strings.NewReplacer("ws://"+n.Public[0], "wss://HOST", "user-17", "scores:final", `"`, `'`)
 	for _, language := range []string{"Flutter", "Swift", "Kotlin"} {
 		for line := range strings.Lines(p.codeSample("Listen in an app", language)) {
 			line = same.Replace(strings.TrimSpace(line))

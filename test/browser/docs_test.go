@@ -41,7 +41,7 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		addr := testenv.FreeAddress(t)
 		n := testkit.StartNode(t, "--public", addr)
-		n.Push("user-17", `{"text":"hi"}`, "")
+		n.Push("scores:final", `{"text":"hi"}`, "")
 		var tabs []*tab
 		for _, script := range []string{docsProgram(t, "websocket.js"), testkit.DocsBlock(t, "docs/start/clients.md", "js events")} {
 			p := b.newTab(t)
@@ -49,7 +49,7 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 			p.expectPrinted(`ID {"text":"hi"}`)
 			tabs = append(tabs, p)
 		}
-		n.Restart("--public", addr).Push("user-17", "after a crash", "")
+		n.Restart("--public", addr).Push("scores:final", "after a crash", "")
 		for _, p := range tabs {
 			p.expectPrinted("ID after a crash")
 		}
@@ -64,18 +64,18 @@ func TestDocsTokenInAHeader(t *testing.T) {
 		flags := []string{"--auth", "token", "--public", addr}
 		n := testkit.StartNode(t, flags...)
 		program := strings.NewReplacer(
-			`"TOKEN"`, quoteJS(n.RegisterToken("user-17", "")),
+			`"TOKEN"`, quoteJS(n.RegisterToken("scores:final", "")),
 			"onMessage: (msg, id)", `onRefused: () => console.log("refused"), onMessage: (msg, id)`,
 		).Replace(docsProgram(t, "fetch.js"))
-		n.Push("user-17", "stored", "")
+		n.Push("scores:final", "stored", "")
 		p := b.newTab(t)
 		p.paste(withAddress(t, program, addr))
 		p.expectPrinted("ID stored")
 
 		n = n.Restart(flags...)
-		n.Push("user-17", "after a crash", "")
+		n.Push("scores:final", "after a crash", "")
 		p.expectPrinted("ID after a crash")
-		testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/user-17/tokens"), "")
+		testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/scores:final/tokens"), "")
 		p.expectPrinted("refused")
 	})
 }
@@ -92,7 +92,7 @@ func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 			w.WriteHeader(http.StatusBadGateway)
 			failed.Store(true)
 		}
-		n.Push("user-17", "before", "")
+		n.Push("scores:final", "before", "")
 		p := b.browse(t, serveEmptyPage(t).URL)
 		p.paste(withAddress(t, testkit.DocsBlock(t, "docs/start/clients.md", "js events"), strings.TrimPrefix(serveHandler(t, proxy), "http://")))
 		p.expectPrinted("ID before")
@@ -100,7 +100,7 @@ func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 		if !pollBrowser(failed.Load) {
 			t.Fatal("the browser did not reconnect")
 		}
-		n.Push("user-17", "missed", "")
+		n.Push("scores:final", "missed", "")
 		link.Release()
 		p.expectPrinted("ID missed")
 	})

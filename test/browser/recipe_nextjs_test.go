@@ -42,7 +42,7 @@ func startNextApp(t *testing.T) *nextApp {
 	if err := os.MkdirAll(filepath.Join(dir, "app/token"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range strings.Fields("gopush.toml app/backend.ts app/token/route.ts app/actions.ts app/live.tsx app/layout.tsx app/page.tsx") {
+	for _, name := range strings.Fields("app/backend.ts app/token/route.ts app/actions.ts app/live.tsx app/layout.tsx app/page.tsx") {
 		code := testkit.DocsBlock(t, nextPage, filepath.Ext(name)[1:]+" "+name)
 		testkit.WriteFile(t, filepath.Join(dir, name), []byte(adapt.Replace(code)))
 	}
@@ -58,7 +58,9 @@ func startNextApp(t *testing.T) *nextApp {
 		testkit.SetProcessGroup(cmd)
 		return cmd
 	}
-	runBuildTool(t, shell(testkit.DocsBlock(t, nextPage, "sh secrets")+"node_modules/.bin/next build"))
+	secrets := strings.Replace(testkit.DocsBlock(t, nextPage, "sh secrets"), "gopush init", `"$BINARY" init`, 1)
+	runBuildTool(t, shell(secrets+"node_modules/.bin/next build"))
+	appendSettings(t, dir, adapt.Replace(testkit.DocsBlock(t, nextPage, "toml gopush.toml")))
 	testkit.StartProcess(t, shell(`exec "$BINARY" serve --config gopush.toml --public `+app.public+` --admin `+admin+
 		` --ops 127.0.0.1:0 --min-free-bytes 0 --store-timeout 1m --first-packet-timeout 1m`)).Await("Try in another terminal:")
 	host, port, _ := net.SplitHostPort(site)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -83,6 +84,17 @@ func runBuildTool(t *testing.T, cmd *exec.Cmd) {
 	}
 }
 
+// appendSettings adds settings to the end of the file that "gopush init" has written to dir.
+func appendSettings(t *testing.T, dir, settings string) {
+	t.Helper()
+	path := filepath.Join(dir, "gopush.toml")
+	initial, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	testkit.WriteFile(t, path, append(initial, settings...))
+}
+
 // The project of the manual's page is built outside the checkout, from the file of "npm pack".
 func TestDocsReact(t *testing.T) {
 	root := t.TempDir()
@@ -102,9 +114,10 @@ func TestDocsReact(t *testing.T) {
 			t.Fatal(err)
 		}
 		testkit.WriteFile(t, filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`))
-		testkit.WriteFile(t, filepath.Join(dir, "jwt-secret"), []byte(sdkSecret+"\n"))
+		testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "init", "--dir", dir))
+		appendSettings(t, dir, testkit.DocsBlock(t, reactPage, "toml gopush.toml"))
 		for _, fence := range []string{
-			"toml gopush.toml", "js vite.config.js", "json tsconfig.json", "html index.html",
+			"js vite.config.js", "json tsconfig.json", "html index.html",
 			"tsx main.tsx", "tsx Inbox.tsx", "tsx Room.tsx", "tsx Answer.tsx",
 		} {
 			testkit.WriteFile(t, filepath.Join(dir, strings.Fields(fence)[1]), []byte(adapt.Replace(testkit.DocsBlock(t, reactPage, fence))))
@@ -123,6 +136,11 @@ func TestDocsReact(t *testing.T) {
 		testkit.StartProcess(t, shell(testkit.DocsBlock(t, reactPage, "sh start")))
 		if !pollBrowser(func() bool { return testkit.AcceptsConnections(site) }) {
 			t.Fatal("Vite does not listen")
+		}
+		for _, secret := range []string{"jwt-secret", "api-keys", "backend.env"} {
+			if got := testkit.DoHTTP(t, "GET", "http://"+site+"/"+secret, ""); got.Status != http.StatusForbidden {
+				t.Errorf("Vite answers a request for %s with the status %d, want 403", secret, got.Status)
+			}
 		}
 		p := b.browse(t, "http://"+site)
 		p.awaitText("#root", "Sign in as ada")

@@ -121,7 +121,7 @@ const accessPage = "docs/start/access.md"
 func newAccessShop(t *testing.T) *shop {
 	t.Helper()
 	s := newShop(t)
-	testkit.WriteFile(t, filepath.Join(s.dir, "gopush.toml"), []byte(s.block(accessPage, "toml gopush.toml")))
+	s.save(accessPage, "toml gopush.toml")
 	s.startNode(tutorialPage)
 	return s
 }

@@ -14,25 +14,24 @@ func TestDocsReadme(t *testing.T) {
 	testkit.StartProcess(t, m.command("sh", "-c", testkit.DocsBlock(t, "README.md", "sh try"))).Await("stored while nobody was connected", `{"text":"hi"}`)
 }
 
+// The clients of docs/start/clients.md receive a stored message, and resume after a crash.
 func TestDocsStart(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
-	node := m.serve()
-	m.run(testkit.DocsBlock(t, "docs/start/push.md", "sh push"))
-	first, second := m.run(testkit.DocsBlock(t, "docs/start/push.md", "sh retry")), m.run(testkit.DocsBlock(t, "docs/start/push.md", "sh retry"))
-	if id := testkit.MessageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
-		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
-	}
+	m.run("gopush init")
+	m.run("cat >>gopush.toml <<'END'\n" + testkit.DocsBlock(t, "docs/start/clients.md", "toml gopush.toml") + "END")
+	node := m.serve("--config", "gopush.toml")
+	m.run(testkit.DocsBlock(t, "docs/start/clients.md", "sh push"))
 	program := testkit.StartProcess(t, m.program("docs/start/clients.md", "go", "subscribe"))
 	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+testkit.DocsBlock(t, "docs/start/clients.md", "js sdk"))
 	app.Dir = "../clients/centrifuge"
 	sdk := testkit.StartProcess(t, app)
-	sdk.Expect("ID { text: 'hi' }", "ID { paid: 17 }")
-	program.Expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
+	sdk.Expect("ID { home: 2 }")
+	program.Expect(`ID {"home":2}`)
 
 	node.Kill()
-	m.serve()
-	m.run("gopush push user-17 'after a crash'")
+	m.serve("--config", "gopush.toml")
+	m.run("gopush push --config gopush.toml scores:final 'after a crash'")
 	sdk.Expect("ID after a crash")
 	program.Expect("ID after a crash")
 }
@@ -41,14 +40,31 @@ func TestDocsStart(t *testing.T) {
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
-	m.serve()
-	for lang, want := range map[string]string{"js": "from Node", "python": "from Python"} {
-		if answer := testkit.RunToEnd(t, m.program("docs/start/push.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
+	m.run("gopush init")
+	m.serve("--config", "gopush.toml")
+	const page = "docs/start/push.md"
+	variables := testkit.DocsBlock(t, page, "sh variables")
+
+	retry := variables + testkit.DocsBlock(t, page, "sh retry")
+	first, second := m.run(retry), m.run(retry)
+	if id := testkit.MessageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
+		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
+	}
+	for _, lang := range []string{"js", "python"} {
+		program := m.program(page, lang, "push")
+		program.Env = append(program.Env, strings.Fields(m.run("cat backend.env"))...)
+		if answer := testkit.RunToEnd(t, program); !strings.Contains(answer, `"stored":true`) {
 			t.Errorf("the program in %s printed %s", lang, answer)
 		}
-		if stored := m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17/messages"); !strings.Contains(stored, `"payload":{"text":"`+want+`"}`) {
-			t.Errorf("after the push in %s, the node has %s", lang, stored)
+	}
+	printed := m.run(variables + testkit.DocsBlock(t, page, "sh push"))
+	for _, payload := range []string{`{"paid":17}`, `{"text":"from Node"}`, `{"text":"from Python"}`, `{"text":"hi"}`} {
+		if strings.Count(printed, `"payload":`+payload) != 1 {
+			t.Errorf("the commands printed %s, want one stored message %s", printed, payload)
 		}
+	}
+	if !strings.Contains(printed, `"stored":false`) || strings.Contains(printed, "typing") {
+		t.Errorf("the commands printed %s, want an unstored message about typing", printed)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Receives the messages of a key on Android, without a library. See docs/start/receive.md.
 //
-//	thread { subscribe("https://push.example.com/v1/sub/user-17", token, "0", { id, message -> println("$id $message") }, { println("gap") }) }
+//	thread { subscribe("https://push.example.com/v1/sub/scores:final", token, "0", { id, message -> println("$id $message") }, { println("gap") }) }
 
 import android.util.Log
 import java.io.IOException

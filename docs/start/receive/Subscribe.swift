@@ -1,6 +1,6 @@
 // Receives the messages of a key on an iPhone, without a library. See docs/start/receive.md.
 //
-//	let task = Task { try await subscribe(to: "https://push.example.com/v1/sub/user-17", token: token, after: "0", onMessage: { print($0, $1) }, onGap: { print("gap") }) }
+//	let task = Task { try await subscribe(to: "https://push.example.com/v1/sub/scores:final", token: token, after: "0", onMessage: { print($0, $1) }, onGap: { print("gap") }) }
 
 import Foundation
 

@@ -36,4 +36,4 @@ async function subscribe({ url, key, token, last = "0", onMessage, onGap = () =>
   }
 }
 
-subscribe({ url: "http://127.0.0.1:6969", key: "user-17", token: "TOKEN", onMessage: (msg, id) => console.log(id, msg) });
+subscribe({ url: "http://127.0.0.1:6969", key: "scores:final", token: "TOKEN", onMessage: (msg, id) => console.log(id, msg) });

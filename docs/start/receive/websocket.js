@@ -29,4 +29,4 @@ function subscribe({ url, key, token = "", last = 0, onMessage, onGap = () => {}
   })();
 }
 
-subscribe({ url: "ws://127.0.0.1:6969/sub", key: "user-17", onMessage: (msg, id) => console.log(id, msg) });
+subscribe({ url: "ws://127.0.0.1:6969/sub", key: "scores:final", onMessage: (msg, id) => console.log(id, msg) });
