@@ -18,7 +18,7 @@ var exceptions = []exception{
 	},
 	{
 		text: "Web Push and phones outlast a credential that only names the user.",
-		page: "features/webpush.md", quote: "A JWT or an answer of the connect hook that only names the user expires, or the JWT's signing key is withdrawn. | Nothing changes.",
+		page: "reference/notifications.md", quote: "A JWT or an answer of the connect hook that only names the user expires, or the JWT's signing key is withdrawn. | Nothing changes.",
 		checks: checks(`expiry/(user-jwt|user-jwt-with-hook|connect-hook)/(webpush|phone)/idle`, `revocation/(user-jwt|subscribe-hook)/(webpush|phone)/idle`),
 	},
 	{
