@@ -13,6 +13,10 @@ func (r *release) writeNPMPackage() error {
 	if _, err := output(dir, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"); err != nil {
 		return err
 	}
+	// npm does not create its destination.
+	if err := os.MkdirAll(r.out, 0o755); err != nil {
+		return err
+	}
 	if _, err := output(dir, "npm", "pack", "--pack-destination", r.out); err != nil {
 		return err
 	}
