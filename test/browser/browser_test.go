@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -99,7 +100,12 @@ func chromiumCommand(t *testing.T) launcher {
 		if os.Geteuid() == 0 {
 			flags = append(flags, "--no-sandbox") // Chromium does not start as root otherwise
 		}
-		return []string{driver, "--port=0"}, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
+		// With port 0, ChromeDriver picks a port for IPv6, and exits if IPv4 uses the same number.
+		_, port, err := net.SplitHostPort(testenv.FreeAddress(t))
+		if err != nil {
+			return nil, nil, err
+		}
+		return []string{driver, "--port=" + port}, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
 	}
 }
 
