@@ -80,13 +80,18 @@ export class Account {
     this.#user = user;
     this.#noUser = user === undefined ? signedOutError() : undefined;
     if (user) this.#users.add(user);
+    if (!user || !this.#options.mayNameStaleUser) this.#signOutOthers(user, previous);
+    if (!isSame) this.restart();
+  }
+
+  /** Ends what remains of earlier users in the other tabs and in Web Push. */
+  #signOutOthers(user?: string, previous?: string): void {
     const hasLeft = previous && previous !== user;
     // A tab that has only been told of the sign-out does not repeat it.
     if (hasLeft && this.#scope.error?.code !== "unauthorized") this.#tabs.announce(previous);
     // The owner of a subscription may also have left before this page was loaded.
     if (user || hasLeft)
       void this.#endPush((owner) => (user ? !!owner && owner !== user : owner === previous));
-    if (!isSame) this.restart();
   }
 
   signOut(): Promise<void> {
@@ -134,6 +139,8 @@ export class Account {
     if (session.end) throw session.end;
     // The SDK stops for null. For an empty string, it would connect anonymously.
     const user = token ? readUser(session, token) : undefined;
+    if (token && !this.#tokenUser && session.mayNameStaleUser)
+      this.#signOutOthers(user || this.#user);
     // The phone may still be registered for a user whose login expired before the app started.
     if (user && !this.#tokenUser)
       this.phones.end((owner) => !!owner && owner !== user).catch(() => {});

@@ -21,6 +21,11 @@ export interface Options {
   /** The claim of a token that names the user, as in `jwt.user_claim`. The default is "sub". */
   userClaim?: string;
   /**
+   * @internal The user of `setUser` may come from a page in the browser's history. So the Web Push
+   * subscriptions of other users end only when a token has confirmed the user.
+   */
+  mayNameStaleUser?: boolean;
+  /**
    * Makes the node remember which messages this device has received, so that each subscription
    * starts with the messages that the device has missed. With true, the client creates the name of
    * the device and keeps it in `localStorage`.

@@ -34,6 +34,7 @@ export class GopushInboxElement extends Base {
   #insertions = 0;
   #isRenderDue = false;
   #teardown?: ReturnType<typeof setTimeout>;
+  readonly #onLoginChange = () => this.#scheduleRender();
 
   constructor() {
     super();
@@ -89,7 +90,7 @@ export class GopushInboxElement extends Base {
     clearTimeout(this.#teardown);
     this.#insertions++;
     this.#updateLogin();
-    void this.#login?.verify();
+    void this.#login?.notePageChange();
     this.#scheduleRender();
   }
 
@@ -100,18 +101,21 @@ export class GopushInboxElement extends Base {
     }, teardownDelay);
   }
 
-  attributeChangedCallback(name: string): void {
+  attributeChangedCallback(name: string, previous: string | null, value: string | null): void {
     if (name === "user") this.#namesUser = true;
+    if (name === "user" && value && value !== previous) void this.#login?.notePageChange();
     this.#scheduleRender();
   }
 
   #updateLogin(): void {
     const url = this.#appClient ? null : this.getAttribute("url");
-    this.#setLogin(url ? Login.join(this, url, this.getAttribute("token-url")) : undefined);
+    this.#setLogin(
+      url ? Login.join(this.#onLoginChange, url, this.getAttribute("token-url")) : undefined,
+    );
   }
 
   #setLogin(login: Login | undefined): void {
-    if (login !== this.#login) this.#login?.leave(this);
+    if (login !== this.#login) this.#login?.leave(this.#onLoginChange);
     this.#login = login;
   }
 
@@ -147,6 +151,7 @@ export class GopushInboxElement extends Base {
       texts: this.#texts,
       renderItem: this.#renderItem,
       placement: this.#insertions,
+      hidesData: this.#login?.isInDoubt,
     });
   }
 

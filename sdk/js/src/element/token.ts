@@ -1,7 +1,7 @@
 /** Fetches a connection token from the app's backend. It returns null if the user is signed out. */
-export async function fetchToken(url: string): Promise<string | null> {
+export async function fetchToken(url: string, signal?: AbortSignal): Promise<string | null> {
   // The method is GET, because many frameworks demand a CSRF token for POST.
-  const response = await fetch(url, { cache: "no-store", redirect: "manual" });
+  const response = await fetch(url, { cache: "no-store", redirect: "manual", signal });
   const { status, type } = response;
   if (status === 401 || status === 403 || type === "opaqueredirect") return null;
   if (!response.ok) throw new Error(`${url} has answered with the status ${status}`);

@@ -12,6 +12,8 @@ export interface BellProps<T = unknown> extends InboxProps<T> {
   styleElement?: ReactElement;
   /** The list closes when this number changes, because the bell has moved in the document. */
   placement?: number;
+  /** Makes the bell look as if it were loading, while its keys stay subscribed. */
+  hidesData?: boolean;
   onCount?(counts: { count: number; unread: number; unseen: number }): void;
 }
 
@@ -33,7 +35,9 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
   const { user, connection } = useUser();
   const given = props.keys ?? [props.inboxKey ?? "inbox:#"];
   const keys = props.inboxKey === "" ? undefined : completeKeys(given, user);
-  const inbox = useInboxes<T>(keys, { view: "inbox", pageSize });
+  const subscribed = useInboxes<T>(keys, { view: "inbox", pageSize });
+  const placeholder = useInboxes<T>(undefined);
+  const inbox = props.hidesData ? placeholder : subscribed;
   const [isOpen, setOpen] = useState(!!props.defaultOpen);
   const bell = useRef<HTMLButtonElement>(null);
   const count = inbox[badge] ?? 0;
@@ -76,7 +80,8 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
     <Panel
       key={`${user} ${JSON.stringify(keys)}`}
       {...props}
-      {...{ inbox, keys, pageSize, texts, error, isSignedOut }}
+      {...{ inbox, pageSize, texts, error, isSignedOut }}
+      keys={props.hidesData ? undefined : keys}
       onLeave={close}
     />
   );
