@@ -107,7 +107,7 @@ func TestDamagedJournal(t *testing.T) {
 		{"undamaged", func(int) int { return -1 }, false, ""},
 		{"in the zeros at its end", func(size int) int { return size - 100 }, false, ""},
 		{"without an end mark", func(int) int { return -1 }, true, "damaged"},
-		{"in the middle", func(int) int { return 5000 }, true, "damaged"},
+		{"in the middle", func(size int) int { return min(5000, size-1) }, true, "damaged"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -116,13 +116,15 @@ func TestDamagedJournal(t *testing.T) {
 			h := newHistory(math.MaxInt)
 			h.appendRounds(t, s, 5)
 			clone := disk.CrashClone(vfs.CrashCloneCfg{})
-			b := readFile(t, clone, "journal-00000001.log")
+			// On a slow machine, the store has already begun a further journal.
+			last := slices.Max(listJournals(t, clone))
+			b := readFile(t, clone, last)
 			if at := c.at(len(b)); at >= 0 {
 				b[at] ^= 1
 			}
-			writeFile(t, clone, "journal-00000001.log", b)
+			writeFile(t, clone, last, b)
 			if c.after {
-				writeFile(t, clone, "journal-00000002.log", nil)
+				writeFile(t, clone, "journal-99999999.log", nil)
 			}
 			got, err := pebble.Open(pebble.Config{Dir: "data", FS: clone})
 			if err == nil {

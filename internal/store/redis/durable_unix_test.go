@@ -91,8 +91,10 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	}
 	replica.Pause()
 	for _, c := range calls {
-		for _, again := range []string{"", " again, which changes nothing"} {
-			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		// The first call must check the server and load its script before it can write.
+		timeouts := []time.Duration{time.Second, 100 * time.Millisecond}
+		for i, again := range []string{"", " again, which changes nothing"} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeouts[i])
 			if err := c.call(ctx); !errors.Is(err, store.ErrUnknown) {
 				t.Errorf("%s%s = %v although no replica has the change, want ErrUnknown", c.name, again, err)
 			}
