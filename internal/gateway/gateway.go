@@ -93,7 +93,7 @@ func newGateway(cfg Config) *Gateway {
 	g.checker = checker{cfg: &g.cfg, slots: make(chan struct{}, g.pool.MaxWorkers)}
 	g.pages = pageReader{cfg: &g.cfg, limits: &g.limits, replies: &g.replies, checker: &g.checker}
 	g.keyQueues = keyQueues{limit: g.memory.ReplyLimit}
-	g.work.limit = g.memory.ReplyLimit
+	g.work = replyBudget{limit: g.memory.ReplyLimit}
 	g.replies = replyBudget{maxReaders: cfg.Readers, limit: g.memory.ReplyLimit}
 	g.memory = memoryBudget{limits: &g.limits, loops: &g.loops}
 	g.inspector = scans{running: make(chan struct{}, 1)}
