@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,21 +102,12 @@ func parseClaims(payload []byte, userClaim string) (*claims, error) {
 // or a string with such a number or with a time that has an offset.
 type date int64
 
-// maxDate is the end of the year 9999. Later dates are reduced to it, so that they cannot
-// overflow.
-const maxDate = 253402300799
-
 func (d *date) UnmarshalJSON(value []byte) error {
-	text := strings.Trim(string(value), `"`)
-	if seconds, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(seconds) {
-		*d = date(min(max(seconds, -1), maxDate))
-		return nil
-	}
-	t, err := timetext.ParseTime(text)
+	seconds, err := timetext.ParseUnixSeconds(timetext.FromJSON(value))
 	if err != nil {
 		return errors.New("not a date")
 	}
-	*d = date(t.Unix())
+	*d = date(seconds)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/jwtkey"
 	"gopush/internal/base/charset"
+	"gopush/internal/base/timetext"
 )
 
 // request is the body of a request to any hook.
@@ -77,7 +78,7 @@ type result struct {
 	payloads
 	User     jwtkey.Text
 	Expired  bool
-	ExpireAt float64 `json:"expire_at"`
+	ExpireAt timetext.Unix `json:"expire_at"`
 	Meta     json.RawMessage
 	Channels []string
 	Subs     object[json.RawMessage]
@@ -168,15 +169,12 @@ func truncate(text string) string {
 // maxInfoBytes limits the JSON fields "info" and "meta", because a connection keeps them in memory.
 const maxInfoBytes = 16 << 10
 
-// maxExpireAt is the end of the year 9999, in Unix seconds. Later times are reduced to it.
-const maxExpireAt = 253402300799
-
 // expires returns r.ExpireAt as a time, or the zero time if it is not set.
 func (r *result) expires() time.Time {
 	if r.ExpireAt <= 0 {
 		return time.Time{}
 	}
-	return time.Unix(int64(min(r.ExpireAt, maxExpireAt)), 0)
+	return time.Unix(int64(r.ExpireAt), 0)
 }
 
 // data returns the decoded r.B64Data if that is set, and otherwise r.Data as compact JSON.

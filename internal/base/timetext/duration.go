@@ -15,9 +15,16 @@ const MaxSeconds = math.MaxUint32
 // The groups of these patterns are days, hours, minutes and seconds.
 var (
 	// isoDuration matches ISO 8601, without months and years, whose length varies.
-	isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:([\d.]+)H)?(?:([\d.]+)M)?(?:([\d.]+)S)?)?$`)
-	// clockDuration matches what Python, .NET and PostgreSQL print.
-	clockDuration = regexp.MustCompile(`^(?:(\d+)(?:\.| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+	isoDuration = regexp.MustCompile(`^P(?:0Y)?(?:0M)?(?:(\d+)D)?(?:T(?:([\d.]+)H)?(?:([\d.]+)M)?(?:([\d.]+)S)?)?$`)
+	// clockDuration matches what Python, Django, .NET and PostgreSQL print.
+	clockDuration = regexp.MustCompile(`^(?:(\d+)(?:[. ]| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+)
+
+var (
+	// spelledUnit matches a number and its unit, as in "30 minutes", with the separator after them.
+	spelledUnit = regexp.MustCompile(`([\d.]+) ?(?:(d)(?:ays?)?|(h)(?:ours?|rs?)?|(ms)|(m)(?:inutes?|ins?)?|(s)(?:econds?|ecs?)?)(?:,? |$)`)
+	// wholeWeeks matches a number of weeks, in ISO 8601 or in English.
+	wholeWeeks = regexp.MustCompile(`^(?:P(\d{1,4})W|(\d{1,4}) ?w(?:eeks?)?)$`)
 )
 
 // ParseDuration parses a duration that names its units, such as 250ms, 1d12h, PT1H or 1:30:00. A day
@@ -26,11 +33,11 @@ func ParseDuration(text string) (time.Duration, bool) {
 	rest := withUnits(strings.TrimSpace(text))
 	var total time.Duration
 	if days, after, found := strings.Cut(rest, "d"); found {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
+		n, ok := parseNumber(days)
+		if !ok || n > math.MaxUint16 {
 			return 0, false
 		}
-		total, rest = time.Duration(n)*24*time.Hour, cmp.Or(after, "0")
+		total, rest = time.Duration(math.Round(n*24*60*60*1000))*time.Millisecond, cmp.Or(after, "0")
 	}
 	parsed, err := time.ParseDuration(rest)
 	if err != nil || parsed < 0 || total+parsed < total {
@@ -41,12 +48,16 @@ func ParseDuration(text string) (time.Duration, bool) {
 
 // withUnits rewrites the forms of other languages to the form 1d2h3m4s.
 func withUnits(text string) string {
+	if m := wholeWeeks.FindStringSubmatch(text); m != nil {
+		weeks, _ := strconv.Atoi(m[1] + m[2]) // The pattern allows only digits.
+		return strconv.Itoa(7*weeks) + "d"
+	}
 	groups := isoDuration.FindStringSubmatch(text)
 	if groups == nil {
 		groups = clockDuration.FindStringSubmatch(text)
 	}
 	if groups == nil {
-		return text
+		return spelledUnit.ReplaceAllString(text, "$1$2$3$4$5$6")
 	}
 	var b strings.Builder
 	for i, number := range groups[1:] {
@@ -61,7 +72,7 @@ func withUnits(text string) string {
 // ParseSeconds is like ParseDuration, but also accepts a number of seconds. It rounds up to whole
 // seconds, so that a short duration does not become 0, which often has a meaning of its own.
 func ParseSeconds(text string) (time.Duration, bool) {
-	seconds, ok := parseNumber(text)
+	seconds, ok := parseNumber(strings.TrimSpace(text))
 	if !ok {
 		var d time.Duration
 		// The copy keeps the argument from escaping, so that a plain number needs no allocation.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/base/timetext"
 	"gopush/internal/clients"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -36,7 +37,7 @@ type controlRequest struct {
 	BinaryData []byte               `json:"b64data,omitempty"`
 	Override   json.RawMessage      `json:"override,omitempty"`
 	Since      *centrifuge.Position `json:"recover_since,omitempty"`
-	ExpireAt   int64                `json:"expire_at,omitempty"` // in Unix seconds; 0 means never
+	ExpireAt   timetext.Unix        `json:"expire_at,omitempty"` // in Unix seconds; 0 means never
 	Expired    bool                 `json:"expired,omitempty"`
 	Disconnect struct {
 		Code   int    `json:"code"`
@@ -58,7 +59,7 @@ func (a *API) subscribe(c *call) (any, error) {
 			return newError(codeBadRequest, "b64info must encode JSON")
 		case len(r.Info) > message.MaxMetaBytes/4:
 			return newError(codeBadRequest, "info may have at most %d bytes", message.MaxMetaBytes/4)
-		case r.ExpireAt != 0 && r.ExpireAt < time.Now().Unix():
+		case r.ExpireAt != 0 && int64(r.ExpireAt) < time.Now().Unix():
 			return newError(codeBadRequest, "expire_at is in the past")
 		}
 		return a.checkKey(r.Channel)
@@ -225,7 +226,7 @@ func (r *controlRequest) expiry() time.Time {
 	case r.Expired && r.Method == "refresh":
 		return time.Unix(1, 0)
 	case r.ExpireAt > 0:
-		return time.Unix(r.ExpireAt, 0)
+		return time.Unix(int64(r.ExpireAt), 0)
 	}
 	return time.Time{}
 }
