@@ -1,33 +1,72 @@
 package config
 
 import (
+	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
+	"strings"
 )
 
 // findFilesBeside replaces each relative name of a file that is missing in the working directory,
 // but exists beside the configuration file. A service rarely runs in the directory of its settings.
 func (c *Config) findFilesBeside(configFile string) {
-	if configFile == "" {
-		return
+	visitFileNames(reflect.ValueOf(c), func(name *string) { *name = findFile(*name, configFile) })
+}
+
+// findFile is like findFilesBeside for one name.
+func findFile(name, configFile string) string {
+	beside := filepath.Join(filepath.Dir(configFile), name)
+	if configFile != "" && !filepath.IsAbs(name) && !isFile(name) && isFile(beside) {
+		return beside
 	}
-	visitFileNames(reflect.ValueOf(c), func(name *string) {
-		beside := filepath.Join(filepath.Dir(configFile), *name)
-		if !filepath.IsAbs(*name) && !isFile(*name) && isFile(beside) {
-			*name = beside
-		}
-	})
+	return name
 }
 
 // Files returns the existing files that the settings name.
 func (c *Config) Files() (names []string) {
-	visitFileNames(reflect.ValueOf(c), func(name *string) {
-		if isFile(*name) {
-			names = append(names, *name)
+	add := func(name string) string {
+		if isFile(name) {
+			names = append(names, name)
 		}
-	})
+		return name
+	}
+	visitFileNames(reflect.ValueOf(c), func(name *string) { add(*name) })
+	mapPostgresFiles(c.PostgresURL, add)
 	return names
+}
+
+// These patterns match the name and the value of a parameter, in the two forms of postgres.url.
+var (
+	postgresURLParameter = regexp.MustCompile(`([?&]\w+=)([^&]*)`)
+	postgresKeyword      = regexp.MustCompile(`(\w+\s*=\s*)('(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
+)
+
+// mapPostgresFiles replaces each file name in the address of a database with the result of rename.
+func mapPostgresFiles(address Secret, rename func(string) string) Secret {
+	pattern := postgresKeyword
+	decode := strings.NewReplacer(`\\`, `\`, `\'`, `'`, `'`, "").Replace
+	encode := func(name string) string { return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(name) + "'" }
+	if scheme, _, _ := strings.Cut(string(address), "://"); scheme == "postgres" || scheme == "postgresql" {
+		pattern = postgresURLParameter
+		decode = func(value string) string {
+			name, _ := url.PathUnescape(value) // checkPostgres reports an invalid URL.
+			return name
+		}
+		encode = func(name string) string { return strings.ReplaceAll(url.QueryEscape(name), "+", "%20") }
+	}
+	return Secret(pattern.ReplaceAllStringFunc(string(address), func(parameter string) string {
+		groups := pattern.FindStringSubmatch(parameter)
+		switch strings.Trim(groups[1], "?&= \t") {
+		case "sslrootcert", "sslcert", "sslkey", "passfile", "servicefile":
+			name := decode(groups[2])
+			if renamed := rename(name); renamed != name {
+				return groups[1] + encode(renamed)
+			}
+		}
+		return parameter
+	}))
 }
 
 func isFile(name string) bool {

@@ -30,3 +30,26 @@ key_file = "token"
 		t.Errorf("the files are %q (%v), want %q", c.Files(), err, want)
 	}
 }
+
+func TestFilesOfThePostgresURLAreFoundBesideTheConfiguration(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "Jo's a&b")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	file, pem := filepath.Join(dir, "gopush.toml"), filepath.Join(dir, "db.pem")
+	for name, text := range map[string]string{file: `store = "postgres"`, pem: certificateAndKey(t)} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, address := range []string{
+		"postgres://db/app?sslrootcert=db.pem&sslmode=verify-full&sslcert=db.pem&sslkey=.%2Fdb.pem",
+		"host=db sslrootcert=db.pem sslmode=verify-full sslcert = 'db.pem' sslkey=db.pem password='a sslkey=db.pem b'",
+	} {
+		c, err := config.Load([]string{"--config", file, "--postgres.url", address}, nil)
+		if want := []string{pem, pem, pem}; err != nil || !slices.Equal(c.Files(), want) {
+			t.Errorf("the files of %s are %q (%v), want %q", address, c.Files(), err, want)
+		}
+	}
+}

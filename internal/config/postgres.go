@@ -35,6 +35,7 @@ func currentPassword(last Secret, file string) func() string {
 func (c *Config) readPostgresSecrets(l *loader) {
 	_, url := l.readSecret("postgres.url", c.PostgresURL, c.PostgresURLFile)
 	c.PostgresURL = Secret(unquote(charset.Trim(string(url))))
+	c.PostgresURL = mapPostgresFiles(c.PostgresURL, func(name string) string { return findFile(name, l.file) })
 	// Check that the password file can be read, but do not keep its content. If the content were a
 	// part of the configuration, a reload after a password change would report that the node must
 	// be restarted. Instead, currentPassword reads the file for each new connection.

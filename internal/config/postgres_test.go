@@ -70,15 +70,15 @@ func TestPostgresPasswordFileIsReadAgain(t *testing.T) {
 	}
 }
 
-func TestPasswordFileWithLineOfSpacesIsExplained(t *testing.T) {
+func TestPasswordFileMayEndWithLineOfSpaces(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("hunter2\n  \n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, err := config.Load([]string{"--store=postgres", "--postgres.url=host=db", "--postgres.password-file", file}, nil)
-	if err == nil || !strings.Contains(err.Error(), "line of spaces") || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("Load returned %v, want an error about the line of spaces, without the password", err)
+	c, err := config.Load([]string{"--store=postgres", "--postgres.url=host=db", "--postgres.password-file", file}, nil)
+	if got := c.Postgres().Password(); err != nil || got != "hunter2" {
+		t.Errorf("the password is %q (%v), want the first line", got, err)
 	}
 }
 

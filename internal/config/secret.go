@@ -97,8 +97,10 @@ func readSecretFile(file string) (raw, text Secret, err error) {
 		return "", "", err
 	}
 	line := strings.TrimRight(string(decoded), "\r\n")
-	if _, rest, ok := strings.Cut(line, "\n"); ok && strings.TrimSpace(rest) == "" {
-		return "", "", fmt.Errorf("%s must hold one line, the secret; remove the line of spaces after it", file)
+	if first, rest, ok := strings.Cut(line, "\n"); ok && strings.TrimSpace(first) != "" && strings.TrimSpace(rest) == "" {
+		// An editor has left indented empty lines after the secret.
+		line = strings.TrimRight(first, "\r")
+		b = []byte(line)
 	}
 	if line == "" {
 		return "", "", fmt.Errorf("%s must hold one line, the secret", file)
