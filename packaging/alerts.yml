@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is close to its connection limit'
           description: >-
-            At the limit, new clients are refused. Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.
+            At the limit, new clients are refused. Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node. The default of max_connections also depends on the memory.
           manual: docs/operate/run.md#plan-memory-and-disk
 
       - alert: GopushMemoryNearLimit

@@ -6,6 +6,12 @@ import (
 	"gopush/internal/gateway"
 )
 
+// maxConnections returns the effective connection limit: that of the gateway, or less if the file
+// descriptor limit is too low.
+func maxConnections(g *gateway.Gateway, s *settings) int {
+	return min(g.Limits().MaxConnections, possibleConnections(s.config().Loops))
+}
+
 // connectionLimitWatch logs a warning when clients are refused because of the connection limit. It
 // logs again only after the number of connections has dropped by a tenth.
 type connectionLimitWatch struct {
@@ -20,7 +26,7 @@ type connectionLimitWatch struct {
 // newConnectionLimitWatch logs the connection limit and returns a connectionLimitWatch. An operator
 // who expects a higher limit should learn that at startup, not from refused clients.
 func newConnectionLimitWatch(g *gateway.Gateway, s *settings, log *slog.Logger) *connectionLimitWatch {
-	log.Info("connections are limited", "max_connections", s.maxConnections(), "descriptors", descriptorLimit())
+	log.Info("connections are limited", "max_connections", maxConnections(g, s), "descriptors", descriptorLimit())
 	return &connectionLimitWatch{gateway: g, settings: s, log: log}
 }
 
@@ -29,11 +35,11 @@ func (w *connectionLimitWatch) check() {
 	w.refused = w.gateway.Stats.Closed[gateway.MaxConnections].Load()
 	switch {
 	case w.refused == before:
-		w.isFull = w.isFull && w.gateway.Connections() > w.settings.maxConnections()*9/10
+		w.isFull = w.isFull && w.gateway.Connections() > maxConnections(w.gateway, w.settings)*9/10
 		return
 	case !w.isFull:
-		w.log.Warn("too many connections: new clients are refused; raise max_connections and the limit of file descriptors, or add a node",
-			"max_connections", w.settings.maxConnections(), "descriptors", descriptorLimit(), "refused", w.refused-before)
+		w.log.Warn("too many connections: new clients are refused; raise max_connections and the limit of file descriptors, or add memory or a node",
+			"max_connections", maxConnections(w.gateway, w.settings), "descriptors", descriptorLimit(), "refused", w.refused-before)
 	}
 	w.isFull = true
 }

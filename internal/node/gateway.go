@@ -89,7 +89,7 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 	}
 	possible := possibleConnections(cfg.Loops)
 	if l.MaxConnections == 0 {
-		l.MaxConnections = possible
+		l.MaxConnections = min(possible, affordableConnections(cfg))
 	}
 	// Backends may borrow a quarter of the descriptors that are not meant for connections.
 	l.MaxWithReserve = possible + (descriptorLimit()-possible)/4

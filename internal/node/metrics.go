@@ -38,7 +38,7 @@ func (m *monitor) register(reg prometheus.Registerer, now func() time.Time) {
 		ConstLabels: prometheus.Labels{"version": Version},
 	}, func() float64 { return 1 }))
 	registerGauge(reg, "gopush_connections_max", "Maximum number of open connections: max_connections, or less if the file descriptor limit is too low for that setting.",
-		func() float64 { return float64(m.settings.maxConnections()) })
+		func() float64 { return float64(maxConnections(m.gateway, m.settings)) })
 	registerGauge(reg, "gopush_config_loaded_timestamp_seconds", "Unix time at which the current configuration was loaded, at startup or by the last successful reload.",
 		func() float64 { return float64(max(m.started.UnixMilli(), m.settings.reloadedAt.Load())) / 1000 })
 	registerGauge(reg, "gopush_time_seconds", "Current Unix time on the node's clock. The clocks of all nodes in a cluster must agree within one second.",

@@ -150,7 +150,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	g := m.gateway
 	metrics.AddFailure("gopush_limit_reached", g.CheckLimits)
 	integer("gopush_connections", func() int64 { return int64(g.Connections()) })
-	integer("gopush_connections_max", func() int64 { return int64(m.settings.maxConnections()) })
+	integer("gopush_connections_max", func() int64 { return int64(maxConnections(m.gateway, m.settings)) })
 	integer("gopush_accept_failures_total", g.Stats.AcceptFailed.Load)
 	integer("gopush_memory_bytes", g.MemoryUsed)
 	integer("gopush_memory_max_bytes", g.MaxMemory)

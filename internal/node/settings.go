@@ -141,16 +141,6 @@ func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
 	return false
 }
 
-// maxConnections returns the effective connection limit: max_connections, or less if the file
-// descriptor limit is too low.
-func (s *settings) maxConnections() int {
-	wanted, possible := s.config().MaxConnections, possibleConnections(s.config().Loops)
-	if wanted == 0 {
-		return possible
-	}
-	return min(wanted, possible)
-}
-
 // newWebSettings returns the parts of cfg that the HTTP handlers need.
 func newWebSettings(cfg *config.Config) *web.Settings {
 	return &web.Settings{

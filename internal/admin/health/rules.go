@@ -82,7 +82,7 @@ func rules() []rule {
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
 			"too_many_connections", 0, atLevel(Warning, detectConnectionLimit),
-			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.",
+			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node. The default of max_connections also depends on the memory.",
 		}, {
 			"limit_reached", 0, atLevel(Warning, detectFailure("gopush_limit_reached", "New clients of {node} have reached a limit")),
 			"The log names refused addresses. If the clients are legitimate, raise the setting that the cause names, or add a node.",
