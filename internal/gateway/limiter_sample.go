@@ -27,6 +27,8 @@ type sample struct {
 	taken  time.Time
 	counts map[fair.Address]int
 	top    fair.Address // the address with the highest count
+
+	hasSeveral map[fair.Address]bool // whether different connections of the address were picked
 }
 
 // victimFor returns the address that must lose a connection in favor of a new connection from the
@@ -36,7 +38,7 @@ func (s *sample) victimFor(newAddr fair.Address) (fair.Address, bool) {
 		return fair.Address{}, false
 	}
 	many := s.counts[s.top]
-	return s.top, many >= sampleSize/dominantDivisor && 2*s.counts[newAddr] < many
+	return s.top, s.hasSeveral[s.top] && many >= sampleSize/dominantDivisor && 2*s.counts[newAddr] < many
 }
 
 // evictFor makes room for a new connection from the given address, by closing a connection of an
@@ -60,13 +62,19 @@ func (lm *limiter) evictFor(newAddr fair.Address) bool {
 
 // takeSample counts the addresses of randomly chosen connections and stores the result.
 func (lm *limiter) takeSample(l *loop) {
-	s := &sample{taken: time.Now(), counts: make(map[fair.Address]int)}
+	s := &sample{taken: time.Now(), counts: make(map[fair.Address]int), hasSeveral: make(map[fair.Address]bool)}
+	// In a loop with few connections, a single one is picked many times.
+	lastPick := make(map[fair.Address]*conn)
 	for range sampleSize {
 		if c := randomPublicConn(l); c != nil {
 			from := l.peers.Address(l, c)
 			if s.counts[from]++; s.counts[from] > s.counts[s.top] {
 				s.top = from
 			}
+			if last := lastPick[from]; last != nil && last != c {
+				s.hasSeveral[from] = true
+			}
+			lastPick[from] = c
 		}
 	}
 	lm.lastSample.Store(s)
