@@ -157,8 +157,12 @@ func TestKeyWithoutItsOwnerIsNoticed(t *testing.T) {
 		t.Errorf("XADD answers %q", got)
 	}
 	client := testkit.ConnectRawCentrifuge(t, n.Node, token)
-	if got := client.AllowedCommands("answer:7", ""); got != "" {
-		t.Errorf("a Centrifuge client may %s", got)
+	for _, command := range []string{"subscribe", "publish", "history"} {
+		for key, want := range map[string]int{"answer:7": 107, "answer:9#ada": 0} {
+			if got := client.Ask(command, `{"channel":"`+key+`","data":1}`); got != want {
+				t.Errorf("%s of %s answers with the code %d, want %d", command, key, got, want)
+			}
+		}
 	}
 	n.send("PUT", n.AdminURL("/v1/stream/answer:7%23ada"), "", 201, "")
 	n.send("GET", n.PublicURL("/v1/stream/answer:7%23ada?token="+token), "", 200, "")
