@@ -35,7 +35,7 @@ func createBackup(name string) (*backupFile, error) {
 	return &backupFile{temporary: f, name: name}, nil
 }
 
-var errEmptyFileName = errors.New("the name of the file is empty, as a variable that is not set")
+var errEmptyFileName = errors.New("the file name is empty; is a shell variable not set?")
 
 func fileExistsError(name string) error {
 	return fmt.Errorf("%s exists: name a new file, or remove this one", name)

@@ -87,7 +87,7 @@ func isStreamBatch(p *message.Push, maxMessageBytes int) bool {
 func checkIdemKey(p *message.Push) error {
 	switch {
 	case len(p.IdemKey) > message.MaxIdemKeyBytes:
-		return fmt.Errorf("%w: it has %d bytes, at most %d may be", message.ErrIdemKey, len(p.IdemKey), message.MaxIdemKeyBytes)
+		return fmt.Errorf("%w: it has %d bytes, but the limit is %d", message.ErrIdemKey, len(p.IdemKey), message.MaxIdemKeyBytes)
 	case p.Expire == 0:
 		return fmt.Errorf("%w: a live-only message is remembered nowhere; store it (expire above 0), or leave the key out", message.ErrIdemKey)
 	}

@@ -160,7 +160,7 @@ func (a *admission) giveUpKeys(ctx context.Context, reason error) {
 	defer cancel()
 	// If Leave fails, the registry entry is removed later, when the registry is reachable again.
 	if err := a.topology.registry.Leave(leaveCtx); err != nil {
-		a.log.Warn("not taken out of the registry", "err", err)
+		a.log.Warn("cannot remove this node from the registry", "err", err)
 	}
 	a.links.Leave()
 	a.topology.removeSelfFromRing()

@@ -64,7 +64,7 @@ func (g *Gateway) evictCometSubscribers(ctx context.Context) {
 			}
 		}
 		if closed > 0 {
-			g.topology.log.Info("subscribers closed that belong to comet processes of gopush-cluster", "subscribers", closed)
+			g.topology.log.Info("closed subscribers because their keys belong to comet processes of gopush-cluster", "subscribers", closed)
 		}
 	}
 }

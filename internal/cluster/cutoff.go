@@ -14,7 +14,7 @@ import (
 // the messages of those keys. So it gives up its keys and its clients until it has caught up.
 
 // ErrCutOff means that this node has lost the store or the registry, and the other nodes have not.
-var ErrCutOff = errors.New("the other nodes go on without this node")
+var ErrCutOff = errors.New("the other nodes have excluded this node from the cluster")
 
 // topicDropped is the inquiry whether the registry has removed the node that the query names. The
 // answer is empty if it has not, or if the asked node cannot know.

@@ -44,7 +44,7 @@ func (o *localKeys) CheckReachable(ctx context.Context, h link.Hello) error {
 	defer cancel()
 	err := o.cluster.links.CheckReachable(ctx, h, o.cluster.list.addresses(h.Name, h.Admin))
 	if o.reachErrors.isNew(h.Name, err) {
-		o.cluster.log.Warn("a node that is to join is not reached: see its advertise_admin", "node", h.Name, "err", err)
+		o.cluster.log.Warn("cannot reach a joining node; check its advertise_admin", "node", h.Name, "err", err)
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (p *patterns) followAll(l *link.Link) {
 // FollowedPattern schedules a retry if the named node has refused to send the messages of pattern.
 func (p *patterns) FollowedPattern(name, pattern string, err error) {
 	if err != nil {
-		p.log.Warn("a pattern is not followed", "pattern", pattern, "node", name, "err", err)
+		p.log.Warn("cannot subscribe to a pattern on another node", "pattern", pattern, "node", name, "err", err)
 		time.AfterFunc(followRetryDelay, func() { p.DroppedPattern(name, pattern) })
 	}
 }

@@ -78,7 +78,7 @@ func (w *settingsWatcher) compareLimits(h link.Hello) {
 	}
 	text := strings.Join(all, ", ")
 	if text != "" && text != w.loggedLimits[h.Name] {
-		w.log.Warn("limits of nodes differ: what one takes another may refuse", "node", h.Name, "limits", text)
+		w.log.Warn("limits of nodes differ: one node may refuse a request that another node accepts", "node", h.Name, "limits", text)
 	}
 	w.loggedLimits[h.Name] = text
 }

@@ -97,7 +97,7 @@ func (t *topology) updateView() {
 		// Warn only if this node has joined. Otherwise an empty list is normal, because this node
 		// was the last to leave or is the first to start.
 		if joined {
-			t.log.Warn("the registry knows no node: what was known of them holds", "nodes", nodeNames(t.Nodes()))
+			t.log.Warn("the registry lists no nodes; keeping the last known list", "nodes", nodeNames(t.Nodes()))
 		}
 		return
 	}

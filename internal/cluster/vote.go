@@ -135,9 +135,9 @@ func checkReachability(others []vote) error {
 	}
 	switch {
 	case count[voteNoInboundRoute] > count[voteAccept]:
-		return fmt.Errorf("%w: not from there to this one: %w", ErrNotReached, reason[voteNoInboundRoute])
+		return fmt.Errorf("%w: the other node cannot connect to this node: %w", ErrNotReached, reason[voteNoInboundRoute])
 	case count[voteNoOutboundRoute] > 1+count[voteAccept]+count[voteNoInboundRoute]:
-		return fmt.Errorf("%w: not from this one to the others: %w", ErrNotReached, reason[voteNoOutboundRoute])
+		return fmt.Errorf("%w: this node cannot connect to the other nodes: %w", ErrNotReached, reason[voteNoOutboundRoute])
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type Address struct {
 	ACME     string // domain for which the node obtains a certificate, in lower case; or empty
 }
 
-var errAddress = errors.New("an address is HOST:PORT, as 127.0.0.1:6969, [::1]:6969 or :6969, with ?tls_cert=FILE&tls_key=FILE behind it for TLS, and &tls_client_ca=FILE where peers must show a certificate")
+var errAddress = errors.New("an address is HOST:PORT, as 127.0.0.1:6969, [::1]:6969 or :6969, with ?tls_cert=FILE&tls_key=FILE appended for TLS, and &tls_client_ca=FILE to require client certificates")
 
 // TLS reports whether the address uses TLS.
 func (a Address) TLS() bool { return a.TLSCert != "" || a.TLSKey != "" || a.ACME != "" }
@@ -143,7 +143,7 @@ func (a *Address) setTLS(query string) error {
 				return err
 			}
 		default:
-			return fmt.Errorf("%q is not known behind an address; acme, tls_cert, tls_key and tls_client_ca are", name)
+			return fmt.Errorf("%q is not an option of an address; use acme, tls_cert, tls_key or tls_client_ca", name)
 		}
 	}
 	if (a.TLSCert == "") != (a.TLSKey == "") {

@@ -145,7 +145,7 @@ func TestUnknownSettingsInSectionAreReported(t *testing.T) {
 	_, err := config.Load([]string{"--config", file}, nil)
 	want := `3 mistakes in the configuration:
   cluster.registri (FILE:2): no such setting; did you mean cluster.registry?
-  cluster.weight (FILE:3): wants a string, a number, true or false, or a list of strings; the only sections are ` + sections + `
+  cluster.weight (FILE:3): must be a string, a number, true or false, or a list of strings; the only sections are ` + sections + `
   clutter (FILE:5): no such setting; the only sections are ` + sections
 	if diff := cmp.Diff(want, strings.ReplaceAll(fmt.Sprint(err), file, "FILE")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -153,5 +153,5 @@ func flagText(value any) (string, error) {
 		}
 		return kong.JoinEscaped(list, ','), nil
 	}
-	return "", errors.New("wants a string, a number, true or false, or a list of strings" + sectionsHint())
+	return "", errors.New("must be a string, a number, true or false, or a list of strings" + sectionsHint())
 }

@@ -61,7 +61,7 @@ func TestUnusableValuesAreExplained(t *testing.T) {
 		{append(slices.Clip(redis), "redis+sentinel://:hunter2@a:1/main"), "redis.sentinel_master"},
 		{append(slices.Clip(redis), "a:6380,password=hunter2,ssl=True"), "redis.password"},
 		{append(slices.Clip(redis), "redis://:hunter2@a:1", "--redis.password", "other"), "leave one out"},
-		{append(slices.Clip(cluster), "zookeeper://a:1/zookeeper"), "ZooKeeper's own"},
+		{append(slices.Clip(cluster), "zookeeper://a:1/zookeeper"), "reserved by ZooKeeper"},
 		{append(slices.Clip(cluster), "etcd://a:1//push"), "one slash between them"},
 		{append(slices.Clip(cluster), "etcd://a:1/my app"), "one slash between them"},
 		{append(slices.Clip(cluster), "https://a:2379"), "cluster.registry_tls = true"},

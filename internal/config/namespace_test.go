@@ -114,7 +114,7 @@ func TestMistakesInNamespacesNameTheirPlace(t *testing.T) {
 		start + "publish = 'users'":                     `namespace number 2 (FILE:3): prefix is missing`,
 		"[namespace]\nprefix = 'a'":                     `namespace (FILE:1): each namespace begins with the line [[namespace]]`,
 		"[[namespaces]]\nprefix = 'a'":                  `namespaces (FILE:1): no such setting; did you mean namespace?`,
-		`namespace = ["a"]`:                             `this is no list of objects`,
+		`namespace = ["a"]`:                             `the value must be a list of objects`,
 		`namespace = '[{"prefix":"a"}] x'`:              `it is a list of namespaces in JSON`,
 		`namespace = [{prefix = "a", publish = "all"}]`: `namespace "a": publish = "all" (FILE:1): must be one of`,
 	} {

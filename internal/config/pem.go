@@ -37,7 +37,7 @@ func LoadPair(certificate, key string) (tls.Certificate, error) {
 		}
 	}
 	if strings.Contains(err.Error(), "does not match") {
-		err = fmt.Errorf("%w: the first certificate in %s must be that of the key, with those of its CAs behind it", err, certificate)
+		err = fmt.Errorf("%w: the first certificate in %s must belong to the private key, and the CA certificates must follow it", err, certificate)
 	}
 	return pair, err
 }

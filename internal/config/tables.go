@@ -97,7 +97,7 @@ func decodeObjects(text []byte) (objects []map[string]any, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	if decoder.Decode(&objects) != nil {
-		return nil, errors.New("this is no list of objects")
+		return nil, errors.New("the value must be a list of objects")
 	}
 	return objects, nil
 }

@@ -214,7 +214,7 @@ func checkRegistryPrefix(prefix string, add func(name, text string)) {
 		add("cluster.registry", "the prefix must be names without blanks, with one slash between them, as /push/live")
 	}
 	if segments[0] == "zookeeper" {
-		add("cluster.registry", "the prefix /zookeeper is ZooKeeper's own; take another one")
+		add("cluster.registry", "the prefix /zookeeper is reserved by ZooKeeper; choose another prefix")
 	}
 }
 

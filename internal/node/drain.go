@@ -123,7 +123,7 @@ func (d *drain) Cancel() bool {
 		d.member.lease.SetSuspended(false)
 	}
 	d.setPhase(phaseServing)
-	d.log.Info("the drain was taken back")
+	d.log.Info("the drain was cancelled")
 	d.startJoining()
 	return true
 }
@@ -275,7 +275,7 @@ func (d *drain) disconnectAll(ctx context.Context, plan gateway.DrainPlan) {
 		d.mu.Unlock()
 		switch {
 		case now > loggedRate+loggedRate/10:
-			d.log.Warn("drain_rate is too low for drain_timeout: connections are told to go faster", "left", left,
+			d.log.Warn("drain_rate is too low for drain_timeout: disconnecting clients at a higher rate", "left", left,
 				"seconds", time.Until(plan.Deadline).Round(time.Millisecond).Seconds(), "drain_rate", plan.Rate, "rate", now)
 			loggedRate, logged = now, time.Now()
 		case time.Since(logged) >= progressLogInterval:
@@ -312,7 +312,7 @@ func (d *drain) checkServing() error {
 	case phaseServing:
 		return nil
 	case phaseDisconnecting:
-		return fmt.Errorf("%s: %d connections told to go, %d left, %d a second", what, v.Disconnected, v.Remaining, v.Rate)
+		return fmt.Errorf("%s: %d connections were asked to disconnect, %d remain, %d per second", what, v.Disconnected, v.Remaining, v.Rate)
 	}
 	return fmt.Errorf("%s: %v", what, phase)
 }

@@ -75,7 +75,7 @@ func (m *membership) leave(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := m.cluster.Leave(ctx); err != nil {
-		m.log.Warn("not taken out of the registry: others see that this node has gone when its session ends", "err", err)
+		m.log.Warn("cannot remove this node from the registry; the other nodes notice that it has left when its session ends", "err", err)
 	}
 }
 

@@ -79,18 +79,18 @@ func (n *Node) recheckConnections(ctx context.Context) {
 		case <-n.recheck:
 		}
 		if closed := n.redis.CloseRevoked(ctx); closed > 0 {
-			n.log.Info("connections closed whose API key is none any more", "connections", closed)
+			n.log.Info("closed connections because their API key was removed", "connections", closed)
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
 		if closed := pusher.Recheck(ctx, n.gateway, n.settings.pusherApps); closed > 0 {
-			n.log.Info("connections closed whose Pusher app, key or secret has been removed", "connections", closed)
+			n.log.Info("closed connections because their Pusher app, key or secret was removed", "connections", closed)
 		}
 		n.presence.Refresh(ctx)
 		if ended := n.access.clients.Recheck(ctx); ended > 0 {
-			n.log.Info("subscriptions ended that the namespaces no longer allow", "subscriptions", ended)
+			n.log.Info("ended subscriptions because the namespaces no longer allow them", "subscriptions", ended)
 		}
 		if ended := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); ended > 0 {
-			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", ended)
+			n.log.Info("ended subscriptions because their JWT is no longer accepted", "subscriptions", ended)
 		}
 	}
 }

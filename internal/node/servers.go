@@ -85,7 +85,7 @@ func (servers httpServers) closeUntrusted(ctx context.Context, g *gateway.Gatewa
 			continue
 		}
 		if closed := g.EndUntrusted(ctx, s.listener, s.tls.Current().Trusts); closed > 0 {
-			log.Info("connections closed whose certificate is not signed by tls_client_ca any more", "of", s.tls.Name, "connections", closed)
+			log.Info("closed connections because tls_client_ca no longer trusts their certificate", "of", s.tls.Name, "connections", closed)
 		}
 	}
 }

@@ -63,9 +63,9 @@ func checkIdempotencyKey(s string) ([]byte, error) {
 	case s == "":
 		return nil, fmt.Errorf("%w: it is empty; leave it out", message.ErrIdemKey)
 	case len(s) > message.MaxIdemKeyBytes:
-		return nil, fmt.Errorf("%w: it has %d bytes, at most %d may be", message.ErrIdemKey, len(s), message.MaxIdemKeyBytes)
+		return nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", message.ErrIdemKey, len(s), message.MaxIdemKeyBytes)
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
-		return nil, fmt.Errorf("%w: it is UTF-8 without control characters", message.ErrIdemKey)
+		return nil, fmt.Errorf("%w: it must be UTF-8 without control characters", message.ErrIdemKey)
 	case slices.Contains(missingValueTexts[:], s):
 		// The backend sent a word such as "undefined" by mistake, so ignore it. Otherwise all
 		// pushes of that backend would share one idempotency key, and count as duplicates of its

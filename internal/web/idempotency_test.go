@@ -41,12 +41,12 @@ func TestInvalidIdempotencyKeysAreRefused(t *testing.T) {
 		{"/v1/push/k", "Idempotency-Key: ", "x", "it is empty"},
 		{"/v1/push/k", `Idempotency-Key: ""`, "x", "it is empty"},
 		{"/v1/push/k", "Idempotency-Key: " + long, "x", "it has 256 bytes"},
-		{"/v1/push/k", "Idempotency-Key: \xff", "x", "it is UTF-8"},
+		{"/v1/push/k", "Idempotency-Key: \xff", "x", "it must be UTF-8"},
 		{"/v1/push/k?expire=0", "Idempotency-Key: a", "x", "live only"},
 		{"/v1/push", "Idempotency-Key: ", `{"messages":[{"key":"k","payload":1}]}`, "it is empty"},
 		{"/v1/push", "Idempotency-Key: " + long[1:], `{"messages":[{"key":"k","payload":1}]}`, "messages[0]: bad idempotency key: it has 257 bytes"},
 		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `""`), "messages[0]: bad idempotency key: it is empty"},
-		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `"\u0000"`), "messages[0]: bad idempotency key: it is UTF-8"},
+		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `"\u0000"`), "messages[0]: bad idempotency key: it must be UTF-8"},
 		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `"`+long+`"`), "messages[0]: bad idempotency key: it has 256 bytes"},
 	} {
 		n := newFakeNode()

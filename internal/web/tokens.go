@@ -69,7 +69,7 @@ func (l *listener) serveRegisterToken(w http.ResponseWriter, r *http.Request) (a
 		return nil, BadBody("a token with a user contains the user's ID, so the node chooses its text: leave token out")
 	}
 	if err := charset.CheckSecret(request.Token); err != nil {
-		return nil, fmt.Errorf("%w: the token differs unseen from what a person types: %w", auth.ErrRegister, err)
+		return nil, fmt.Errorf("%w: the token has invisible characters: %w", auth.ErrRegister, err)
 	}
 	lifetime, err := request.lifetime(l.cfg.Settings().RevocationsKeep)
 	if err != nil {

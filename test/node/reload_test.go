@@ -154,7 +154,7 @@ func TestReloadEndsConnectionsOfAPIKeys(t *testing.T) {
 	}
 	first, second := subscribed("first", "secret-of-first"), subscribed("second", "secret-of-second")
 	testkit.WriteFile(t, keys, []byte("second:secret-of-second\n"))
-	n.Reload(`msg="connections closed whose API key is none any more" connections=1`)
+	n.Reload(`msg="closed connections because their API key was removed" connections=1`)
 	first.ExpectEnd("")
 	n.Push("k", "x", "?expire=0")
 	second.Expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$1\r\nk\r\n$1\r\nx\r\n")

@@ -54,7 +54,7 @@ func (s *session) renewLease(ctx context.Context) (err error) {
 // has probably lost the leases of the other nodes too. The registry then keeps reporting the
 // previously known nodes for a grace period, so that they have time to register again.
 func (s *session) handleLostLease() {
-	s.r.cfg.Log.Info("lease in etcd lost: a new one begins")
+	s.r.cfg.Log.Info("lost the lease in etcd; requesting a new lease")
 	s.lease = clientv3.NoLease
 	if time.Since(s.renewed) < s.r.timeout.Get() {
 		s.reporter.MarkDataLost(time.Now())

@@ -138,7 +138,7 @@ func (s *session) detectLoss(roster store.Roster) {
 	if s.renewed.IsZero() || s.hasLease(roster) {
 		return
 	}
-	s.r.cfg.Log.Info("the lease of this process in the store has expired or was lost: a new one begins")
+	s.r.cfg.Log.Info("the lease of this process in the store has expired or was lost; requesting a new lease")
 	s.renewed = time.Time{}
 	s.reporter.MarkDataLost(now)
 	if s.isStandby {

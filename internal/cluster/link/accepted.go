@@ -109,7 +109,7 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	if peer.reason != BadHandshake && ls.isServingAlone() {
 		attrs = append(attrs, "fix", "correct what differs; if this node is wrong, stop it: the others take over 10 s later")
 	}
-	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", attrs...)
+	ls.cfg.Log.Warn("link refused; further refusals for this address are counted but not logged", attrs...)
 }
 
 // isServingAlone reports whether this node owns keys and has no working link. A node that is
@@ -297,7 +297,7 @@ func (a *acceptedConn) handleHello(text string) bool {
 }
 
 // errReplaced ends a link when the same process has established a newer one.
-var errReplaced = errors.New("the node has made another link")
+var errReplaced = errors.New("the node has replaced this link with a new one")
 
 // replyToFollow replies to the peer's request for the messages of a key or pattern. If err is not
 // nil, the reply is a refusal. Otherwise the reply for a key contains the message ID lastEmitted,

@@ -50,7 +50,7 @@ func (h Hello) storeName() string {
 
 // ErrDiffers means that two nodes cannot be in the same cluster because a setting differs that must
 // be equal on all nodes.
-var ErrDiffers = errors.New("settings differ that must be the same on all nodes of a cluster")
+var ErrDiffers = errors.New("some settings must be the same on all nodes of a cluster, but differ")
 
 // CompareSettings returns an error that wraps ErrDiffers if the nodes a and b cannot be in the same
 // cluster. That is the case if one node would not find the messages that the other stores, or would

@@ -50,7 +50,7 @@ var ErrStopped = errors.New("this node stops")
 // ErrLeft means that a link ended after the peer announced that it is leaving.
 var ErrLeft = errors.New("the node has left")
 
-var errQueueFull = errors.New("too much waits to be written")
+var errQueueFull = errors.New("the send queue of the link is full")
 
 func newDialledConn(l *Link, conn net.Conn, addr string) *dialledConn {
 	d := &dialledConn{endpoint: endpoint{links: l.links, kind: commandFrame}, link: l, addr: addr, requests: map[string]*pendingRequest{}, counts: map[countKey][]byte{}}

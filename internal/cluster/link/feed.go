@@ -38,7 +38,7 @@ func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found 
 		return false, fmt.Errorf("node %s is busy with commands of clients: %w", l.name, waitCtx.Err())
 	}
 	if h, _ := l.Hello(); !h.supports(featureFeed) {
-		return false, fmt.Errorf("node %s takes no commands of clients from other nodes", l.name)
+		return false, fmt.Errorf("node %s does not accept client commands that other nodes forward", l.name)
 	}
 	// Keep waiting for the answer even if ctx is cancelled because the client has left. Returning
 	// early would free a slot in l.feeds while the peer still works on the request, so the peer

@@ -34,7 +34,7 @@ const (
 var (
 	errSecret    = errors.New("cluster secrets differ")
 	errUntrusted = errors.New("TLS (cluster.tls = true)")
-	errVersion   = errors.New("versions of links differ")
+	errVersion   = errors.New("the nodes use incompatible versions of the link protocol")
 	errHandshake = errors.New("no handshake")
 )
 
@@ -132,7 +132,7 @@ func (ls *Links) dialHandshake(ctx context.Context, in *input, name string, secr
 		return wireHello{}, err
 	}
 	if !hmac.Equal(args[1], mac(secret, "accepts", local, peer, args[2])) {
-		return wireHello{}, fmt.Errorf("%w: what node %s says is not proved: %s", errSecret, name, secretHint)
+		return wireHello{}, fmt.Errorf("%w: the reply of node %s is not authenticated: %s", errSecret, name, secretHint)
 	}
 	in.auth.dialler, in.auth.acceptor, in.auth.secret = local, peer, secret
 	h, err := parseHello(args[2], name)

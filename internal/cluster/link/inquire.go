@@ -10,7 +10,7 @@ import (
 // support the feature.
 func (l *Link) Inquire(ctx context.Context, topic, query string) ([]string, error) {
 	if h, _ := l.Hello(); !h.supports(featureInform) {
-		return nil, fmt.Errorf("node %s cannot be reached, or its version does not answer operators of other nodes", l.name)
+		return nil, fmt.Errorf("node %s cannot be reached, or its version does not support operator queries from other nodes", l.name)
 	}
 	return l.request(ctx, "INQUIRE", topic, query)
 }

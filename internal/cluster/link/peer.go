@@ -307,7 +307,7 @@ func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) dialRes
 // TLS handshake.
 func markCertificateError(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return fmt.Errorf("%w: it does not accept this one's certificate (cluster.tls_cert): %w", errUntrusted, err)
+		return fmt.Errorf("%w: it does not accept this node's certificate (cluster.tls_cert): %w", errUntrusted, err)
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (ls *Links) CheckReachable(ctx context.Context, h Hello, addrs []string) er
 		case failed != nil:
 			err = fmt.Errorf("%s: %w", addr, failed)
 		case found.Instance != h.Instance:
-			err = fmt.Errorf("%s: another process of this name is there", addr)
+			err = fmt.Errorf("%s: another process with this node name is running", addr)
 		default:
 			return nil
 		}

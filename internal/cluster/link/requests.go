@@ -226,7 +226,7 @@ func (l *Link) requestNumbers(ctx context.Context, n int, name string, words ...
 	out := make([]int, len(values))
 	for i, v := range values {
 		if out[i], err = strconv.Atoi(v); err != nil {
-			return nil, fmt.Errorf("what node %s answers to %s: %w", l.name, name, err)
+			return nil, fmt.Errorf("decode the reply of node %s to %s: %w", l.name, name, err)
 		}
 	}
 	if len(out) != n {

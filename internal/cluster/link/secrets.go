@@ -161,7 +161,7 @@ func (b *authState) check(role string, secrets, macs [][]byte) bool {
 	return b.pendingNonce == nil
 }
 
-var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and the other node has not proved the new one: %s", errSecret, secretHint)
+var errNotRenewed = fmt.Errorf("%w: the old secret is no longer accepted, and the other node has not authenticated with the new secret: %s", errSecret, secretHint)
 
 // errRenewing ends a link whose secret is no longer accepted, if the peer does not support the
 // RENEW command. Such a peer must reconnect to prove that it knows the new secret.

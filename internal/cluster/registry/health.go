@@ -30,7 +30,7 @@ func (h *Health) MarkDown(reason error) {
 	h.lastErr = reason
 	h.mu.Unlock()
 	if first {
-		h.log.Warn("registry of the cluster cannot be reached: the nodes stay as they are known", "error", reason)
+		h.log.Warn("registry of the cluster cannot be reached: keeping the last known list of nodes", "error", reason)
 	}
 }
 
@@ -41,7 +41,7 @@ func (h *Health) MarkUp() {
 	h.downSince, h.lastErr = time.Time{}, nil
 	h.mu.Unlock()
 	if !since.IsZero() {
-		h.log.Info("registry of the cluster reached", "away", time.Since(since).Round(time.Millisecond))
+		h.log.Info("connected to the registry of the cluster", "away", time.Since(since).Round(time.Millisecond))
 	}
 }
 

@@ -64,13 +64,13 @@ func EncodeMessage(rpc []string, weight int, id string) []byte {
 func Decode(name string, data []byte) (Process, error) {
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
-		return Process{}, fmt.Errorf("what is registered as %q is no JSON of a node: %w", name, err)
+		return Process{}, fmt.Errorf("the registry entry %q is not a valid node record: %w", name, err)
 	}
 	if r.Weight > MaxWeight {
-		return Process{}, fmt.Errorf("what is registered as %q has the weight %d; at most %d is believed", name, r.Weight, MaxWeight)
+		return Process{}, fmt.Errorf("the registry entry %q has the weight %d; the maximum is %d", name, r.Weight, MaxWeight)
 	}
 	if len(r.RPC) == 0 {
-		return Process{}, fmt.Errorf("what is registered as %q has no rpc address: %w", name, errNoAddress)
+		return Process{}, fmt.Errorf("the registry entry %q has no rpc address: %w", name, errNoAddress)
 	}
 	n := cluster.Node{Name: name, Weight: max(r.Weight, 0), Admin: stripNetworks(r.RPC), TCP: stripNetworks(r.TCP), WS: stripNetworks(r.WS), Legacy: r.ID == ""}
 	return Process{Node: n, ID: r.ID}, nil
@@ -81,7 +81,7 @@ func Decode(name string, data []byte) (Process, error) {
 func DecodeMessage(data []byte) (rpc []string, err error) {
 	var r messageRecord
 	if err := json.Unmarshal(data, &r); err != nil {
-		return nil, fmt.Errorf("what is registered is no JSON of a message process: %w", err)
+		return nil, fmt.Errorf("the registry entry is not a valid record of a message process: %w", err)
 	}
 	if len(r.RPC) == 0 {
 		return nil, errNoAddress
@@ -100,7 +100,7 @@ func DecodeID(data []byte) string {
 	return r.ID
 }
 
-var errNoAddress = errors.New("nobody can be reached there")
+var errNoAddress = errors.New("other machines cannot connect to that address")
 
 // stripNetworks removes the network prefix that some gopush-cluster processes add to addresses, as
 // in tcp@HOST:PORT.

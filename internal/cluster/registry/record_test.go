@@ -47,13 +47,13 @@ func TestRecordEncoding(t *testing.T) {
 func TestDecodeRejectsInvalidRecords(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ data, want string }{
-		{``, "no JSON of a node"},
-		{`[]`, "no JSON of a node"},
-		{`{"rpc":"a:1"}`, "no JSON of a node"},
+		{``, "not a valid node record"},
+		{`[]`, "not a valid node record"},
+		{`{"rpc":"a:1"}`, "not a valid node record"},
 		{`{}`, "has no rpc address"},
 		{`{"rpc":[],"weight":1}`, "has no rpc address"},
 		{`{"rpc":["a:1"],"weight":1001}`, "has the weight 1001"},
-		{`{"rpc":["a:1"],"weight":1e3,"id":7}`, "no JSON of a node"},
+		{`{"rpc":["a:1"],"weight":1e3,"id":7}`, "not a valid node record"},
 	} {
 		_, err := registry.Decode("n", []byte(row.data))
 		if got := fmt.Sprint(err); !strings.Contains(got, row.want) {

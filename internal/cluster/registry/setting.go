@@ -75,7 +75,7 @@ func checkPrefix(prefix string) error {
 		}
 	}
 	if prefix == "/zookeeper" || strings.HasPrefix(prefix, "/zookeeper/") {
-		return errors.New("prefix /zookeeper is ZooKeeper's own; take another one")
+		return errors.New("prefix /zookeeper is reserved by ZooKeeper; choose another prefix")
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func checkPrefix(prefix string) error {
 // CheckName returns an error if a node cannot be registered under name.
 func CheckName(name string) error {
 	if name == "" || !isValidSegment(name) || strings.ContainsAny(name, "/,=*") {
-		return fmt.Errorf("the name of a node, %q, must be one or more characters, neither blank nor one of / , = *, and neither . nor .. alone", name)
+		return fmt.Errorf("the name of a node, %q, must not be empty, . or .., and must not contain spaces or any of / , = *", name)
 	}
 	return nil
 }
@@ -114,13 +114,13 @@ func parseStatic(list string) (Setting, error) {
 func parseNode(element string) (cluster.Node, error) {
 	name, addr, found := strings.Cut(element, "=")
 	if !found {
-		return cluster.Node{}, errors.New("must be NAME=HOST:PORT, the port that of its admin listener")
+		return cluster.Node{}, errors.New("must be NAME=HOST:PORT, with the port of the node's admin listener")
 	}
 	n := cluster.Node{Name: name, Weight: 1}
 	if addr, weight, given := strings.Cut(addr, "*"); given {
 		w, err := strconv.Atoi(weight)
 		if err != nil || w < 1 || w > MaxWeight {
-			return n, fmt.Errorf("the weight, behind *, must be a number from 1 to %d", MaxWeight)
+			return n, fmt.Errorf("the weight after * must be a number from 1 to %d", MaxWeight)
 		}
 		n.Weight, n.Admin = w, []string{addr}
 	} else {

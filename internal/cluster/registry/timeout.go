@@ -34,9 +34,9 @@ func (t *Timeout) SetGranted(d time.Duration) {
 	switch {
 	case d <= 0 || time.Duration(t.granted.Swap(int64(d))) == d:
 	case d == t.requested:
-		t.log.Info("session timeout granted: a node that dies loses its keys after it", "timeout", d)
+		t.log.Info("session timeout granted: the keys of a failed node move to other nodes after this time", "timeout", d)
 	default:
-		t.log.Warn("the registry grants another session timeout than cluster.session_timeout: a node that dies loses its keys after it",
+		t.log.Warn("the registry grants another session timeout than cluster.session_timeout: the keys of a failed node move to other nodes after this time",
 			"timeout", d, "asked", t.requested)
 	}
 }

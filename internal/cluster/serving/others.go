@@ -39,7 +39,7 @@ func (l *Lease) watch(ctx context.Context) error {
 		wg.Go(func() {
 			// If the store fails, a later call drops the record.
 			if !l.mayBeExtended(ctx, id, e) && l.drop(ctx, id, e.record, recordLifetime) == nil {
-				l.cfg.Log.Info("a silent node can have no clients any more", "node", e.Process.Name)
+				l.cfg.Log.Info("an unresponsive node is now assumed to have no clients", "node", e.Process.Name)
 			}
 		})
 	}

@@ -88,7 +88,7 @@ func (s *session) close() {
 				return
 			}
 		case <-end:
-			s.r.cfg.Log.Warn("client of ZooKeeper does not end: left behind")
+			s.r.cfg.Log.Warn("the ZooKeeper client did not stop in time; continuing without waiting for it")
 			return
 		}
 	}
@@ -101,7 +101,7 @@ func (s *session) handleEvent(e zk.Event) {
 	case e.Type != zk.EventSession:
 	case e.State == zk.StateExpired:
 		s.dialer.resetFailures()
-		s.r.cfg.Log.Info("session with ZooKeeper lost: a new one begins")
+		s.r.cfg.Log.Info("lost the ZooKeeper session; starting a new session")
 	case e.State == zk.StateHasSession:
 		s.r.health.MarkUp()
 	case e.State == zk.StateDisconnected && !s.dialer.isClosed():
@@ -222,7 +222,7 @@ func (s *session) handleError(err error) time.Duration {
 	s.r.cfg.Log.Debug("reading ZooKeeper", "error", err)
 	if errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrAuthFailed) {
 		s.denied = true
-		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s does not let this node do what it must: %w; see cluster.registry_username", strings.Join(s.r.cfg.Servers, ", "), err))
+		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s denies this node a permission that it needs: %w; see cluster.registry_username", strings.Join(s.r.cfg.Servers, ", "), err))
 	}
 	return retryDelay
 }

@@ -141,7 +141,7 @@ func (c *Certificate) reloadIfChanged(log *slog.Logger) bool {
 	next, err := c.ReadFiles(loaded.addr)
 	if err != nil {
 		c.reloadErr.Store(&err)
-		log.Error("a certificate has changed and cannot be used; the one before is used on", "of", c.Name, "expires", loaded.expires, "err", err)
+		log.Error("a certificate has changed and cannot be used; the previous certificate stays in use", "of", c.Name, "expires", loaded.expires, "err", err)
 		return false
 	}
 	c.current.Store(next)

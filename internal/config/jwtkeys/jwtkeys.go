@@ -89,7 +89,7 @@ func (k *Loader) checkFiles(ctx context.Context) {
 		k.Log.Error("a file with keys for JWTs has changed and cannot be used; the previous keys stay in use", "err", err)
 		return
 	}
-	k.Log.Info("keys for JWTs read again")
+	k.Log.Info("reloaded the keys for JWTs")
 	for _, warning := range k.state.Load().warnings {
 		k.Log.Warn(warning.Text, "setting", warning.Setting)
 	}
