@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,13 +17,14 @@ const issueRetryWait = 5 * time.Second
 
 // A bearer keeps the token that all requests of an app share, and renews it.
 type bearer struct {
-	// issue returns a new token, and how long it is valid.
+	// issue returns a new token, and how long it is valid. It limits its own time.
 	issue func(context.Context) (string, time.Duration, error)
 	// minInterval is the shortest time between two renewals that are caused by rejections.
 	minInterval time.Duration
 	rejected    atomic.Value // the token that the service has rejected last
 
-	turn       chan struct{} // capacity 1; its holder may use the following fields
+	mu         sync.Mutex
+	renewal    chan struct{} // closed when the renewal in progress ends; nil if there is none
 	token      string
 	err        error
 	renewAt    time.Time
@@ -31,39 +33,59 @@ type bearer struct {
 }
 
 func newBearer(minInterval time.Duration, issue func(context.Context) (string, time.Duration, error)) *bearer {
-	return &bearer{issue: issue, minInterval: minInterval, turn: make(chan struct{}, 1)}
+	return &bearer{issue: issue, minInterval: minInterval}
 }
 
-// get returns a valid token. It renews the token after three quarters of its lifetime, and keeps
-// the old one for the last quarter if that fails. Only one caller renews, while the others wait.
+// get returns a valid token. After three quarters of its lifetime, the token is renewed in the
+// background. Callers wait for that only if the old token has expired or was rejected.
 func (b *bearer) get(ctx context.Context) (string, error) {
-	select {
-	case b.turn <- struct{}{}:
-		defer func() { <-b.turn }()
-	case <-ctx.Done():
-		return "", ctx.Err()
+	if renewed := b.renewIfDue(ctx); renewed != nil {
+		select {
+		case <-renewed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
 	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.err != nil && !time.Now().Before(b.expires) {
+		return "", b.err
+	}
+	return b.token, nil
+}
+
+// renewIfDue starts a renewal if one is due. It returns the renewal for which the caller must wait,
+// or nil.
+func (b *bearer) renewIfDue(ctx context.Context) <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	now := time.Now().Round(0) // The monotonic clock stops while the machine is suspended.
 	rejected, _ := b.rejected.Load().(string)
 	if subtle.ConstantTimeCompare([]byte(rejected), []byte(b.token)) == 1 && b.token != "" && now.Sub(b.lastForced) >= b.minInterval {
 		b.lastForced, b.renewAt, b.expires = now, now, now
 	}
-	if !now.Before(b.renewAt) {
-		token, lifetime, err := b.issue(ctx)
-		if ctx.Err() != nil { // One caller's cancellation must not fail the others.
-			return token, err
-		}
-		b.err = err
-		if err == nil {
-			b.token, b.renewAt, b.expires = token, now.Add(lifetime*3/4), now.Add(lifetime)
-		} else {
-			b.renewAt = time.Now().Round(0).Add(issueRetryWait)
-		}
+	if b.renewal == nil && !now.Before(b.renewAt) {
+		b.renewal = make(chan struct{})
+		go b.renew(context.WithoutCancel(ctx), now) // One caller's cancellation must not fail the others.
 	}
-	if b.err != nil && !time.Now().Before(b.expires) {
-		return "", b.err
+	if now.Before(b.expires) {
+		return nil
 	}
-	return b.token, nil
+	return b.renewal
+}
+
+func (b *bearer) renew(ctx context.Context, began time.Time) {
+	token, lifetime, err := b.issue(ctx)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.err = err
+	if err == nil {
+		b.token, b.renewAt, b.expires = token, began.Add(lifetime*3/4), began.Add(lifetime)
+	} else {
+		b.renewAt = time.Now().Round(0).Add(issueRetryWait)
+	}
+	close(b.renewal)
+	b.renewal = nil
 }
 
 // reject records that the service no longer accepts the token of r.

@@ -55,6 +55,7 @@ func TestTokenIsUsedUntilItExpiresIfRenewalsFail(t *testing.T) {
 		})
 		for minute := range 62 {
 			token, err := b.get(t.Context())
+			synctest.Wait()
 			if isValid := minute < 60; (token == "first") != isValid || (err == nil) != isValid || (requests > 1) != (minute >= 45) {
 				t.Fatalf("in minute %d, get returned %q, %v after %d requests", minute, token, err, requests)
 			}

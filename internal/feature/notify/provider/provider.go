@@ -1,6 +1,5 @@
 // Package provider sends one notification to one device through a push service, and classifies the
-// answer. It implements APNs, FCM and Expo. Package webpush adds the provider for browsers, and has
-// the registrations and queues of all four.
+// answer. It implements APNs, FCM and Expo. Package webpush adds the provider for browsers.
 package provider
 
 import (
