@@ -39,8 +39,8 @@ func TestCrowdSharesItsReadsAndDelaysNoOtherKey(t *testing.T) {
 			}
 		}}
 		count := func(key string) {
-			if counts, err := f.service.CountEach(t.Context(), []string{key}, []positions.Receipt{{}}); err != nil || counts[0] != 1 {
-				t.Errorf("the count of %s is %v with the error %v, want 1", key, counts, err)
+			if r, err := f.service.count(t.Context(), key, positions.Receipt{}, fullCount); err != nil || r.Unread != 1 {
+				t.Errorf("the count of %s is %v with the error %v, want 1", key, r.Unread, err)
 			}
 		}
 		go count("crowded")
@@ -126,8 +126,8 @@ func TestExpiredMessageHidesNoDeletionFromTheCache(t *testing.T) {
 // expectUnread checks the count of the key "k" for a new user.
 func (m *model) expectUnread(s *Service, want int) {
 	m.t.Helper()
-	counts, err := s.CountEach(m.t.Context(), []string{"k"}, []positions.Receipt{{}})
-	m.expect("the count", []any{counts, err}, []any{[]int{want}, nil})
+	r, err := s.count(m.t.Context(), "k", positions.Receipt{}, fullCount)
+	m.expect("the count", []any{r.Unread, err}, []any{want, nil})
 }
 
 // An old node stores a version without removing the previous one, and then leaves the cluster.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"gopush/internal/base/parallel"
 	"gopush/internal/feature/positions"
 )
 
@@ -106,17 +105,4 @@ func (s *Service) count(ctx context.Context, key string, position positions.Rece
 		return Receipt{}, fmt.Errorf("count unread messages: %w", err)
 	}
 	return r.count(&o, limit), nil
-}
-
-// CountEach returns the number of unread messages of each read marker in the key with the same
-// index. The caller must have checked the users' access. The keys share their round trips.
-func (s *Service) CountEach(ctx context.Context, keys []string, markers []positions.Receipt) ([]int, error) {
-	const concurrentKeys = 128
-	counts := make([]int, len(keys))
-	err := parallel.Each(len(keys), concurrentKeys, func(i int) error {
-		receipt, err := s.count(ctx, keys[i], markers[i], fullCount)
-		counts[i] = receipt.Unread
-		return err
-	})
-	return counts, err
 }
