@@ -56,7 +56,10 @@ func (a *attempt) handleAnswer(ctx context.Context, answer provider.Answer) {
 		a.retryAfterFailure(answer)
 	case answer.Outcome == provider.Refused && hasOtherMessages && len(a.Refused)+1 < maxRefused:
 		a.Refused = append(a.Refused, a.shown) // The cause may be the options of this one message.
+		a.IsShort = false
 		a.retryIn(0)
+	case answer.Outcome == provider.Refused:
+		a.isDropped = true // If the job counted as done, it would cancel older jobs that it has overtaken.
 	default:
 		a.addTicket(answer)
 		a.notes = append(a.notes, a.progressItem(true))

@@ -14,6 +14,7 @@ import (
 	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 	"gopush/internal/store"
 )
 
@@ -29,6 +30,7 @@ type attempt struct {
 	recheck    func(context.Context, audience.Target) (audience.Verdict, error)
 	dismissals func(context.Context, positions.DismissalQuery) ([]positions.Dismissal, error)
 
+	grant     grant.Grant  // for the key; an update of a badge has none
 	shown     int64        // the ID of the message in the notification, or 0
 	notes     []store.Item // results, tickets and progress, without which the job can still end
 	isDropped bool         // the job has ended without a notification
@@ -67,7 +69,7 @@ func (a *attempt) notify(ctx context.Context, f facts) {
 		a.awaitPause(f.pause.Expires)
 	default:
 		target := a.target()
-		answer := a.queue.send(ctx, n, func() error { return a.confirm(ctx, target) })
+		answer := a.queue.send(ctx, n, a.grant, func() error { return a.confirm(ctx, target) })
 		if errors.Is(answer.Err, errUnconfirmed) {
 			a.handleUnsent(ctx, answer.Err)
 		} else {
@@ -88,8 +90,13 @@ func (a *attempt) prepare(ctx context.Context, position int64) (n *provider.Noti
 	} else if n, err = a.prepareMessage(ctx, position); n == nil {
 		return nil, err
 	}
-	if n.Badge, err = a.readBadge(ctx); err != nil || a.IsBadge && n.Badge == nil {
+	n.Badge, err = a.readBadge(ctx)
+	if a.IsBadge && n.Badge == nil {
 		return nil, err
+	}
+	if err != nil { // The message does not wait for its badge.
+		a.queue.noteError(ctx, err)
+		a.queue.noteStaleBadge(a.device.Credential.User)
 	}
 	return n, nil
 }
@@ -106,6 +113,7 @@ func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider
 	if err != nil {
 		return nil, err
 	}
+	a.grant = g
 	found, err := a.findMessage(ctx, g, position)
 	if err != nil || found == nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/base/parallel"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/provider"
@@ -20,6 +21,8 @@ const (
 	badgeDelay = time.Second
 	// badgeKeep is how long an update of a badge is retried.
 	badgeKeep = 24 * time.Hour
+	// maxCountedKeys is how many personal keys of a user are counted at the same time.
+	maxCountedKeys = 4
 )
 
 // NoteRead updates the badges on the phones of user, if key is a personal key of user. Call it on
@@ -34,10 +37,14 @@ func (s *Service) NoteRead(key, user string) {
 // Call it on one node. It does not block.
 func (s *Service) UpdateBadges(key string) {
 	if user, _ := s.cfg.Access().OwnerOf(key); user != "" && slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
-		select {
-		case s.staleBadges <- user:
-		default:
-		}
+		s.noteStaleBadge(user)
+	}
+}
+
+func (s *Service) noteStaleBadge(user string) {
+	select {
+	case s.staleBadges <- user:
+	default:
 	}
 }
 
@@ -82,14 +89,24 @@ func (a *attempt) readBadge(ctx context.Context) (total *int, _ error) {
 	if !hasBadge(a.queue.app()) {
 		return nil, nil
 	}
-	for _, key := range a.queue.cfg.Access().PersonalKeys(a.device.Credential.User) {
-		switch unread, err := a.countUnread(ctx, key); {
-		case errors.Is(err, message.ErrToken):
-		case err != nil:
-			return nil, err
-		case total == nil:
+	keys := a.queue.cfg.Access().PersonalKeys(a.device.Credential.User)
+	counts := make([]*int, len(keys))
+	// Concurrent counts share their round trips.
+	err := parallel.Each(len(keys), maxCountedKeys, func(i int) error {
+		unread, err := a.countUnread(ctx, keys[i])
+		if errors.Is(err, message.ErrToken) {
+			return nil
+		}
+		counts[i] = unread
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, unread := range counts {
+		if total == nil {
 			total = unread
-		case unread != nil:
+		} else if unread != nil {
 			*total += *unread
 		}
 	}

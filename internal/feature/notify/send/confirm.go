@@ -10,12 +10,14 @@ import (
 
 	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/message/grant"
 )
 
 // Much time can pass between the start of an attempt and its request: the hook or the store may be
 // slow, a connection may have to be opened, and the node may be frozen. A user who is removed in
 // that time must not be notified. So the subscription is read again as the last step before the
-// request, and once more if the body cannot be sent soon after that.
+// request. It is read once more if the body cannot be sent soon after that, if the node has learned
+// of a ban or a removal meanwhile, or if the HTTP client repeats the request.
 
 // maxConfirmationAge is how long a confirmation is valid. It is shorter than the time for which a
 // ban in a cluster waits before it is answered.
@@ -39,7 +41,8 @@ func (a *attempt) confirm(ctx context.Context, target audience.Target) error {
 
 // send sends n through the provider of q. If the function "confirm" fails, the answer has its
 // error. That function may still be called after send has returned.
-func (q *queue) send(ctx context.Context, n *provider.Notification, confirm func() error) provider.Answer {
+// It is called a second time if g has ended, or is the zero Grant.
+func (q *queue) send(ctx context.Context, n *provider.Notification, g grant.Grant, confirm func() error) provider.Answer {
 	p, _ := q.provider()
 	if p == nil {
 		return provider.Unsent(errUnknownApp)
@@ -56,7 +59,7 @@ func (q *queue) send(ctx context.Context, n *provider.Notification, confirm func
 		return provider.Unsent(err)
 	}
 	check := func() error {
-		if time.Since(began) < maxConfirmationAge {
+		if time.Since(began) < maxConfirmationAge && g.Check(grant.Subscribe) == nil {
 			return nil
 		}
 		return confirm()
@@ -65,7 +68,7 @@ func (q *queue) send(ctx context.Context, n *provider.Notification, confirm func
 	r.Body = &checkedBody{r.Body, check}
 	r.GetBody = func() (io.ReadCloser, error) {
 		body, err := getBody()
-		return &checkedBody{body, check}, err
+		return &checkedBody{body, confirm}, err
 	}
 	ctx, cancel = context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/base/sleep"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/message/grant"
 	"gopush/internal/store"
 	"gopush/internal/web"
 )
@@ -46,7 +47,7 @@ func (s *Service) sendTest(ctx context.Context, phone *devices.Device) provider.
 		return provider.Answer{Outcome: provider.Refused, Err: errRevoked, Remedy: devices.RevokedRemedy}
 	}
 	confirm := func() error { return s.cfg.Audience.CheckCredential(ctx, "", &phone.Credential) }
-	a := s.awaitReceipt(ctx, phone, q.send(ctx, s.newNotification(phone, provider.TestMessage()), confirm))
+	a := s.awaitReceipt(ctx, phone, q.send(ctx, s.newNotification(phone, provider.TestMessage()), grant.Grant{}, confirm))
 	switch a.Outcome {
 	case provider.Gone:
 		_, err := s.cfg.Devices.RemoveGone(ctx, phone, a)

@@ -52,6 +52,10 @@ type waiting struct {
 
 func (j *job) waitingItem(due time.Time) store.Item {
 	it := j.progressItem(false)
+	// The replaced jobs must not come back when the message of j expires, because j shows theirs.
+	if least := time.Now().Add(notify.Retention); len(j.Replaced) > 0 && !it.Expires.IsZero() && it.Expires.Before(least) {
+		it.Expires = least
+	}
 	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk}) // It can always be encoded.
 	return it
 }

@@ -18,9 +18,10 @@ import (
 // has accepted it too. The tickets of an app are stored in the order in which their receipts are
 // due.
 type ticket struct {
-	ID   string    `json:"id"`
-	Sent time.Time `json:"sent"`
-	Job  job       `json:"job"`
+	ID    string    `json:"id"`
+	Sent  time.Time `json:"sent"`
+	Job   job       `json:"job"`
+	Shown int64     `json:"shown,omitempty"` // see attempt
 }
 
 // receiptKeep is how long Expo keeps a receipt.
@@ -39,7 +40,7 @@ func (a *attempt) addTicket(answer provider.Answer) {
 	if answer.Ticket == "" || app == nil {
 		return
 	}
-	it := (&ticket{ID: answer.Ticket, Sent: time.Now(), Job: a.job}).item(app)
+	it := (&ticket{ID: answer.Ticket, Sent: time.Now(), Job: a.job, Shown: a.shown}).item(app)
 	a.queue.cfg.Quota.Charge(a.device.Credential.Payer(), quota.Timed(quota.WebPush, a.Key, len(it.Name)+len(it.Value), app.ReceiptDelay))
 	a.notes = append(a.notes, it)
 }
@@ -75,6 +76,14 @@ type failedReceipt struct {
 	answer provider.Answer
 }
 
+// reopen restores the attempt that has got t, so that it can act on the receipt.
+func (t *ticket) reopen(q *queue, stored *jobs.Job, receipt provider.Answer) failedReceipt {
+	a := &attempt{delivery: delivery{job: t.Job}, queue: q, stored: stored, shown: t.Shown}
+	a.IsReopened = true
+	receipt.GoneSince = t.Sent
+	return failedReceipt{a, receipt}
+}
+
 func (q *queue) checkTickets(ctx context.Context, app *provider.App, p *jobs.Page) error {
 	tickets := make([]*ticket, len(p.Jobs))
 	var ids []string
@@ -101,8 +110,7 @@ func (q *queue) checkTickets(ctx context.Context, app *provider.App, p *jobs.Pag
 		case answer.Outcome == provider.Accepted:
 			q.health.note(answer, 0)
 		default:
-			t.Job.IsReopened, answer.GoneSince = true, t.Sent
-			failed = append(failed, failedReceipt{&attempt{delivery: delivery{job: t.Job}, queue: q, stored: p.Jobs[i]}, answer})
+			failed = append(failed, t.reopen(q, p.Jobs[i], answer))
 		}
 	}
 	return q.handleFailedReceipts(ctx, p, failed)
