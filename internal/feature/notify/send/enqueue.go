@@ -114,6 +114,15 @@ func (s *Service) enqueueAnonymous(ctx context.Context, o order) error {
 }
 
 func (s *Service) enqueueOrders(ctx context.Context, orders []order) error {
+	deliveries, err := s.findDeliveries(ctx, orders)
+	if err != nil {
+		return err
+	}
+	return s.enqueue(ctx, deliveries)
+}
+
+// findDeliveries returns a delivery for each device of the orders' users.
+func (s *Service) findDeliveries(ctx context.Context, orders []order) ([]delivery, error) {
 	var users []string
 	var queries []devices.BrowserQuery
 	for _, o := range orders {
@@ -126,11 +135,11 @@ func (s *Service) enqueueOrders(ctx context.Context, orders []order) error {
 	}
 	pages, err := s.cfg.Devices.Browsers(ctx, queries)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	phones, err := s.cfg.Devices.PhonesOf(ctx, users)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var deliveries []delivery
 	for _, o := range orders {
@@ -152,18 +161,27 @@ func (s *Service) enqueueOrders(ctx context.Context, orders []order) error {
 			deliveries = append(deliveries, o.deliveryTo(d))
 		}
 	}
-	return s.enqueue(ctx, deliveries)
+	return deliveries, nil
 }
 
-// enqueue stores the jobs, and then their progress items, which end the jobs that they replace.
-func (s *Service) enqueue(ctx context.Context, deliveries []delivery) error {
+// readProgress returns the progress item of each delivery, or nil if it has none.
+func (s *Service) readProgress(ctx context.Context, deliveries []delivery) ([]*store.Item, error) {
 	names := make([]store.ItemName, len(deliveries))
 	for i := range deliveries {
 		names[i] = nameOf(deliveries[i].progressItem(false))
 	}
 	progress, err := store.LookUp(ctx, s.cfg.Items, names)
 	if err != nil {
-		return fmt.Errorf("read the states of devices: %w", err)
+		return nil, fmt.Errorf("read the states of devices: %w", err)
+	}
+	return progress, nil
+}
+
+// enqueue stores the jobs, and then their progress items, which end the jobs that they replace.
+func (s *Service) enqueue(ctx context.Context, deliveries []delivery) error {
+	progress, err := s.readProgress(ctx, deliveries)
+	if err != nil {
+		return err
 	}
 	var items, notes []store.Item
 	for i := range deliveries {

@@ -141,7 +141,7 @@ func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []stri
 	if users, err = d.dropDismissed(ctx, m, users); err != nil {
 		return err
 	}
-	draft := Record{Key: due.Key, Message: due.ID, Last: last, bound: coverBound(due.Deadline)}
+	draft := Record{Key: due.Key, Message: due.ID, Last: last, IsBulk: d.key.isBulk, bound: coverBound(due.Deadline)}
 	hasOtherParts := len(repeats) > 0 || d.key.isLarge
 	if d.inbox != nil {
 		before := len(users)

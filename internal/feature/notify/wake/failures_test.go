@@ -86,7 +86,11 @@ func (r *rooms) Notify(_ context.Context, all []send.Notification) error {
 func (r *rooms) push(t *testing.T, keys ...string) {
 	var deadlines []message.Deadline
 	for _, key := range keys {
-		m := message.Message{Key: key, ID: message.NextID(time.Now(), 0), Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
+		info, err := r.store.Info(t.Context(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := message.Message{Key: key, ID: message.NextID(time.Now(), info.Last), Prev: info.Last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
 		deadlines = append(deadlines, message.Deadline{Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes})
 		if err := r.store.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)

@@ -22,7 +22,7 @@ const (
 
 // handleGroup decides which users to wake in some keys, stores the records and events, and queues
 // the notifications. The keys share each round trip. It only marks the keys that are large.
-func (s *Service) handleGroup(ctx context.Context, keys []*dueKey) error {
+func (s *Service) handleGroup(ctx context.Context, keys []*dueKey, isInBulkLane bool) error {
 	var decisions []*decision
 	for i, loaded := range notify.Isolate(ctx, keys, s.loadDecisions) {
 		if keys[i].err = loaded.Err; loaded.Value != nil {
@@ -38,11 +38,19 @@ func (s *Service) handleGroup(ctx context.Context, keys []*dueKey) error {
 		deciding.Go(func() { d.key.err = d.decide(ctx) })
 	}
 	deciding.Wait()
-	decisions = slices.DeleteFunc(decisions, func(d *decision) bool { return d.key.err != nil || len(d.wakeUps) == 0 })
+	decisions = slices.DeleteFunc(decisions, func(d *decision) bool { return d.key.err != nil })
+	if !isInBulkLane {
+		decisions = postponeCrowds(decisions)
+	}
 	if err := s.saveWakeUps(ctx, decisions); err != nil {
 		return err
 	}
-	notifyAll := func(ctx context.Context, some []*decision) ([]*decision, error) { return some, s.notify(ctx, some) }
+	notifyAll := func(ctx context.Context, some []*decision) ([]*decision, error) {
+		if err := s.notify(ctx, some); err != nil {
+			return nil, err
+		}
+		return some, s.hurryCovered(ctx, some)
+	}
 	for i, notified := range notify.Isolate(ctx, decisions, notifyAll) {
 		decisions[i].key.err = notified.Err
 	}

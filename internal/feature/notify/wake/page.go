@@ -145,7 +145,7 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 	}
 	keys := slices.SortedFunc(maps.Values(p.keys), func(a, b *dueKey) int { return cmp.Compare(a.name, b.name) })
 	groups := slices.Collect(slices.Chunk(keys, groupKeys))
-	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleGroup(ctx, groups[i]) }); err != nil {
+	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleGroup(ctx, groups[i], p.isInBulkLane) }); err != nil {
 		return err
 	}
 	var failure error

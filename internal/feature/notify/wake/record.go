@@ -34,6 +34,7 @@ type Record struct {
 	// Users is sorted and not empty. The user "" stands for the clients without a user.
 	Users   []string `json:"u"`
 	EventID string   `json:"e,omitempty"` // empty if the backend gets no event
+	IsBulk  bool     `json:"k,omitempty"` // the message was part of a large batch
 	InboxRecord
 
 	bound int64  // the highest message ID that the wake-up may cover; see coverBound

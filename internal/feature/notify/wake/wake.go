@@ -52,6 +52,7 @@ type Audience interface {
 type Sender interface {
 	IsOn() bool
 	Notify(ctx context.Context, notifications []send.Notification) error
+	Hurry(ctx context.Context, notifications []send.Notification) error
 }
 
 // Config configures a Service. All fields are required, except where a comment says otherwise.
