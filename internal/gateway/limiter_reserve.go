@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -26,37 +27,36 @@ const (
 
 // backendSet holds the addresses that have recently sent an API key to a public listener.
 type backendSet struct {
-	mu   sync.Mutex
-	seen map[fair.Address]time.Time
+	mu    sync.Mutex
+	until map[fair.Address]time.Time // when each address ceases to count
 }
 
-func (b *backendSet) add(from fair.Address) {
+func (b *backendSet) add(from fair.Address, until time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.seen = with(b.seen, from, time.Now())
-	if len(b.seen) <= maxBackends {
+	b.until = with(b.until, from, until)
+	if len(b.until) <= maxBackends {
 		return
 	}
 	oldest := from
-	for address, at := range b.seen {
-		if at.Before(b.seen[oldest]) {
+	for address, at := range b.until {
+		if at.Before(b.until[oldest]) {
 			oldest = address
 		}
 	}
-	delete(b.seen, oldest)
+	delete(b.until, oldest)
 }
 
 func (b *backendSet) contains(from fair.Address) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	at, ok := b.seen[from]
-	return ok && time.Since(at) < backendLifetime
+	return time.Now().Before(b.until[from])
 }
 
 func (b *backendSet) isEmpty() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.seen) == 0
+	return len(b.until) == 0
 }
 
 // reservePlace is the place of one connection in the reserve.
@@ -82,9 +82,19 @@ var errMaxConnections = &Refusal{http.StatusServiceUnavailable, "busy", "the nod
 // IsBackend reports whether the address has recently sent an API key to a public listener.
 func (lm *limiter) IsBackend(from fair.Address) bool { return lm.backends.contains(from) }
 
+// Backends implements Gateway.Backends.
+func (lm *limiter) Backends() map[fair.Address]time.Time {
+	lm.backends.mu.Lock()
+	defer lm.backends.mu.Unlock()
+	return maps.Clone(lm.backends.until)
+}
+
+// AddBackend implements Gateway.AddBackend.
+func (lm *limiter) AddBackend(from fair.Address, until time.Time) { lm.backends.add(from, until) }
+
 // NoteBackend records that a connection has sent an API key. Its place may be nil.
 func (lm *limiter) NoteBackend(from fair.Address, place *reservePlace) {
-	lm.backends.add(from)
+	lm.backends.add(from, time.Now().Add(backendLifetime))
 	if place != nil {
 		place.hasAPIKey.Store(true)
 	}
@@ -113,6 +123,12 @@ func (lm *limiter) takePlace(o *origin, why Reason, size int64) bool {
 	o.place = &reservePlace{why: why, release: sync.OnceFunc(func() { lm.reserved.Add(-1) })}
 	return true
 }
+
+// Backends returns the addresses that may use the reserve, and until when.
+func (g *Gateway) Backends() map[fair.Address]time.Time { return g.limiter.Backends() }
+
+// AddBackend lets an address use the reserve until the given time.
+func (g *Gateway) AddBackend(from fair.Address, until time.Time) { g.limiter.AddBackend(from, until) }
 
 // AdmitChallenges lets all addresses make a TLS handshake above max_connections while isExpected
 // returns true, so that a CA can validate the domain of a full node. isExpected must not block.

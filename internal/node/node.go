@@ -202,6 +202,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openCentrifuge()
 	n.pusherHooks = n.openPusherWebhooks()
 	n.openACME(ctx, cfg)
+	n.openBackends(ctx)
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()

@@ -243,6 +243,31 @@ func (s *initServer) keepClientsOutOfReserve() {
 	s.expectClosed(http2.ClientPreface+emptySettings, "")
 }
 
+func TestBackendKeepsTheReserveAcrossARestart(t *testing.T) {
+	t.Parallel()
+	secret := strings.Repeat("0123456789", 4)
+	flags := []string{"--store", "pebble", "--data", t.TempDir(), "--public-api", "--api-keys", "backend:" + secret, "--max-connections", "1"}
+	push := func(n *testkit.Node) {
+		t.Helper()
+		c := testkit.DialFrom(t, "127.0.0.2", n.Public[0])
+		defer c.Conn.Close()
+		c.TrySend("POST /backend/v1/push/k HTTP/1.1\r\nHost: localhost\r\nX-API-Key: " + secret + "\r\nContent-Length: 1\r\n\r\n1")
+		response, err := http.ReadResponse(bufio.NewReader(c.Conn), nil)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("the push gets %v, %v, want the status 200", response, err)
+		}
+	}
+	n := testkit.StartNode(t, flags...)
+	push(n)
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n = testkit.StartNode(t, flags...)
+	subscriber := n.SubscribeWS("k", "")
+	push(n)
+	subscriber.Next()
+}
+
 func TestIdleHTTP2ConnectionsMakeRoom(t *testing.T) {
 	t.Parallel()
 	const idle = 50

@@ -1,0 +1,79 @@
+// Package backends keeps the addresses of backends in the store, so that they can use the gateway's
+// reserve of connections after a restart. That is when they need it most, because all clients
+// reconnect at once.
+package backends
+
+import (
+	"context"
+	"time"
+
+	"gopush/internal/base/fair"
+	"gopush/internal/base/sleep"
+	"gopush/internal/gateway"
+	"gopush/internal/store"
+)
+
+const (
+	// addressSet has one item for each address. Its name is the bytes of a fair.Address.
+	addressSet = "backends:addresses"
+
+	checkInterval = 5 * time.Second
+	// renewInterval is how often the address of an active backend is stored again.
+	renewInterval = time.Hour
+	// storeTimeout is short, so that a failing store delays neither the start nor the shutdown much.
+	storeTimeout = 2 * time.Second
+)
+
+// A Keeper stores the addresses from which a gateway has got API keys.
+type Keeper struct {
+	items   store.Items
+	gateway *gateway.Gateway
+	saved   map[fair.Address]time.Time // the expiry times in the store
+}
+
+// New returns a Keeper.
+func New(items store.Items, g *gateway.Gateway) *Keeper { return &Keeper{items: items, gateway: g} }
+
+// Load gives the stored addresses to the gateway. Call it before the gateway accepts connections.
+func (k *Keeper) Load(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	found, err := k.items.ListItems(ctx, addressSet, "", "", 0)
+	for _, it := range found {
+		var address fair.Address
+		copy(address[:], it.Name)
+		k.gateway.AddBackend(address, it.Expires)
+	}
+	k.saved = k.gateway.Backends()
+	return err
+}
+
+// Run stores new addresses until ctx ends, and then once more.
+func (k *Keeper) Run(ctx context.Context) {
+	for range sleep.Ticks(ctx, checkInterval) {
+		k.save(ctx)
+	}
+	k.save(context.WithoutCancel(ctx))
+}
+
+// save stores the addresses that are new or due for renewal. If the store fails, the next call
+// tries again.
+func (k *Keeper) save(ctx context.Context) {
+	current := k.gateway.Backends()
+	var items []store.Item
+	for address, until := range current {
+		if until.Sub(k.saved[address]) < renewInterval {
+			current[address] = k.saved[address]
+			continue
+		}
+		items = append(items, store.Item{Set: addressSet, Name: string(address[:]), Version: until.Unix(), Expires: until})
+	}
+	if len(items) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if k.items.PutItems(ctx, items) == nil {
+		k.saved = current
+	}
+}
