@@ -73,9 +73,9 @@ func newMember(binary, name, host, dir, registry string, flags []string) *Node {
 // NewRedis returns a redis-server at host, port 6379, with its files in dir. Acknowledged writes
 // survive a restart of the process.
 func NewRedis(name, host, dir string, args ...string) *server.Process {
-	// No fsync is needed, because written data survives kill -9 in the kernel's page cache.
+	// Only with "appendfsync always" does Redis write every command to its file before it replies.
 	defaults := []string{
-		"--appendonly", "yes", "--appendfsync", "no",
+		"--appendonly", "yes", "--appendfsync", "always",
 		"--appendfilename", name + ".aof", "--appenddirname", name, "--protected-mode", "no",
 	}
 	return server.NewRedis(name, host+":6379", dir, append(defaults, args...)...)

@@ -159,6 +159,10 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 		if err != nil {
 			return 0, err
 		}
+		if s := &shards[i]; date > g.redis.term.Load().loss.UpTo {
+			g.log.Info("redis lacks a write of this node", "server", s.server.id(), "write", date,
+				"checkpoint", s.checkpoint, "expected_checkpoint", g.witness.checkpoints[s.tag].durable)
+		}
 		missing = max(missing, date)
 	}
 	if g.redis.pool.isCluster() {

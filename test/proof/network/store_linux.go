@@ -35,7 +35,7 @@ func (n *Network) addStore() {
 		n.servers = &sentinelGroup{n: n}
 	}
 	for i, h := range n.store {
-		args := []string{"--appendfsync", "always", "--dbfilename", h.Name + ".rdb", "--repl-diskless-sync-delay", "0"}
+		args := []string{"--dbfilename", h.Name + ".rdb", "--repl-diskless-sync-delay", "0"}
 		if n.setup.Shards > 0 {
 			args = append(args, "--cluster-enabled", "yes", "--cluster-config-file", h.Name+".nodes", "--cluster-node-timeout", failAfter,
 				"--cluster-allow-replica-migration", "no")
