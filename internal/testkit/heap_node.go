@@ -21,14 +21,18 @@ func (n *Node) AwaitQuietHeap() {
 	n.T.Helper()
 	const period, quietBytes = 300 * time.Millisecond, 2 << 20
 	since, allocated := time.Now(), n.memoryStat("total_alloc")
-	Eventually(n.T, "the node stops allocating", func() bool {
+	isQuiet := func() bool {
 		if time.Since(since) < period {
 			return false
 		}
 		before := allocated
 		since, allocated = time.Now(), n.memoryStat("total_alloc")
 		return allocated-before < quietBytes
-	})
+	}
+	// The node builds hundreds of large answers first, which takes long on a busy machine.
+	if !PollFor(6*WaitTimeout, isQuiet) {
+		n.T.Fatal("the node does not stop allocating")
+	}
 }
 
 func (n *Node) memoryStat(name string) int {

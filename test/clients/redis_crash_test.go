@@ -34,9 +34,11 @@ func TestCrashOfRedisCausesGapNotices(t *testing.T) {
 			}
 			store.Kill()
 			store.MustRestart()
-			cause := "Redis lacks writes"
+			cause, outcomes := "Redis lacks writes", "gone"
 			if !isWatched {
 				n, cause = testkit.StartNode(t, flags...), "no running node could confirm"
+				// The new node's connection records may begin too long after the push for a verdict.
+				outcomes = "gone, unknown"
 			}
 			testkit.Eventually(t, "the node takes pushes", func() bool {
 				_, err := n.TryPushID("busy", `"later"`, "3600")
@@ -50,7 +52,7 @@ func TestCrashOfRedisCausesGapNotices(t *testing.T) {
 				if r := resume(key, seen[key]); r.Error.Code != 112 {
 					t.Errorf("resuming %q from before the loss: %+v, want the error 112", key, r)
 				}
-				n.ExpectWhy(key, strconv.FormatInt(lost[key], 10), "gone", cause)
+				n.ExpectWhy(key, strconv.FormatInt(lost[key], 10), outcomes, cause)
 				later := n.PushLabeled(key, 2, "later")
 				if r := resume(key, later[0]); later[0] <= lost[key] || !r.Subscribe.Recovered {
 					t.Errorf("resuming %q from %d, after the lost %d: %+v, want it recovered", key, later[0], lost[key], r)

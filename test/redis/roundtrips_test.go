@@ -102,7 +102,7 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 		{repeatNumbered(n, "XREADGROUP GROUP g c STREAMS k# >\r\n"), keys, repeatNumbered(n, "*-1\r\n")},
 		{repeatNumbered(n, "XPENDING k# g - + 10\r\n"), keys, repeatNumbered(n, "*0\r\n")},
 		{repeatNumbered(n, "XACK k1 g #-44\r\n"), `\d+-44\r`, repeatNumbered(n, ":0\r\n")},
-		{repeatNumbered(n, "XDEL k1 #-44\r\n"), `\d+-44\r`, repeatNumbered(n, ":0\r\n")},
+		{repeatNumbered(n, "XDEL k1 #-44\r\n"), `0{8}\d+0044\r`, repeatNumbered(n, ":0\r\n")},
 		{"XREAD STREAMS" + repeatNumbered(n, " k#") + repeatNumbered(n, " 0") + "\r\n", keys, "*-1\r\n"},
 		{"XREADGROUP GROUP g c STREAMS" + repeatNumbered(n, " k#") + repeatNumbered(n, " >") + "\r\n", keys, "*-1\r\n"},
 		{"DEL" + repeatNumbered(n, " k#") + "\r\n", keys, ":100\r\n"},
