@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Meta describes a message, apart from its payload. Most messages have none, and their Meta is nil.
@@ -33,6 +34,8 @@ type Meta struct {
 	Phone     string // options for the services that notify phones, as JSON; clients never get them
 
 	Wake WakeMark // set by the hub; nodes before 0.6.0 ignore it
+	// WakeAfter is the push's own wake_after, or 0. The hub sets it together with Wake.
+	WakeAfter time.Duration
 	// Trims means that the push has also trimmed its key, as XADD with MAXLEN does. The hub sets it
 	// only in the message that it emits, so it is never stored. Nodes before 0.6.0 ignore it.
 	Trims bool
@@ -70,6 +73,7 @@ const (
 	metaWake        = 14 // one byte
 	metaKeepsTags   = 15 // empty
 	metaTrims       = 16 // empty
+	metaWakeAfter   = 17 // nanoseconds in 8 bytes, big-endian
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -112,6 +116,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 	if m.Wake != WakesByNamespace {
 		dst = append(dst, metaWake, 1, byte(m.Wake))
 	}
+	if m.WakeAfter != 0 {
+		dst = binary.BigEndian.AppendUint64(append(dst, metaWakeAfter, 8), uint64(m.WakeAfter))
+	}
 	if m.KeepsTags {
 		dst = append(dst, metaKeepsTags, 0)
 	}
@@ -140,7 +147,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 		return nil, nil
 	}
 	var values [metaPhone + 1]string // the latest value of each kind
-	var numbers [metaExpires + 1]uint64
+	var numbers [metaWakeAfter + 1]uint64
 	m, text := new(Meta), string(encoded)
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
@@ -175,7 +182,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				m.Tags = map[string]string{}
 			}
 			m.Tags[values[metaTagName]] = values[metaTagValue]
-		case metaExcept, metaFirst, metaExpires:
+		case metaExcept, metaFirst, metaExpires, metaWakeAfter:
 			if size != 8 {
 				return nil, ErrMeta
 			}
@@ -183,6 +190,7 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 		}
 	}
 	m.Except, m.First, m.Expires = numbers[metaExcept], int64(numbers[metaFirst]), int64(numbers[metaExpires])
+	m.WakeAfter = time.Duration(numbers[metaWakeAfter])
 	m.Name, m.Phone = values[metaName], values[metaPhone]
 	if m.Stream.Kind != NoStream {
 		m.Stream.State = values[metaStreamState]

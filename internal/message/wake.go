@@ -50,7 +50,7 @@ func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
 	if m != nil {
 		*marked = *m
 	}
-	marked.Wake = WakesAlways
+	marked.Wake, marked.WakeAfter = WakesAlways, max(wakeAfter, 0)
 	if wakeAfter < 0 {
 		marked.Wake = WakesNever
 	}

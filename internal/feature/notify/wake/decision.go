@@ -48,7 +48,7 @@ type wakeUp struct {
 func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decision {
 	d := &decision{service: s, key: k, audience: p, reached: p.Members, named: named}
 	if policy := s.cfg.Namespaces().For(k.name); policy.IsInbox {
-		d.inbox = &inbox{wakesByDefault: policy.WakeAfter > 0}
+		d.inbox = &inbox{defaultDelay: policy.WakeAfter}
 	}
 	for user := range p.Members {
 		if user != "" && len(d.named) < 2 {

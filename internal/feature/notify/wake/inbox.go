@@ -11,6 +11,7 @@ import (
 // In an inbox, a wake-up covers only the versions of one message. Devices are still protected from a
 // burst, which begins with a message that wakes a user, and lasts until that message's deadline.
 // Because its end is fixed then, a steady flow of messages cannot postpone all notifications.
+// A message never gives way to less urgent ones, which are those with a longer wake_after.
 const (
 	burstSize    = 5 // devices show this many of the newest messages of a burst
 	maxBurstTime = time.Minute
@@ -29,9 +30,16 @@ type InboxRecord struct {
 
 // inbox is the state of a decision in an inbox.
 type inbox struct {
-	wakesByDefault bool // the namespace has a wake_after
-	// burstEnd identifies the burst that was last searched, and oldestShown is the result.
-	burstEnd, oldestShown int64
+	defaultDelay time.Duration // the namespace's wake_after
+	// oldestShown is the result of the latest search, which was for the burst "searched".
+	searched    burst
+	oldestShown int64
+}
+
+// A burst selects the messages that can take the place of an earlier one.
+type burst struct {
+	end      int64         // the highest message ID
+	maxDelay time.Duration // the longest wake_after
 }
 
 // dropWoken returns the users without those who were woken for the given version of a message, or for
@@ -60,12 +68,12 @@ func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *s
 	if newest <= current.ID {
 		return r, nil
 	}
-	if d.inbox.burstEnd != r.BurstEnd {
-		oldest, err := d.findOldestShown(ctx, due.ID, r.BurstEnd)
+	if b := (burst{r.BurstEnd, due.Delay}); d.inbox.searched != b {
+		oldest, err := d.findOldestShown(ctx, due.ID, b)
 		if err != nil {
 			return r, err
 		}
-		d.inbox.burstEnd, d.inbox.oldestShown = r.BurstEnd, oldest
+		d.inbox.searched, d.inbox.oldestShown = b, oldest
 	}
 	r.IsOmitted = current.ID < d.inbox.oldestShown
 	return r, nil
@@ -82,18 +90,18 @@ func (d *decision) endOfBurst(due message.Deadline) int64 {
 	return coverBound(due)
 }
 
-// findOldestShown returns the lowest ID of the newest burstSize messages with a deadline and with
-// after < ID <= end. It returns 0 if there are fewer.
-func (d *decision) findOldestShown(ctx context.Context, after, end int64) (int64, error) {
+// findOldestShown returns the lowest ID of the newest burstSize messages of b whose IDs are
+// above "after". It returns 0 if there are fewer.
+func (d *decision) findOldestShown(ctx context.Context, after int64, b burst) (int64, error) {
 	defer d.messages.Close()
-	count := 0
+	count, end := 0, b.end
 	for pages := 0; pages < maxBurstPages && after < end; pages++ {
 		page, err := d.messages.Range(ctx, message.RangeQuery{Key: d.key.name, From: after + 1, To: end, Reverse: true, Limit: burstPage})
 		if err != nil || len(page) == 0 {
 			return 0, err
 		}
 		for i := range page {
-			if d.inbox.hasDeadline(&page[i]) {
+			if d.inbox.wakesWithin(&page[i], b.maxDelay) {
 				count++
 			}
 			if count == burstSize {
@@ -105,12 +113,14 @@ func (d *decision) findOldestShown(ctx context.Context, after, end int64) (int64
 	return 0, nil
 }
 
-func (in *inbox) hasDeadline(m *message.Message) bool {
+// wakesWithin reports whether m has a deadline, and its wake_after is at most limit. It
+// compares milliseconds, because stored deadlines are no more precise.
+func (in *inbox) wakesWithin(m *message.Message, limit time.Duration) bool {
 	switch {
 	case m.FirstID() != m.ID: // An edit has no deadline of its own.
 		return false
 	case m.Meta != nil && m.Meta.Wake != message.WakesByNamespace:
-		return m.Meta.Wake == message.WakesAlways
+		return m.Meta.Wake == message.WakesAlways && m.Meta.WakeAfter.Milliseconds() <= limit.Milliseconds()
 	}
-	return in.wakesByDefault
+	return 0 < in.defaultDelay && in.defaultDelay.Milliseconds() <= limit.Milliseconds()
 }
