@@ -1761,6 +1761,7 @@ components:
         stored: {type: boolean}
         subscribers: {type: integer}
         duplicate: {type: boolean}
+        warning: {type: string}
         error: {$ref: "#/components/schemas/ErrorDetails"}
     MessagePage:
       type: object

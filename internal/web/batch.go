@@ -128,6 +128,9 @@ func (l *listener) appendResult(dst []byte, route string, p *message.Push, r *me
 	dst = append(appendJSONString(dst, p.Key), ',')
 	if r.Err == nil {
 		dst = appendReceipt(dst, p, r)
+		if warning := l.warnAboutKey(p.Key); warning != nil {
+			return appendWarning(dst, warning)
+		}
 	} else {
 		dst = append(dst, `"error":`...)
 		dst = append(dst, EncodeJSON(l.reportError(route, r.Err))...)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"gopush/internal/message"
 )
@@ -18,6 +19,8 @@ const maxSegments = 8 + message.MaxKeyBytes/2
 
 // listener is the HTTP handler for one kind of listening address: public, admin or ops.
 type listener struct {
+	categoryWarning sync.Once // see warnAboutKey
+
 	cfg       Config
 	public    bool // this is a public listener, which serves clients and web pages
 	routes    []*pathEntry
@@ -250,7 +253,7 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 		markAuthenticated(r)
 	}
 	if h, ok := rt.methods[r.Method]; !ok {
-		l.sendError(w, r, methodNotAllowed(rt.methods))
+		l.sendError(w, r, l.explainCutOffPath(r, methodNotAllowed(rt.methods)))
 	} else if rt.isSigned {
 		h.ServeHTTP(w, r) // The handler reserves the memory for the body after checking the signature.
 	} else if release, err := l.cfg.BodyBudget.reserve(r, c.address(), l.cfg.Settings().maxBatchBytes()); err != nil {

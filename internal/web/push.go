@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -91,13 +90,11 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		return nil, nil, bodyTooLarge("max_message_bytes", s.MaxMessageBytes)
 	}
 	push.Payload, push.Text = payload, isKnownText(payload, contentType)
-	if s.Access.IsCutOff(key) {
-		err = errCutOffKey
+	if warning := l.warnAboutKey(key); warning != nil {
+		err = warning
 	}
 	return []message.Push{push}, nil, err
 }
-
-var errCutOffKey = errors.New("the key is a personal key without # and the user's ID, so the user does not get the message; in a URL, write # as %23")
 
 // parseTags converts the values of the query parameter "tag", each NAME:VALUE. The result is nil if
 // there are none.
@@ -126,7 +123,7 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	}
 	key, ok := l.decodeKey(encoded)
 	idempotencyKey, idempotencyOK := readIdempotencyKeyInLoop(r)
-	if !ok || !idempotencyOK || checkNoBOM(key) != nil || s.Access.IsCutOff(key) || len(r.Body) > s.MaxMessageBytes {
+	if !ok || !idempotencyOK || checkNoBOM(key) != nil || l.warnAboutKey(key) != nil || len(r.Body) > s.MaxMessageBytes {
 		return nil
 	}
 	plain, text := inspectPayloadInLoop(r)

@@ -86,3 +86,13 @@ func (a *Access) IsCutOff(key string) bool {
 	matches := func(prefix string) bool { return len(prefix) == len(key)+1 && strings.HasPrefix(prefix, key) }
 	return a != nil && (matches(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), matches))
 }
+
+// IsUndeclaredCategory reports whether key is an inbox that names one user, but is not a personal
+// key, because its prefix has no namespace. It is false if a is nil, and does not allocate.
+func (a *Access) IsUndeclaredCategory(key string) bool {
+	at := strings.LastIndexByte(key, usersMarker)
+	if a == nil || at < 0 || strings.Contains(key[at:], ",") {
+		return false
+	}
+	return a.IsSharedInbox(key) && a.hasUsersMarker(key)
+}

@@ -1005,6 +1005,7 @@ export interface components {
             stored?: boolean;
             subscribers?: number;
             duplicate?: boolean;
+            warning?: string;
             error?: components["schemas"]["ErrorDetails"];
         };
         MessagePage: {

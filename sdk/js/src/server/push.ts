@@ -49,7 +49,7 @@ export interface BatchMessage extends PushOptions {
   data: unknown;
 }
 
-export type Pushed = { key: string } & Omit<Schemas["Pushed"], "warning">;
+export type Pushed = { key: string } & Schemas["Pushed"];
 export type Scheduled = { key: string } & Schemas["Scheduled"];
 export type BatchResult = Pushed | { key: string; error: GopushError };
 

@@ -20,6 +20,7 @@ class BatchResult(_BatchResult, total=False):
     stored: bool
     subscribers: int
     duplicate: bool
+    warning: str
     error: ErrorDetails
 
 

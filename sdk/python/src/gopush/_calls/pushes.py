@@ -23,6 +23,7 @@ _Outcome = BatchResult | GopushError
 
 class _Accepted(TypedDict, total=False):
     duplicate: bool
+    warning: str
 
 
 class Pushed(_Accepted):

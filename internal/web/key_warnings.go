@@ -1,0 +1,40 @@
+package web
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+)
+
+var (
+	errCutOffKey = errors.New("the key is a personal key without # and the user's ID, so the user does not get the message; in a URL, write # as %23")
+
+	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure keeps it; " +
+		"add a namespace whose prefix is the key up to and including #")
+)
+
+// warnAboutKey returns the warning for a push to a key that was probably meant to be a personal key,
+// or nil. It also logs the first undeclared category, because few backends look for warnings.
+func (l *listener) warnAboutKey(key string) error {
+	switch access := l.cfg.Settings().Access; {
+	case access.IsCutOff(key):
+		return errCutOffKey
+	case access.IsUndeclaredCategory(key):
+		l.categoryWarning.Do(func() {
+			prefix := key[:strings.LastIndexByte(key, '#')+1]
+			l.cfg.Log.Warn("a backend pushes to an inbox category that has no namespace", "prefix", prefix)
+		})
+		return errUndeclaredCategory
+	}
+	return nil
+}
+
+// explainCutOffPath adds a hint to refusal if the path of r seems to have lost a "#" and all that
+// follows it, so that the request has reached another route.
+func (l *listener) explainCutOffPath(r *http.Request, refusal *Error) *Error {
+	access, key := l.cfg.Settings().Access, r.PathValue("key")
+	if access != nil && key != "" && strings.HasSuffix(r.URL.Path, key) && (access.IsCutOff(key) || access.LacksOwner(key)) {
+		refusal.Message += "; the path seems to be cut off at a #, which a URL must have as %23"
+	}
+	return refusal
+}
