@@ -21,6 +21,7 @@ type account struct {
 
 func (e *explainer) readAccount(ctx context.Context, user string) (*account, error) {
 	a := &account{user, why.Account{CanNotify: e.cfg.Devices.IsOn(), RevokedAt: e.cfg.Users.RevokedAt(user)}}
+	a.ErasedAt = e.cfg.Users.ErasedAt(user)
 	banned, err := e.cfg.Users.Banned(ctx, []string{user})
 	if err != nil {
 		return nil, err

@@ -297,7 +297,7 @@ func (f *Facts) explainLoss(m *target) (text, advice string) {
 	const otherCauses = " The message may also have expired or been removed."
 	if m.id <= f.LostUpTo {
 		after := formatDuration(message.IDTime(f.LostUpTo).Sub(m.pushed))
-		return fmt.Sprintf("The store may have lost it. A loss was recorded about %s after the push: %s.", after, f.LossCause) + otherCauses,
+		return fmt.Sprintf("The store may have lost it. A loss was recorded within about %s of the push: %s.", after, f.LossCause) + otherCauses,
 			"Push the message again, and check the persistence and the replication of the store."
 	}
 	return "The store may have lost it, for example in a restore or a failover: the store's record of this key is incomplete for that time." + otherCauses,

@@ -40,6 +40,7 @@ type Account struct {
 	CanNotify bool      // the node has an app or Web Push
 	RevokedAt time.Time // when the user's tokens were last revoked; may be zero
 	IsBanned  bool      // the user has not signed in since
+	ErasedAt  time.Time // when the user was last erased; may be zero
 }
 
 // Phone is a registered phone or browser.
@@ -84,6 +85,10 @@ func (f *Facts) describeSight(m *target) string {
 	r := f.Recipient
 	sight := r.sightOf(m.firstID())
 	switch {
+	case r.wasErasedAfter(m) && m.stored == nil:
+		return "Not known to have been seen, and it is no longer stored"
+	case r.wasErasedAfter(m): // A new enrolment marks all earlier messages as read.
+		return "Not known to have been seen"
 	case m.stored == nil: // The marks of a message expire with it.
 		return cmp.Or(sight, "Not known to have been seen") + ", and it " + f.describeEnd(m)
 	case sight == "" && m.id <= r.DeliveredUpTo:
@@ -115,8 +120,12 @@ const (
 // describePhones returns a clause about the phones of the recipient.
 func (f *Facts) describePhones(m *target) (text, advice string) {
 	r, id := f.Recipient, m.firstID()
-	if i := slices.IndexFunc(r.WakeUps, func(w WakeUp) bool { return w.First <= id && id <= w.Last }); i >= 0 {
+	covers := func(w WakeUp) bool { return w.First <= id && id <= w.Last && !w.Time.Before(r.ErasedAt) }
+	if i := slices.IndexFunc(r.WakeUps, covers); i >= 0 {
 		return f.describeWakeUp(m, &r.WakeUps[i])
+	}
+	if r.wasErasedAfter(m) {
+		return "it is not known whether a phone was notified, because the user was erased on " + FormatMoment(r.ErasedAt), ""
 	}
 	deadline, isWaiting := f.Deadlines[id]
 	switch {
@@ -140,6 +149,11 @@ func (f *Facts) describePhones(m *target) (text, advice string) {
 		return "no phone was notified so far, possibly because the user was signed out on " + FormatMoment(r.RevokedAt), ""
 	}
 	return "no phone was notified so far: the deadline may be still to come, or the user or the phone was added after it", ""
+}
+
+// wasErasedAfter reports whether an erasure has deleted what was known about the user and m.
+func (a *Account) wasErasedAfter(m *target) bool {
+	return !m.pushed.Truncate(time.Millisecond).After(a.ErasedAt)
 }
 
 func (r *Recipient) wasMutedAtPush(m *target) bool {

@@ -60,6 +60,15 @@ func (s *Service) WasErased(user string, after time.Time) bool {
 	return t.IsErasure && after.Unix() < t.Cutoff
 }
 
+// ErasedAt returns when user was last erased. It returns the zero time if the user was never erased,
+// or if the revocation has ended. It does no I/O.
+func (s *Service) ErasedAt(user string) time.Time {
+	if t, _ := s.revocations.get(user); t.lastErasure() != 0 {
+		return time.UnixMilli(t.lastErasure())
+	}
+	return time.Time{}
+}
+
 // forgetReturn deletes the note that user has returned after an earlier revocation.
 func (s *Service) forgetReturn(ctx context.Context, user string) error {
 	t, _ := s.revocations.get(user)

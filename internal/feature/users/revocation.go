@@ -31,6 +31,8 @@ type terms struct {
 	// user's previous revocation.
 	Made      int64 `json:"made,omitempty"`
 	IsErasure bool  `json:"erasure,omitempty"`
+	// EarlierErasure is the value of Made of the user's latest erasure before this revocation, or 0.
+	EarlierErasure int64 `json:"earlier_erasure,omitempty"`
 
 	// hasReturned means that this node knows of a valid credential that the user has sent since.
 	hasReturned bool
@@ -55,6 +57,17 @@ func (t *terms) isAfter(other *terms) bool {
 func (t *terms) inherit(previous *terms) {
 	ahead := slices.DeleteFunc(slices.Concat(t.Ahead, previous.Ahead), func(second int64) bool { return second < t.Cutoff })
 	t.Ahead, t.Until = slices.Compact(slices.Sorted(slices.Values(ahead))), max(t.Until, previous.Until)
+	if !t.IsErasure {
+		t.EarlierErasure = max(t.EarlierErasure, previous.lastErasure())
+	}
+}
+
+// lastErasure returns when the user was last erased, in Unix milliseconds, or 0.
+func (t *terms) lastErasure() int64 {
+	if t.IsErasure {
+		return t.version()
+	}
+	return t.EarlierErasure
 }
 
 // item returns r as an item of revokedSet.
