@@ -8,16 +8,16 @@
 //
 // # Lanes
 //
-// A queue is served in three lanes, which are ranges of its names. Each lane has its own scans and
-// its own limit on the jobs in progress, so no lane waits for another one, and none can starve.
+// A queue is served in up to four lanes, which are ranges of its names. Each lane has its own scans
+// and its own limit on the jobs in progress, so no lane waits for another one, and none can starve.
 //
-//	│ bulk             │ backlog                   │ prompt     │ not due yet
-//	1970               1987                        boundary     now
+//	│ bulk       │ small bulk     │ backlog        │ prompt     │ not due yet
+//	1970         1978             1987             boundary     now
 //
-// A feature puts a due job into the bulk lane by naming it with BulkTime. The backlog is usually
-// empty. The prompt lane moves the boundary to leave jobs to it: crowds of jobs with the same time,
-// and the old jobs of a queue that is behind. Nodes before 0.6.0 know no lanes, and serve the same
-// set from its front.
+// A feature puts a due job into a bulk lane by naming it with BulkTime or SmallBulkTime. The
+// backlog is usually empty. The prompt lane moves the boundary to leave jobs to it: crowds of jobs
+// with the same time, and the old jobs of a queue that is behind. Nodes before 0.6.0 know no lanes,
+// and serve the same set from its front.
 package jobs
 
 import (
@@ -48,8 +48,9 @@ type Queue struct {
 	PageSize int
 	// MaxJobs returns how many jobs of a lane may be in progress. If it is nil, a lane handles one
 	// page after the other.
-	MaxJobs func() int
-	HasBulk bool // the feature uses BulkTime
+	MaxJobs      func() int
+	HasBulk      bool // the feature uses BulkTime
+	HasSmallBulk bool // the feature also uses SmallBulkTime
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
 	RestIfUnsaved time.Duration
 	// Overdue is the lag at which Status reports a problem.

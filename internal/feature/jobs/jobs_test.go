@@ -46,7 +46,9 @@ func run(t *testing.T, test func(*fixture)) {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fixture{Store: memory.New(memory.Config{}), t: t, handled: map[string]int{}}
 			f.runner = jobs.New(jobs.Config{Items: f, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler)})
-			f.runner.Add(jobs.Queue{Name: "q", Set: "q", HasBulk: true, Handle: f.handle, PageSize: 100, MaxJobs: maxJobs, Overdue: 5 * time.Second})
+			f.runner.Add(jobs.Queue{
+				Name: "q", Set: "q", HasBulk: true, HasSmallBulk: true, Handle: f.handle, PageSize: 100, MaxJobs: maxJobs, Overdue: 5 * time.Second,
+			})
 			var running sync.WaitGroup
 			running.Go(func() { f.runner.Run(t.Context()) })
 			t.Cleanup(func() {
@@ -96,9 +98,10 @@ func (f *fixture) expectAfter(d time.Duration, value string, want int) {
 func TestBulkWorkDelaysNoOtherJobAndFinishes(t *testing.T) {
 	t.Parallel()
 	for name, due := range map[string]func(i int) time.Time{
-		"bulk lane": func(int) time.Time { return jobs.BulkTime(time.Now()) },
-		"one time":  func(int) time.Time { return time.Now().Add(time.Second) },
-		"outage":    func(i int) time.Time { return time.Now().Add(-time.Minute - time.Duration(i)*time.Second) },
+		"bulk lane":  func(int) time.Time { return jobs.BulkTime(time.Now()) },
+		"small lane": func(int) time.Time { return jobs.SmallBulkTime(time.Now()) },
+		"one time":   func(int) time.Time { return time.Now().Add(time.Second) },
+		"outage":     func(i int) time.Time { return time.Now().Add(-time.Minute - time.Duration(i)*time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(f *fixture) {
@@ -168,6 +171,9 @@ func FuzzTimeCodes(f *testing.F) {
 		at := time.UnixMilli(1_800_000_000_000 + int64(offset))
 		for _, code := range []jobs.TimeCode{jobs.Millis, jobs.HexMillis, jobs.MessageIDs} {
 			code.Due(rest)
+			if small := code.Due(code.Prefix(jobs.SmallBulkTime(at))); !small.Equal(code.Due(code.Prefix(jobs.BulkTime(at)))) {
+				t.Errorf("code %d turns %v into %v in the small lane", code, at, small)
+			}
 			early := at.Sub(code.Due(code.Prefix(jobs.BulkTime(at)) + rest))
 			if got := code.Due(code.Prefix(at) + rest); !got.Equal(at) || early < 0 || early > 20*time.Millisecond {
 				t.Errorf("code %d turns %v into %v, and is %v early in the bulk lane", code, at, got, early)

@@ -49,6 +49,8 @@ func (l *lane) run(ctx context.Context) {
 	l.workers.Wait()
 }
 
+func (l *lane) isBulk() bool { return l == l.queue.bulk || l == l.queue.small }
+
 func (l *lane) locked(f func()) {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
@@ -68,7 +70,7 @@ func (l *lane) idlePause() time.Duration {
 	switch l {
 	case l.queue.prompt:
 		return PollInterval
-	case l.queue.bulk:
+	case l.queue.bulk, l.queue.small:
 		return 2 * rewindInterval // A former leader may still add jobs.
 	}
 	return time.Hour
@@ -107,8 +109,11 @@ func (l *lane) work(ctx context.Context) time.Duration {
 
 // nameAfter returns the name that follows the lane's jobs that are due at t.
 func (l *lane) nameAfter(t time.Time) string {
-	if l == l.queue.bulk {
+	switch l {
+	case l.queue.bulk:
 		t = BulkTime(t)
+	case l.queue.small:
+		t = SmallBulkTime(t)
 	}
 	return l.queue.Times.after(t)
 }
@@ -119,8 +124,12 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	q := l.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if l == q.prompt && l.rewound.IsZero() && q.HasBulk {
-		q.bulk.include("")
+	if l == q.prompt && l.rewound.IsZero() {
+		for _, other := range q.lanes {
+			if other.isBulk() {
+				other.include("")
+			}
+		}
 	}
 	if time.Since(l.rewound) > rewindInterval {
 		l.start, l.rewound = "", time.Now()
@@ -128,7 +137,9 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	from, l.start = l.start, l.nameAfter(now.Add(-PollInterval))
 	switch l {
 	case q.bulk:
-		return from, q.front
+		return from, q.bulkEnd
+	case q.small:
+		return max(from, q.bulkEnd), q.front
 	case q.backlog:
 		return max(from, q.front), q.boundary
 	}

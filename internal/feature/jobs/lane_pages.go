@@ -18,7 +18,7 @@ func (l *lane) takePage(ctx context.Context, items []store.Item) *Page {
 		return nil
 	}
 	p := NewPage(items[:size])
-	p.lane, p.IsBulk = l, l == q.bulk
+	p.lane, p.IsBulk = l, l.isBulk()
 	l.locked(func() {
 		p.IsAhead = l == q.prompt && q.boundary != q.front || !l.kept.since.IsZero()
 		l.inProgress += size

@@ -23,8 +23,10 @@ type queue struct {
 	Queue
 	runner                *Runner
 	prompt, backlog, bulk *lane // bulk is nil unless HasBulk is set
+	small                 *lane // nil unless HasSmallBulk is set
 	lanes                 []*lane
-	front                 string // the name at which the bulk lane ends
+	bulkEnd               string // the name at which the bulk lane ends, and the small one begins
+	front                 string // the name that follows both bulk lanes
 	warnings              pace.Throttle
 
 	mu       sync.Mutex             // also guards some fields of the lanes
@@ -42,6 +44,11 @@ func newQueue(r *Runner, cfg Queue) *queue {
 	if q.HasBulk {
 		q.bulk = q.addLane()
 		q.front = q.Times.Prefix(time.UnixMilli(endOfBulk))
+		q.bulkEnd = q.front
+	}
+	if q.HasSmallBulk {
+		q.small = q.addLane()
+		q.bulkEnd = q.Times.Prefix(time.UnixMilli(startOfSmall))
 	}
 	q.boundary = q.front
 	return q
@@ -71,8 +78,10 @@ func (q *queue) notice(items []store.Item) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.Set != q.Set:
-		case it.Name < q.front:
+		case it.Name < q.bulkEnd:
 			q.bulk.include(it.Name)
+		case it.Name < q.front:
+			q.small.include(it.Name)
 		case it.Name < q.boundary:
 			q.backlog.include(it.Name)
 		default:

@@ -51,7 +51,7 @@ func (q *queue) warn(ctx context.Context, err error) {
 // Status describes the delay of queues. It is zero on all nodes but the leader.
 type Status struct {
 	Lag time.Duration // for how long the oldest unfinished job has been due
-	// Err is the cause if jobs are overdue. Jobs of the bulk lane are overdue only while they fail.
+	// Err is the cause if jobs are overdue. Jobs of a bulk lane are overdue only while they fail.
 	Err error
 }
 
@@ -86,7 +86,7 @@ func (l *lane) status() Status {
 	switch {
 	case lag < q.Overdue:
 		d.err = nil
-	case d.err == nil && l != q.bulk:
+	case d.err == nil && !l.isBulk():
 		d.err = fmt.Errorf("the node is still working on %s that were due %v ago", q.Name, lag.Round(time.Second))
 	}
 	return Status{lag, d.err}

@@ -50,18 +50,22 @@ func (c TimeCode) Due(name string) time.Time {
 		milli = message.IDTime(milli).UnixMilli()
 	}
 	if milli < endOfBulk {
-		milli *= bulkDivisor
+		milli = milli % startOfSmall * bulkDivisor
 	}
 	return time.UnixMilli(milli)
 }
 
-// The times of the bulk lane are divided by bulkDivisor. Until the year 2248, that keeps them below
-// endOfBulk, which is a day of 1987 in Unix milliseconds.
+// The times of the bulk lanes are divided by bulkDivisor. Until the year 2109, that keeps them
+// within their ranges, which end on days of 1978 and 1987 in Unix milliseconds.
 const (
-	bulkDivisor = 16
-	endOfBulk   = 1 << 39
+	bulkDivisor  = 16
+	startOfSmall = 1 << 38
+	endOfBulk    = 1 << 39
 )
 
 // BulkTime returns the time for the name of a job in the bulk lane that is due at t. The job may
 // begin a few milliseconds early. A node before 0.6.0 would begin it at once.
 func BulkTime(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli() / bulkDivisor) }
+
+// SmallBulkTime is like BulkTime, but for the lane of small bulk work.
+func SmallBulkTime(t time.Time) time.Time { return BulkTime(t).Add(startOfSmall * time.Millisecond) }

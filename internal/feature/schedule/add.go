@@ -22,7 +22,8 @@ func (s *Service) add(ctx context.Context, changes []change) error {
 	if err != nil {
 		return err
 	}
-	version += rand.Int64N(1 << 20) // Concurrent requests should not get the same version.
+	// Concurrent requests should not get the same version, and findReminders needs a gap.
+	version += batchJobs + rand.Int64N(1<<20)
 	now, jobs := s.cfg.Now(), make([]*job, len(changes))
 	err = parallel.Each(len(changes), maxCalls, func(i int) (err error) {
 		c := changes[i]

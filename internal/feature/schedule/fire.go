@@ -47,7 +47,14 @@ func (f *firing) key() string {
 func (f *firing) keep(cause error) { f.entry.Keep, f.entry.Err = true, cause }
 
 // handlePage fires the jobs of a page of entries.
-func (s *Service) handlePage(ctx context.Context, p *jobs.Page) (err error) {
+func (s *Service) handlePage(ctx context.Context, p *jobs.Page) error {
+	if err := s.fireReminders(ctx, p); err != nil {
+		return err
+	}
+	return s.firePage(ctx, p)
+}
+
+func (s *Service) firePage(ctx context.Context, p *jobs.Page) (err error) {
 	pending := make([]*firing, len(p.Jobs))
 	for i, entry := range p.Jobs {
 		pending[i] = newFiring(entry)

@@ -26,6 +26,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/pace"
@@ -71,6 +72,7 @@ type Service struct {
 
 	cfg      Config
 	warnings pace.Throttle
+	searched atomic.Int64 // the time of the last campaign that was searched, in Unix milliseconds
 }
 
 // New returns a Service, and adds its queue to the runner.

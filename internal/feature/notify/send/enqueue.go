@@ -26,6 +26,7 @@ type Notification struct {
 	Users         []string      // the user "" stands for the clients without a user
 	HasBrowsers   bool          // browsers have subscriptions for the key
 	IsBulk        bool          // other notifications must not wait for this one
+	IsSmall       bool          // it is bulk work, but must not wait for a campaign
 	// Subject is set in an inbox. The notification then replaces only those with the same subject.
 	Subject string
 	// Phones has the phones of those users for whom the caller has just read them. It may be nil.
@@ -81,7 +82,7 @@ func (s *Service) toOrders(notifications []Notification) (orders []order) {
 	for _, n := range notifications {
 		j := &job{
 			Key: n.Key, span: span{n.Message, max(n.Last, n.Message)}, Created: n.Time, Expires: n.Expires,
-			Keep: n.Keep, IsBulk: n.IsBulk, HasMarks: hasMarks, Subject: n.Subject,
+			Keep: n.Keep, IsBulk: n.IsBulk, IsSmall: n.IsSmall, HasMarks: hasMarks, Subject: n.Subject,
 		}
 		if now := time.Now(); j.Created.After(now) { // Another leader's clock was ahead.
 			j.Created = now

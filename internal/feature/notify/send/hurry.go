@@ -37,7 +37,7 @@ func (s *Service) hurry(ctx context.Context, deliveries []delivery) error {
 		if it == nil || json.Unmarshal(it.Value, &j) != nil {
 			continue
 		}
-		j.IsBulk = false
+		j.IsBulk, j.IsSmall = false, false
 		now := time.Now()
 		moved = append(moved, j.item(queues[i], now), j.waitingItem(now))
 		outdated = append(outdated, store.Item{Set: queues[i].set, Name: it.Name})
@@ -64,7 +64,7 @@ func (s *Service) findBulkJobs(ctx context.Context, deliveries []delivery) (foun
 		w, isWaiting := decodeWaiting(progress[i])
 		q, err := s.queueOf(d.device)
 		if isWaiting && w.IsBulk && err == nil {
-			d.span, d.IsBulk = w.Spans[0], true
+			d.span, d.IsBulk, d.IsSmall = w.Spans[0], true, w.IsSmall
 			names = append(names, nameOf(d.item(q, time.UnixMilli(w.Due))))
 			queues = append(queues, q)
 		}

@@ -46,6 +46,7 @@ type job struct {
 	Replaced []span  `json:"replaced,omitempty"`
 	Refused  []int64 `json:"refused,omitempty"` // the messages whose notifications the service has refused
 	IsBulk   bool    `json:"is_bulk,omitempty"`
+	IsSmall  bool    `json:"is_small,omitempty"`  // see Notification
 	HasMarks bool    `json:"has_marks,omitempty"` // all nodes set message.Meta.Wake
 	Subject  string  `json:"subject,omitempty"`   // see Notification
 }
@@ -58,7 +59,11 @@ const jobGrace = 7 * 24 * time.Hour
 func (j *job) item(q *queue, due time.Time) store.Item {
 	it := store.Item{Set: q.set, Expires: j.Expires}
 	if j.IsBulk { // With the key first, a page reads neighbouring data.
-		it.Name = fmt.Sprintf("%s %s %s %d", jobs.HexMillis.Prefix(jobs.BulkTime(due)), j.Key, j.Device, j.First)
+		at := jobs.BulkTime(due)
+		if j.IsSmall {
+			at = jobs.SmallBulkTime(due)
+		}
+		it.Name = fmt.Sprintf("%s %s %s %d", jobs.HexMillis.Prefix(at), j.Key, j.Device, j.First)
 	} else {
 		it.Name = fmt.Sprintf("%s %s %d %s", jobs.HexMillis.Prefix(due), j.Device, j.First, j.Key)
 	}

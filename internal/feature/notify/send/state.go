@@ -45,9 +45,10 @@ func nameOf(it store.Item) store.ItemName { return store.ItemName{Set: it.Set, N
 
 // waiting is the value of a progress item while its job is not done. Nodes before 0.6.0 write none.
 type waiting struct {
-	Spans  []span `json:"s"` // see job.spans
-	Due    int64  `json:"d"` // of the first attempt, in Unix milliseconds
-	IsBulk bool   `json:"b,omitempty"`
+	Spans   []span `json:"s"` // see job.spans
+	Due     int64  `json:"d"` // of the first attempt, in Unix milliseconds
+	IsBulk  bool   `json:"b,omitempty"`
+	IsSmall bool   `json:"m,omitempty"`
 }
 
 func (j *job) waitingItem(due time.Time) store.Item {
@@ -56,7 +57,7 @@ func (j *job) waitingItem(due time.Time) store.Item {
 	if least := time.Now().Add(notify.Retention); len(j.Replaced) > 0 && !it.Expires.IsZero() && it.Expires.Before(least) {
 		it.Expires = least
 	}
-	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk}) // It can always be encoded.
+	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk, j.IsSmall}) // It can always be encoded.
 	return it
 }
 
@@ -78,9 +79,10 @@ func (j *job) takeOver(progress *store.Item) (due time.Time) {
 		return j.firstDue()
 	case progress.Version == 2*j.First: // The wake-up is repeated, and must overwrite its job.
 		j.replace(w.Spans[1:])
-		j.IsBulk = w.IsBulk
+		j.IsBulk, j.IsSmall = w.IsBulk, w.IsSmall
 		return time.UnixMilli(w.Due)
-	case j.IsBulk && !w.IsBulk: // The waiting job must not be put behind a campaign.
+	case j.IsBulk && !w.IsBulk, j.IsBulk && !j.IsSmall && w.IsSmall:
+		// The waiting job must not be put into a slower lane.
 		return j.firstDue()
 	}
 	j.replace(w.Spans)

@@ -60,3 +60,31 @@ func TestSinglePushHurriesTheCampaignThatCoversIt(t *testing.T) {
 		r.expectAfter(t, time.Minute, append(keys, "hurry 7")...)
 	})
 }
+
+func TestSmallBulkWorkIsNoPartOfACampaign(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		batches            []int // their deadlines are in one page
+		members, wantSmall int
+	}{
+		"room":               {[]int{1}, 300, 300},
+		"batch":              {[]int{1100, 64, 1100}, 1, 64},
+		"many small batches": {slices.Repeat([]int{100}, 12), 1, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &rooms{members: numbers(c.members)}
+			r.start(t)
+			time.Sleep(10 * time.Millisecond)
+			total := 0
+			for _, size := range c.batches {
+				r.push(t, numbers(total + size)[total:]...)
+				total += size
+				time.Sleep(time.Millisecond)
+			}
+			r.expectUsersAfter(t, time.Minute, total*c.members)
+			if r.small != c.wantSmall {
+				t.Errorf("%s: %d notifications are small bulk work, want %d", name, r.small, c.wantSmall)
+			}
+		})
+	}
+}

@@ -30,6 +30,7 @@ type rooms struct {
 	badStep  string
 	notified []string // the key of each notification
 	users    int      // in all notifications
+	small    int      // the users in those that are small bulk work
 }
 
 var errBadKey = errors.New("the data of the key is damaged")
@@ -78,6 +79,9 @@ func (r *rooms) Notify(_ context.Context, all []send.Notification) error {
 	defer r.mu.Unlock()
 	for _, n := range all {
 		r.notified, r.users = append(r.notified, n.Key), r.users+len(n.Users)
+		if n.IsSmall {
+			r.small += len(n.Users)
+		}
 	}
 	return nil
 }

@@ -55,18 +55,27 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 	return nil
 }
 
-// moveBulk moves the items with bulk deadlines to the bulk lane, unless they are few.
+// moveBulk moves the deadlines of large batches to the bulk lane, and those of small batches if
+// together they are many. The items of a batch have the same time.
 func moveBulk(all []*jobs.Job) (others, moved []*jobs.Job) {
-	size := 0
+	sizes := map[time.Time]int{}
 	for _, j := range all {
 		if hasBulkDeadlines(&j.Item) {
-			moved, size = append(moved, j), size+len(j.Value)
+			sizes[jobs.Millis.Due(j.Name)] += len(j.Value)
+		}
+	}
+	sizeOfSmall := 0
+	for _, size := range sizes {
+		if size < maxPromptBulkBytes {
+			sizeOfSmall += size
+		}
+	}
+	for _, j := range all {
+		if hasBulkDeadlines(&j.Item) && max(sizes[jobs.Millis.Due(j.Name)], sizeOfSmall) >= maxPromptBulkBytes {
+			moved = append(moved, j)
 		} else {
 			others = append(others, j)
 		}
-	}
-	if size < maxPromptBulkBytes {
-		return all, nil
 	}
 	for _, j := range moved {
 		prefix := jobs.Millis.Prefix(jobs.BulkTime(jobs.Millis.Due(j.Name)))
@@ -87,6 +96,8 @@ type dueKey struct {
 	name      string
 	deadlines []dueDeadline // sorted by message ID
 	isBulk    bool          // all deadlines are bulk work
+	// isInBulkLane distinguishes a campaign from small bulk work, whose deadlines are not moved.
+	isInBulkLane bool
 
 	isLarge bool          // the key has too many members to be handled together with other keys
 	missing []dueDeadline // the deadlines whose messages were not found
@@ -111,7 +122,7 @@ func (s *Service) readPart(items []*jobs.Job, isInBulkLane bool) *part {
 		for _, d := range deadlines {
 			k := p.keys[d.Key]
 			if k == nil {
-				k = &dueKey{name: d.Key, isBulk: true}
+				k = &dueKey{name: d.Key, isBulk: true, isInBulkLane: isInBulkLane}
 				p.keys[d.Key] = k
 			}
 			k.deadlines = append(k.deadlines, dueDeadline{d, misses})

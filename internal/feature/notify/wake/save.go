@@ -81,6 +81,7 @@ const maxPromptUsers = 256
 func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 	var all []send.Notification
 	for _, d := range decisions {
+		isBulk := d.key.isBulk || d.woken > maxPromptUsers
 		for _, w := range d.wakeUps {
 			users := w.Users
 			if users[0] == "" && !d.audience.HasAnonymousBrowsers {
@@ -89,7 +90,8 @@ func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 			if len(users) > 0 && !w.IsOmitted {
 				all = append(all, send.Notification{
 					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: d.retention(),
-					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, IsBulk: d.key.isBulk || d.woken > maxPromptUsers, Subject: w.Subject,
+					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, Subject: w.Subject,
+					IsBulk: isBulk, IsSmall: isBulk && !d.key.isInBulkLane,
 				})
 			}
 		}

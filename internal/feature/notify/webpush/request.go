@@ -24,7 +24,7 @@ import (
 // because either would bypass the checks of the URL and of the address.
 func newClient(service pushService, roots *x509.CertPool) *http.Client {
 	dialer := &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { return service.checkAddress(address) }}
-	return outbound.NewClient(outbound.Config{Dial: dialer.DialContext, Roots: roots, MaxConns: 2 * MaxRequests, MaxIdleConns: MaxRequests})
+	return outbound.NewClient(outbound.Config{Dial: dialer.DialContext, Roots: roots, MaxConns: 3 * MaxRequests, MaxIdleConns: MaxRequests})
 }
 
 // Provider is the provider.Provider for one push service of browsers.
