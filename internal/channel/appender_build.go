@@ -144,8 +144,11 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored in
 		},
 	})
 	if p.wakeAfter > 0 {
-		isBulk := len(p.call.receipts) >= message.BulkPushes
-		b.deadlines = append(b.deadlines, message.Deadline{Key: p.push.Key, ID: p.id, Delay: p.wakeAfter, IsBulk: isBulk})
+		callSize := len(p.call.receipts)
+		b.deadlines = append(b.deadlines, message.Deadline{
+			Key: p.push.Key, ID: p.id, Delay: p.wakeAfter,
+			IsBulk: callSize >= message.BulkPushes, IsCampaign: callSize >= message.CampaignPushes,
+		})
 	}
 	if p.arrived.Before(b.oldestPush) {
 		b.oldestPush = p.arrived

@@ -24,10 +24,15 @@ type Deadline struct {
 	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of other
 	// messages do not wait for such a deadline.
 	IsBulk bool
+	// IsCampaign means that the batch had at least CampaignPushes.
+	IsCampaign bool
 }
 
 // BulkPushes is the size from which a batch counts as bulk work.
 const BulkPushes = 64
+
+// CampaignPushes is the size from which a batch must not delay smaller bulk work.
+const CampaignPushes = 500
 
 // A WakeMark records whether a push has set its own wake_after. With it, a notification whose message
 // is gone can tell which of the following messages may take its place.

@@ -68,7 +68,7 @@ func TestSmallBulkWorkIsNoPartOfACampaign(t *testing.T) {
 		members, wantSmall int
 	}{
 		"room":               {[]int{1}, 300, 300},
-		"batch":              {[]int{1100, 64, 1100}, 1, 64},
+		"batch":              {[]int{500, 64, 1000}, 1, 64},
 		"many small batches": {slices.Repeat([]int{100}, 12), 1, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -43,7 +43,7 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 	var items []store.Item
 	for len(deadlines) > 0 {
 		n := 1
-		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && deadlines[n].IsBulk == deadlines[0].IsBulk {
+		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && nameSuffix(deadlines[n]) == nameSuffix(deadlines[0]) {
 			n++
 		}
 		items = append(items, deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n]))
@@ -69,13 +69,20 @@ func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store
 const plainNameBytes = 16
 
 func nameSuffix(d message.Deadline) string {
-	if d.IsBulk {
+	switch {
+	case d.IsCampaign:
+		return "c"
+	case d.IsBulk:
 		return "b"
 	}
 	return ""
 }
 
 func hasBulkDeadlines(it *store.Item) bool { return len(it.Name) > plainNameBytes }
+
+func isOfCampaign(it *store.Item) bool {
+	return hasBulkDeadlines(it) && it.Name[len(it.Name)-1] == 'c'
+}
 
 // deadlineFormat is the first byte of the value of a store item with deadlines. The second byte
 // says how often their messages were not found. The deadlines follow, each as its message ID in 8

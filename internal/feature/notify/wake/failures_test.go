@@ -95,7 +95,9 @@ func (r *rooms) push(t *testing.T, keys ...string) {
 			t.Fatal(err)
 		}
 		m := message.Message{Key: key, ID: message.NextID(time.Now(), info.Last), Prev: info.Last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
-		deadlines = append(deadlines, message.Deadline{Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes})
+		deadlines = append(deadlines, message.Deadline{
+			Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes, IsCampaign: len(keys) >= message.CampaignPushes,
+		})
 		if err := r.store.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ const (
 	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
-	// maxPromptBulkBytes is the size of the bulk deadlines in a page, about 500, from which they
+	// maxPromptBulkBytes is the size of a page's small batches, about 500 pushes, from which they
 	// move to the bulk lane. Fewer delay nobody, and keep their order with the other deadlines.
 	maxPromptBulkBytes = 12 << 10
 	// maxMisses is how often the leader looks again for a message that it has not found, after 2,
@@ -56,22 +56,16 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 }
 
 // moveBulk moves the deadlines of large batches to the bulk lane, and those of small batches if
-// together they are many. The items of a batch have the same time.
+// together they are many.
 func moveBulk(all []*jobs.Job) (others, moved []*jobs.Job) {
-	sizes := map[time.Time]int{}
-	for _, j := range all {
-		if hasBulkDeadlines(&j.Item) {
-			sizes[jobs.Millis.Due(j.Name)] += len(j.Value)
-		}
-	}
 	sizeOfSmall := 0
-	for _, size := range sizes {
-		if size < maxPromptBulkBytes {
-			sizeOfSmall += size
+	for _, j := range all {
+		if hasBulkDeadlines(&j.Item) && !isOfCampaign(&j.Item) {
+			sizeOfSmall += len(j.Value)
 		}
 	}
 	for _, j := range all {
-		if hasBulkDeadlines(&j.Item) && max(sizes[jobs.Millis.Due(j.Name)], sizeOfSmall) >= maxPromptBulkBytes {
+		if isOfCampaign(&j.Item) || hasBulkDeadlines(&j.Item) && sizeOfSmall >= maxPromptBulkBytes {
 			moved = append(moved, j)
 		} else {
 			others = append(others, j)
