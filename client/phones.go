@@ -33,8 +33,8 @@ type PhoneAddress struct {
 	Endpoint string            `json:"endpoint,omitempty"`
 	Keys     map[string]string `json:"keys,omitempty"`
 
-	// SignedIn says that the user has just signed in. Without it, a user whose tokens were revoked is not
-	// notified until a client sends a new token.
+	// SignedIn says that the user has just signed in. Without it, a user whose tokens were revoked
+	// is not notified until a client sends a new token.
 	SignedIn bool `json:"signed_in,omitempty"`
 }
 

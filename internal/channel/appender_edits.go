@@ -6,12 +6,13 @@ import (
 	"gopush/internal/message"
 )
 
-// The node that receives an edit builds it from the current version of its message. If that message
-// changes before the edit is stored, the store refuses the edit like a wrong Prev. The key's owner then
-// builds it again. The key's other pushes wait meanwhile, so they cannot overtake the edit again.
+// The node that receives an edit builds the new version from the message's current version. If the
+// message changes before the edit is stored, the store refuses the edit with store.ErrOrder. The
+// key's owner then rebuilds the edit. The key's other pushes wait meanwhile, so they cannot change
+// the message again before the edit is stored.
 
-// rebuildEdit reports whether the first waiting push of a channel is an outdated edit. If so, it has
-// built that edit again, or has failed it because its message is gone.
+// rebuildEdit reports whether the first waiting push of a channel is an outdated edit. If so, it
+// has built that edit again, or has failed it because its message is gone.
 func (h *Hub) rebuildEdit(ctx context.Context, at location) bool {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -44,8 +45,9 @@ func (c *Channel) firstWaitingEdit() *pendingPush {
 	return nil
 }
 
-// updateEdits builds the waiting edits of the message with the given first ID from its current
-// version. If that is nil, it fails the first waiting push. The caller holds the bucket's lock.
+// updateEdits rebuilds the waiting edits of one message so that they are based on its current
+// version. The argument "first" is the message's first ID. If current is nil, the message no longer
+// exists, and the push at the front of the queue fails. The caller holds the bucket's lock.
 func (c *Channel) updateEdits(first int64, current *message.Message) {
 	x := c.extra
 	for _, p := range x.queue[1:] {

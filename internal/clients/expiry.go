@@ -195,9 +195,9 @@ func (sv *Service) refreshSubscriptionByHook(s gateway.Session, c *Client, key s
 
 func doNothing(gateway.Session, *gateway.Step) {}
 
-// hasExpired reports whether the result and the error of a refresh hook end the connection or
-// subscription. The client then tries to get it again, so a backend that answers 401 by mistake
-// signs nobody out.
+// hasExpired reports whether the answer of a refresh hook means that the connection or subscription
+// has expired. After an expiry, the client connects or subscribes again, so a backend that answers
+// 401 by mistake does not sign the user out.
 func hasExpired(result *hooks.Refreshed, err error) bool {
 	if refusal, ok := errors.AsType[*hooks.Refusal](err); ok {
 		return !refusal.Temporary

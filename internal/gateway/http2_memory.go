@@ -22,8 +22,8 @@ const (
 
 var errHTTP2Memory = &Refusal{http.StatusServiceUnavailable, "busy", "HTTP/2 has used up its share of max_memory_bytes, connect again", time.Second, Busy}
 
-// IsHTTP2Full reports whether new clients should get HTTP/1.1. The last quarter of the share remains
-// for further subscribers on the existing connections.
+// IsHTTP2Full reports whether new clients should get HTTP/1.1. The last quarter of the share
+// remains for further subscribers on the existing connections.
 func (g *Gateway) IsHTTP2Full() bool {
 	return g.memory.Streams.bytes.Load() > g.memory.Limit()/8*3
 }

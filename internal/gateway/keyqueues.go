@@ -41,8 +41,9 @@ type ticket struct {
 
 func (t *ticket) isWanted(now time.Time) bool { return now.Before(t.deadline) && !t.hasLeft() }
 
-// keyQueues is the shared part that limits the requests in progress for each key. A connection or
-// an HTTP/2 stream has only a few tickets, which bounds the queues.
+// keyQueues limits the number of requests in progress for each key, and queues the other requests.
+// All loops share it. The queues are bounded because each connection or HTTP/2 stream can have only
+// a few waiting requests.
 type keyQueues struct {
 	limit func() int64 // returns the bytes for the replies of all keys
 

@@ -58,8 +58,8 @@ func (m *Message) FirstID() int64 {
 	return m.ID
 }
 
-// AsEditOf returns the edit p with everything that it keeps from the current version of its message.
-// The edit may have been built from an earlier version before.
+// AsEditOf returns the edit p with everything that it keeps from the current version of its
+// message. The edit may have been built from an earlier version before.
 func (p *Push) AsEditOf(current *Message) Push {
 	old := cmp.Or(current.Meta, new(Meta))
 	edit := *p
@@ -75,8 +75,9 @@ func (p *Push) AsEditOf(current *Message) Push {
 	return edit
 }
 
-// FitsEdited reports whether an edit with the Meta m would be the same if it were built from the given
-// version, which may be nil. Among the versions with one first ID, only the tags can make it differ.
+// FitsEdited reports whether an edit with the Meta m would be the same if it were built from the
+// given version, which may be nil. Among the versions with one first ID, only the tags can make it
+// differ.
 func (m *Meta) FitsEdited(current *Message) bool {
 	if current == nil || current.FirstID() != m.First {
 		return false

@@ -70,7 +70,8 @@ func New(defaults Defaults, namespaces ...Namespace) *Table {
 	return t
 }
 
-// PersonalPrefixes returns the values of Policy.PersonalPrefix. The caller must not change the slice.
+// PersonalPrefixes returns the values of Policy.PersonalPrefix. The caller must not change the
+// slice.
 func (t *Table) PersonalPrefixes() []string {
 	if t == nil {
 		return nil

@@ -38,8 +38,8 @@ func availableMemory() int64 {
 // minMemoryBudget is the lower bound of the default memory budget.
 const minMemoryBudget = 16 << 20
 
-// These are the approximate bytes of an idle connection, including the kernel's 4 KB for the socket.
-// They do not count towards max_memory_bytes.
+// These are the approximate bytes of an idle connection, including the kernel's 4 KB for the
+// socket. They do not count towards max_memory_bytes.
 const (
 	idleConnMemory    = 5 << 10
 	idleTLSConnMemory = 12 << 10

@@ -38,8 +38,9 @@ func (n *Node) connectErasure(groups *usergroups.Service) {
 	}
 }
 
-// removeDevices follows every revocation, and so precedes the steps of an erasure. Only the Web Push
-// subscriptions tell in which keys a user without a position was woken, so they are used first.
+// removeDevices follows every revocation, and so precedes the steps of an erasure. Only the Web
+// Push subscriptions tell in which keys a user without a position was woken, so they are used
+// first.
 func (n *Node) removeDevices(ctx context.Context, user string) error {
 	if n.users.WasErased(user, time.Time{}) {
 		keys, err := n.devices.KeysOf(ctx, user)

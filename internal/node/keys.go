@@ -117,8 +117,8 @@ func (k *keyService) Kick(ctx context.Context, key string, tags ...uint64) (int,
 // redisKeys is the keyService as Redis commands see it.
 type redisKeys struct{ *keyService }
 
-// Delete deletes only the entries that XDEL names. A worker deletes the entry that it has handled, and
-// must still get a version that has replaced that entry meanwhile.
+// Delete deletes only the entries that XDEL names. A worker deletes the entry that it has handled,
+// and must still get a version that has replaced that entry meanwhile.
 func (k redisKeys) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	deleted, err := k.versions.DeleteExactly(ctx, key, ids...)
 	k.report(key, ids, deleted, err)

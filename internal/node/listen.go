@@ -80,7 +80,8 @@ func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Confi
 	if n.settings.config().PublicAPI {
 		cfg.Routes = n.adminRoutes(ln)
 		api := web.NewPublicAPI(cfg, handler, ln.TakeBack)
-		// This service comes first, so that it gets the connections that the listener takes back.
+		// Register this service first, because ln.TakeBack moves connections from net/http to the
+		// first service that serves requests.
 		n.servePushes(ln, web.BackendPrefix+"/v1/", api.PushesWith(durablestreams.LoopRoute()))
 		handler = api
 	}

@@ -17,8 +17,9 @@ type InboxReader interface {
 	ReadHeads(ctx context.Context, queries []HeadQuery) []Result[HeadPage]
 	// GetMessages returns those of the messages that are stored and unexpired, in any order.
 	GetMessages(ctx context.Context, queries []MessageQuery) []Result[[]message.Message]
-	// ReadMarks reads the marks of each query no later than its positions. It may need a second
-	// round trip for that.
+	// ReadMarks returns the marks and the positions that each query selects. The store must read
+	// the marks before the positions or at the same instant, even if that takes a second round
+	// trip.
 	ReadMarks(ctx context.Context, queries []MarkQuery) []Result[MarkList]
 }
 

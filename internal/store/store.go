@@ -28,9 +28,9 @@ type Entry struct {
 	// Owner is the process that appends; see [Epochs]. If it is nil, ownership is not checked. All
 	// entries of a key in one call have the same Owner.
 	Owner *Owner
-	// Replaces makes Append remove the older version of the message, as [Versions] describes. It may be
-	// set only if Meta.IsVersion is true. If the entry is stored, Append sets Replaced to the version
-	// that it has removed, if there was one.
+	// Replaces makes Append remove the older version of the message, as [Versions] describes. It
+	// may be set only if Meta.IsVersion is true. If the entry is stored, Append sets Replaced to
+	// the version that it has removed, if there was one.
 	Replaces bool
 	Replaced Version
 }

@@ -16,8 +16,8 @@ import (
 //
 //  1. It finds the current version, which is the unexpired message of the entry's series.
 //  2. It refuses an edit with ErrOrder, unless [message.Meta.FitsEdited] accepts that version.
-//  3. It removes that version, and notes that it was replaced. The IDs that led to it now lead to the
-//     entry. If there is no current version, the series begins anew.
+//  3. It removes that version, and notes that it was replaced. The IDs that led to it now lead to
+//     the entry. If there is no current version, the series begins anew.
 //
 // A key may have versions that were appended without Replaces, as gopush 0.5.0 does. Append first
 // adopts these, by applying steps 1 and 3 to each, even if it then refuses an edit. If that takes
@@ -30,14 +30,14 @@ type Versions interface {
 	// CurrentVersion returns the unexpired message that q selects, or nil.
 	CurrentVersion(ctx context.Context, key string, q VersionQuery) (*message.Message, error)
 
-	// SkipReplaced returns one ID for each of the given ones. For a message that was replaced, that
-	// is the ID of the last message before it that was not, or 0. Other IDs are returned unchanged.
-	// The store may forget a replacement once a later message has been lost in any other way.
+	// SkipReplaced maps the ID of each replaced message to the ID of the nearest earlier message
+	// that was not replaced, or to 0 if there is none. Other IDs are returned unchanged. The store
+	// may forget a replacement once a later message has been removed without being replaced.
 	SkipReplaced(ctx context.Context, key string, ids []int64) ([]int64, error)
 
-	// DeleteVersions removes the messages with the given IDs in one commit, and describes the unexpired
-	// ones in any order. If byAnyID is true, the ID of a replaced version stands for the current one.
-	// It works in a full store. For a stream, the error is message.ErrStream.
+	// DeleteVersions removes the messages with the given IDs in one commit, and describes the
+	// unexpired ones in any order. If byAnyID is true, the ID of a replaced version stands for the
+	// current one. It works in a full store. For a stream, the error is message.ErrStream.
 	DeleteVersions(ctx context.Context, key string, ids []int64, byAnyID bool) ([]Version, error)
 }
 
@@ -57,8 +57,8 @@ const UnknownVersion int64 = -1
 // VersionOf returns the Version of m.
 func VersionOf(m *message.Message) Version { return Version{m.ID, m.FirstID()} }
 
-// SeriesOf returns the name of m. Without a name, it returns a zero byte, which no name has, and the
-// first ID of m in 8 bytes, big-endian. Stores keep only a hash of the result.
+// SeriesOf returns the name of m. Without a name, it returns a zero byte, which no name has, and
+// the first ID of m in 8 bytes, big-endian. Stores keep only a hash of the result.
 func SeriesOf(m *message.Message) string {
 	if name := m.Name(); name != "" {
 		return name

@@ -30,7 +30,8 @@ func TestErasureLeavesOnlyListedData(t *testing.T) {
 	w := startSite(t, settings{store: inRedis, hasEvents: true, hasWebhook: true, hasOutbox: true, lines: lines})
 	expectListedSets := w.watchSets(t)
 	backend := &cell{t: t, site: w}
-	backend.callAdmin("DELETE", "/v1/users/"+erasedUser+"/tokens", "") // The user returns from a sign-out.
+	// The user returns from a sign-out.
+	backend.callAdmin("DELETE", "/v1/users/"+erasedUser+"/tokens", "")
 	for _, p := range contract.Paths() {
 		(&cell{t: t, site: w, path: p, kind: firstKind(p, 0)}).takePath()
 	}
@@ -74,7 +75,8 @@ func (c *cell) takePath() {
 	}
 }
 
-// useOptionsOfPushes pushes to key in every way. One notification gets a ticket, and one keeps failing.
+// useOptionsOfPushes pushes to key in every way. One notification gets a ticket, and one keeps
+// failing.
 func (c *cell) useOptionsOfPushes(key string) {
 	phones, path := c.site.phones, url.PathEscape(key)
 	for _, app := range []string{"expo", "android"} {

@@ -228,7 +228,8 @@ func (s *initServer) fillConnections() {
 		return c.Handshake() != nil
 	})
 	s.push(100, "k?expire=0", http.StatusOK)
-	s.awaitCertificates(s.certificates() + 2) // The first order may have begun before the node was full.
+	// The first order may have begun before the node was full.
+	s.awaitCertificates(s.certificates() + 2)
 	s.expectAtLimit("max_connections")
 }
 

@@ -11,8 +11,8 @@ import (
 // progressInterval is the time after which the runner explains why it prints no results.
 const progressInterval = 15 * time.Second
 
-// showProgress prints what "go test" is doing after each interval in which no package has ended. The
-// argument is the number of all packages. The caller must call stop.
+// showProgress prints what "go test" is doing after each interval in which no package has ended.
+// The argument is the number of all packages. The caller must call stop.
 func (r *report) showProgress(total int) (stop func()) {
 	stopped := make(chan struct{})
 	go func() {

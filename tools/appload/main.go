@@ -10,8 +10,9 @@
 // with a certificate file instead of ACME. Everything listens on loopback. The command fails unless
 // every page gets each message once and in order, and every phone gets one notification.
 //
-// The pages imitate the JavaScript package, because thousands of real ones would take the processor
-// from the node. A test compares their requests with those of the package.
+// A page is a simulated browser tab, and the tap is a proxy that counts and delays the store's
+// traffic. The pages only imitate the JavaScript package, because thousands of real clients would
+// leave the node too little CPU time. A test compares the pages' requests with the package's.
 package main
 
 import (

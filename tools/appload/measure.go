@@ -30,7 +30,8 @@ func (r *rig) sample() sample {
 	return s
 }
 
-// measureUnit prints the headings, and measures a push without TLS and options to an admin listener.
+// measureUnit prints the headings, and measures a push without TLS and options to an admin
+// listener.
 func (r *rig) measureUnit() {
 	const pushes, keys = 3000, 500
 	fmt.Printf("%-34s %8s %8s %7s %6s %7s %5s %6s %7s\n", "", "node µs", "store µs", "pushes", "trips", "kB", "calls", "failed", "seconds")

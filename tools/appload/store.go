@@ -63,7 +63,8 @@ func (r *rig) startPostgres() {
 	r.await("PostgreSQL to start", func() bool { return r.postgresCommand("pg_isready").Run() == nil })
 }
 
-// postgresCommand returns a command for one of PostgreSQL's programs, which Debian keeps out of PATH.
+// postgresCommand returns a command for one of PostgreSQL's programs, which Debian keeps out of
+// PATH.
 func (r *rig) postgresCommand(name string, args ...string) *exec.Cmd {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
 		name = found[len(found)-1]

@@ -50,7 +50,8 @@ func (r *release) buildAll() error {
 	if err := r.readMetadata(native); err != nil {
 		return err
 	}
-	// This also builds the element's file, which the archives and the packages contain.
+	// Building the npm package also builds the script of the inbox's custom HTML element. The
+	// archives and the system packages contain that script, so this step comes first.
 	if err := r.writeNPMPackage(); err != nil {
 		return err
 	}

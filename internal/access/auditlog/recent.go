@@ -2,7 +2,8 @@ package auditlog
 
 import "slices"
 
-// A kind groups the entries that may displace each other.
+// A kind is a category of audit entries. When the list of recent entries is full, the kind with the
+// most entries loses its oldest entry.
 type kind struct {
 	action         string
 	isAboutMessage bool // the action names single messages, and not a whole key

@@ -77,8 +77,9 @@ func (c *Client) noteRefresh(f *failure) {
 	}
 }
 
-// RefreshErr returns the recent failures of the refresh hooks and their effects, or nil. Unlike Err,
-// it also reports a hook that fails for only one user, because no client would report that failure.
+// RefreshErr returns the recent failures of the refresh hooks and their effects, or nil. Unlike
+// Err, it also reports a hook that fails for only one user, because no client would report that
+// failure.
 func (c *Client) RefreshErr() error {
 	var texts []string
 	if s := c.failedRefresh.Load(); s != nil && time.Since(s.at) < refreshMemory {

@@ -27,8 +27,8 @@ var (
 	wholeWeeks = regexp.MustCompile(`^(?:P(\d{1,4})W|(\d{1,4}) ?w(?:eeks?)?)$`)
 )
 
-// ParseDuration parses a duration that names its units, such as 250ms, 1d12h, PT1H or 1:30:00. A day
-// has 24 hours. It reports whether the text is valid, which a negative duration is not.
+// ParseDuration parses a duration that names its units, such as 250ms, 1d12h, PT1H or 1:30:00. A
+// day has 24 hours. It reports whether the text is valid, which a negative duration is not.
 func ParseDuration(text string) (time.Duration, bool) {
 	rest := withUnits(strings.TrimSpace(text))
 	var total time.Duration

@@ -38,8 +38,9 @@ func (m *Manager) shareChallenge(ctx context.Context, challenge []byte) error {
 	return sleep.For(ctx, challengeMaxAge)
 }
 
-// ExpectsChallenge reports whether the CA may be about to connect. A node does not know when another
-// node orders, so it also expects the CA for as long as the orders fail.
+// ExpectsChallenge reports whether the CA may be about to connect to validate a challenge. It also
+// returns true for as long as certificate orders fail, because another node may retry the order at
+// any time without telling this node.
 func (m *Manager) ExpectsChallenge() bool { return m.hasChallenge.Load() || m.Err() != nil }
 
 // Challenge returns the certificate that answers the CA's challenge (RFC 8737), whichever node has

@@ -13,7 +13,8 @@ const maxPayloadBytes = 2048
 
 // Details holds the JSON fields of an event that describe the unacknowledged message.
 type Details struct {
-	Version string            `json:"version,omitempty"` // the ID of the edit, if the message is edited
+	// Version is the ID of the edit, if the message is edited.
+	Version string            `json:"version,omitempty"`
 	Sender  string            `json:"sender,omitempty"`
 	Tags    map[string]string `json:"tags,omitempty"`
 	Size    int               `json:"size"`

@@ -51,8 +51,10 @@ type cachedKey struct {
 
 func newCache() *cache { return &cache{minEntries: minCachedEntries, keys: map[string]*cachedKey{}} }
 
-// get returns an outline from a read that began after the call. That is the read of another request
-// if its outline suffices. Otherwise get calls the function "read" with the cached outline or nil.
+// get returns an outline of key that was read from the store after this call began. If a concurrent
+// request has read such an outline and the function "suffices" accepts it, get returns that
+// outline. Otherwise get calls the function "read" with the cached outline, or with nil if there is
+// none.
 func (c *cache) get(ctx context.Context, key string, suffices func(*outline) bool, read func(*outline) (outline, error)) (outline, error) {
 	k, earlierReads := c.enter(key)
 	defer c.leave(k)

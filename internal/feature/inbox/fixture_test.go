@@ -64,7 +64,8 @@ func newService(s store.Backend, now func() time.Time, isFull *atomic.Bool, limi
 
 // newDevices returns a service that records removals from keys, as it does after gopush init.
 func newDevices(s store.Items) *devices.Service {
-	webPush, _ := webpush.New(webpush.Config{Contact: "mailto:a@example.com"}) // Only a key can be invalid.
+	// Only a key can be invalid.
+	webPush, _ := webpush.New(webpush.Config{Contact: "mailto:a@example.com"})
 	settings := func() devices.Settings { return devices.Settings{} }
 	return devices.New(devices.Config{WebPush: webPush, Store: s, StoreTimeout: time.Minute, Settings: settings})
 }
@@ -121,7 +122,8 @@ func (f *fixture) expectAck(h message.Holder, id, want int64, unread int) {
 	}
 }
 
-// expectList reads the receipts of key in pages of two. Each is written as USER/DEVICE=POSITION+UNREAD.
+// expectList reads the receipts of key in pages of two. Each is written as
+// USER/DEVICE=POSITION+UNREAD.
 func (f *fixture) expectList(key, want string) {
 	f.t.Helper()
 	var got []string

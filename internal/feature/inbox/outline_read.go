@@ -13,8 +13,8 @@ import (
 // maxPageHeads is the number of messages that one read of the store adds to an outline at most.
 const maxPageHeads = 2048
 
-// maxOutlineAge is the time after which even the outline of a busy key is read anew. If a store goes
-// back in time unnoticed, later writes can make the key's record fit an outdated outline.
+// maxOutlineAge is the time after which even the outline of a busy key is read anew. If a store
+// goes back in time unnoticed, later writes can make the key's record fit an outdated outline.
 const maxOutlineAge = 10 * time.Minute
 
 // outlineOf returns an outline of key that was current at some moment during the call.

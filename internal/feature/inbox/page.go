@@ -79,7 +79,8 @@ func (s *Service) Inbox(ctx context.Context, g grant.Grant, h message.Holder, q 
 	})
 }
 
-// summarize returns the counts of r in o, in two forms.
+// summarize counts the messages of the outline for the reader. It returns the counts both as a
+// Receipt and as a State. The State includes a forecast if wantsForecast is true.
 func (s *Service) summarize(key string, r *reader, o *outline, wantsForecast bool) (Receipt, State) {
 	receipt := r.count(o, fullCount)
 	state := receipt.inboxState(s.cfg.Now())

@@ -56,7 +56,8 @@ func (p *pager) lowerBound() int64 {
 	return 0
 }
 
-// need returns what the counts need, and what the page probably needs.
+// need returns the range of messages that the outline must cover. The range is always large enough
+// to count the unread messages, and usually large enough to fill the page.
 func (p *pager) need() need {
 	if bound := p.lowerBound(); bound != 0 {
 		return need{after: min(p.reader.floor, bound), limit: fullCount}

@@ -88,8 +88,8 @@ func (t table) withdraw(ctx context.Context, scan func(pgx.Rows) error, sql stri
 }
 
 // advanceCancellations applies the cancellations that wait behind failed pushes. In a full store,
-// they would otherwise wait for the room that only they can make. A cancellation depends only on the
-// earlier rows that it cancels, so it may overtake all others once these are deleted.
+// they would otherwise wait for the room that only they can make. A cancellation depends only on
+// the earlier rows that it cancels, so it may overtake all others once these are deleted.
 //
 // The passes reach the same rows later, so a cancellation that fails here just stays in the table.
 func (r *Relay) advanceCancellations(ctx context.Context, s snapshot) {

@@ -10,9 +10,9 @@ import (
 	"gopush/internal/store/timed"
 )
 
-// This file reads the positions for a page of wake-ups or notifications in one round trip. Call Sync
-// first, so that the results include the positions that wait to be written.
-// In an inbox, a delivery prevents no wake-up, so the position of a device counts as 0 here.
+// This file reads the positions for a page of wake-ups or notifications in one round trip. Call
+// Sync first, so that the results include the positions that wait to be written. In an inbox, a
+// delivery prevents no wake-up, so the position of a device counts as 0 here.
 
 // UserPosition is the highest of a user's positions in a key: those of the devices, and the read
 // marker. An empty User stands for all tokens without a user together.

@@ -19,8 +19,8 @@ import (
 //   - An enrolment, which is a user's read marker in a shared inbox, also lasts as long as the
 //     registration of a phone, and each registration renews it. It must expire eventually, because
 //     every node keeps a ban in memory for as long as the user has positions.
-//   - A mute without an end never expires. It can outlast its read marker, so a set of its own
-//     leads an erasure to it.
+//   - A mute without an end never expires, so it can outlast its read marker. Its key is therefore
+//     listed in the user's mutedSet, where the erasure of the user finds it.
 
 // mutedSetPrefix is followed by the same hash as userSetPrefix. The names of the items are keys.
 const mutedSetPrefix = "receipts:muted:"
@@ -39,7 +39,8 @@ func (c *Config) keepOf(at slot) time.Duration {
 	return c.Limits().Keep
 }
 
-// evictionRank makes Limits.MaxKeys remove a user's inboxes last, because a muted one is rarely used.
+// evictionRank makes Limits.MaxKeys remove a user's inboxes last, because a muted one is rarely
+// used.
 func (r *registry) evictionRank(key string) int {
 	if r.cfg.isInbox(key) {
 		return 1
@@ -79,8 +80,9 @@ func (s *Service) MarksOf(ctx context.Context, key, user string) (Marks, error) 
 	return s.registry.loadMarks(ctx, slot{key, message.Holder{User: user}})
 }
 
-// withLastingMute removes the expiry of the mute among the items of marks, and adds its entry in
-// mutedSet. The entry stays after the mute has ended, so that it cannot miss a concurrent mute.
+// withLastingMute makes the mute among the given items permanent, and adds an item that lists the
+// key in the user's mutedSet. Ending the mute does not delete that item, because a concurrent
+// request may be muting the key again.
 func withLastingMute(items []store.Item, at slot, now time.Time) []store.Item {
 	name := markName{kind: muteMark}.itemName(at.holder)
 	for i := range items {

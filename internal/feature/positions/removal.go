@@ -83,7 +83,8 @@ func (s *Service) Erase(ctx context.Context, user string) (deleted int, missing 
 	return int(count.Load()), missing, nil
 }
 
-// KeysOf returns the keys in which user has positions or mutes, and some in which the user had them.
+// KeysOf returns the keys in which user has positions or mutes, and some in which the user had
+// them.
 func (s *Service) KeysOf(ctx context.Context, user string) ([]string, error) {
 	index, err := s.listKeysAndMutes(ctx, user)
 	return distinctNames(index), err

@@ -45,8 +45,8 @@ func (s *Service) deleteStored(ctx context.Context, key string, ids []int64, byA
 	return deleted, err
 }
 
-// otherIDs returns the IDs by which clients and events may know the deleted messages, except for those
-// that the request has named.
+// otherIDs returns the IDs by which clients and events may know the deleted messages, except for
+// those that the request has named.
 func otherIDs(deleted []store.Version, named []int64) (others []int64) {
 	named = slices.Sorted(slices.Values(named))
 	for _, v := range deleted {

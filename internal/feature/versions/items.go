@@ -143,9 +143,9 @@ func (s *Service) AppendItems(dst []store.Item, m *message.Message) []store.Item
 	return append(dst, r.item(m.Key), r.indexEntry(m.Key), r.job(m.Key))
 }
 
-// followItems returns the current version according to the items. The message m has the given ID, and
-// is nil if it is missing. The caller must have read it first, because a tombstone is written before
-// its message is deleted.
+// followItems returns the current version according to the items. The message m has the given ID,
+// and is nil if it is missing. The caller must have read it first, because a tombstone is written
+// before its message is deleted.
 func (s *Service) followItems(ctx context.Context, key string, id int64, m *message.Message) (*message.Message, error) {
 	records, err := s.getRecords(ctx, key, []int64{id})
 	if err != nil || len(records) == 0 || m == nil && !records[0].isReplaced {

@@ -19,8 +19,8 @@ func (s *Service) mayHaveItems(ctx context.Context, key string) (bool, error) {
 }
 
 // enterDuplicates prepares the deletion of the messages with the given IDs. When gopush 0.5.0
-// replaces a version that has no items, it leaves that version beside the new one. The older version
-// gets its items here, so that deleteByItems finds both.
+// replaces a version that has no items, it leaves that version beside the new one. The older
+// version gets its items here, so that deleteByItems finds both.
 func (s *Service) enterDuplicates(ctx context.Context, key string, ids []int64) error {
 	return parallel.Each(len(ids), maxParallel, func(i int) error {
 		m, err := s.Current(ctx, key, ids[i])
@@ -39,8 +39,8 @@ func (s *Service) enterDuplicates(ctx context.Context, key string, ids []int64) 
 	})
 }
 
-// deleteByItems deletes the series that the items know for the IDs. The messages with these IDs must be
-// deleted already. It returns the number of further messages that it has deleted.
+// deleteByItems deletes the series that the items know for the IDs. The messages with these IDs
+// must be deleted already. It returns the number of further messages that it has deleted.
 func (s *Service) deleteByItems(ctx context.Context, key string, ids []int64) (deleted int, err error) {
 	records, err := s.getRecords(ctx, key, ids)
 	if err != nil || len(records) == 0 {
@@ -68,8 +68,8 @@ func (s *Service) deleteByItems(ctx context.Context, key string, ids []int64) (d
 	return deleted + removed, err
 }
 
-// deleteAdopted deletes the current versions to which the tombstones among w.jobs lead. The indexes do
-// not list such a version if the store has adopted its series.
+// deleteAdopted deletes the current versions to which the tombstones among w.jobs lead. The indexes
+// do not list such a version if the store has adopted its series.
 func (w *settlement) deleteAdopted(ctx context.Context) (int, error) {
 	ids := make([]int64, len(w.jobs))
 	err := parallel.Each(len(ids), maxParallel, func(i int) error {

@@ -10,8 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// PrepareItems returns the items that must be stored before the given versions. It also calls
-// enterOlder, because the node that has received the pushes may run gopush 0.5.0.
+// PrepareItems returns the items that must be stored before the given versions. It also writes the
+// items of the older versions that these replace. The node that received the pushes may run gopush
+// 0.5.0, which can find older versions only through their items.
 func (s *Service) PrepareItems(ctx context.Context, versions []*message.Message) (items []store.Item, err error) {
 	for _, m := range versions {
 		items = s.AppendItems(items, m)

@@ -104,8 +104,8 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 	return removed, w.cfg.Store.DeleteItems(ctx, p.obsolete)
 }
 
-// keepAdopted takes the newest version that the store itself has replaced out of x, so that its index
-// entry stays. Only that entry leads from the older tombstones to the current version.
+// keepAdopted takes the newest version that the store itself has replaced out of x, so that its
+// index entry stays. Only that entry leads from the older tombstones to the current version.
 func (w *settlement) keepAdopted(ctx context.Context, x *index, stored map[int64]record) error {
 	for i, id := range slices.Backward(x.ids) {
 		if stored[id].series == x.series {
@@ -210,5 +210,6 @@ func (w *settlement) saveRecords(ctx context.Context, p *plan) error {
 		}
 		items = append(items, r.item(w.key))
 	}
-	return w.cfg.Store.PutItems(store.WithReserve(ctx), items) // A full store must not keep the old text.
+	// A full store must not keep the old text.
+	return w.cfg.Store.PutItems(store.WithReserve(ctx), items)
 }

@@ -35,8 +35,8 @@ func (s *Service) Publish(ctx context.Context, keys Keys, pushes []message.Push)
 	return receipts
 }
 
-// countIndependent returns the number of pushes before the first edit that may depend on the outcome
-// of an earlier push.
+// countIndependent returns the number of pushes before the first edit that may depend on the
+// outcome of an earlier push.
 func countIndependent(pushes []message.Push) int {
 	changed := map[string]bool{}
 	for i, p := range pushes {

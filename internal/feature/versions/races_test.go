@@ -66,7 +66,8 @@ func TestEditFailsIfItsMessageIsDeletedMeanwhile(t *testing.T) {
 	}
 }
 
-// Each edit is outdated when its turn comes, and there are more of them than a push may be repeated.
+// Each edit is outdated when its turn comes, and there are more of them than a push may be
+// repeated.
 func TestOwnerRebuildsOutdatedEdits(t *testing.T) {
 	t.Parallel()
 	f, _ := newInterruptedFixture(t)

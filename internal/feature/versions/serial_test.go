@@ -67,7 +67,8 @@ type serialMessage struct {
 // serialKey is the state of the serial model.
 type serialKey struct {
 	messages []serialMessage
-	// coming has the IDs of the pushes that are still to be applied. They must be applied in this order.
+	// coming has the IDs of the pushes that are still to be applied. They must be applied in this
+	// order.
 	coming  []int64
 	hasLoss bool
 }

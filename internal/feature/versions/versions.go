@@ -1,24 +1,25 @@
 // Package versions lets a push replace or edit a stored message.
 //
-// No store can change a message. A new version is therefore a message with a name or a first ID in its
-// message.Meta, and the store removes the older version in the same commit; see store.Versions. This
-// package builds edits, deletes messages by the ID of any version, and lets readers skip replaced
-// messages, which would otherwise look like a loss.
+// No store can change a message. A new version is therefore a message with a name or a first ID in
+// its message.Meta, and the store removes the older version in the same commit; see store.Versions.
+// This package builds edits, deletes messages by the ID of any version, and lets readers skip
+// replaced messages, which would otherwise look like a loss.
 //
 // # Versions in items
 //
-// gopush 0.5.0 keeps what it knows about versions in items. This package always reads those items, and
-// also writes them while a node of that version is in the cluster. That code is in leader.go and in the
-// files whose names begin with "items". A replacement then takes several steps:
+// gopush 0.5.0 keeps what it knows about versions in items. This package always reads those items,
+// and also writes them while a node of that version is in the cluster. That code is in leader.go
+// and in the files whose names begin with "items". A replacement then takes several steps:
 //
 //	hub      stores a record, an index entry and a job, and then the message
 //	settle   turns the records of the older versions into tombstones, deletes these versions, and
 //	         then deletes their index entries and the job
 //
-// The node that has received a push settles it before answering. The leader settles the jobs that a
-// crash or a failure has left. Any number of nodes may settle a series at once. A tombstone hides no
-// real loss: it is written only for a message that is still stored beside a later version, and the
-// loss of that version leaves a hole of its own.
+// The node that has received a push runs the step "settle" before it answers. The leader runs that
+// step for the jobs that remain after a crash or a failure. Several nodes may settle the versions
+// of the same message at once. A tombstone tells readers that a message was replaced. It cannot
+// hide a real loss, because it is written only while both the message and a later version are
+// stored. If the later version is then lost, readers detect that gap.
 package versions
 
 import (

@@ -217,7 +217,8 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil, nil
 }
 
-// maxWait is how long a command may wait for its turn. By default, the SDKs give up after 5 seconds.
+// maxWait is how long a command may wait for its turn. By default, the SDKs give up after 5
+// seconds.
 const maxWait = 4 * time.Second
 
 // answerLater makes the gateway answer the command with the given ID with the result of work, which

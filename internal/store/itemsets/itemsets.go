@@ -1,6 +1,6 @@
 // Package itemsets lists every set of items that a node writes, and says what becomes of it when a
-// user is erased. A feature that adds a set adds a row here. If the set can have the user's ID, even
-// inside the name of the personal key, the feature also adds a step to node/erase.go.
+// user is erased. A feature that adds a set adds a row here. If the set can have the user's ID,
+// even inside the name of the personal key, the feature also adds a step to node/erase.go.
 //
 // The test of this package compares the table with the source code. TestErasureLeavesOnlyListedData
 // in test/contract compares it with what a node writes, and with what an erasure leaves.

@@ -9,9 +9,10 @@
 //	r LAST       the field Before of a store.Run
 //	s HASH       the first ID of a series, and then its newest IDs
 //
-// Plain appends, trims, expiry and older versions of gopush remove messages without changing the
-// rows. So a series counts only while its newest ID is that of a stored message, and a run stays true
-// for ever. Removing outdated rows only saves space.
+// A series consists of all versions of one message, and a run is a range of IDs whose messages were
+// all replaced. Plain appends, trims, expiry and older versions of gopush remove messages without
+// changing the rows. The rows of a series are therefore valid only while its newest version is
+// stored. The row of a run never becomes invalid. Removing outdated rows only saves space.
 package lineage
 
 import (
@@ -22,8 +23,8 @@ import (
 	"gopush/internal/store"
 )
 
-// Reader reads one key at one instant. If a read fails, it returns nothing and keeps the error, which
-// the store must check before it uses a result of this package.
+// Reader reads one key at one instant. If a read fails, it returns nothing and keeps the error,
+// which the store must check before it uses a result of this package.
 type Reader interface {
 	// Row returns the numbers of a row, or nil. The caller must not change them.
 	Row(name string) []int64
@@ -67,7 +68,8 @@ func Replace(w Writer, e *store.Entry) bool {
 	return isAccepted
 }
 
-// adopt enters the versions that were stored without store.Entry.Replaces.
+// adopt finds the versions that were stored without store.Entry.Replaces, as gopush 0.5.0 stores
+// them. It adds each version to its series, and removes the message that the version replaces.
 func (s *state) adopt(w Writer) {
 	var found []message.Message
 	for m := range w.MessagesAfter(s.indexed) {

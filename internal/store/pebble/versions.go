@@ -18,8 +18,8 @@ import (
 //
 //	c FF v KEY 0 NAME
 //
-// Like items, they need no new format; see itemkeys.go. A value has the difference between each number
-// and the one before it, as varints.
+// Like items, they need no new format; see itemkeys.go. A value has the difference between each
+// number and the one before it, as varints.
 const lineagePrefix = "c\xffv"
 
 // CurrentVersion implements store.Versions.
@@ -199,8 +199,8 @@ func (tx *lineageTx) MessagesAfter(id int64) iter.Seq[message.Message] {
 	}
 }
 
-// DeleteMessage keeps the cache of the oldest messages, because loading it again would step over all
-// replaced versions that pebble has not compacted yet.
+// DeleteMessage keeps the cache of the oldest messages, because loading it again would step over
+// all replaced versions that pebble has not compacted yet.
 func (tx *lineageTx) DeleteMessage(id int64) {
 	c, r := tx.commit, tx.record
 	tx.check(c.deleteMessage(tx.key, id))

@@ -53,14 +53,15 @@ func newGuard(db database, data *dataTracker, readFormat func(context.Context) e
 	}
 }
 
-// readFormerMasters must be called before the node first writes the format entry. It ignores errors,
-// because that write reports them.
+// readFormerMasters must be called before the node first writes the format entry. It ignores
+// errors, because that write reports them.
 func (g *guard) readFormerMasters(ctx context.Context) {
 	read := g.redis.B().Hget().Key(g.keyspace.formatName()).Field("masters").Build()
 	g.formerMasters, _ = g.redis.pool.do(ctx, read)[0].ToString()
 }
 
-// start makes the first check. If that check fails, the guard refuses calls until a later one succeeds.
+// start makes the first check. If that check fails, the guard refuses calls until a later one
+// succeeds.
 func (g *guard) start(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*probeTimeout)
 	defer cancel()
@@ -71,8 +72,8 @@ func (g *guard) start(ctx context.Context) {
 	}
 }
 
-// enterStoredTerm replaces start for the source of a copy, and writes nothing. It fails if Redis may
-// have lost data that no node has recorded, because the copy would hide that loss from clients.
+// enterStoredTerm replaces start for the source of a copy, and writes nothing. It fails if Redis
+// may have lost data that no node has recorded, because the copy would hide that loss from clients.
 func (g *guard) enterStoredTerm(ctx context.Context) error {
 	stored, err := g.readTerm(ctx)
 	if err != nil {

@@ -100,7 +100,8 @@ func (s *itemStore) ReadMarks(ctx context.Context, queries []store.MarkQuery) []
 		}
 	}
 	var replies []reply
-	if s.redis.pool.isCluster() || s.redis.isSharded.Load() { // Only one server keeps the order of a pipeline.
+	// Only one server keeps the order of a pipeline.
+	if s.redis.pool.isCluster() || s.redis.isSharded.Load() {
 		replies = s.redis.runBatch(ctx, calls[:n])
 		calls = calls[n:]
 	}

@@ -20,8 +20,9 @@ var setTermScript = newScript("allow-oom", false, []string{"epoch", "limits", "s
 type term struct {
 	servers serverIDs  // the masters whose data has been checked
 	loss    store.Loss // the latest loss, which may have preceded this term
-	// firstEpoch is the epoch that began with that loss. Owners from earlier epochs may not write,
-	// because their IDs may be below the loss.
+	// firstEpoch is the epoch that began with the latest loss. A node that claimed a key in an
+	// earlier epoch may not write, because it might assign message IDs in the range that counts as
+	// lost.
 	firstEpoch int64
 	// isLossDeclared means that an operator has asked the nodes to record a loss.
 	isLossDeclared bool

@@ -17,8 +17,8 @@ import (
 
 var confirmScript = newScript("allow-oom", false, []string{"confirm"})
 
-// confirmationWait is how long a node waits for the other nodes to confirm a server. A node that has
-// not used the shard before waits twice as long, so that the others decide first.
+// confirmationWait is how long a node waits for the other nodes to confirm a server. A node that
+// has not used the shard before waits twice as long, so that the others decide first.
 const confirmationWait = 2 * time.Second
 
 // The values of store.Loss.Cause.
@@ -94,7 +94,8 @@ func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) b
 	return !slices.ContainsFunc(stored.servers, isGone)
 }
 
-// isMeantToKeepWrites reports whether the restart or failover that has led to m normally loses nothing.
+// isMeantToKeepWrites reports whether the restart or failover that has led to m normally loses
+// nothing.
 func (g *guard) isMeantToKeepWrites(m *masterState) bool {
 	if m.promotion != "" {
 		return g.redis.waitsForReplicas()

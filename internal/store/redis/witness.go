@@ -29,11 +29,12 @@ const (
 	appendOverlap = int64(time.Minute / message.IDTick)
 )
 
-// A witness remembers writes that Redis has acknowledged to this node. Redis always loses its latest
-// writes first, so a server that has these writes also has all earlier ones. There are two kinds:
+// A witness remembers writes that Redis has acknowledged to this node. Redis always loses its
+// latest writes first, so a server that has these writes also has all earlier ones. There are two
+// kinds:
 //
-//   - A checkpoint is a number in each shard, which the node raises at every health check. It covers
-//     the earlier writes of all nodes.
+//   - A checkpoint is a number in each shard, which the node raises at every health check. It
+//     covers the earlier writes of all nodes.
 //   - The node's latest appends cover the time since then, without any further write.
 //
 // Both are dated with dataTracker.highestID, so that they can be compared with a recorded loss.

@@ -34,8 +34,8 @@ func (f *fixture) version(key string, n int, meta message.Meta) store.Entry {
 	return e
 }
 
-// named returns messages of key from the given number on. Each letter is the name of one message, and
-// a dot stands for a plain message.
+// named returns messages of key from the given number on. Each letter is the name of one message,
+// and a dot stands for a plain message.
 func (f *fixture) named(key string, from int, names string) []store.Entry {
 	entries := f.chain(key, from, from+len(names)-1, time.Hour)
 	for i, name := range names {
@@ -61,7 +61,8 @@ func (f *fixture) currentID(key string, q store.VersionQuery) int64 {
 	return cmp.Or(m, new(message.Message)).ID
 }
 
-// wantCurrent checks that the given messages of the key "k" lead to the message "want".
+// wantCurrent checks that CurrentVersion returns message number "want" for each of the numbered
+// messages of the key "k". If want is 0, it expects no message.
 func (f *fixture) wantCurrent(want int, numbers ...int) {
 	f.t.Helper()
 	for _, n := range numbers {
@@ -71,7 +72,8 @@ func (f *fixture) wantCurrent(want int, numbers ...int) {
 	}
 }
 
-// wantSkipped checks the result of SkipReplaced for the messages of the key "k" from a number on.
+// wantSkipped checks that SkipReplaced maps message number from+i of the key "k" to message number
+// want[i].
 func (f *fixture) wantSkipped(from int, want ...int) {
 	f.t.Helper()
 	var ids, wantIDs []int64

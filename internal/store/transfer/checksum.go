@@ -136,7 +136,8 @@ func (c *checksum) addPart(part *store.KeyPart) {
 			[3]string{part.Key}, [5]int64{m.ID, m.Prev, expires, int64(m.GID), int64(m.Form)}, [2]uint64{c.hash(m.Payload), c.hash(c.buffer)},
 		})
 	}
-	// The runs are left out, because they move to another series if one expires during the copy.
+	// The ranges of replaced IDs (store.Run) are left out. If a series expires during the copy, its
+	// ranges move to another series, which would change the checksum.
 	for _, r := range part.Series {
 		ids := c.hash(fmt.Append(nil, r.IDs))
 		addObject(c, Series, r.Expires, fields{names: [3]string{part.Key, r.Series}, data: [2]uint64{ids}})

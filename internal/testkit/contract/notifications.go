@@ -1,7 +1,7 @@
 package contract
 
-// NotificationCount returns how many requests the push services have got for a client of a path of
-// the kind Notification, whatever they have answered.
+// NotificationCount returns how many requests the push services have received for the client's
+// phone or browser, including refused requests. The client's path must be of the kind Notification.
 func (c *Client) NotificationCount() int {
 	if c.Phone != nil {
 		return len(c.Phone.services.For(c.Phone.token))

@@ -13,8 +13,9 @@ const seedVariable = "RAPID_SEED"
 
 // Seeds returns how many of n seeds a random test should try. The environment variable RAPID_CHECKS
 // gives that number as a percentage, and is also the number of inputs that the library rapid tries.
-// "make test" tries a quarter. "make test-all" tries all seeds of the quick tests, and then a quarter
-// with the race detector. For a slow test, the remaining seeds are repetitions.
+// "make test" tries a quarter of the seeds. "make test-all" tries all seeds of the quick tests, and
+// then a quarter with the race detector. It leaves out the remaining seeds of slow tests, as it
+// leaves out tests that call [Repetition].
 func Seeds(n int) uint64 {
 	percent, err := strconv.Atoi(os.Getenv("RAPID_CHECKS"))
 	if err != nil || percent < 1 {

@@ -11,8 +11,9 @@ import (
 )
 
 // parkedSet holds the copies of withdrawn events while the store is too full to append them. The
-// original can thus be deleted at once, and its other users are still woken later. An item is named
-// after the original's message ID. It has no text, so a later deletion need not find it.
+// original event can thus be deleted at once, and the copy later wakes the event's remaining users.
+// Each item is named after the original's message ID. The copy omits the text of the pushed
+// message, so deleting that message does not require a search of this set.
 const parkedSet = "events:parked"
 
 // parkedPage is the number of parked events that are read at once.
