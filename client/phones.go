@@ -91,7 +91,7 @@ type PhoneImport struct {
 		Index   int    `json:"index"` // the index of the phone in the argument
 		Message string `json:"message"`
 	} `json:"refused"`
-	Warning string `json:"warning"` // why messages will not notify some of the phones; usually empty
+	Warning string `json:"warning"` // why messages will not notify some phones; usually empty
 }
 
 // ImportPhones registers any number of phones, except those that are registered already. After an

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// A signal has no answer. So "gopush reload" listens on an abstract socket that is named after the
-// node's process, and the node sends the result of a reload there. The command thus needs neither
-// the configuration, which may be invalid, nor an API key.
+// A process cannot reply to a signal. So "gopush reload" listens on an abstract socket that is
+// named after the node's process, and the node sends the result of a reload there. The command thus
+// needs neither the configuration, which may be invalid, nor an API key.
 
 const (
 	reloadSucceeded = "configuration reloaded"

@@ -79,7 +79,7 @@ type Outcomes struct {
 
 	Scheduled     []Event `json:"scheduled,omitempty"` // the pushes that wait for their time
 	MoreScheduled bool    `json:"more_scheduled,omitempty"`
-	Cancelled     []Event `json:"cancelled,omitempty"` // the latest cancelled pushes, with the times at which they were due
+	Cancelled     []Event `json:"cancelled,omitempty"` // latest cancelled pushes, with due times
 }
 
 // Outcome is the delivery outcome of one message.

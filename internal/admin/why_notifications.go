@@ -69,8 +69,8 @@ func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, user str
 	return e.addRecipient(ctx, f, account, from, to)
 }
 
-// oldestFirstID lowers the start of a range of IDs so that it includes the original IDs of its edited
-// messages, to which their wake-ups refer.
+// oldestFirstID lowers the start of a range of IDs, so that the range includes the original IDs of
+// its edited messages. Wake-ups refer to these original IDs.
 func oldestFirstID(stored []why.Message, from, to int64) int64 {
 	oldest := from
 	for _, m := range stored {

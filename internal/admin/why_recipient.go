@@ -38,7 +38,8 @@ func (e *explainer) readAccount(ctx context.Context, user string) (*account, err
 	return a, err
 }
 
-// addRecipient sets f.Recipient for the messages in a range of IDs. Call it after reading f.Deadlines.
+// addRecipient sets f.Recipient for the messages in a range of IDs. Call it after reading
+// f.Deadlines.
 func (e *explainer) addRecipient(ctx context.Context, f *why.Facts, a *account, from, to int64) (err error) {
 	r := &why.Recipient{User: records.UserOf(a.user), Account: a.Account, RecordedSince: f.Now.Add(-wake.MinRetention)}
 	f.Recipient = r

@@ -27,7 +27,7 @@ type UserNotifications struct {
 	Keys          []UserKey          `json:"keys"`
 	Notifications []UserNotification `json:"notifications"`  // newest first
 	Scheduled     []UserNotification `json:"scheduled"`      // earliest first
-	Cancelled     []UserNotification `json:"cancelled"`      // by the time at which they were due, latest first
+	Cancelled     []UserNotification `json:"cancelled"`      // by due time, latest first
 	More          bool               `json:"more,omitempty"` // a list is incomplete
 }
 
@@ -60,7 +60,8 @@ type userReport struct {
 // userReportTimeout limits the time for all reads of one answer.
 const userReportTimeout = 30 * time.Second
 
-// serveUser is not a JSON function, because it needs the caller's rights.
+// serveUser answers a request for the notifications of a user. It cannot be the JSON function of a
+// web.Route, because it needs the caller's rights.
 func (e *explainer) serveUser(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), userReportTimeout)
 	defer cancel()
@@ -102,7 +103,8 @@ func (u *userReport) collect(ctx context.Context) error {
 		return err
 	}
 	for _, key := range keys {
-		// In this order, a push that becomes due meanwhile is not missed.
+		// Read the scheduled pushes before the messages, so that a push that becomes due between
+		// the two reads is not missed.
 		if err := u.addSchedules(ctx, key); err != nil {
 			return err
 		}
@@ -202,7 +204,7 @@ func explainToUser(f *why.Facts, id int64) UserNotification {
 func (u *userReport) addGone(ctx context.Context, f *why.Facts) error {
 	var gone []int64
 	for _, id := range absentIDs(f, u.limit) {
-		// The message may only be older than the page.
+		// The message may still be stored, and just be older than the page that was read.
 		found, err := u.cfg.Hub.Range(ctx, f.Key, id, id, false, 1, 1)
 		if err != nil {
 			return err
@@ -228,8 +230,8 @@ func (u *userReport) addGone(ctx context.Context, f *why.Facts) error {
 	return err
 }
 
-// absentIDs returns the newest IDs that the key's record, its messages or its wake-ups name, but that
-// are not in f.Stored.
+// absentIDs returns the newest IDs that the key's record, its messages or its wake-ups name, but
+// that are not in f.Stored.
 func absentIDs(f *why.Facts, limit int) []int64 {
 	ids := []int64{f.Last}
 	for _, m := range f.Stored {

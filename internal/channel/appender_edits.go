@@ -11,8 +11,8 @@ import (
 // key's owner then rebuilds the edit. The key's other pushes wait meanwhile, so they cannot change
 // the message again before the edit is stored.
 
-// rebuildEdit reports whether the first waiting push of a channel is an outdated edit. If so, it
-// has built that edit again, or has failed it because its message is gone.
+// rebuildEdit rebuilds the first waiting push of a channel if that push is an outdated edit, and
+// reports whether it was. If the edited message no longer exists, the push fails instead.
 func (h *Hub) rebuildEdit(ctx context.Context, at location) bool {
 	c := at.channel
 	at.bucket.mu.Lock()

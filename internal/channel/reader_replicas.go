@@ -24,7 +24,8 @@ func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64
 	}
 	err := store.ConfirmStored(ctx, r.store, key, last)
 	if err == store.ErrStaleRead {
-		// A message that is replaced constantly is always gone when it is read.
+		// A read may never find a message that is replaced constantly, so a replaced message is not
+		// an error.
 		if isReplaced, _ := h.IsReplaced(ctx, key, last); isReplaced {
 			return nil
 		}

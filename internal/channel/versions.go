@@ -18,8 +18,8 @@ import (
 
 // Versions knows which messages were replaced or edited; see package feature/versions.
 type Versions interface {
-	// UsesItems reports whether versions must be stored as in gopush 0.5.0, which means with items and
-	// without store.Entry.Replaces. It must not block.
+	// UsesItems reports whether versions must be stored as in gopush 0.5.0, which means with items
+	// and without store.Entry.Replaces. It must not block.
 	UsesItems() bool
 	// PrepareItems returns the items that must then be stored before the versions.
 	PrepareItems(ctx context.Context, versions []*message.Message) ([]store.Item, error)
@@ -63,7 +63,8 @@ func (h *Hub) isOvertaken(ctx context.Context, key string, last int64, p *Page) 
 	if n := len(p.Messages); h.versions == nil || !p.Gap || last == 0 || n > 0 && p.Messages[n-1].ID == last {
 		return false, nil
 	}
-	// The record in a local store may follow its messages a moment later.
+	// A local store may update the key's record shortly after the messages, so the record is
+	// checked only in a shared store.
 	if h.cfg.Store.Traits().Shared {
 		if info, err := h.reader.info(ctx, key); err != nil || info.Last <= last {
 			return false, err
@@ -72,10 +73,12 @@ func (h *Hub) isOvertaken(ctx context.Context, key string, last int64, p *Page) 
 	return h.IsReplaced(ctx, key, last)
 }
 
-// rereadIfOvertaken replaces p if isOvertaken reports that. The arguments are those of findGap.
+// rereadIfOvertaken reads the page p again if isOvertaken returns true. The arguments are those of
+// findGap.
 //
-// While a message is replaced constantly, the version that the hub has last emitted is always gone
-// when a read arrives. So this read has no end, and the hub then catches up with its result.
+// While a message is replaced constantly, the version that the hub has last emitted is already
+// removed when a read reaches the store. So the second read has no upper bound on IDs, and the
+// function then waits until the hub has emitted the messages that were read.
 func (h *Hub) rereadIfOvertaken(ctx context.Context, key string, id, last int64, first bool, p *Page) error {
 	if isOvertaken, err := h.isOvertaken(ctx, key, last, p); !isOvertaken {
 		return err

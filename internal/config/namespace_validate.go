@@ -65,7 +65,8 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		if valueOrZero(n.RequireOwner) && ignoresOwners && p.PersonalPrefix == "" {
 			add("require_owner refuses all keys but personal ones, because subscribe_markers or rules_ignore_markers turns off the marker #")
 		}
-		// An inbox is useful before it has a phone app, and adding one should be the only step.
+		// An inbox gets no warning. It is useful without a phone app, and adding an app later
+		// should need no other change of the settings.
 		if valueOrZero(n.WakeAfter) > 0 && !p.IsInbox && !c.HasEvents() && c.WebPushContact == "" && len(c.PhoneApps) == 0 {
 			add("wake_after has nothing to notify; set webhook.url or events = true, or webpush.contact, or add a phone_app")
 		}

@@ -74,7 +74,8 @@ type pacer struct {
 	plan  DrainPlan
 	rate  int
 	left  []int // estimated subscribers left on each loop; some disconnect by themselves
-	// patientUntil is the time until which the drain skips subscribers that wait for their first page.
+	// patientUntil is the time until which the drain skips subscribers that wait for their first
+	// page.
 	patientUntil time.Time
 }
 

@@ -19,7 +19,8 @@ type evictionSet struct {
 	conns evictable
 }
 
-// evictable holds a function for each connection, which closes it without blocking.
+// evictable holds one function for each connection. The function closes the connection without
+// blocking.
 type evictable = fair.EvictionSet[func()]
 
 // evictionEntry is the entry of a connection in an evictionSet.

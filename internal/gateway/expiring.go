@@ -4,7 +4,8 @@ package gateway
 // Protocol.Due. That call normally waits while the loop postpones the client's requests, so a
 // client could keep its access by sending requests without a pause.
 type Expiring interface {
-	// HasExpired reports whether the call must not wait.
+	// HasExpired reports whether the client's access has expired, so that Protocol.Due must be
+	// called without delay.
 	HasExpired() bool
 }
 

@@ -8,15 +8,16 @@ import (
 )
 
 // HTTP/2 has two shares of max_memory_bytes: half for connections and subscribers, and a quarter
-// for other requests. A full share turns newcomers away. Browsers rarely notice that, because they
-// get HTTP/1.1 before the first share is full.
+// for other requests. When a share is full, new connections or requests are refused. Browsers
+// rarely notice that, because they get HTTP/1.1 before the first share is full.
 
 const (
 	// http2ConnMemory is about how many bytes a connection needs for its goroutines and buffers.
 	http2ConnMemory = 36 << 10
 	// streamMemory is about how many bytes a stream needs besides its request's headers and body.
 	streamMemory = 24 << 10
-	// toleratedStreams is the number of entries in a share for which an address is never evicted.
+	// toleratedStreams is the number of entries that an address may have in a share without the
+	// risk that its connections are evicted.
 	toleratedStreams = 16
 )
 
@@ -49,7 +50,7 @@ type streamShare struct {
 	holders evictionSet
 }
 
-// hold counts memory of c until release is first called.
+// hold charges memory to the share on behalf of c, until release is called for the first time.
 func (s *streamShare) hold(c *httpConn, size int64) (release func()) {
 	s.bytes.Add(size)
 	uncount := sync.OnceFunc(func() { s.bytes.Add(-size) })
@@ -63,8 +64,9 @@ func (s *streamShare) hold(c *httpConn, size int64) (release func()) {
 	}
 }
 
-// shrinkTo reports whether the share is within limit. To get there, it closes connections of an
-// address that holds far more than others, as long as mayEvict agrees.
+// shrinkTo tries to bring the share within limit, and reports whether it has succeeded. It closes
+// connections of an address that has far more entries than other addresses, as long as mayEvict
+// returns true.
 func (s *streamShare) shrinkTo(limit int64, mayEvict func(*evictable) bool) bool {
 	hasVictim := func(holders *evictable) bool {
 		_, count := holders.Top()
@@ -78,8 +80,9 @@ func (s *streamShare) shrinkTo(limit int64, mayEvict func(*evictable) bool) bool
 	return true
 }
 
-// fitsStreams reports whether c or its new subscriber, which is already counted, may stay. A
-// newcomer never replaces a client of an address that holds about as much as its own.
+// fitsStreams reports whether c or its new subscriber, which is already counted, may stay. To make
+// room, it evicts only connections of an address that has more than twice as many entries as the
+// address of c.
 func (c *httpConn) fitsStreams(limit int64) bool {
 	return c.g.memory.Streams.shrinkTo(limit, func(holders *evictable) bool {
 		_, count := holders.Top()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// keyWorkerDivisor limits the calls of one key that reserve no memory to a part of the workers.
+// keyWorkerDivisor limits the calls that reserve no memory. For one key, such calls may occupy at
+// most 1/keyWorkerDivisor of the workers.
 const keyWorkerDivisor = 3
 
 // RunCall is like RunRead for the work of a call. A call with a deadline first waits in the queue
@@ -53,8 +54,9 @@ func (jb *jobs) newTicket(l *loop, p *requestState, call *call) *ticket {
 		call.hasLeft.Store(true)
 	}
 	if t.size == 0 {
-		// Such a call may write. A page that marks a message and then follows its link has left,
-		// but still wants the mark.
+		// A call that reserves no memory may write, so it runs even if its client has disconnected.
+		// For example, a web page may mark a message as read and then follow the message's link at
+		// once.
 		t.hasLeft = func() bool { return false }
 		t.maxRunning = max(l.g.pool.MaxWorkers/keyWorkerDivisor, 1)
 	}

@@ -20,7 +20,8 @@ import (
 const (
 	// maxReadsPerKey limits the requests of one key that hold memory or wait for it.
 	maxReadsPerKey = 32
-	// keyMemoryDivisor limits those requests to a part of the memory for replies.
+	// keyMemoryDivisor limits the requests of one key to 1/keyMemoryDivisor of the memory for
+	// replies.
 	keyMemoryDivisor = 2
 	// paceWindow is the time over which the speed of a queue is measured.
 	paceWindow = time.Second
@@ -144,8 +145,8 @@ func (q *keyQueue) finish(t *ticket, now time.Time) {
 	q.running--
 	q.bytes -= t.size
 	q.finished++
-	// A window needs a whole round of requests. Otherwise one pause of the store would look like
-	// the speed of the queue.
+	// A measurement ends only when more requests have finished than are running. Otherwise a single
+	// pause of the store would determine the measured speed of the queue.
 	if elapsed := now.Sub(q.since); elapsed >= paceWindow && q.finished > q.running {
 		q.interval = elapsed / time.Duration(q.finished)
 		q.since, q.finished = now, 0

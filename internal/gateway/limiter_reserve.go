@@ -10,9 +10,10 @@ import (
 	"gopush/internal/base/fair"
 )
 
-// The limits of a public listener apply before a peer can send an API key. So that they do not lock
-// out backends, a connection that a limit refuses gets a place in a reserve if its address has
-// recently sent an API key. Other clients may share that address, so the connection is on trial:
+// The limits of a public listener apply before a peer can send an API key. These limits must not
+// lock out backends. So a connection that a limit refuses gets a place in a reserve if its address
+// has recently sent an API key. Other clients may share that address, so the connection is on
+// trial:
 //
 //	refused ─> reserve ─┬─ the first request has an API key ─> stays until it is closed
 //	                    └─ any other request, or none in first_packet_timeout ─> closed
@@ -20,8 +21,8 @@ import (
 const (
 	reserveSize = 1024 // connections; further connections are refused
 	maxBackends = 1024 // addresses; a further address replaces the one that was silent longest
-	// backendLifetime is how long an address counts as a backend's after its last API key. It covers
-	// a job that runs once a day.
+	// backendLifetime is how long an address counts as a backend's after its last API key. It
+	// covers a job that runs once a day.
 	backendLifetime = 48 * time.Hour
 )
 
@@ -92,7 +93,8 @@ func (lm *limiter) Backends() map[fair.Address]time.Time {
 // AddBackend implements Gateway.AddBackend.
 func (lm *limiter) AddBackend(from fair.Address, until time.Time) { lm.backends.add(from, until) }
 
-// NoteBackend records that a connection has sent an API key. Its place may be nil.
+// NoteBackend records that a connection has sent an API key. The connection's place in the reserve
+// may be nil.
 func (lm *limiter) NoteBackend(from fair.Address, place *reservePlace) {
 	lm.backends.add(from, time.Now().Add(backendLifetime))
 	if place != nil {

@@ -63,7 +63,7 @@ func (lm *limiter) evictFor(newAddr fair.Address) bool {
 // takeSample counts the addresses of randomly chosen connections and stores the result.
 func (lm *limiter) takeSample(l *loop) {
 	s := &sample{taken: time.Now(), counts: make(map[fair.Address]int), hasSeveral: make(map[fair.Address]bool)}
-	// In a loop with few connections, a single one is picked many times.
+	// In a loop with few connections, the sample picks the same connection many times.
 	lastPick := make(map[fair.Address]*conn)
 	for range sampleSize {
 		if c := randomPublicConn(l); c != nil {

@@ -70,8 +70,8 @@ type Step struct {
 	Busy     []byte // the answer if too many jobs are queued to run Work
 
 	// MaxWait is for clients that give up after a timeout. If it is not 0, Work waits in the queue
-	// of Key, and the client gets the answer Busy unless Work can begin within that time. If MaxReply
-	// is set too, Work must only read, because it does not run for a client that has left.
+	// of Key, and the client gets the answer Busy unless Work can begin within that time. If
+	// MaxReply is set too, Work must only read, because it does not run for a client that has left.
 	MaxWait time.Duration
 	Key     string // empty for work on several keys
 

@@ -59,7 +59,8 @@ func (rl *refusalLog) Log(why Reason, peer string, attrs ...any) {
 }
 
 // CheckLimits returns an error that names the limits which have turned clients away in the last
-// minute. It leaves out max_connections, which the number of connections shows.
+// minute. It leaves out max_connections, because the number of open connections already shows
+// whether that limit is reached.
 func (g *Gateway) CheckLimits() error {
 	var causes []string
 	if g.IsHTTP2Full() {

@@ -13,7 +13,8 @@ import (
 // release exactly once.
 //
 // A worker of the pool may call ReserveWork. That is why this memory has its own budget and queues:
-// a reply keeps its memory while it waits for a worker, so the two would wait for each other.
+// a reply keeps its memory while it waits for a worker, so with a shared budget, replies and
+// workers could wait for each other.
 func (g *Gateway) ReserveWork(ctx context.Context, from fair.Address, key string, size int) (release func(), err error) {
 	t := &ticket{key: "\x00work " + key, from: from, size: int64(size), maxRunning: math.MaxInt}
 	t.hasLeft = func() bool { return ctx.Err() != nil }

@@ -28,8 +28,8 @@ type Meta struct {
 	// Expires is the expiry that an edit keeps, in Unix milliseconds. Package versions sets it, and
 	// it takes the place of Push.Expire.
 	Expires int64
-	// KeepsTags means that an edit has copied its tags from the version before it. Nodes before 0.6.0
-	// ignore it.
+	// KeepsTags means that an edit has copied its tags from the version before it. Nodes before
+	// 0.6.0 ignore it.
 	KeepsTags bool
 	Phone     string // options for the services that notify phones, as JSON; clients never get them
 

@@ -16,8 +16,9 @@ import (
 )
 
 // connectErasure gives n.users the steps of an erasure. Package itemsets says what they do to each
-// set of items. The steps follow the way of a message, so that none of them refills what an earlier
-// one has emptied. Call connectErasure when these features exist, except for the outbox.
+// set of items. The steps run in the order in which a message passes through the features, so that
+// no feature can bring back data that an earlier step has deleted. Call connectErasure when these
+// features exist, except for the outbox.
 func (n *Node) connectErasure(groups *usergroups.Service) {
 	n.workBarrier = peers.NewCommand(n.peers(), "work.await", n.awaitLocalWork)
 	steps := []func(ctx context.Context, user string) error{
@@ -38,9 +39,9 @@ func (n *Node) connectErasure(groups *usergroups.Service) {
 	}
 }
 
-// removeDevices follows every revocation, and so precedes the steps of an erasure. Only the Web
-// Push subscriptions tell in which keys a user without a position was woken, so they are used
-// first.
+// removeDevices removes the phones and browsers of user. It runs after every revocation, and so
+// before the steps of an erasure. For an erased user, it first erases the wake-ups, because only
+// the Web Push subscriptions show in which keys a user without a position was woken.
 func (n *Node) removeDevices(ctx context.Context, user string) error {
 	if n.users.WasErased(user, time.Time{}) {
 		keys, err := n.devices.KeysOf(ctx, user)

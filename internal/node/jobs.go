@@ -19,5 +19,6 @@ func (n *Node) openJobs(cfg *config.Config) {
 	n.tasks = append(n.tasks, n.jobs.Run)
 }
 
-// checkJobs returns an error if a queue is overdue that has no problem of its own in the status.
+// checkJobs returns an error if a queue is overdue. It ignores the queues whose delays the status
+// reports separately.
 func (m *monitor) checkJobs() error { return m.jobs.Err(wake.QueueName, schedule.QueueName) }

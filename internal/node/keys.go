@@ -14,8 +14,8 @@ import (
 	"gopush/internal/web"
 )
 
-// keyOwners reaches the owner of each key, and knows no features. The hub implements it for one
-// node, and the cluster for all nodes.
+// keyOwners passes each operation to the node that owns the key, without involving any feature. The
+// hub implements it for one node, and the cluster for all nodes.
 type keyOwners interface {
 	command.Keys
 	web.Keys
@@ -95,7 +95,7 @@ func (k *keyService) report(key string, ids []int64, deleted int, err error) {
 	case err == nil && deleted > 0:
 		k.onDelete(key, ids...)
 	// The messages may be gone although the call has failed, and a repeated call would then delete
-	// nothing. A notice without IDs makes the clients find out.
+	// nothing. A notice without IDs makes the clients check which messages remain.
 	case err != nil && !errors.Is(err, message.ErrStream):
 		k.onDelete(key)
 	}

@@ -19,7 +19,7 @@ import (
 	"gopush/internal/store/timed"
 )
 
-// notifying has what the packages below feature/notify share.
+// notifying holds the objects that the subpackages of feature/notify share.
 type notifying struct {
 	roots    *x509.CertPool // for all push services
 	errors   *notify.ErrorLog
@@ -118,7 +118,8 @@ func addToSystemCAs(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
-	if _, err := config.LoadCAs(file); err != nil { // Its error explains what is wrong with the file.
+	if _, err := config.LoadCAs(file); err != nil {
+		// Its error explains what is wrong with the file.
 		return nil, err
 	}
 	pool, err := x509.SystemCertPool()

@@ -61,7 +61,8 @@ func (n *Node) cancelInOutbox(ctx context.Context, key, name string) (int, error
 	if n.outbox == nil {
 		return 0, nil
 	}
-	// A row stays in the table until it has been pushed, so without rows there is nothing to wait for.
+	// A row stays in the table until it has been pushed, so without rows there is nothing to wait
+	// for.
 	deleted, err := n.outbox.Cancel(ctx, key, name)
 	if err != nil || deleted == 0 {
 		return 0, err

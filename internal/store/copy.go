@@ -82,7 +82,8 @@ type KeyPart struct {
 	Messages    []message.Message // The messages are ordered by ID, across all parts of the key.
 	// Pending is ordered by ID, too. An entry is in the same part as its message, if that exists.
 	Pending []PendingRecord
-	// A series is in the same part as its current version, and in the same order.
+	// A series is copied in the same part as its current version. The series of a part are in the
+	// order of their current versions.
 	Series []SeriesRecord
 }
 

@@ -28,8 +28,9 @@ const redisFullReply = ": OOM "
 
 // MayBeFull reports whether a push may have failed with err because the store s is full.
 //
-// The health of Redis does not suffice: it is up to a second old, and ignores the memory of most
-// shards of a Redis Cluster. An error from the key's owner keeps only its kind and its text.
+// The result of the health check of Redis does not suffice, because it is up to a second old, and
+// ignores the memory of most shards of a Redis Cluster. An error from the key's owner keeps only
+// its kind and its text.
 func MayBeFull(s Store, err error) bool {
 	if !errors.Is(err, ErrUnavailable) {
 		return false

@@ -78,7 +78,8 @@ type Lineage struct {
 	Series [][]int64 // Series has the IDs of each series in ascending order.
 	Runs   []Run     // Runs is in ascending order.
 	// Adopted is the ID of the last adopted version. Below it, a missing message may have been
-	// replaced without the store's knowledge, so it is no reason to forget a run.
+	// replaced without the store's knowledge, so the store must not drop a run because such a
+	// message is missing.
 	Adopted int64
 }
 

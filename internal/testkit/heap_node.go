@@ -3,8 +3,8 @@ package testkit
 import "time"
 
 // PeakProgram returns the program for StartNodeWith of a test that calls PeakHeap. The node
-// collects garbage as often as in production, but pauses meanwhile. On a busy machine, a concurrent
-// collection can fall behind by any amount.
+// collects garbage as often as in production, but stops all other work during each collection. On a
+// busy machine, a concurrent collection can fall behind by any amount.
 func PeakProgram() []string {
 	return []string{"env", "GOGC=100", "GODEBUG=gcstoptheworld=2", BinaryPath()}
 }

@@ -8,7 +8,7 @@ import (
 // maxSingleBytes keeps the bodies of parseSingle below the nesting limit of encoding/json.
 const maxSingleBytes = 16 << 10
 
-// parseSingle is a shortcut for the batches that the packages send for most pushes:
+// parseSingle is a shortcut for the batches that the client libraries send for most pushes:
 //
 //	{"messages":[{"key":"a","idempotency_key":"b","payload":…}]}
 //

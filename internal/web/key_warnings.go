@@ -13,8 +13,8 @@ var (
 		"add a namespace whose prefix is the key up to and including #")
 )
 
-// warnAboutKey returns the warning for a push to a key that was probably meant to be a personal key,
-// or nil. It also logs the first undeclared category, because few backends look for warnings.
+// warnAboutKey returns the warning for a push to a key that was probably meant to be a personal
+// key, or nil. It also logs the first undeclared category, because few backends look for warnings.
 func (l *listener) warnAboutKey(key string) error {
 	switch access := l.cfg.Settings().Access; {
 	case access.IsCutOff(key):

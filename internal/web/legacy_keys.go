@@ -18,10 +18,12 @@ func (list keyList) at(offset int) string {
 
 // unique returns the list without empty and repeated keys, in the same order.
 func (list keyList) unique() keyList {
-	// Only this many different keys take fewer than four bytes with their comma.
+	// shortKeys is the number of distinct keys of one or two bytes. Every other key takes at least
+	// four bytes of the list, including its comma.
 	const shortKeys = 1<<16 + 1<<8
 	maxKeys := min(strings.Count(string(list), ","), len(list)/4+shortKeys) + 1
-	// This hash table has the offset of each key plus one, and resolves collisions by linear probing.
+	// This hash table has the offset of each key plus one, and resolves collisions by linear
+	// probing.
 	table, seed := make([]uint32, maxKeys+maxKeys/4+1), maphash.MakeSeed()
 	var result strings.Builder
 	result.Grow(len(list) + 1)
@@ -64,8 +66,9 @@ func (list keyList) chunks() iter.Seq[[]string] {
 	}
 }
 
-// A memberLetter is the name of a member in the body of a push to many keys. All longer names are 0,
-// so that unknown members take no memory. A struct would also accept "M" for "m".
+// A memberLetter is the one-letter name of a JSON member in the body of a push to many keys. All
+// longer names are decoded as 0, so that unknown members take no memory. The body is not decoded
+// into a struct, because encoding/json would then accept "M" for "m".
 type memberLetter byte
 
 // UnmarshalText implements encoding.TextUnmarshaler.

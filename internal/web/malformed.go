@@ -39,7 +39,8 @@ type requestState struct {
 	handled bool  // a handler has received the request
 	written int64 // bytes written to the connection before this request
 
-	// These fields count the simple pushes in a row, up to this request and up to the previous one.
+	// These fields count consecutive simple pushes. One count ends with this request, and the other
+	// with the previous request.
 	simplePushes, earlierSimplePushes int
 }
 

@@ -66,13 +66,15 @@ func (p *PublicAPI) PushesWith(rt LoopRoute) func(from trust.Caller, peer string
 
 const (
 	// pushesBeforeTakeBack is the number of simple pushes in a row after which a connection returns
-	// from net/http to an event loop. Moving it after each one would cost more than it saves.
+	// from net/http to an event loop. Moving the connection after every push would cost more than
+	// it saves.
 	pushesBeforeTakeBack = 8
 	maxSimplePushBytes   = 16 << 10
 )
 
-// returnToLoop is called when net/http has answered a push. The packages send all kinds of requests
-// on the same connections, and one such request must not slow down all later pushes.
+// returnToLoop is called when net/http has answered a push. The client libraries send all kinds of
+// requests on the same connections, and one request that needs net/http must not slow down all
+// later pushes.
 func (l *listener) returnToLoop(w http.ResponseWriter, r *http.Request, pushes []message.Push) {
 	state, ok := r.Context().Value(requestStateKey{}).(*requestState)
 	if !ok || l.takeBack == nil || r.ProtoMajor != 1 {

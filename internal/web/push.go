@@ -135,8 +135,8 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	return []message.Push{push}
 }
 
-// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and "replace"
-// give. ok is false if the query has anything else.
+// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and
+// "replace" give. ok is false if the query has anything else.
 func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	for len(query) > 0 {
 		var pair []byte

@@ -106,8 +106,8 @@ func CheckName(parameter, value string) error {
 	return nil
 }
 
-// needsHandler reports whether an event loop must leave p to net/http. Scheduling and editing block,
-// and an edit also needs another right and an entry in the audit log.
+// needsHandler reports whether an event loop must leave p to net/http. Scheduling and editing
+// block, and an edit also needs another right and an entry in the audit log.
 func (l *listener) needsHandler(p message.Push) bool {
 	if p.Schedule != nil || p.Meta.IsEdit() {
 		return true

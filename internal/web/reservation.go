@@ -15,11 +15,12 @@ import (
 //   - A route for operators must work while the memory is in use, so only the number of its
 //     concurrent requests is limited. The same holds for a route with HasShortAnswer.
 
-// answerFactor is the size for which an answer is planned, as a multiple of the largest message.
-// An answer has a text both as a string and in base64.
+// answerFactor is the expected size of an answer, as a multiple of the size of the largest message.
+// An answer can contain a payload twice: as a string and in base64.
 const answerFactor = 2
 
-// A reservation is the turn of one request.
+// A reservation holds the memory, or the place among the concurrent requests, that one request has
+// been granted.
 type reservation struct {
 	listener *listener
 	release  func() // nil until the turn has begun; set by the request's goroutine
@@ -55,7 +56,8 @@ func awaitTurn(r *http.Request, key string, messages int) (err error) {
 	return err
 }
 
-// largestPage returns the size of a page with the given limit, which always has its first message.
+// largestPage returns the maximum size of a page whose limit is maxBytes. A page always includes
+// its first message, even if that message exceeds the limit.
 func (cfg *Config) largestPage(maxBytes int) int {
 	return max(maxBytes, cfg.Settings().MaxMessageBytes)
 }

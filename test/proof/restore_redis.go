@@ -88,8 +88,8 @@ func (f redisLoss) Heal(ctx context.Context) error {
 
 const (
 	laggingSuffix = ", whose replica may lag"
-	// maxReplicationLag is how long before a fault a message may have been acknowledged that the
-	// replica lacks.
+	// maxReplicationLag is how far a replica may lag behind. The replica may lack messages that
+	// were acknowledged up to this long before a fault.
 	maxReplicationLag = 500 * time.Millisecond
 )
 

@@ -28,23 +28,23 @@ var (
 		"internal/node", "internal/protocol/redis/command", "internal/store/pebble",
 	}
 
-	// quickFirst begins the quick run. End-to-end tests, which mostly wait, alternate with tests that
-	// mostly compute.
+	// quickFirst lists the packages that the quick run tests first. End-to-end tests, which mostly
+	// wait, alternate with tests that mostly compute.
 	quickFirst = []string{
 		"internal/gateway", "internal/store/pebble", "test/node", "internal/tool/bench", "test/apps",
 		"test/clients", "cmd/gopush", "test/admin", "internal/node", "test/access", "test/limits",
 	}
 
-	// withServers has the packages whose tests start servers, longest first. They run without the race
-	// detector, which the tests of the other packages apply to the same code.
+	// withServers has the packages whose tests start servers, longest first. They run without the
+	// race detector, which the tests of the other packages apply to the same code.
 	withServers = []string{
 		"test/cluster", "test/proof", "test/browser", "test/clients", "test/limits", "test/apps",
 		"test/postgres", "test/docs", "test/contract", "test/node", "test/admin", "test/deploy",
 		"test/redis", "test/compat", "cmd/gopush", "test/access", "test/backends", "test/pusher",
 	}
 
-	// alone is like withServers, but no other package may run at the same time. The conformance suite
-	// of Durable Streams checks expiry times to within half a second.
+	// alone is like withServers, but no other package may run at the same time. The conformance
+	// suite of Durable Streams checks expiry times to within half a second.
 	alone = []string{"test/streams"}
 
 	// sequential has the packages that start no goroutines, so they do not need the race detector.
@@ -57,8 +57,9 @@ var (
 	// without it.
 	shortenedByRace = []string{"internal/store/pebble"}
 
-	// raceFirst begins the run with the race detector, so that its end does not wait for one of these
-	// packages. The tests of the registries mostly wait, so they alternate with others.
+	// raceFirst lists the packages that the run with the race detector tests first, so that they do
+	// not delay the end of the run. The tests of the registries mostly wait, so they alternate with
+	// others.
 	raceFirst = []string{
 		"internal/cluster/instore", "internal/gateway", "internal/cluster/zookeeper",
 		"internal/store/pebble", "internal/cluster/etcd", "internal/store/redis",

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// runPushes adds the properties of a package's push one by one, so that each has its own row.
+// runPushes measures pushes. It adds the properties of a client library's push one by one, so that
+// the cost of each property has its own row.
 func runPushes(r *rig, count, _ int) {
 	const keys = 500
 	r.each(keys, func(i int) { r.push(message(r.inbox(i), replacing)) })

@@ -35,7 +35,8 @@ func runTable(r *rig, users, size int) {
 		r.writeFile("table.sql", fmt.Appendf(nil, tableScript, users-1, row.statement))
 		r.measure("table: "+row.name, r.inFlight*transactions, func() {
 			r.output(r.postgresCommand("pgbench", "-n", "-c", fmt.Sprint(r.inFlight), "-t", fmt.Sprint(transactions), "-M", "prepared", "-f", "table.sql"))
-			sleep(r.ctx, 300*time.Millisecond) // A sample could miss a server process that is just ending.
+			// A sample could miss a server process that is just ending.
+			sleep(r.ctx, 300*time.Millisecond)
 		})
 	}
 }

@@ -59,8 +59,8 @@ func (r *rig) measure(name string, n int, do func()) {
 	profile.Wait()
 }
 
-// measureEach is like measure for a row that no other row needs. Such a row runs only if it is
-// selected.
+// measureEach is like measure, but calls do for each of the n operations, and only if the row is
+// selected. Later rows must therefore not depend on these operations.
 func (r *rig) measureEach(name string, n int, do func(i int)) {
 	if r.rows.MatchString(name) {
 		r.measure(name, n, func() { r.each(n, do) })

@@ -32,7 +32,8 @@ func (p *page) readAll() {
 	p.mustCall("inbox", `"limit":0`)
 }
 
-// mark calls gopush.mark. The package of 0.5.0 then sends the given query.
+// mark calls gopush.mark. A page that imitates the JavaScript package of 0.5.0 then reloads its
+// inbox with the given query.
 func (p *page) mark(data, query string) {
 	p.mustCall("mark", data)
 	if p.rig.oldPages {

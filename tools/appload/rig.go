@@ -35,7 +35,7 @@ type rig struct {
 	prefix          string        // of the current load's users and keys
 	unit            time.Duration // the CPU time of a plain stored push
 	calls, failures atomic.Int64
-	handshakes      chan struct{} // a semaphore that keeps connecting pages from starving each other
+	handshakes      chan struct{} // a semaphore, so that connecting pages do not starve each other
 }
 
 func startRig(ctx context.Context, binary, storeName string, opts options) (_ *rig, err error) {

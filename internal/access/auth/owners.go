@@ -22,7 +22,8 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	return key[len(prefix):], true
 }
 
-// isSubscribedByServer reports whether the key of r is the one to which the node subscribes its user.
+// isSubscribedByServer reports whether r.Key is the personal key to which the node itself
+// subscribes r.User.
 func (a *Access) isSubscribedByServer(r Request) bool {
 	owner, hasPrefix := strings.CutPrefix(r.Key, a.PersonalPrefix)
 	return a.PersonalPrefix != "" && hasPrefix && owner == r.User && owner != ""
@@ -63,7 +64,8 @@ func (a *Access) LacksOwner(key string) bool {
 	return at < 0 || !a.hasUsersMarker(key) || strings.Trim(key[at+1:], ",") == ""
 }
 
-// Refusal is like v.Err for a verdict that refuses key, but names a missing owner as the cause.
+// Refusal returns the error for the verdict v, which refuses key. The error is ErrNoOwner if key
+// lacks a required owner, and otherwise v.Err().
 func (a *Access) Refusal(key string, v Verdict) error {
 	if a.LacksOwner(key) {
 		return ErrNoOwner
@@ -71,8 +73,8 @@ func (a *Access) Refusal(key string, v Verdict) error {
 	return v.Err()
 }
 
-// CheckOwner returns the error for a backend that writes to a key which lacks its owner, and nil for
-// other keys. The error wraps message.ErrKey.
+// CheckOwner returns the error for a backend that writes to a key which lacks its owner, and nil
+// for other keys. The error wraps message.ErrKey.
 func (a *Access) CheckOwner(key string) error {
 	if a.LacksOwner(key) {
 		return fmt.Errorf("%w: %q has no owner: %s", message.ErrKey, key, noOwnerText)

@@ -20,11 +20,12 @@ const (
 	checkInterval = 5 * time.Second
 	// renewInterval is how often the address of an active backend is stored again.
 	renewInterval = time.Hour
-	// storeTimeout is short, so that a failing store delays neither the start nor the shutdown much.
+	// storeTimeout is short, so that a failing store delays neither the start nor the shutdown
+	// much.
 	storeTimeout = 2 * time.Second
 )
 
-// A Keeper stores the addresses from which a gateway has got API keys.
+// A Keeper stores the addresses that have sent API keys to a gateway.
 type Keeper struct {
 	items   store.Items
 	gateway *gateway.Gateway
@@ -48,7 +49,7 @@ func (k *Keeper) Load(ctx context.Context) error {
 	return err
 }
 
-// Run stores new addresses until ctx ends, and then once more.
+// Run stores new addresses until ctx ends. It stores them a last time before it returns.
 func (k *Keeper) Run(ctx context.Context) {
 	for range sleep.Ticks(ctx, checkInterval) {
 		k.save(ctx)

@@ -66,7 +66,7 @@ func (c *Client) Err() error {
 // refresh is repeated.
 const refreshMemory = 90 * time.Second
 
-// noteRefresh records f if it is the failure of a refresh hook. It may be nil.
+// noteRefresh records f if it is the failure of a refresh hook. The argument may be nil.
 func (c *Client) noteRefresh(f *failure) {
 	switch {
 	case f == nil || f.kind != Refresh && f.kind != SubRefresh:

@@ -120,7 +120,9 @@ type Client struct {
 	metrics  metrics
 
 	warnedOfOrigin atomic.Bool
-	// These are the latest failures of a refresh hook that have ended and prolonged access.
+	// refusedRefresh is the latest failure of a refresh hook that ended a client's access
+	// (ErrUnauthorized). failedRefresh is the latest other failure, after which the client kept its
+	// access.
 	refusedRefresh, failedRefresh atomic.Pointer[streak]
 }
 

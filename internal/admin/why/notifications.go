@@ -154,7 +154,8 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 	return !hasPositions && len(sent) == 0
 }
 
-// isUnacknowledged reports whether no position of the client prevents a wake-up for the message.
+// isUnacknowledged reports whether the client lacks a position that would prevent a wake-up for the
+// message.
 func (f *Facts) isUnacknowledged(c *client, m *target) bool {
 	if !f.Policy.IsInbox {
 		return c.isBehind(m)

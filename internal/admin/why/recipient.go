@@ -9,8 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Recipient holds the facts that decide whether one user has seen the messages of a key, and whether
-// the user's phones were notified. Browsers with Web Push count as phones.
+// Recipient holds the facts that decide whether one user has seen the messages of a key, and
+// whether the user's phones were notified. Browsers with Web Push count as phones.
 type Recipient struct {
 	User     string // as in records.Record
 	Marks    InboxMarks
@@ -24,7 +24,8 @@ type Recipient struct {
 	RecordedSince time.Time
 }
 
-// InboxMarks is a larger part of positions.Marks than Marks is.
+// InboxMarks extends Marks with the methods of positions.Marks that describe seen messages,
+// archived messages and mutes.
 type InboxMarks interface {
 	Marks
 	Seen() int64
@@ -164,7 +165,7 @@ func (f *Facts) lacksDeadline(m *target) bool {
 	return m.stored != nil && (m.stored.Wake == message.WakesNever || m.stored.Wake == message.WakesByNamespace && f.Policy.WakeAfter == 0)
 }
 
-// findObstacle returns what keeps the message from notifying any phone of the recipient, or "".
+// findObstacle returns the reason why the message notifies none of the recipient's phones, or "".
 func (f *Facts) findObstacle(m *target) string {
 	switch r, id := f.Recipient, m.firstID(); {
 	case r.User == m.sender():
@@ -199,7 +200,8 @@ func (r *Recipient) describeMute() string {
 	return "the user has muted the key until " + FormatMoment(message.IDTime(r.Marks.MuteEnd()))
 }
 
-// describeBan names both possibilities, because a backend sends the same request for them.
+// describeBan returns a clause that says that the user was banned or signed out everywhere. The
+// node cannot tell the two cases apart, because a backend sends the same request for both.
 func (a *Account) describeBan() string {
 	return "the user was banned or signed out everywhere on " + FormatMoment(a.RevokedAt) + ", and has not signed in since"
 }

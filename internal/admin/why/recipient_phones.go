@@ -62,7 +62,8 @@ func (n *Notification) describeFor(phone string) string {
 	return fmt.Sprintf("sending to %s has failed (%s)", phone, n.Error)
 }
 
-// addInboxFacts completes the answer about a message of an inbox, where a delivery says little.
+// addInboxFacts completes the answer about a message of an inbox. In an inbox, a delivery does not
+// show that the user has seen the message.
 func (f *Facts) addInboxFacts(m *target, a Answer) Answer {
 	if f.Recipient != nil && m.isStored() {
 		a.Text, a.Advice = f.ExplainToUser(m.id)

@@ -57,7 +57,8 @@ type Facts struct {
 	Reads   []records.Read // reads of the key's history, oldest first
 	// CompleteAfter is the ID up to which the store may have lost messages without a trace.
 	CompleteAfter int64
-	// LostUpTo is the ID of the latest loss that the store has recorded, or 0. LossCause is its cause.
+	// LostUpTo is the ID of the latest loss that the store has recorded, or 0. LossCause is its
+	// cause.
 	LostUpTo  int64
 	LossCause string
 	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
@@ -67,7 +68,7 @@ type Facts struct {
 	Deadlines     map[int64]time.Time
 	Notifications []Notification
 	HasPhoneApps  bool    // the node can notify phones
-	Omitted       []int64 // the messages of an inbox that phones do not show, because they came in a burst
+	Omitted       []int64 // inbox messages that phones do not show, because they came in a burst
 	// Recipient is set if the question is about the notifications of one user.
 	Recipient *Recipient
 	// User restricts the answers to one user, given as in records.Record. It may be empty.

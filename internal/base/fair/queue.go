@@ -16,8 +16,8 @@ func (q *Queue[T]) Len() int { return q.size }
 // Has reports whether the queue contains items of an address.
 func (q *Queue[T]) Has(from Address) bool { return len(q.waiting[from]) > 0 }
 
-// Ahead returns an upper bound for the number of present items that would come out before a new
-// item of an address.
+// Ahead returns an upper bound for the number of queued items that would leave the queue before a
+// new item of the given address.
 func (q *Queue[T]) Ahead(from Address) int {
 	return min(q.size, (len(q.waiting[from])+1)*len(q.turns))
 }

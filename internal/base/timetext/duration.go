@@ -28,7 +28,8 @@ var (
 )
 
 // ParseDuration parses a duration that names its units, such as 250ms, 1d12h, PT1H or 1:30:00. A
-// day has 24 hours. It reports whether the text is valid, which a negative duration is not.
+// day has 24 hours. ParseDuration reports whether the text is valid. A negative duration is
+// invalid.
 func ParseDuration(text string) (time.Duration, bool) {
 	rest := withUnits(strings.TrimSpace(text))
 	var total time.Duration
@@ -46,7 +47,7 @@ func ParseDuration(text string) (time.Duration, bool) {
 	return total + parsed, true
 }
 
-// withUnits rewrites the forms of other languages to the form 1d2h3m4s.
+// withUnits rewrites a duration in another notation, such as ISO 8601, to the form 1d2h3m4s.
 func withUnits(text string) string {
 	if m := wholeWeeks.FindStringSubmatch(text); m != nil {
 		weeks, _ := strconv.Atoi(m[1] + m[2]) // The pattern allows only digits.

@@ -19,8 +19,9 @@ var (
 	// query, a plus sign that is not percent-encoded arrives as a space.
 	zoned = regexp.MustCompile(`^(.*?(?:\d:\d\d(?::\d\d)?|T\d{6})(?:[.,]\d+)?(?: [AP]M)?) ?` +
 		`(?:Z|UTC|GMT|(?:UTC|GMT|[A-Z]{3,5} )?([-+ ])(\d\d):?(\d\d)?(?::00)?(?: [A-Z]{3,5}| [-+]\d+)?)$`)
-	// yearLast matches the forms of the command date, Java's Date and Git, in which the year follows
-	// the time of day. Its groups are the day, the time of day, the year, and what follows the year.
+	// yearLast matches the forms of the command date, Java's Date and Git, in which the year
+	// follows the time of day. Its groups are the day, the time of day, the year, and what follows
+	// the year.
 	yearLast = regexp.MustCompile(`^([A-Z]{3} [A-Z]{3} +\d\d?) (\d\d:.*?) (\d{4})( .*)?$`)
 )
 
@@ -61,8 +62,9 @@ func parseLocal(local, offset string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseUnix accepts the years 2001 to 2286, in which the units from seconds to nanoseconds, and
-// usual durations, cannot be mistaken for each other.
+// parseUnix parses a Unix time in any unit from seconds to nanoseconds. It accepts only the years
+// 2001 to 2286. In that range, the size of the number shows its unit, and a usual duration cannot
+// be mistaken for a time.
 func parseUnix(s string) (time.Time, bool) {
 	n, ok := parseNumber(s)
 	switch {

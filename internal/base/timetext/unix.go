@@ -13,7 +13,7 @@ type Unix int64
 // maxUnix is the end of the year 9999. Later times are reduced to it, so that they cannot overflow.
 const maxUnix = 253402300799
 
-// ParseUnixSeconds is like ParseTime, but takes every number for seconds. It drops a fraction.
+// ParseUnixSeconds is like ParseTime, but interprets every number as seconds. It drops a fraction.
 func ParseUnixSeconds(text string) (Unix, error) {
 	if seconds, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(seconds) {
 		return Unix(min(max(seconds, -1), maxUnix)), nil

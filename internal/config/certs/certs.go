@@ -49,7 +49,8 @@ type Options struct {
 	MinVersion string // "1.3", or anything else for 1.2
 	HTTP2      bool   // offer HTTP/2
 	Source     Source // if not nil, it replaces the certificate files
-	// PrefersHTTP1 reports whether only clients without HTTP/1.1 should get HTTP/2 now. It may be nil.
+	// PrefersHTTP1 reports whether only clients without HTTP/1.1 should get HTTP/2 now. It may be
+	// nil.
 	PrefersHTTP1 func() bool
 }
 

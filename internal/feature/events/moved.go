@@ -9,8 +9,8 @@ import (
 )
 
 // movedSet has an item for each event that was stored again with the current text of its message,
-// and then deleted. The name is the event's old message ID, and the version is the ID before it. So
-// readers can tell the hole from a loss.
+// and then deleted. The name is the event's old message ID, and the version is the ID before it.
+// Readers use these items to distinguish a moved event from a lost event.
 const movedSet = "events:moved"
 
 // movedName sorts the newest event first, because readers follow the items backwards.

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// maxCacheBytes limits the cached outlines. Beyond it, the least recently used ones are dropped.
+	// maxCacheBytes limits the cached outlines. Beyond it, the least recently used ones are
+	// dropped.
 	maxCacheBytes = 32 << 20
 	// maxIdleTime is how long an unused outline stays in the cache.
 	maxIdleTime = 5 * time.Minute

@@ -43,7 +43,8 @@ func (r *reader) forecast(o *outline, maxStored int) *Forecast {
 	if named != 0 {
 		f.Named = message.FormatID(named)
 	}
-	// A full key loses the messages up to the floor first, and they do not change the counts.
+	// When a key is full, new messages first displace the messages up to floor. Removing these
+	// messages does not change the counts, so they are left out.
 	var above []*entry
 	for e := range o.live(r.now) {
 		if e.id > floor {
@@ -57,8 +58,9 @@ func (r *reader) forecast(o *outline, maxStored int) *Forecast {
 	return f
 }
 
-// addTrims describes what new messages will displace. It reorders the entries. The room is negative
-// if the key's limit was lowered.
+// addTrims records in f how the counts change when new messages displace the given entries. It
+// reorders the entries. The argument "room" is the number of messages that fit before an entry is
+// displaced. It is negative if the key's limit was lowered.
 func (r *reader) addTrims(f *Forecast, entries []*entry, room int) {
 	f.Room = new(max(room, 0))
 	if room < 0 || room >= maxTrims || len(entries) == 0 {

@@ -123,7 +123,8 @@ func (s *Service) announce(ctx context.Context, key string, r *Receipt, n notice
 		for _, id := range part {
 			members.Mark, members.IDs = n.mark, append(members.IDs, message.FormatID(id))
 		}
-		object, _ := json.Marshal(members) // The year of a mute has four digits, so this cannot fail.
+		// The year of a mute has four digits, so this cannot fail.
+		object, _ := json.Marshal(members)
 		marker.Inbox = "," + string(object[1:len(object)-1])
 		s.markers.announce(ctx, marker)
 	}

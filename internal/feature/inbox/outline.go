@@ -18,8 +18,8 @@ type entry struct {
 	details *details // nil for most messages
 }
 
-// details holds the rarer facts of an entry. It has hashes instead of texts, so that its size is
-// fixed, and so that the cache keeps nothing of a deleted message. An empty text has the hash 0.
+// details holds the fields that few entries need. It has hashes instead of texts, so that its size
+// is fixed, and so that the cache keeps nothing of a deleted message. An empty text has the hash 0.
 type details struct {
 	first        int64 // the first ID of an edit, or 0
 	name, sender uint64
@@ -80,13 +80,14 @@ func (e *entry) isAmong(ids []int64) bool {
 //
 // An edit is stored after newer messages, so an outline always begins at the end of the key.
 type outline struct {
-	// The entries are the current versions among the messages with after < ID <= last, in descending
-	// order of their places. Some may have expired.
+	// The entries are the current versions among the messages with after < ID <= last, in
+	// descending order of their places. Some may have expired.
 	entries     []entry
 	after, last int64
 
-	// The record of the key was read no later than the entries. If isCheckable is set, it counts
-	// each of the entries, so that a later record shows whether they are all still stored.
+	// The record of the key was read no later than the entries. If isCheckable is set, the record's
+	// length includes every entry, so a later record shows whether the entries are all still
+	// stored.
 	record      store.Info
 	isCheckable bool
 	// isSnapshot means that the record also counts no other message between "after" and "last".

@@ -37,8 +37,8 @@ func (s *Service) refresh(ctx context.Context, key string, cached *outline, n ne
 		if err != nil || o.isCheckable && o.satisfies(n, s.now()) {
 			return o, err
 		}
-		// In a full key, each push removes a message. Only an outline of the whole key can tell that
-		// from a deletion.
+		// In a full key, each push removes a message. Only an outline of the whole key can
+		// distinguish such a removal from a deletion.
 		if o.record.First != cached.record.First && o.record.Length <= maxPageHeads {
 			n.after = 0
 		}
@@ -47,7 +47,8 @@ func (s *Service) refresh(ctx context.Context, key string, cached *outline, n ne
 	if err != nil || pages == 1 {
 		return o, err
 	}
-	// An edit between two pages can have moved a message from the second page to the key's end.
+	// An edit between the reads of two pages may have moved a message from the second page to the
+	// end of the key.
 	return s.catchUp(ctx, key, o, n.limit)
 }
 
@@ -100,8 +101,8 @@ func (s *Service) extend(ctx context.Context, o *outline, q store.HeadQuery) (in
 	return len(page.Heads), nil
 }
 
-// withIDs returns o together with those of the given messages that lie beyond it. The IDs are in
-// ascending order.
+// withIDs returns o extended by the messages with the given IDs that o does not cover. The IDs are
+// in ascending order.
 func (s *Service) withIDs(ctx context.Context, key string, o outline, ids []int64) (outline, error) {
 	after := o.after
 	for _, id := range slices.Backward(ids) {

@@ -116,7 +116,8 @@ func (p *pager) find(ctx context.Context) (selected []*entry, next int64, err er
 func (p *pager) selectFrom(o *outline) (selected []*entry, next int64) {
 	size := 0
 	for e := range o.live(p.reader.now) {
-		// An edit whose place is beyond the outline must wait for the messages above that place.
+		// Skip an edit whose first ID is older than the outline. The messages between that ID and
+		// the outline come first, and have not been read yet.
 		isWanted := e.place() > o.after
 		if len(p.ids) > 0 {
 			isWanted = e.isAmong(p.ids)
@@ -157,9 +158,9 @@ func (p *pager) indexOf(id int64) int {
 	return -1
 }
 
-// replaceMissing updates the outline after some of its messages were removed. They may have newer
-// versions. It reads those together with their payloads, so that the page also gets a message that
-// is replaced all the time.
+// replaceMissing updates the outline after some of its messages were removed. The removed messages
+// may have newer versions. It reads these versions together with their payloads, so that the page
+// also gets a message that is replaced all the time.
 func (p *pager) replaceMissing(ctx context.Context, missing []int64) error {
 	record, err := p.service.cfg.Store.Info(ctx, p.key)
 	if err != nil {

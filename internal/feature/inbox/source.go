@@ -42,8 +42,8 @@ func newSource(cfg *Config) *source {
 	return s
 }
 
-// readHeads is like store.InboxReader.ReadHeads, but after a range, the Info may be older than the
-// heads.
+// readHeads is like store.InboxReader.ReadHeads, but if it has to use Range, the Info may be older
+// than the heads.
 func (s *source) readHeads(ctx context.Context, q store.HeadQuery) (page store.HeadPage, err error) {
 	if s.shared == nil {
 		page.Info, err = s.store.Info(ctx, q.Key)
@@ -88,7 +88,8 @@ func (s *source) getMessages(ctx context.Context, key string, ids []int64) (all 
 		for _, m := range found {
 			for ; len(ids) > 0 && ids[0] >= m.ID; ids = ids[1:] {
 				if ids[0] == m.ID {
-					m.Payload = bytes.Clone(m.Payload) // It may share its memory with the whole range.
+					// It may share its memory with the whole range.
+					m.Payload = bytes.Clone(m.Payload)
 					all = append(all, m)
 					limit++
 				}

@@ -53,7 +53,7 @@ func (r *reader) isRead(e *entry) bool {
 
 func (r *reader) flagsOf(e *entry) Flags { return Flags{r.isRead(e), r.Marks.IsArchived(e.place())} }
 
-// A weight says to which counts a message adds. The values are the digits of Forecast.Trims.
+// A weight says which counts include a message. The values are the digits of Forecast.Trims.
 type weight byte
 
 const (

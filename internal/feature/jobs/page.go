@@ -17,7 +17,7 @@ type Job struct {
 	isComplete bool
 }
 
-// A Result says what becomes of a job. The zero value deletes it.
+// A Result tells the runner what to do with a job. The zero value deletes the job.
 type Result struct {
 	Next []store.Item // stored before the job is deleted; for example, a retry at a later time
 	// Keep leaves the job in its place, where it is tried again after about a second. It does not
@@ -33,8 +33,8 @@ type Result struct {
 type Page struct {
 	Jobs   []*Job
 	IsBulk bool
-	// IsAhead means that older jobs outside the bulk lane may be waiting. A handler that promises
-	// an order must then look for them.
+	// IsAhead means that older jobs outside the bulk lane may be waiting. A handler that guarantees
+	// the order of its jobs must then look for the older jobs itself.
 	IsAhead bool
 
 	lane *lane // nil if no Runner has made the page

@@ -8,14 +8,14 @@ import (
 	"gopush/internal/store"
 )
 
-// After a batch has failed, its queries are tried alone, this many at a time, and for at most this
-// long.
+// After a batch has failed, its queries are repeated one by one. These constants limit the
+// concurrency and the duration of the repetition.
 const (
 	maxSingleCalls = 32
 	maxSingleTime  = 2 * time.Second
 )
 
-// A BatchFunc returns one answer for each query, or fails as a whole. It limits its own time.
+// A BatchFunc returns one answer for each query, or fails as a whole. It must set its own timeout.
 type BatchFunc[Q, A any] func(ctx context.Context, queries []Q) ([]A, error)
 
 // Isolate calls f for all queries. If that fails, it repeats them one by one, so that the damaged
@@ -44,8 +44,9 @@ func Isolate[Q, A any](ctx context.Context, queries []Q, f BatchFunc[Q, A]) []st
 	return results
 }
 
-// Combine returns a function for one query. The jobs of a page call it concurrently, and it passes
-// their queries to f together. So each job can be written as a sequence of steps.
+// Combine returns a function that answers a single query. When the jobs of a page call that
+// function concurrently, their queries are passed to f as one batch. So the jobs share round trips,
+// although the code of each job is sequential.
 func Combine[Q, A any](f BatchFunc[Q, A]) func(context.Context, Q) (A, error) {
 	c := &store.Combiner[Q, A]{MaxCalls: 1, Timeout: time.Hour}
 	c.Call = func(ctx context.Context, queries []Q) []store.Result[A] { return Isolate(ctx, queries, f) }

@@ -1,5 +1,7 @@
-// Package notify has what the packages on the way from a deadline to a device share. Each of them
-// imports only those below it:
+// Package notify contains the code that its subpackages share: batched reads of messages, the
+// stored results of notifications, and a log of errors. Together, the subpackages notify a user's
+// phones and browsers of a message that the user has not acknowledged by its deadline. Each
+// subpackage imports only the subpackages that follow it in this list:
 //
 //	wake      deadlines, and the decision to wake users
 //	send      one job for each device, its attempts and its retries

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// Retention is how long the records and results of a wake-up of few users are kept.
+	// Retention is how long the records and results of a wake-up are kept, unless it wakes many
+	// users.
 	Retention = 24 * time.Hour
 	// ResultBytes is about the size of a stored result without its key, user and error.
 	ResultBytes = 250
@@ -35,8 +36,8 @@ func NameOf(key string, n int64) string {
 
 // Result is what a receiver has answered to the latest attempt to notify it.
 type Result struct {
-	// Receiver names the receiver for operators, such as "webhook" or the host of a push service. It
-	// must not contain a secret.
+	// Receiver names the receiver for operators, such as "webhook" or the host of a push service.
+	// It must not contain a secret.
 	Receiver string
 	User     string
 	Target   string    // distinguishes the subscriptions of a user; may be empty
@@ -44,7 +45,7 @@ type Result struct {
 	Status   int       // the HTTP status, or 0 if there was none or it is not known
 	Error    string    // empty if the receiver has accepted the notification
 
-	Reason    string `json:",omitempty"` // the receiver's own words for a failure; Error contains them too
+	Reason    string `json:",omitempty"` // the receiver's text for a failure; also part of Error
 	IsRetried bool   `json:",omitempty"` // the node has planned another attempt
 	IsRemoved bool   `json:",omitempty"` // the node has removed the subscription
 	IsPaused  bool   `json:",omitempty"` // the device gets no requests for a while
@@ -54,8 +55,8 @@ type Result struct {
 	Keep time.Duration `json:"-"` // how long the result is kept; 0 means Retention
 }
 
-// Item returns the item for a result about a message. It replaces that of an earlier result with the
-// same User and Target.
+// Item returns the store item that records r for a message. The item replaces any earlier result
+// for that message with the same User and Target.
 func (r *Result) Item(key string, id int64) store.Item {
 	value, _ := json.Marshal(r) // A Result can always be encoded.
 	return store.Item{

@@ -68,7 +68,7 @@ func (r *Relay) AwaitRows(ctx context.Context) error {
 	}
 }
 
-// holdRows makes AwaitRows wait until the result is called.
+// holdRows makes AwaitRows wait until the returned function is called.
 func (r *Relay) holdRows() (release func()) {
 	done := make(chan struct{})
 	r.rowsDone.Store(&done)
@@ -88,8 +88,9 @@ func (t table) withdraw(ctx context.Context, scan func(pgx.Rows) error, sql stri
 }
 
 // advanceCancellations applies the cancellations that wait behind failed pushes. In a full store,
-// they would otherwise wait for the room that only they can make. A cancellation depends only on
-// the earlier rows that it cancels, so it may overtake all others once these are deleted.
+// the cancellations would otherwise wait for free space, although only they can free it. A
+// cancellation depends only on the earlier rows that it cancels, so once those rows are deleted, it
+// may overtake all other rows.
 //
 // The passes reach the same rows later, so a cancellation that fails here just stays in the table.
 func (r *Relay) advanceCancellations(ctx context.Context, s snapshot) {

@@ -39,8 +39,9 @@ func (c *Config) keepOf(at slot) time.Duration {
 	return c.Limits().Keep
 }
 
-// evictionRank makes Limits.MaxKeys remove a user's inboxes last, because a muted one is rarely
-// used.
+// evictionRank returns 1 for an inbox, and 0 for any other key. When a user exceeds Limits.MaxKeys,
+// inboxes are thus removed last. A muted inbox is rarely used, and would otherwise be removed
+// early.
 func (r *registry) evictionRank(key string) int {
 	if r.cfg.isInbox(key) {
 		return 1

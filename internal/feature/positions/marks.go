@@ -202,7 +202,8 @@ func (r *registry) saveMarks(ctx context.Context, at slot, marker position, mark
 	return r.cfg.Store.PutItems(ctx, append(r.appendItems(nil, at, marker, now), items...))
 }
 
-// freshUntil returns the Unix millisecond until which a mark must last to need no renewal.
+// freshUntil returns a time in Unix milliseconds. A mark that lasts until that time needs no
+// renewal.
 func (r *registry) freshUntil() int64 {
 	keep := r.cfg.Limits().Keep
 	return r.cfg.Now().Add(keep - keep/16).UnixMilli()

@@ -64,7 +64,8 @@ func (s *Service) SetMarks(ctx context.Context, g grant.Grant, h message.Holder,
 		return err
 	}
 	for name, m := range changed {
-		if name.kind != seenMark { // The node that has written the stored mark may have a faster clock.
+		if name.kind != seenMark {
+			// The node that has written the stored mark may have a faster clock.
 			m.version = max(s.cfg.Now().UnixMicro(), stored[name].version+1)
 			changed[name] = m
 		}

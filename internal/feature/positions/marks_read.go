@@ -36,8 +36,8 @@ type markerState struct {
 	owned     map[message.Holder]record
 	marks     Marks
 	markCount int // at least the number of all marks
-	// membership holds the items for Service.join. It is read only before a change of marks, and only
-	// from a shared store, where that saves a round trip.
+	// membership holds the items for Service.join. It is read only before a change of marks, and
+	// only from a shared store, where that saves a round trip.
 	membership []*store.Item
 }
 

@@ -95,7 +95,8 @@ func recordsOf(items []store.Item) map[message.Holder]record {
 func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.Time) []store.Item {
 	first := len(dst)
 	if user := at.holder.User; user != "" {
-		expires := now.Add(r.cfg.keepOf(slot{at.key, at.owner()})) // No device outlasts the read marker.
+		// No device outlasts the read marker.
+		expires := now.Add(r.cfg.keepOf(slot{at.key, at.owner()}))
 		dst = append(dst, store.Item{Set: userSet(user), Name: at.key, Version: now.UnixMicro(), Expires: expires.Add(checkPeriod)})
 	}
 	dst = append(dst, newItem(at, p, now.Add(r.cfg.keepOf(at))))

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/store"
 )
 
-// Cancelling a reminder is routine, so it leaves a note beside its key, and no entry in the audit log.
+// Cancelling a scheduled push is routine, so it is recorded in an item of cancellationSet, and not
+// in the audit log.
 const (
 	cancellationSet  = "schedule:cancelled" // an item has the name of its job
 	cancellationKeep = 7 * 24 * time.Hour   // counted from the time at which the push was due
@@ -27,7 +28,8 @@ type Cancellation struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// noteCancellations ignores errors, because a cancellation must also succeed in a full store.
+// noteCancellations records the cancellations of jobs. It ignores errors, because a cancellation
+// must also succeed in a full store.
 func (s *Service) noteCancellations(ctx context.Context, jobs []*job, reason string) {
 	now := s.cfg.Now()
 	reason = fmt.Sprintf("%.*s", maxReasonRunes, reason)
@@ -36,7 +38,8 @@ func (s *Service) noteCancellations(ctx context.Context, jobs []*job, reason str
 		items[i] = j.reference()
 		items[i].Set = cancellationSet
 		items[i].Expires = later(j.id.due(), now).Add(cancellationKeep)
-		items[i].Value, _ = json.Marshal(Cancellation{Due: j.Schedule.At, Time: now, Reason: reason}) // It can always be encoded.
+		// It can always be encoded.
+		items[i].Value, _ = json.Marshal(Cancellation{Due: j.Schedule.At, Time: now, Reason: reason})
 	}
 	_ = s.cfg.Items.PutItems(ctx, items)
 }

@@ -12,7 +12,8 @@ import (
 	"gopush/internal/store"
 )
 
-// EntrySet is the queue of package jobs that has the entries, and QueueName is its name.
+// EntrySet is the set that holds the entries as a queue of package jobs. QueueName is the name of
+// that queue.
 const (
 	EntrySet  = "schedule:queue"
 	QueueName = "schedules"

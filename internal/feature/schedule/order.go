@@ -11,22 +11,23 @@ import (
 	"gopush/internal/store"
 )
 
-// A reminder passes a campaign that is due before it, but the jobs of one key keep their order. So
-// a job that is ahead in the queue takes the earlier jobs of its key along. Their entries stay
-// behind, and are dropped when their turn comes. Firing a job twice is harmless, as with two
-// leaders.
+// A single scheduled push may overtake a large batch that was due earlier, but the jobs of one key
+// must keep their order. So when a job overtakes others, the earlier jobs of its key are fired with
+// it. The entries of those earlier jobs stay in the queue, and are dropped when the runner reaches
+// them. Firing a job twice is harmless, and can also happen when there are two leaders.
 
 const (
 	// fewJobs is the number of jobs that are read for each key at first, together with other keys.
 	fewJobs = 4
-	// maxSearchedJobs is the most jobs that a key may have for one of them to pass other keys.
+	// maxSearchedJobs limits the search for the earlier jobs of a key. If a key has more jobs, none
+	// of them overtakes the jobs of other keys.
 	maxSearchedJobs = 1024
 )
 
 var errManyJobs = errors.New("the key has too many scheduled pushes to search")
 
-// addOvertaken returns the firings together with the earlier jobs of their keys, in order. It
-// leaves out and keeps the firings that must wait for their turn.
+// addOvertaken returns the firings together with the earlier jobs of their keys, in order. A firing
+// that must wait for its turn is left out of the result, and its entry stays in the queue.
 func (s *Service) addOvertaken(ctx context.Context, page []*firing) (all []*firing, _ error) {
 	byKey := map[string][]*firing{}
 	for _, f := range page {

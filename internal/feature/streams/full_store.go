@@ -4,8 +4,9 @@ package streams
 // full for ever. So the stream is removed from the store directly. Such a store refuses new streams
 // and forks too, so the key cannot be used again in the meantime. Live readers get no message.
 //
-// A stream with forks must keep its data. It gets a note instead, with which it counts as expired.
-// The leader then deletes it in the usual way when the store has room.
+// A stream with forks must keep its data. Instead of removing the data, the node stores a note that
+// makes the stream count as expired. The leader then deletes the stream in the usual way when the
+// store has room.
 
 import (
 	"context"
@@ -17,7 +18,8 @@ import (
 // deletedSet holds these notes. A note stays for as long as the data of its stream.
 const deletedSet = "streams:deleted"
 
-// deletionNote has a hash as its name, because the key may belong to a user who is being erased.
+// deletionNote returns the note for a stream. The note's name is a hash, because the key may belong
+// to a user who is being erased.
 func deletionNote(key string, st *State) store.Item {
 	hash := sha256.Sum256([]byte(renewalName(key, st)))
 	return store.Item{Set: deletedSet, Name: string(hash[:16])}
@@ -46,7 +48,8 @@ func (s *Service) hasDeletionNote(ctx context.Context, key string, r *record) (b
 	return err == nil && found[0] != nil, err
 }
 
-// dropDeletionNote follows the removal of a stream that had forks. A note that stays has no effect.
+// dropDeletionNote deletes the note of a stream that had forks, after the stream has been removed.
+// It ignores errors, because a leftover note has no effect.
 func (s *Service) dropDeletionNote(ctx context.Context, key string, st *State) {
 	_ = s.cfg.Store.DeleteItems(ctx, []store.Item{deletionNote(key, st)})
 }

@@ -29,7 +29,8 @@ func (w *outageWatch) since() time.Time {
 	return w.workingSince
 }
 
-// noteProgress keeps the time that failing checks have taken from counting as an outage.
+// noteProgress records that the leader has finished a page of checks. The time spent on failing
+// checks then does not count as an outage.
 func (w *outageWatch) noteProgress(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

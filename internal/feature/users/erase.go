@@ -60,8 +60,8 @@ func (s *Service) WasErased(user string, after time.Time) bool {
 	return t.IsErasure && after.Unix() < t.Cutoff
 }
 
-// ErasedAt returns when user was last erased. It returns the zero time if the user was never erased,
-// or if the revocation has ended. It does no I/O.
+// ErasedAt returns when user was last erased. It returns the zero time if the user was never
+// erased, or if the revocation has ended. It does no I/O.
 func (s *Service) ErasedAt(user string) time.Time {
 	if t, _ := s.revocations.get(user); t.lastErasure() != 0 {
 		return time.UnixMilli(t.lastErasure())

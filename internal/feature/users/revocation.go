@@ -31,7 +31,8 @@ type terms struct {
 	// user's previous revocation.
 	Made      int64 `json:"made,omitempty"`
 	IsErasure bool  `json:"erasure,omitempty"`
-	// EarlierErasure is the value of Made of the user's latest erasure before this revocation, or 0.
+	// EarlierErasure is the value of Made of the user's latest erasure before this revocation, or
+	// 0.
 	EarlierErasure int64 `json:"earlier_erasure,omitempty"`
 
 	// hasReturned means that this node knows of a valid credential that the user has sent since.

@@ -31,7 +31,8 @@ func (s *Service) SkipReplaced(ctx context.Context, key string, found []message.
 			holes = append(holes, hole{floor, &found[i]})
 		}
 	}
-	// In one hole, the replacements that the store knows can alternate with those in items.
+	// One hole can contain both replacements that the store has recorded and replacements that are
+	// recorded in items, in any order.
 	for len(holes) > 0 {
 		skipped, err := s.cfg.Store.SkipReplaced(ctx, key, missingIDs(holes))
 		if err != nil {
@@ -68,7 +69,8 @@ func (s *Service) IsReplaced(ctx context.Context, key string, id int64) (bool, e
 	if err := s.SkipReplaced(ctx, key, next, id-1); err != nil || next[0].Prev < id {
 		return err == nil, err
 	}
-	// The store may have forgotten the run, and still know the series.
+	// The store may have forgotten the range of replaced IDs (store.Run), but may still find the
+	// current version by this ID.
 	current, err := s.read(ctx, key, id)
 	return current != nil && current.ID != id, err
 }

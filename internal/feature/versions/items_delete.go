@@ -68,8 +68,9 @@ func (s *Service) deleteByItems(ctx context.Context, key string, ids []int64) (d
 	return deleted + removed, err
 }
 
-// deleteAdopted deletes the current versions to which the tombstones among w.jobs lead. The indexes
-// do not list such a version if the store has adopted its series.
+// deleteAdopted follows the tombstones in w.jobs to the current versions of their messages, and
+// deletes these versions. The indexes do not list such a version if the store has adopted its
+// series; see store.Versions.
 func (w *settlement) deleteAdopted(ctx context.Context) (int, error) {
 	ids := make([]int64, len(w.jobs))
 	err := parallel.Each(len(ids), maxParallel, func(i int) error {

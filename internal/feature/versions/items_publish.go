@@ -37,7 +37,7 @@ func (s *Service) enterOlder(ctx context.Context, versions []*message.Message) e
 	})
 }
 
-// readSeries returns the message that the store takes for the current version of m, or nil.
+// readSeries returns the current version of m according to the store, or nil. It ignores the items.
 func (s *Service) readSeries(ctx context.Context, m *message.Message) (*message.Message, error) {
 	if name := m.Name(); name != "" {
 		return s.cfg.Store.CurrentVersion(ctx, m.Key, store.VersionQuery{Name: name})
@@ -45,7 +45,7 @@ func (s *Service) readSeries(ctx context.Context, m *message.Message) (*message.
 	return s.read(ctx, m.Key, m.FirstID())
 }
 
-// enter writes the items of a stored message, which may have none.
+// enter writes the items of a stored message that may not have items yet.
 func (s *Service) enter(ctx context.Context, m *message.Message) error {
 	r := recordOf(m)
 	// Current must not find the record without the index entry, and a batch is not atomic.

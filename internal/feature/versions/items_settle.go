@@ -104,8 +104,9 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 	return removed, w.cfg.Store.DeleteItems(ctx, p.obsolete)
 }
 
-// keepAdopted takes the newest version that the store itself has replaced out of x, so that its
-// index entry stays. Only that entry leads from the older tombstones to the current version.
+// keepAdopted removes from x the newest version that the store itself has replaced, so that the
+// index entry of this version is not deleted. Readers need that entry to get from the older
+// tombstones to the current version.
 func (w *settlement) keepAdopted(ctx context.Context, x *index, stored map[int64]record) error {
 	for i, id := range slices.Backward(x.ids) {
 		if stored[id].series == x.series {
@@ -210,6 +211,6 @@ func (w *settlement) saveRecords(ctx context.Context, p *plan) error {
 		}
 		items = append(items, r.item(w.key))
 	}
-	// A full store must not keep the old text.
+	// Use the reserve, so that the old version can be removed even if the store is full.
 	return w.cfg.Store.PutItems(store.WithReserve(ctx), items)
 }

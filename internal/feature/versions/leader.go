@@ -20,7 +20,7 @@ const (
 	pageJobs  = 256
 )
 
-// Serve makes the runner do the jobs that pushes have left.
+// Serve adds a queue to the runner for the jobs that pushes have left unfinished.
 func (s *Service) Serve(runner *jobs.Runner) {
 	w := &worker{service: s}
 	runner.Add(jobs.Queue{
@@ -38,7 +38,8 @@ type worker struct {
 	isVisited map[string]bool // by name
 }
 
-// handlePage keeps the jobs up to maxJobAge, because settling deletes those that it has finished.
+// handlePage settles the jobs of a page. It tells the runner to keep the jobs that are younger than
+// maxJobAge, because settleJobs itself deletes the jobs that it finishes.
 func (w *worker) handlePage(ctx context.Context, p *jobs.Page) error {
 	w.mu.Lock()
 	if time.Since(w.began) > recentAge {
@@ -66,7 +67,8 @@ func (w *worker) handlePage(ctx context.Context, p *jobs.Page) error {
 	return nil
 }
 
-// DoJobs removes now the versions that messages from the given ID on have replaced.
+// DoJobs immediately settles the jobs of all messages with the given ID or a higher ID. That
+// removes the versions that these messages have replaced.
 func (s *Service) DoJobs(ctx context.Context, id int64) error {
 	items, err := s.cfg.Store.ListItems(ctx, jobSet, encodeID(id), "", 0)
 	for page := range slices.Chunk(items, pageJobs) {

@@ -2,8 +2,9 @@ package lineage
 
 import "time"
 
-// Whenever a key has got pruneInterval more rows, a replacement examines up to pruneRows runs and
-// as many series. So outdated rows leave faster than new ones arrive, and no commit takes long.
+// Each time pruneInterval rows have been added to a key, a replacement examines up to pruneRows
+// runs and as many series. So outdated rows are removed faster than new rows are added, and no
+// commit takes long.
 const (
 	pruneInterval = 32
 	pruneRows     = 3 * pruneInterval

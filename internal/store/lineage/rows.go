@@ -20,7 +20,8 @@ type state struct {
 	adopted int64 // see store.Lineage
 	expires int64 // no version expires after this time, in Unix milliseconds
 	added   int64 // the number of series and runs that were added since the last pruning
-	// The next pruning continues at the rows whose names, after the prefix, begin with these numbers.
+	// The next pruning continues at the rows whose names, after the prefix, begin with these
+	// numbers.
 	runCursor, seriesCursor int64
 }
 

@@ -68,7 +68,7 @@ type Store struct {
 	table            table
 	sweepPosition    int64                   // number of the record that was swept last
 	highestRemovedID int64                   // highest last ID of all removed records
-	bytes            int64                   // the size of all messages, and of all rows in lineages
+	bytes            int64                   // the size of all messages and all rows in lineages
 	lineages         map[string][]lineageRow // by key; only keys with versions have an entry
 	idemKeys         idemKeys
 	items            itemTable

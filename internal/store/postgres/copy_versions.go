@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// Each row has the number of its key from 1, and either the IDs of a series or a run.
+	// Each row has the position of its key, counted from 1, and either the IDs of a series or a
+	// run.
 	exportLineagesSQL = `SELECT k.n, l.adopted, x.mids, x.before, x.last
 		FROM unnest($1::bigint[]) WITH ORDINALITY k(id, n) JOIN gopush.lineages l ON l.key_id = k.id, LATERAL (
 			SELECT ARRAY(SELECT mid FROM gopush.series_chunks c, unnest(c.mids) mid

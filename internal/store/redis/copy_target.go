@@ -68,7 +68,7 @@ func (t *target) SetBounds(ctx context.Context, b store.Bounds) error {
 	if err := t.store.SetIDLimit(ctx, "", b.IDLimit); err != nil {
 		return err
 	}
-	// The losses of the target's earlier data do not concern the copy.
+	// Losses that were recorded for the target's earlier data do not apply to the copied data.
 	term := t.keyspace.termName()
 	if _, err := t.redis.write(ctx, term, t.redis.B().Del().Key(term).Build()); err != nil {
 		return err

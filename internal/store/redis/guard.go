@@ -72,8 +72,9 @@ func (g *guard) start(ctx context.Context) {
 	}
 }
 
-// enterStoredTerm replaces start for the source of a copy, and writes nothing. It fails if Redis
-// may have lost data that no node has recorded, because the copy would hide that loss from clients.
+// enterStoredTerm is called instead of start when the store is the source of a copy. It writes
+// nothing. It fails if Redis may have lost data that no node has recorded, because the copy would
+// hide that loss from clients.
 func (g *guard) enterStoredTerm(ctx context.Context) error {
 	stored, err := g.readTerm(ctx)
 	if err != nil {
@@ -169,7 +170,8 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 	if g.redis.pool.isCluster() {
 		return missing, nil
 	}
-	// A server that was emptied has no outdated records, and its new format entry dates the loss.
+	// A server that has lost all its data has no outdated records. Its new format entry already
+	// records the time of the loss.
 	if missing > 0 || !g.hasAccepted(shards[0].server) {
 		if err := g.readFormat(ctx); err != nil && !isReply(err) {
 			return 0, err

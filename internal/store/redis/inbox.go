@@ -100,7 +100,8 @@ func (s *itemStore) ReadMarks(ctx context.Context, queries []store.MarkQuery) []
 		}
 	}
 	var replies []reply
-	// Only one server keeps the order of a pipeline.
+	// The marks must be read before the positions. A pipeline keeps its order only within one
+	// server, so several servers need two round trips.
 	if s.redis.pool.isCluster() || s.redis.isSharded.Load() {
 		replies = s.redis.runBatch(ctx, calls[:n])
 		calls = calls[n:]

@@ -27,8 +27,8 @@ type masterState struct {
 
 	replicas int // number of replicas that are online and up to date
 
-	// promotion is a prefix of master_replid2, which changes when a replica becomes a master. A master
-	// that has loaded a snapshot may also have one. It is empty otherwise.
+	// promotion is a prefix of master_replid2, which changes when a replica becomes a master. A
+	// master that has loaded a snapshot may also have one. It is empty otherwise.
 	promotion         string
 	isReplica         bool
 	hasAppendOnlyFile bool    // set only by the inspections of the guard
@@ -36,8 +36,8 @@ type masterState struct {
 	replicaOffsets    []int64 // how much of that stream each replica has acknowledged
 }
 
-// id identifies the period for which one process has been a master. It does not go back in time
-// within that period.
+// id identifies the period for which one process has been a master. The server's data cannot revert
+// to an earlier state within that period.
 func (m *masterState) id() string { return m.runID + "/" + m.promotion }
 
 // countReplicasAt returns how many replicas have acknowledged the given offset.

@@ -112,7 +112,7 @@ func parseInspection(result rueidis.RedisResult) (server *masterState, checkpoin
 	return server, checkpoint, t.err
 }
 
-// servers returns the IDs of the servers that tell theirs.
+// servers returns the IDs of the servers in the survey. It skips servers that report no ID.
 func (v survey) servers() (ids serverIDs) {
 	for _, s := range v {
 		if s.server.runID != "" {

@@ -117,7 +117,7 @@ type serverIDs []string
 
 func (ids serverIDs) String() string { return strings.Join(ids, " ") }
 
-// has reports whether the set contains the server m, or m does not tell its ID.
+// has reports whether the set contains the server m. It also returns true if m reports no ID.
 func (ids serverIDs) has(m *masterState) bool {
 	if m.runID == "" || slices.Contains(ids, m.id()) {
 		return true

@@ -94,8 +94,8 @@ func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) b
 	return !slices.ContainsFunc(stored.servers, isGone)
 }
 
-// isMeantToKeepWrites reports whether the restart or failover that has led to m normally loses
-// nothing.
+// isMeantToKeepWrites reports whether Redis is configured so that it normally loses no writes in
+// the kind of restart or failover that has made m a master.
 func (g *guard) isMeantToKeepWrites(m *masterState) bool {
 	if m.promotion != "" {
 		return g.redis.waitsForReplicas()
@@ -131,7 +131,8 @@ func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	if len(masters.servers()) == 0 {
 		return nil
 	}
-	// While no master changes, the checkpoints of this node cover the writes of nodes that have left.
+	// While no master changes, the checkpoints of this node cover the writes of nodes that have
+	// left.
 	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.redis.term.Load().servers)
 	name := g.keyspace.prefix + "witnesses{" + g.keyspace.limitsName() + "}"
 	// After an error, no server counts as confirmed.

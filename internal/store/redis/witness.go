@@ -18,14 +18,14 @@ import (
 var checkpointScript = newScript("allow-oom", false, []string{"checkpoint"})
 
 const (
-	// checkpointTTL is how long the checkpoints of a node outlive it. After a longer outage of Redis,
-	// the nodes assume a loss.
+	// checkpointTTL is how long the checkpoints of a node outlive it. After a longer outage of
+	// Redis, the nodes assume a loss.
 	checkpointTTL = 7 * 24 * time.Hour
 	// checkedAppends is the number of recent appends that a node looks for on a changed server. The
 	// latest would be enough, but replies do not always arrive in the order of execution.
 	checkedAppends = 256
-	// appendOverlap is the age, relative to a checkpoint, from which an append is certain to have
-	// preceded that checkpoint.
+	// appendOverlap is a safety margin. An append that is dated at least this long before a
+	// checkpoint is certain to have been executed before that checkpoint.
 	appendOverlap = int64(time.Minute / message.IDTick)
 )
 
@@ -56,8 +56,8 @@ type witness struct {
 type checkpoint struct {
 	sent    int64 // the last value that the node has tried to write
 	durable int64 // the last value that is as safe as an acknowledged message
-	// With Config.WaitReplicas, a value is pending until the replicas have reached its offset in the
-	// replication stream.
+	// With Config.WaitReplicas, a value is pending until the replicas have reached its offset in
+	// the replication stream.
 	pending, pendingOffset int64
 }
 

@@ -14,7 +14,8 @@ func CheckServiceAccess(configFile string, files []string) (warnings []string) {
 	configFile, _ = filepath.Abs(configFile) // After an error, the name does not match.
 	root, isService := strings.CutSuffix(configFile, "/etc/gopush/gopush.toml")
 	var config syscall.Stat_t
-	// The service reads its configuration through the group. Other setups, such as containers, do not.
+	// The service reads its configuration as a member of the file's group. Other setups, such as
+	// containers, do not use that group.
 	if !isService || syscall.Stat(configFile, &config) != nil || config.Mode&0o044 != 0o040 {
 		return nil
 	}

@@ -80,7 +80,8 @@ func (p *Plan) StartService(ctx context.Context) error {
 // serviceLog returns the end of the service's log since the given time, or "" if it is unavailable.
 // systemctl reports only that the node has failed, and the log has the reason.
 func serviceLog(ctx context.Context, since time.Time) string {
-	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run() // At worst, the last lines are missing.
+	// At worst, the last lines are missing.
+	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run()
 	lines, err := exec.CommandContext(ctx, "journalctl", "--unit=gopush", fmt.Sprintf("--since=@%d", since.Unix()),
 		"--lines=20", "--output=cat", "--no-pager", "--quiet").Output()
 	if err != nil || len(lines) == 0 {

@@ -10,8 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// deletion says that a message may have been deleted. The ID 0 stands for the messages before the
-// oldest one that the key still has, and store.UnknownVersion for all that it no longer has.
+// deletion says that a message may have been deleted. The ID 0 stands for all messages before the
+// key's oldest stored message. The ID store.UnknownVersion stands for every message of the key that
+// is no longer stored.
 type deletion struct {
 	Key string
 	ID  int64
@@ -134,9 +135,9 @@ func (r *round) withdrawTexts(ctx context.Context, ids []int64) error {
 	return r.apply(ctx, &w)
 }
 
-// findLaterVersion returns the message that has replaced the text of e, or nil. It also returns nil
-// if all readers have got e, and if the key cannot be read, which must not keep the old text in the
-// store.
+// findLaterVersion returns the current version of the message of e, or nil if e already has the
+// text of that version. It also returns nil if all readers have received e, or if the key cannot be
+// read. A failed read must not keep the old text in the store.
 func (r *round) findLaterVersion(ctx context.Context, e event) *message.Message {
 	if r.cfg.Current == nil || e.id <= r.readers.done {
 		return nil

@@ -49,7 +49,7 @@ func (e event) dropText() {
 	}
 }
 
-// textID returns the ID of the stored message whose text e has.
+// textID returns the ID of the stored message whose text is contained in e.
 func (e event) textID() int64 { return cmp.Or(e.messageID("version"), e.messageID("message")) }
 
 // setText makes e describe m, which is a later version of its message. Call dropText first.

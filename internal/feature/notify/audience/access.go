@@ -16,11 +16,12 @@ import (
 // Grant returns a grant for one notification. The error wraps message.ErrToken if the client
 // of c has lost its access to key. After any other error, the call must be repeated.
 //
-// It also reports whether the client may see payloads. The client may not if its access depends on
-// a credential that names the key, and that credential has lapsed. Such JWTs usually last only
-// minutes, so the subscription must outlive them. But only the backend knows whether it would issue
-// a new one. Unless the subscribe hook decides for the key, the notification is then sent without
-// the payload. A phone has no credential for the key, and is treated as if that had lapsed.
+// It also reports whether the client may see payloads. The client may not see them if its access
+// depends on a credential that names the key, and that credential has lapsed. Such JWTs usually
+// last only minutes, so the subscription must outlive them. But only the backend knows whether it
+// would issue a new one. Unless the subscribe hook decides for the key, the notification is then
+// sent without the payload. A phone has no credential for the key, and is treated like a client
+// whose credential has lapsed.
 func (a *Audience) Grant(ctx context.Context, key string, c *devices.Credential, isPhone bool) (g grant.Grant, maySeePayload bool, err error) {
 	issuer := a.cfg.Authority
 	bearer := &message.Bearer{Identity: message.Identity{User: c.User, IssuedAt: c.IssuedAt}, Meta: c.Meta}

@@ -1,14 +1,20 @@
-// Package audience decides whom a key wakes. No other package has rules for that.
+// Package audience decides which users are woken by the messages of a key. To wake a user means to
+// notify the user's devices, or the backend, of a message that the user has not acknowledged in
+// time. All rules for choosing these users are in this package.
 //
-// The members of a key are the users who have a position in it, those who have a browser's subscription
-// for it, and those for whom it is reserved if they have a phone. A member is not woken while banned, or
-// for a message that the member has acknowledged, seen, marked or muted.
+// Only the members of a key are woken. A user is a member if the user has a position in the key, or
+// if one of the user's browsers has a Web Push subscription for the key. A user who has a phone is
+// also a member of the keys that are reserved for that user. The owner of a personal inbox is
+// always a member.
 //
-// The owner of a personal inbox is always a member. In any inbox, only the read marker acknowledges.
+// A banned member is not woken. Nor is a member woken for a message that the member has
+// acknowledged, seen, marked or muted. In an inbox, a message counts as acknowledged only when the
+// user's read marker has reached it, and not when a device has received it.
 //
-// Package wake asks for the members when a deadline is due (members.go). Package send asks again before
-// each request whether the device may still be notified (recheck.go and access.go). The methods take
-// whole pages, and limit the time of each call of the store themselves.
+// Package wake asks for the members of a key when the deadline of a message is due (members.go).
+// Before each request to a push service, package send asks whether the device may still be notified
+// (recheck.go and access.go). The methods handle many keys or devices in one call, and set their
+// own timeout for each call of the store.
 package audience
 
 import (
@@ -39,7 +45,7 @@ type Config struct {
 	Timeout time.Duration // for one step
 }
 
-// An Audience answers for all keys. It has no state, and is safe for concurrent use.
+// An Audience finds the users to wake for any key. It has no state, and is safe for concurrent use.
 type Audience struct{ cfg Config }
 
 // New returns an Audience.
@@ -59,7 +65,8 @@ func (a *Audience) Sync(ctx context.Context) error {
 	return nil
 }
 
-// IsBanned reports whether no key wakes user, because the user has not returned after a revocation.
+// IsBanned reports whether the tokens of user were revoked, and the user has not signed in since.
+// Such a user is not woken for any key.
 func (a *Audience) IsBanned(ctx context.Context, user string) (bool, error) {
 	banned, err := a.cfg.Users.Banned(ctx, []string{user})
 	return len(banned) > 0, err
@@ -69,7 +76,8 @@ func (a *Audience) IsBanned(ctx context.Context, user string) (bool, error) {
 func (a *Audience) Acknowledged(ctx context.Context, owners []positions.Owner) ([]int64, error) {
 	syncCtx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
-	_ = a.cfg.Positions.Sync(syncCtx) // If the store is full, the stored positions are still useful.
+	// If the store is full, the stored positions are still useful.
+	_ = a.cfg.Positions.Sync(syncCtx)
 	return a.cfg.Positions.HighestOf(ctx, owners)
 }
 

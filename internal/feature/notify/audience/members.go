@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// PageSize is the most positions, and the most subscriptions, that are read at once for one key.
+// PageSize is the maximum number of positions that are read at once for one key. The same limit
+// applies to subscriptions.
 const PageSize = 2000
 
 // A Page has members of one key. The user "" stands for all clients without a user.
@@ -19,13 +20,14 @@ type Page struct {
 	Members map[string]int64
 	Owners  []string // the users for whom the key is reserved, who need not be members
 	Banned  []string // those of the members and owners who must not be woken
-	// Phones has the phones of those users who are members only because of them, and possibly more.
+	// Phones holds the phones of the users who are members only because they have a phone. It may
+	// also hold the phones of other users.
 	Phones map[string][]*devices.Device
 
 	HasBrowsers          bool // the key has subscriptions
 	HasAnonymousBrowsers bool // some of them have no user
-	// IsPartial means that the key has further members. Of the pages of Walk, only the last one is not
-	// partial, and only that one has the user "".
+	// IsPartial means that the key has further members. Walk sets it in every page except the last.
+	// Only the last page can contain the user "".
 	IsPartial bool
 }
 
@@ -82,7 +84,8 @@ func (a *Audience) List(ctx context.Context, queries []Query) ([]Page, error) {
 	return pages, a.complete(ctx, keys, pages)
 }
 
-// complete adds the owners who are members to the pages that are not partial, and sets Page.Banned.
+// complete sets Page.Banned in all pages. In each page that is not partial, it first adds the key's
+// owners who are members.
 func (a *Audience) complete(ctx context.Context, keys []string, pages []Page) error {
 	if err := a.addOwners(ctx, keys, pages); err != nil {
 		return err
@@ -141,8 +144,8 @@ func (a *Audience) addOwners(ctx context.Context, keys []string, pages []Page) e
 	return err
 }
 
-// Find returns a page that has those of the users who are members of key. It does not look for
-// anonymous browsers, but assumes them if the user "" is asked for.
+// Find returns a page with the given users who are members of key. It does not look for browsers
+// without a user, but assumes that some exist if the users include "".
 func (a *Audience) Find(ctx context.Context, key string, users []string) (Page, error) {
 	p := a.newPage(key)
 	named := slices.DeleteFunc(slices.Clone(users), func(user string) bool { return user == "" })

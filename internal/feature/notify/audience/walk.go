@@ -14,7 +14,8 @@ type walk struct {
 	*Audience
 	key   string
 	visit func(Page) error
-	// last collects the owners and the user "", about whom every page may have facts.
+	// last is the final page. It collects the owners and the user "", because any earlier page may
+	// add facts about these users.
 	last     Page
 	previous string // the user of the latest subscription
 }

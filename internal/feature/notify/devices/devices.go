@@ -1,7 +1,8 @@
 // Package devices keeps the browsers and phones that can be notified, and has their routes.
 //
-// A browser's subscription belongs to one key. A phone, which may also be a browser, serves all keys of
-// its user. It stays when the user leaves a key, so the package also records removals from keys.
+// A browser's subscription belongs to one key. A phone, which may also be a browser, serves all
+// keys of its user. It stays when the user leaves a key, so the package also records removals from
+// keys.
 package devices
 
 import (

@@ -49,8 +49,8 @@ func (m Membership) LastRemoval() int64 { return max(m.Removed, m.RemovedWithAll
 // are missing from the configuration, because their phones and jobs remain.
 func (s *Service) tracksMembers() bool { return s.IsOn() || s.hadPhones.Load() }
 
-// DetectPhones finds out whether the store has a phone. Call it when the node starts. It waits until
-// the store answers.
+// DetectPhones finds out whether the store has a phone. Call it when the node starts. It waits
+// until the store answers.
 func (s *Service) DetectPhones(ctx context.Context) {
 	for ; !s.tracksMembers() && ctx.Err() == nil; sleep.For(ctx, time.Second) {
 		readCtx, cancel := s.withStoreTimeout(ctx)
@@ -108,7 +108,7 @@ func (s *Service) endMembership(ctx context.Context, key, user string) error {
 }
 
 // MembershipNames returns the items that Join needs, so that a caller can read them together with
-// other data. There are none if Join has nothing to do.
+// other data. It returns no names if Join has nothing to do.
 func (s *Service) MembershipNames(key, user string) (set string, names []string) {
 	if !s.tracksMembers() || user == "" {
 		return "", nil
@@ -125,7 +125,7 @@ func (s *Service) Join(ctx context.Context, g grant.Grant, user string, items ..
 	if !s.tracksMembers() || user == "" {
 		return nil
 	}
-	// The grant is checked after the read, so it cannot undo a removal that is newer than itself.
+	// The grant is checked after the read, so that an old grant cannot undo a newer removal.
 	m, err := grant.Use(g, grant.Subscribe, func(key string) (Membership, error) {
 		if len(items) > 0 {
 			return decodeMembership(items), nil

@@ -79,8 +79,8 @@ func (s *Service) importPhone(ctx context.Context, p *Device) (bool, error) {
 	return rival == nil && err == nil, err
 }
 
-// RemoveGone removes a device that its service no longer knows, and reports whether it has done so. It
-// keeps a phone that has been registered since.
+// RemoveGone removes a device that its service no longer knows, and reports whether it has done so.
+// It keeps a phone that has been registered since.
 func (s *Service) RemoveGone(ctx context.Context, sub *Device, a provider.Answer) (bool, error) {
 	ctx, cancel := s.withStoreTimeout(ctx)
 	defer cancel()

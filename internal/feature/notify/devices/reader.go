@@ -8,8 +8,8 @@ import (
 	"gopush/internal/store"
 )
 
-// A Reader reads the devices for a page of wake-ups or notifications in a few round trips. It limits the
-// time of each call of the store itself.
+// A Reader reads the devices for a page of wake-ups or notifications in a few round trips. It
+// limits the time of each call of the store itself.
 type Reader struct {
 	registry
 	hasWebPush bool

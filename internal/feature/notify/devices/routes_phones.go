@@ -31,7 +31,8 @@ func (s *Service) PhoneRoutes(identify Identifier) []web.Route {
 type phoneRequest struct {
 	webpush.Subscription
 	App, Token, Secret string
-	// SignedIn is a backend's word that the user has just signed in. A client's value is ignored.
+	// SignedIn is set by a backend to confirm that the user has just signed in. The field is
+	// ignored in the request of a client.
 	SignedIn bool `json:"signed_in"`
 }
 

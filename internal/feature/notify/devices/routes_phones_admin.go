@@ -89,7 +89,8 @@ func (s *Service) serveAddPhone(r *http.Request, user string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A sign-out everywhere and a ban are the same request, so a routine registration ends neither.
+	// A backend sends the same request to ban a user and to sign a user out everywhere. A routine
+	// registration must not lift a ban, so notifications resume only if SignedIn is set.
 	if body.SignedIn {
 		return answer, s.cfg.Users.SignIn(r.Context(), user, p.Credential.IssuedAt)
 	}

@@ -17,7 +17,7 @@ const issueRetryWait = 5 * time.Second
 
 // A bearer keeps the token that all requests of an app share, and renews it.
 type bearer struct {
-	// issue returns a new token, and how long it is valid. It limits its own time.
+	// issue returns a new token, and how long it is valid. It must set its own timeout.
 	issue func(context.Context) (string, time.Duration, error)
 	// minInterval is the shortest time between two renewals that are caused by rejections.
 	minInterval time.Duration
@@ -66,7 +66,8 @@ func (b *bearer) renewIfDue(ctx context.Context) <-chan struct{} {
 	}
 	if b.renewal == nil && !now.Before(b.renewAt) {
 		b.renewal = make(chan struct{})
-		go b.renew(context.WithoutCancel(ctx), now) // One caller's cancellation must not fail the others.
+		// One caller's cancellation must not fail the others.
+		go b.renew(context.WithoutCancel(ctx), now)
 	}
 	if now.Before(b.expires) {
 		return nil

@@ -19,7 +19,8 @@ const (
 	maxPayloadBytes = 4096
 	// shortTitleBytes is what remains of a long title if the body needs the room.
 	shortTitleBytes = 256
-	// shortBodyBytes is what remains of the body after a service has called a notification too big.
+	// shortBodyBytes is the length to which the body is cut after a push service has refused a
+	// notification as too big.
 	shortBodyBytes = 256
 	// maxLinkBytes is the length of the longest link that a notification carries.
 	maxLinkBytes = 1024
@@ -50,8 +51,8 @@ func (cfg *Config) newContent(n *Notification) *content {
 	c := &content{badge: n.Badge}
 	m := n.Message
 	if m == nil {
-		// Apple keeps only one notification for an offline phone. A badge gets no lifetime, so that it
-		// cannot displace an alert.
+		// Apple keeps only one notification for an offline phone. A badge gets no lifetime, so that
+		// it cannot displace an alert.
 		return c
 	}
 	c.ttl = min(n.TTL, maxTTL)

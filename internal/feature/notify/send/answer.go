@@ -21,8 +21,8 @@ const (
 	// The wait after a failure doubles from minBackoff to maxBackoff.
 	minBackoff = time.Second
 	maxBackoff = 5 * time.Minute
-	// restAfterFailure is the jobs.Result.Rest after a failure. A push service that is down therefore
-	// gets at most maxJobs requests a second from each lane, however many jobs are due.
+	// restAfterFailure is the jobs.Result.Rest after a failure. A push service that is down
+	// therefore gets at most maxJobs requests a second from each lane, however many jobs are due.
 	restAfterFailure = time.Second
 	// maxRefused is how many of a job's messages the service may refuse before the job ends.
 	maxRefused = 4
@@ -59,7 +59,8 @@ func (a *attempt) handleAnswer(ctx context.Context, answer provider.Answer) {
 		a.IsShort = false
 		a.retryIn(0)
 	case answer.Outcome == provider.Refused:
-		a.isDropped = true // If the job counted as done, it would cancel older jobs that it has overtaken.
+		// If the job counted as done, it would cancel older jobs that it has overtaken.
+		a.isDropped = true
 	default:
 		a.addTicket(answer)
 		a.notes = append(a.notes, a.progressItem(true))
@@ -71,7 +72,8 @@ func (a *attempt) handleUnsent(ctx context.Context, cause error) {
 	switch {
 	case errors.Is(cause, audience.ErrUnsubscribed):
 		a.drop(unsubscribed, nil)
-	case errors.Is(cause, message.ErrToken) && a.Device.IsPhone(): // The phone still serves other keys.
+	case errors.Is(cause, message.ErrToken) && a.Device.IsPhone():
+		// The phone still serves other keys.
 		a.drop(forbidden, fmt.Errorf("the user has no access to the key: %w", cause))
 	case errors.Is(cause, message.ErrToken):
 		a.queue.noteError(ctx, a.queue.cfg.Devices.Remove(ctx, a.device))
@@ -135,8 +137,8 @@ func (a *attempt) awaitPause(until time.Time) {
 	a.lookAgainWithin(time.Until(until))
 }
 
-// lookAgainWithin plans the next attempt for a paused phone. That comes before the end of a long pause,
-// because a test or a change of the app's settings can end the pause early.
+// lookAgainWithin plans the next attempt for a paused phone. The attempt is due before the end of a
+// long pause, because a test or a change of the app's settings can end the pause early.
 func (a *attempt) lookAgainWithin(pause time.Duration) {
 	wait := min(a.backoff(), max(pause, minBackoff))
 	a.Failures++
@@ -148,8 +150,8 @@ func (a *attempt) addResult(answer provider.Answer) {
 	a.notes = a.queue.appendResult(a.notes, &a.delivery, answer, false)
 }
 
-// appendResult appends the item that records an answer, and charges it to the owner of the device. If
-// there is no room for that owner, it appends nothing.
+// appendResult appends the item that records an answer, and charges it to the owner of the device.
+// If that owner's quota is used up, it appends nothing.
 func (s *Service) appendResult(items []store.Item, d *delivery, answer provider.Answer, isRemoved bool) []store.Item {
 	payer := d.device.Credential.Payer()
 	if d.IsBadge || s.cfg.Quota.Check(payer, quota.WebPush) != nil {

@@ -101,8 +101,8 @@ func (a *attempt) prepare(ctx context.Context, position int64) (n *provider.Noti
 	return n, nil
 }
 
-// maxAppPayload is the largest payload of which an app gets a part. A notification keeps its payload in
-// memory until the service has answered.
+// maxAppPayload is the largest payload of which an app gets a part. A notification keeps its
+// payload in memory until the service has answered.
 const maxAppPayload = 1 << 20
 
 func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider.Notification, error) {

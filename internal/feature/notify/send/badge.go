@@ -14,10 +14,12 @@ import (
 )
 
 const (
-	// maxWaitingReaders limits the users whose badges wait to be queued. Further updates are dropped.
-	// So are those that wait during a crash, and the next notification corrects the badge.
+	// maxWaitingReaders limits the users whose badges wait to be queued. Further updates are
+	// dropped, and a crash loses the waiting updates. In both cases, the next notification corrects
+	// the badge.
 	maxWaitingReaders = 16_384
-	// badgeDelay lets the update for a later read replace that for an earlier one.
+	// badgeDelay delays the update of a badge. If the user reads another message in that time, the
+	// new update replaces the waiting update.
 	badgeDelay = time.Second
 	// badgeKeep is how long an update of a badge is retried.
 	badgeKeep = 24 * time.Hour
@@ -83,8 +85,8 @@ func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
 	return s.enqueueOrders(ctx, orders)
 }
 
-// readBadge returns the number of unread messages in the personal keys of the phone's user, or nil if
-// the phone gets no badge.
+// readBadge returns the number of unread messages in the personal keys of the phone's user, or nil
+// if the phone gets no badge.
 func (a *attempt) readBadge(ctx context.Context) (total *int, _ error) {
 	if !hasBadge(a.queue.app()) {
 		return nil, nil
@@ -113,7 +115,8 @@ func (a *attempt) readBadge(ctx context.Context) (total *int, _ error) {
 	return total, nil
 }
 
-// countUnread counts the unread messages of key, or returns nil if the phone may not show their content.
+// countUnread counts the unread messages of key, or returns nil if the phone may not show their
+// content.
 func (a *attempt) countUnread(ctx context.Context, key string) (*int, error) {
 	verdict, err := a.recheck(ctx, audience.NewTarget(key, a.device))
 	if err != nil || verdict.Err != nil {

@@ -34,7 +34,8 @@ func (s *Service) EraseUser(ctx context.Context, user string) error {
 	sets = append(sets, ticketSets...)
 	waitCtx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
-	_ = s.cfg.Jobs.AwaitPages(waitCtx, sets...) // A push service that hangs must not fail the erasure.
+	// A push service that hangs must not fail the erasure.
+	_ = s.cfg.Jobs.AwaitPages(waitCtx, sets...)
 	owner, end := devices.UserID(user), time.Now().Add(eraseTime)
 	err := parallel.Each(len(sets), len(sets), func(i int) error {
 		count, err := s.deleteContaining(ctx, sets[i], []byte(`"subscription":"`+owner), end)

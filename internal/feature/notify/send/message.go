@@ -20,8 +20,8 @@ const (
 )
 
 // findMessage returns the current version of the oldest message of the job that still concerns the
-// device's owner, who has acknowledged the given position. If there is none, it looks among the messages
-// of the jobs that this one has replaced. It returns nil if nothing is left to show.
+// device's owner, who has acknowledged the given position. If there is none, it looks among the
+// messages of the jobs that this one has replaced. It returns nil if nothing is left to show.
 func (a *attempt) findMessage(ctx context.Context, g grant.Grant, position int64) (*message.Message, error) {
 	m, err := grant.Use(g, grant.Subscribe, func(string) (*message.Message, error) {
 		for _, ids := range a.spans() {
@@ -102,8 +102,9 @@ func (s *search) visitHole(ctx context.Context, id int64) {
 	}
 }
 
-// visitEdits considers the later edits of the span's messages, because a hole reveals only the last of
-// the IDs that it had. Unlike a replacement, an edit has no deadline of its own.
+// visitEdits looks for edits of the span's messages among the messages after the span. visitHole
+// cannot find them all, because only the last ID of several consecutive missing messages is known.
+// Unlike a replacement, an edit has no deadline of its own.
 func (s *search) visitEdits(ctx context.Context) {
 	for visited, count := s.ids.Last, 0; count < maxLaterMessages && !s.isOver(); {
 		page := s.readPage(ctx, visited, math.MaxInt64)
@@ -119,7 +120,8 @@ func (s *search) visitEdits(ctx context.Context) {
 	}
 }
 
-// considerNeighbour considers a message other than the first, if it would have woken the user itself.
+// considerNeighbour calls consider for a message other than the first of the span, provided that
+// this message would have woken the user on its own.
 func (s *search) considerNeighbour(ctx context.Context, m *message.Message) {
 	user := s.device.Credential.User
 	isOwn := user != "" && m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == user

@@ -119,8 +119,8 @@ func (q *queue) load(ctx context.Context, attempts []*attempt) ([]facts, error) 
 	return all, err
 }
 
-// complete stores the outcomes of attempts. If the first writes fail, a notification may be
-// repeated, but none is lost.
+// complete stores the outcomes of attempts. If the notes of the attempts cannot be stored, a
+// notification may be repeated, but none is lost.
 func (q *queue) complete(ctx context.Context, p *jobs.Page, attempts []*attempt) {
 	var notes, outdated []store.Item
 	var done []*jobs.Job

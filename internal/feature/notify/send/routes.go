@@ -33,7 +33,7 @@ func (s *Service) serveTest(r *http.Request, user string) (any, error) {
 
 var errRevoked = errors.New("the tokens of the user were revoked, and no message notifies the user after a revocation")
 
-// sendTest sends a notification to a phone now, without a job. It is accepted only if real
+// sendTest sends a notification to a phone now, without a job. The test succeeds only if real
 // notifications would be sent too.
 func (s *Service) sendTest(ctx context.Context, phone *devices.Device) provider.Answer {
 	q, err := s.queueOf(phone)
@@ -81,7 +81,8 @@ func (s *Service) awaitReceipt(ctx context.Context, p *devices.Device, a provide
 	ctx, cancel := context.WithTimeout(ctx, testReceiptWait)
 	defer cancel()
 	for ; ctx.Err() == nil; sleep.For(ctx, time.Second) {
-		answers, _ := app.Receipts(ctx, []string{a.Ticket}) // After an error, the receipt counts as late.
+		// After an error, the receipt counts as late.
+		answers, _ := app.Receipts(ctx, []string{a.Ticket})
 		if final, isReady := answers[a.Ticket]; isReady {
 			return final
 		}

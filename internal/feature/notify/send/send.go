@@ -1,9 +1,9 @@
 // Package send notifies browsers and phones.
 //
-//	wake ── Notify ──> one job for each device, in the queue of its push service or app  (enqueue.go)
-//	page of due jobs ──> read the devices, their states and their positions              (page.go)
-//	each job ──> still allowed? which message? ──> confirm ──> provider                  (attempt.go)
-//	answer ──> result for operators, and possibly a retry                                (answer.go)
+//	wake ── Notify ──> one job for each device, in the queue of its push service or app (enqueue.go)
+//	page of due jobs ──> read the devices, their states and their positions             (page.go)
+//	each job ──> still allowed? which message? ──> confirm ──> provider                 (attempt.go)
+//	answer ──> result for operators, and possibly a retry                               (answer.go)
 //
 // Notify only stores jobs, so package wake never waits for a push service. Each service has its own
 // queue and connections, so it cannot delay another. A job leaves its queue only after the service
@@ -66,8 +66,8 @@ type Service struct {
 	cfg               Config
 	stats, phoneStats stats
 	queues            []*queue // of the push services for browsers; empty while Web Push is off
-	// apps has a *queue for the name of each app that the node has met. The queue of an app that
-	// has left the configuration rests with its jobs until the app is back.
+	// apps maps the name of each app that the node has seen to its *queue. If an app is removed
+	// from the configuration, its queue keeps its jobs until the app is added again.
 	apps        sync.Map
 	staleBadges chan string // the users who have read messages
 }

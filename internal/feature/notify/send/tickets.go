@@ -76,7 +76,8 @@ type failedReceipt struct {
 	answer provider.Answer
 }
 
-// reopen restores the attempt that has got t, so that it can act on the receipt.
+// reopen restores the attempt that received the ticket t, so that the attempt can handle the
+// receipt.
 func (t *ticket) reopen(q *queue, stored *jobs.Job, receipt provider.Answer) failedReceipt {
 	a := &attempt{delivery: delivery{job: t.Job}, queue: q, stored: stored, shown: t.Shown}
 	a.IsReopened = true
@@ -89,7 +90,8 @@ func (q *queue) checkTickets(ctx context.Context, app *provider.App, p *jobs.Pag
 	var ids []string
 	for i, stored := range p.Jobs {
 		var t ticket
-		if json.Unmarshal(stored.Value, &t) == nil && t.Job.Device.IsPhone() { // A damaged ticket is dropped.
+		if json.Unmarshal(stored.Value, &t) == nil && t.Job.Device.IsPhone() {
+			// A damaged ticket is dropped.
 			tickets[i], ids = &t, append(ids, t.ID)
 		}
 	}

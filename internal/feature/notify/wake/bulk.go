@@ -8,11 +8,13 @@ import (
 	"gopush/internal/feature/notify/send"
 )
 
-// maxPromptMembers is the most users of crowded rooms whom a group wakes outside the bulk lane.
+// maxPromptMembers limits the users that one group of keys wakes outside the bulk lane. Only keys
+// that wake more than maxPromptUsers users count towards the limit.
 const maxPromptMembers = 2 * audience.PageSize
 
-// postponeCrowds leaves rooms to the bulk lane if together they wake too many users, and returns
-// the other decisions. It picks only rooms whose notifications are bulk work anyway.
+// postponeCrowds marks the keys that exceed maxPromptMembers as large, which moves their deadlines
+// to the bulk lane. It returns the decisions of the other keys. It postpones only keys whose
+// notifications would be bulk work anyway.
 func postponeCrowds(decisions []*decision) (rest []*decision) {
 	total := 0
 	for _, d := range decisions {
@@ -28,13 +30,14 @@ func postponeCrowds(decisions []*decision) (rest []*decision) {
 	return rest
 }
 
-// isCoveredByBatch reports whether r is the wake-up for a batch, and stands in for a single push
-// that is due now.
+// isCoveredByBatch reports whether r is the wake-up for a message of a large batch, and also covers
+// a separately pushed message whose deadline is due now.
 func (d *decision) isCoveredByBatch(r *Record) bool {
 	return r.IsBulk && !d.key.isBulk && d.inbox == nil && d.key.deadlines[0].ID <= r.Last && len(r.Users) <= maxPromptUsers
 }
 
-// hurryCovered keeps a single push from waiting for a campaign whose wake-up has covered it.
+// hurryCovered moves the notifications of a large batch out of the bulk lane if they also cover a
+// separately pushed message. That message would otherwise wait for the whole batch.
 func (s *Service) hurryCovered(ctx context.Context, decisions []*decision) error {
 	var all []send.Notification
 	for _, d := range decisions {

@@ -27,8 +27,8 @@ type decision struct {
 	// reached maps each user to the highest message ID for which that user needs no wake-up,
 	// because the user has acknowledged the message or has already been woken for it.
 	reached map[string]int64
-	// up to two non-empty user IDs of the key; enough to tell whether it has a user besides the
-	// sender
+	// named holds up to two non-empty user IDs of the key. Two are enough to show whether the key
+	// has a user besides the sender.
 	named   []string
 	earlier []Record // the stored records that have not been added to the field "reached"
 	repeats []Record // the stored records that are repeated if their deadlines are due again
@@ -44,7 +44,8 @@ type wakeUp struct {
 	*summary
 }
 
-// newDecision returns a decision for a page of members. The argument "named" is from the earlier pages.
+// newDecision returns a decision for a page of members. The argument "named" is from the earlier
+// pages.
 func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decision {
 	d := &decision{service: s, key: k, audience: p, reached: p.Members, named: named}
 	if policy := s.cfg.Namespaces().For(k.name); policy.IsInbox {
@@ -55,7 +56,8 @@ func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decis
 			d.named = append(d.named, user)
 		}
 	}
-	// Banned users stay in d.named, so that the backend gets no event without users in their place.
+	// Banned users stay in d.named. Otherwise the key could seem to have no users, and the backend
+	// would get an event without users.
 	for _, user := range p.Banned {
 		delete(d.reached, user)
 	}
@@ -65,7 +67,7 @@ func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decis
 // decide determines the wake-ups for the deadlines of the key.
 func (d *decision) decide(ctx context.Context) error {
 	highest := d.key.deadlines[len(d.key.deadlines)-1].ID
-	behind := slices.Collect(maps.Keys(d.reached)) // the users who have not reached the last message
+	behind := slices.Collect(maps.Keys(d.reached)) // users who have not reached the last message
 	hasReached := func(user string) bool { return user == "" || d.reached[user] >= highest }
 	slices.Sort(behind)
 	for _, due := range d.key.deadlines {
@@ -80,8 +82,9 @@ func (d *decision) decide(ctx context.Context) error {
 	return nil
 }
 
-// coverEarlier applies the stored records that precede a deadline. A record for a later message with a
-// later deadline has only overtaken it in the queue, which must not cancel its wake-up.
+// coverEarlier calls cover for the stored records that precede the deadline "due". It skips a
+// record whose message and deadline are both later. Such a record was handled out of order, and
+// must not cancel the wake-up for "due".
 func (d *decision) coverEarlier(due message.Deadline) {
 	d.earlier = slices.DeleteFunc(d.earlier, func(r Record) bool {
 		precedes := r.Message <= due.ID || r.bound <= coverBound(due)

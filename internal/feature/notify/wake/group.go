@@ -21,7 +21,8 @@ const (
 )
 
 // handleGroup decides which users to wake in some keys, stores the records and events, and queues
-// the notifications. The keys share each round trip. It only marks the keys that are large.
+// the notifications. The keys share each round trip. A key with too many members is only marked as
+// large, and is handled later.
 func (s *Service) handleGroup(ctx context.Context, keys []*dueKey, isInBulkLane bool) error {
 	var decisions []*decision
 	for i, loaded := range notify.Isolate(ctx, keys, s.loadDecisions) {

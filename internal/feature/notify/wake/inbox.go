@@ -8,22 +8,24 @@ import (
 	"gopush/internal/message"
 )
 
-// In an inbox, a wake-up covers only the versions of one message. Devices are still protected from a
-// burst, which begins with a message that wakes a user, and lasts until that message's deadline.
-// Because its end is fixed then, a steady flow of messages cannot postpone all notifications.
-// A message never gives way to less urgent ones, which are those with a longer wake_after.
+// In an inbox, a wake-up covers only the versions of one message. To avoid flooding devices, only
+// the newest messages of a burst are shown. A burst begins with a message that wakes a user, and
+// ends at that message's deadline, or after maxBurstTime if that is earlier. Later messages do not
+// extend the burst, so a steady flow of messages cannot postpone all notifications. A message is
+// never omitted in favour of less urgent messages, which have a longer wake_after.
 const (
 	burstSize    = 5 // devices show this many of the newest messages of a burst
 	maxBurstTime = time.Minute
-	// The search for these messages has a limit, beyond which devices show more of them.
+	// The search for the newest messages of a burst reads at most maxBurstPages pages of burstPage
+	// messages. If a burst is longer, devices show more than burstSize messages.
 	burstPage, maxBurstPages = 16, 16
 )
 
-// InboxRecord has the fields that a Record has only in an inbox. Record.Message is then the first ID
-// of the version that was current at the deadline.
+// InboxRecord has the fields that a Record has only in an inbox. Record.Message is then the first
+// ID of the version that was current at the deadline.
 type InboxRecord struct {
 	Subject   string `json:"s,omitempty"` // see provider.SubjectOf
-	Cause     int64  `json:"c,omitempty"` // the ID in the deadline, if that version had been replaced
+	Cause     int64  `json:"c,omitempty"` // the deadline's ID, if that version had been replaced
 	BurstEnd  int64  `json:"b,omitempty"` // the message ID at which the message's burst ends
 	IsOmitted bool   `json:"o,omitempty"` // devices show only newer messages of the burst
 }
@@ -42,8 +44,8 @@ type burst struct {
 	maxDelay time.Duration // the longest wake_after
 }
 
-// dropWoken returns the users without those who were woken for the given version of a message, or for
-// a later one.
+// dropWoken returns the users without those who were woken for the given version of a message, or
+// for a later one.
 func (d *decision) dropWoken(id int64, subject string, users []string) []string {
 	isWoken := map[string]bool{}
 	for i := range d.earlier {
@@ -56,8 +58,8 @@ func (d *decision) dropWoken(id int64, subject string, users []string) []string 
 	return slices.DeleteFunc(users, func(user string) bool { return isWoken[user] })
 }
 
-// draftForInbox returns the record for a deadline, without its users. The argument "newest" is the ID
-// of the last message that was pushed before the deadline.
+// draftForInbox returns the record for a deadline, without its users. The argument "newest" is the
+// ID of the last message that was pushed before the deadline.
 func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *summary, newest int64) (Record, error) {
 	r := Record{Key: due.Key, InboxRecord: InboxRecord{Subject: m.subject, BurstEnd: d.endOfBurst(due)}}
 	current := due
@@ -79,7 +81,8 @@ func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *s
 	return r, nil
 }
 
-// endOfBurst returns the end of the burst to which a deadline belongs, or which it begins.
+// endOfBurst returns the end of the burst to which a deadline belongs. The deadline may begin a new
+// burst.
 func (d *decision) endOfBurst(due message.Deadline) int64 {
 	for i := range d.earlier {
 		if r := &d.earlier[i]; r.deadlineID() <= due.ID && due.ID <= r.BurstEnd {

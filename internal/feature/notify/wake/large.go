@@ -12,8 +12,9 @@ import (
 	"gopush/internal/feature/notify/audience"
 )
 
-// handleLargeKey wakes the members of a key page by page, so that the first notifications leave at once.
-// If it is repeated, the records of the finished pages keep their users from being woken twice.
+// handleLargeKey wakes the members of a key page by page, so that the first notifications leave at
+// once. If it is repeated, the records of the finished pages keep their users from being woken
+// twice.
 func (s *Service) handleLargeKey(ctx context.Context, k *dueKey) error {
 	records, err := s.listRecords(ctx, k.name, k.deadlines[0].ID, maxEarlierRecords)
 	if err != nil {
@@ -41,8 +42,9 @@ type largeWakeUp struct {
 	woken int
 }
 
-// repeat repeats a record if it is for one of the due deadlines. This is separate from the pages, whose
-// boundaries may have moved, because the event must have all users of the record.
+// repeat repeats the wake-up of r if r belongs to one of the due deadlines. It does not use the
+// pages of members, because their boundaries may have moved since r was stored, and the event must
+// name all users of r.
 func (w *largeWakeUp) repeat(ctx context.Context, r Record) error {
 	if !slices.ContainsFunc(w.key.deadlines, func(d dueDeadline) bool { return d.ID == r.deadlineID() }) {
 		return nil
@@ -93,7 +95,8 @@ func newRecordIndex(records []Record) (x recordIndex) {
 	return x
 }
 
-// recordsOf returns the records that have any of the members, or the user "", without their other users.
+// recordsOf returns the records that name any of the given members or the user "". All other users
+// are left out of the returned records.
 func (x recordIndex) recordsOf(members map[string]int64) (records []Record) {
 	usersOf := map[*Record][]string{}
 	for _, user := range slices.AppendSeq([]string{""}, maps.Keys(members)) {

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/message"
 )
 
-// reads holds the reads that a decision makes as it goes. Its copies share their round trips.
+// reads holds the readers that a decision uses on demand. Copies of one value share their round
+// trips to the store.
 type reads struct {
 	messages   notify.Reader
 	dismissals func(context.Context, positions.DismissalQuery) ([]positions.Dismissal, error)
@@ -21,7 +22,7 @@ func (s *Service) newReads() reads {
 	return reads{s.cfg.Messages.NewReader(s.large), notify.Combine(s.cfg.Audience.Dismissals)}
 }
 
-// A summary is what a wake-up needs of the current version of its message.
+// A summary holds the facts that a wake-up needs about the current version of its message.
 type summary struct {
 	details events.Details
 	firstID int64
@@ -29,8 +30,8 @@ type summary struct {
 	subject string // see provider.SubjectOf
 }
 
-// readMessage returns the summary for a deadline, or nil if its message is not stored. It also returns
-// the ID of the last message that a wake-up for this deadline covers.
+// readMessage returns the summary for a deadline, or nil if its message is not stored. It also
+// returns the ID of the last message that a wake-up for this deadline covers.
 func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary, last int64, err error) {
 	defer r.messages.Close()
 	newest, err := r.messages.Range(ctx, message.RangeQuery{Key: d.Key, From: d.ID, To: coverBound(d), Reverse: true, Limit: 1})

@@ -62,8 +62,8 @@ func (r *Record) item(keep time.Duration) store.Item {
 	}
 }
 
-// recordSpan selects the oldest records of wake-ups in key that may have been for the message with the
-// given ID or a later message.
+// recordSpan selects the oldest records of wake-ups in key that may have been for the message with
+// the given ID or a later message.
 func recordSpan(key string, id int64, limit int) store.Span {
 	return store.Span{Set: notify.SetOf("records", key), From: notify.NameOf(key, id), To: key + "\x01", Limit: limit}
 }

@@ -92,7 +92,8 @@ type Service struct {
 
 const (
 	// callTimeouts is the time limit for one step of a wake-up, in multiples of store_timeout. A
-	// wake-up as a whole has no limit, because a room that is too large for it would fail forever.
+	// wake-up as a whole has no limit, because a key with too many members would exceed the limit
+	// in every attempt.
 	callTimeouts     = 10
 	maxLargeMessages = 8
 )
