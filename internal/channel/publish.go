@@ -108,10 +108,11 @@ func (h *Hub) startPushes(c *call, pushes []message.Push) (posted SinkSet) {
 			posted |= h.startStreamRequest(p)
 			continue
 		}
-		p.previous = lastOfKey[p.push.Key]
+		key := p.push.Key // Once p is queued, the appender may replace p.push.
+		p.previous = lastOfKey[key]
 		posted |= h.startPush(p)
 		if lastOfKey != nil {
-			lastOfKey[p.push.Key] = p
+			lastOfKey[key] = p
 		}
 	}
 	if c.hasQueued {
