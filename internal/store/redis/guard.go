@@ -38,9 +38,9 @@ type guard struct {
 	log        *slog.Logger
 	readFormat func(context.Context) error
 
-	checking     chan struct{}        // the lock for checks and for the fields below
-	identity     string               // dataTracker.Identity of the data that the witness knows
-	waitingSince map[string]time.Time // when each unconfirmed server was first seen, by its ID
+	checking chan struct{}         // the lock for checks and for the fields below
+	identity string                // dataTracker.Identity of the data that the witness knows
+	waits    map[string]serverWait // the waits for unconfirmed servers, by their IDs
 	// formerMasters is the field "masters" of the format entry, as it was before this node started.
 	// It stands in for the term in data of versions before 0.6.0.
 	formerMasters string
@@ -49,7 +49,7 @@ type guard struct {
 func newGuard(db database, data *dataTracker, readFormat func(context.Context) error, log *slog.Logger) *guard {
 	return &guard{
 		database: db, data: data, witness: newWitness(db, data), log: log, readFormat: readFormat,
-		checking: make(chan struct{}, 1), waitingSince: map[string]time.Time{},
+		checking: make(chan struct{}, 1), waits: map[string]serverWait{},
 	}
 }
 
@@ -213,7 +213,7 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) (done 
 	if v.isWaiting {
 		return true, errUnconfirmed
 	}
-	clear(g.waitingSince)
+	clear(g.waits)
 	g.formerMasters = ""
 	return true, nil
 }

@@ -103,17 +103,26 @@ func (g *guard) isMeantToKeepWrites(m *masterState) bool {
 	return m.hasAppendOnlyFile
 }
 
+// A serverWait measures how long a node has waited for the other nodes to confirm a server.
+type serverWait struct {
+	elapsed   time.Duration
+	lastCheck time.Time
+}
+
 // hasWaitedFor reports whether the other nodes have had their time to confirm the server of s. That
-// time begins with the first call.
+// time begins with the first call. A long pause between two calls hardly counts, because it usually
+// means that Redis did not answer, and then no other node could confirm the server either.
 func (g *guard) hasWaitedFor(s *shard) bool {
-	id, wait := s.server.id(), confirmationWait
-	if _, found := g.waitingSince[id]; !found {
-		g.waitingSince[id] = time.Now()
+	wait, hasBegun := g.waits[s.server.id()]
+	if hasBegun {
+		wait.elapsed += min(time.Since(wait.lastCheck), probeInterval)
 	}
-	if !g.witness.hasWatched(s) {
-		wait *= 2
+	wait.lastCheck = time.Now()
+	g.waits[s.server.id()] = wait
+	if g.witness.hasWatched(s) {
+		return wait.elapsed >= confirmationWait
 	}
-	return time.Since(g.waitingSince[id]) >= wait
+	return wait.elapsed >= 2*confirmationWait
 }
 
 // confirmations is the reply of confirm.lua, with one element for each node. It is nil if unknown.
