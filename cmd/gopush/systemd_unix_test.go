@@ -3,6 +3,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,6 +56,7 @@ func TestUnitRestartsAfterCrash(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGABRT, syscall.SIGSEGV, syscall.SIGKILL} {
 		s := startNode(t)
 		s.signal(t, sig)
+		_, _ = io.Copy(io.Discard, s.log) // The stack traces do not fit into the pipe.
 		_ = s.Wait()
 		if !u.wouldRestart(t, s.cmd.ProcessState) {
 			t.Errorf("a node that ended with %q after %v is not started again", s.cmd.ProcessState, sig)

@@ -78,7 +78,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 		{"another kind of store", func(_ *cluster.Config, h *link.Hello) { h.Postgres = true }, "store differs: node "},
 		{"another prefix", func(_ *cluster.Config, h *link.Hello) { h.Prefix = "mine:" }, `redis.prefix differs: node `},
 		{"another auth", func(_ *cluster.Config, h *link.Hello) { h.Auth = "token" }, "auth differs: node "},
-		{"an unreachable address", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{"unused:1"} }, "see "},
+		{"an unreachable address", func(_ *cluster.Config, h *link.Hello) { h.Admin = []string{"unused:1"} }, "advertise_admin"},
 	} {
 		t.Run(row.what, func(t *testing.T) {
 			t.Parallel()
