@@ -40,8 +40,11 @@ type Stamp uint64
 
 var removalSeed = maphash.MakeSeed()
 
-func (r *Removals) slot(removal Removal) *atomic.Uint64 {
-	return &r.latest[maphash.Comparable(removalSeed, removal)%uint64(len(r.latest))]
+// slots returns the places that record a removal. As in a Bloom filter, a false positive needs
+// collisions in all of them.
+func (r *Removals) slots(removal Removal) [3]*atomic.Uint64 {
+	hash, size := maphash.Comparable(removalSeed, removal), uint64(len(r.latest))
+	return [...]*atomic.Uint64{&r.latest[hash%size], &r.latest[(hash>>16)%size], &r.latest[(hash>>32)%size]}
 }
 
 // Add records a removal.
@@ -49,9 +52,11 @@ func (r *Removals) Add(removal Removal) {
 	if r == nil {
 		return
 	}
-	slot, count := r.slot(removal), r.count.Add(1)
-	for old := slot.Load(); old < count && !slot.CompareAndSwap(old, count); {
-		old = slot.Load()
+	count := r.count.Add(1)
+	for _, slot := range r.slots(removal) {
+		for old := slot.Load(); old < count && !slot.CompareAndSwap(old, count); {
+			old = slot.Load()
+		}
 	}
 }
 
@@ -68,7 +73,10 @@ func (r *Removals) Affect(c *Claim) bool {
 	if r == nil || r.Stamp() == c.Since {
 		return false
 	}
-	has := func(removal Removal) bool { return Stamp(r.slot(removal).Load()) > c.Since }
+	has := func(removal Removal) bool {
+		slots := r.slots(removal)
+		return Stamp(min(slots[0].Load(), slots[1].Load(), slots[2].Load())) > c.Since
+	}
 	key, user := c.Key, cmp.Or(c.Pass.User(), c.User)
 	if has(Removal{Key: key, User: user}) || has(Removal{User: user}) || has(Removal{Key: key, AllUsers: true}) {
 		return true
