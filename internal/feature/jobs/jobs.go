@@ -16,7 +16,8 @@
 //
 // A feature puts a due job into a bulk lane by naming it with BulkTime or SmallBulkTime. These
 // functions map the job's time to the years before 1987, in which no real job is due. Nodes before
-// 0.6.0 know no lanes, but they serve the same set from its front, and so they still find every job.
+// 0.6.0 know no lanes, but they serve the same set from its front, and so they still find every
+// job.
 //
 // The backlog is usually empty. When the prompt lane finds a crowd of jobs with the same time, or
 // the old jobs of a queue that is behind, it moves the boundary past them. They then belong to the
@@ -41,7 +42,7 @@ type Queue struct {
 	// Name is the queue's label in metrics. Several queues may share it.
 	Name   string
 	Set    string
-	Leader string // the name whose leader does the work
+	Leader string // the name for peers.Lead; the node that leads it does the work
 	Times  TimeCode
 	Now    func() time.Time // nil means time.Now
 

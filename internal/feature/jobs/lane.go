@@ -19,31 +19,40 @@ const (
 	// minPause is the least time between two passes, except after Notice. It lets jobs accumulate
 	// into pages.
 	minPause = 100 * time.Millisecond
-	// rewindInterval is how often a pass begins at the front of its lane. Other passes skip the
-	// part that was emptied, because deleted items slow down the stores. A job that another node
-	// has written after it was due may therefore wait for this long.
+	// rewindInterval is how often a pass begins at the first name of its lane. Other passes skip
+	// the names whose jobs were already deleted, because a read across deleted items is slow. If
+	// another node stores a job among those names, the job may therefore wait for this long.
 	rewindInterval = 5 * time.Second
 )
 
-// A lane serves a range of a queue in passes. A pass visits each job that was due at its start
-// once.
+// A lane serves the jobs of a queue whose item names lie in one range. Names begin with times, so a
+// name also serves as a position in the queue. The package comment describes the four lanes.
+//
+// A lane works in passes. A pass visits each job that was due when the pass began, and visits it
+// once. It consists of scans, each of which is one read from the store. A scan hands its jobs to
+// the handler in one or more pages.
 type lane struct {
 	queue   *queue
 	wake    chan struct{} // capacity 1; ends a pause
 	freed   chan struct{} // capacity 1; signals that jobs have ended
 	workers sync.WaitGroup
-	rewound time.Time // only run uses it
+	rewound time.Time // when a pass last began at the lane's first name; only run uses it
 
 	// queue.mu guards the following fields.
 	start      string // the name at which the next pass begins
-	inProgress int
-	waiting    delay           // the next job that the pass has not started, and why the lane cannot read it
+	inProgress int    // the number of jobs that are being handled or are resting
+	hadJobs    bool   // the lane has found a job at least once
+
+	// The status reports the oldest of these delays. A job is "kept" if it stays in the store for
+	// another attempt, and it may "rest" before that attempt; see Result. queue.mu guards them too.
+	waiting    delay           // the next job to start, and the error that ended the last pass
 	kept       delay           // the oldest job that this pass has kept
 	keptBefore delay           // the same for the last complete pass
 	resting    map[*delay]bool // the kept jobs that passes skip during their rest
-	hadJobs    bool
 }
 
+// run serves the lane whenever this node is the leader. It returns when ctx and the lane's handlers
+// have ended.
 func (l *lane) run(ctx context.Context) {
 	peers.Lead(ctx, l.queue.runner.cfg.Nodes, l.queue.Leader, peers.Duty{Work: l.work, StandBy: l.standBy, Wake: l.wake})
 	l.workers.Wait()
@@ -57,15 +66,16 @@ func (l *lane) locked(f func()) {
 	f()
 }
 
-// include makes the next pass begin at once, at the latest at the given name. The caller holds
-// queue.mu.
+// include wakes the lane, and makes sure that its next pass does not skip the given name. The
+// caller holds queue.mu.
 func (l *lane) include(name string) {
 	l.start = min(l.start, name)
 	sleep.Signal(l.wake)
 }
 
-// idlePause returns the pause of a lane without jobs. Only the prompt lane gets jobs from other
-// nodes, and it wakes the other lanes when the node begins to work.
+// idlePause returns how long a lane without jobs waits before its next pass. Only the prompt lane
+// must poll often, because other nodes add their jobs there. The leader itself fills the other
+// lanes, and wakes them when it does.
 func (l *lane) idlePause() time.Duration {
 	switch l {
 	case l.queue.prompt:
@@ -76,6 +86,8 @@ func (l *lane) idlePause() time.Duration {
 	return time.Hour
 }
 
+// standBy resets the lane while this node must not work on the queue. It returns the pause before
+// the next check.
 func (l *lane) standBy(context.Context) time.Duration {
 	l.rewound = time.Time{}
 	l.locked(func() {
@@ -96,10 +108,12 @@ func (l *lane) work(ctx context.Context) time.Duration {
 		return PollInterval
 	}
 	l.locked(func() {
+		// Without MaxJobs, a kept job gets no minimum rest, so this pause spaces its attempts.
 		if !l.kept.since.IsZero() && l.queue.MaxJobs == nil {
 			pause = PollInterval
 		}
-		if !l.kept.since.IsZero() || l.inProgress > 0 { // Only a further pass brings the status up to date.
+		// Only a further pass brings the status up to date.
+		if !l.kept.since.IsZero() || l.inProgress > 0 {
 			pause = min(pause, PollInterval)
 		}
 		l.waiting, l.kept, l.keptBefore = delay{}, delay{}, l.kept
@@ -107,7 +121,7 @@ func (l *lane) work(ctx context.Context) time.Duration {
 	return pause
 }
 
-// nameAfter returns the name that follows the lane's jobs that are due at t.
+// nameAfter returns the exclusive upper bound for the names of the lane's jobs that are due by t.
 func (l *lane) nameAfter(t time.Time) string {
 	switch l {
 	case l.queue.bulk:
@@ -118,12 +132,13 @@ func (l *lane) nameAfter(t time.Time) string {
 	return l.queue.Times.after(t)
 }
 
-// beginPass returns the range of names for a pass. The result "to" is empty if the range has no
-// end.
+// beginPass returns the range of names for a pass. The result "to" is exclusive. It is empty for
+// the prompt lane, whose range has no end.
 func (l *lane) beginPass(now time.Time) (from, to string) {
 	q := l.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// If the node has just begun to work, the bulk lanes must look for a former leader's jobs.
 	if l == q.prompt && l.rewound.IsZero() {
 		for _, other := range q.lanes {
 			if other.isBulk() {
@@ -134,6 +149,7 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	if time.Since(l.rewound) > rewindInterval {
 		l.start, l.rewound = "", time.Now()
 	}
+	// The next pass overlaps this one, so that it finds jobs that are stored slightly late.
 	from, l.start = l.start, l.nameAfter(now.Add(-PollInterval))
 	switch l {
 	case q.bulk:
@@ -146,10 +162,11 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	return max(from, q.boundary), ""
 }
 
+// pass starts all due jobs of the lane, and returns the pause before the next pass.
 func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	q, now := l.queue, l.queue.Now()
 	from, to := l.beginPass(now)
-	if l == q.backlog && to == q.front {
+	if l == q.backlog && to == q.front { // There is no backlog.
 		return l.idlePause(), nil
 	}
 	first, err := l.list(ctx, from, to, 1)
@@ -162,6 +179,7 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	if err == nil {
 		from = first[0].Name
 	}
+	// The next pass must visit these jobs again, because some of them may be kept.
 	l.locked(func() { l.start, l.hadJobs = min(l.start, from), l.hadJobs || err == nil })
 	if err != nil {
 		return 0, err
@@ -169,7 +187,7 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	if l != q.backlog {
 		to = l.nameAfter(now)
 	}
-	if from >= to {
+	if from >= to { // The first job is not due yet.
 		return min(max(q.Times.Due(from).Sub(now), minPause), PollInterval), nil
 	}
 	for from < to && err == nil && q.mayWork(ctx) {
@@ -187,8 +205,8 @@ func (l *lane) list(ctx context.Context, from, to string, limit int) ([]store.It
 	return items, nil
 }
 
-// scan reads the first jobs of a range, and starts them. It returns where the rest of the range
-// begins.
+// scan reads the first jobs of a range of names, and passes them to the handler. It returns the
+// name at which the next scan must begin.
 func (l *lane) scan(ctx context.Context, from, to string) (next string, err error) {
 	q := l.queue
 	var pages sync.WaitGroup
@@ -224,7 +242,7 @@ func (l *lane) scan(ctx context.Context, from, to string) (next string, err erro
 		if q.MaxJobs == nil {
 			err = l.handle(ctx, p)
 		} else {
-			pages.Go(func() { _ = l.handle(ctx, p) }) // The jobs have the error.
+			pages.Go(func() { _ = l.handle(ctx, p) }) // handle records the error in the jobs.
 		}
 	}
 	return next, err

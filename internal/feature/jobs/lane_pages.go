@@ -67,7 +67,8 @@ func (l *lane) handle(ctx context.Context, p *Page) error {
 	return err
 }
 
-// release notes the results of jobs, and makes room for others once their rest is over.
+// release records the delays of the kept jobs. It frees each job's place in the lane as soon as the
+// job's Result.Rest has passed.
 func (l *lane) release(ctx context.Context, done []*Job) {
 	q := l.queue
 	namesByRest := map[time.Duration][]string{}

@@ -12,13 +12,20 @@ import (
 )
 
 const (
-	// crowdJobs is the number of jobs with one time that the prompt lane leaves to the backlog.
+	// If at least crowdJobs jobs are due at the same time, the prompt lane leaves them to the
+	// backlog lane.
 	crowdJobs = message.BulkPushes
-	// maxPromptLag is how old all jobs of a full scan must be for the prompt lane to skip ahead.
+	// If a scan reaches its limit and even its newest job is later than maxPromptLag, the queue is
+	// behind. The prompt lane then leaves all jobs that are so late to the backlog lane.
 	maxPromptLag = time.Second
 )
 
-// A queue is a Queue with the state that its lanes share.
+// A queue is a Queue with the state that its lanes share. The item names bulkEnd, front and
+// boundary divide the queue's set among the lanes:
+//
+//	bulk < bulkEnd <= small < front <= backlog < boundary <= prompt
+//
+// Only boundary changes. It equals front while there is no backlog.
 type queue struct {
 	Queue
 	runner                *Runner
@@ -26,11 +33,11 @@ type queue struct {
 	small                 *lane // nil unless HasSmallBulk is set
 	lanes                 []*lane
 	bulkEnd               string // the name at which the bulk lane ends, and the small one begins
-	front                 string // the name that follows both bulk lanes
+	front                 string // the name at which both bulk lanes have ended; "" without them
 	warnings              pace.Throttle
 
 	mu       sync.Mutex             // also guards some fields of the lanes
-	boundary string                 // the name at which the prompt lane begins; front if there is no backlog
+	boundary string                 // the name at which the prompt lane begins
 	active   map[string]bool        // the jobs in progress, by name
 	scans    map[chan struct{}]bool // each channel is closed when the jobs of one scan are handled
 }
@@ -90,15 +97,18 @@ func (q *queue) notice(items []store.Item) {
 	}
 }
 
-// divide takes the items that the prompt lane has read. It returns the leading ones that this lane
-// should handle, and the name at which it should continue, or "" if it gets all items.
+// divide decides which of the items of a scan the prompt lane handles itself, and leaves crowds and
+// late jobs to the backlog lane. isFull means that the scan has reached its limit.
+//
+// The result "prompt" is a prefix of items. The result "next" is the name at which the next scan
+// must begin, or "" if that prefix has all items.
 func (q *queue) divide(items []store.Item, isFull bool) (prompt []store.Item, next string) {
 	due := func(i int) time.Time { return q.Times.Due(items[i].Name) }
 	for i := 0; i+crowdJobs <= len(items); i++ {
 		if !due(i).Equal(due(i + crowdJobs - 1)) {
 			continue
 		}
-		if i > 0 {
+		if i > 0 { // Handle the jobs before the crowd first. The next scan begins with the crowd.
 			return items[:i], items[i].Name
 		}
 		return nil, q.extendBacklog(items[0].Name, due(0))
@@ -109,7 +119,8 @@ func (q *queue) divide(items []store.Item, isFull bool) (prompt []store.Item, ne
 	return items, ""
 }
 
-// extendBacklog leaves all jobs up to a time to the backlog, and returns the new boundary.
+// extendBacklog gives the backlog lane all jobs that are due by the time "last", and at least the
+// job with the name "first". It returns the new boundary.
 func (q *queue) extendBacklog(first string, last time.Time) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -118,7 +129,8 @@ func (q *queue) extendBacklog(first string, last time.Time) string {
 	return q.boundary
 }
 
-// endBacklog is called when the backlog has no jobs before the given boundary.
+// endBacklog returns the backlog's range to the prompt lane. The caller has found no jobs before
+// the given boundary. If the boundary has moved since then, the backlog has new jobs and stays.
 func (q *queue) endBacklog(boundary string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -127,8 +139,11 @@ func (q *queue) endBacklog(boundary string) {
 	}
 }
 
-// beginScan returns the jobs in progress, and a function to call when the jobs of the scan are
-// handled. The scan must skip these jobs, because it may still find one that ends meanwhile.
+// beginScan registers a scan for Runner.AwaitPages. The caller must call end when the jobs of the
+// scan have been handled.
+//
+// The scan must skip the jobs in "active", which are in progress now. They are copied before the
+// read, because the read may still return a job that ends meanwhile, which would then run twice.
 func (q *queue) beginScan() (active map[string]bool, end func()) {
 	done := make(chan struct{})
 	q.mu.Lock()

@@ -53,9 +53,9 @@ func (o order) deliveryTo(d *devices.Device) delivery {
 	return delivery{j, d}
 }
 
-// Notify stores a job for each phone of the notifications' users, and for each subscription that they
-// have for the key. The notifications of a key must be in the order of their messages. Notify does not
-// wait for push services, fails only if the store does, and is safe to repeat.
+// Notify stores a job for each phone of the notifications' users, and for each subscription that
+// they have for the key. The notifications of a key must be in the order of their messages. Notify
+// does not wait for push services, fails only if the store does, and is safe to repeat.
 func (s *Service) Notify(ctx context.Context, notifications []Notification) error {
 	var named []order
 	for _, o := range s.toOrders(notifications) {
@@ -202,7 +202,7 @@ func (s *Service) enqueue(ctx context.Context, deliveries []delivery) error {
 		due := d.takeOver(progress[i])
 		item, state := d.item(q, due), d.waitingItem(due)
 		items, notes = append(items, item), append(notes, state)
-		item.Expires = d.Expires // A job that is not needed ends long before its grace does.
+		item.Expires = d.Expires // The quota ignores jobGrace, which few jobs use.
 		s.cfg.Quota.Charge(d.device.Credential.Payer(), quota.Item(quota.WebPush, d.Key, &item), quota.Item(quota.WebPush, d.Key, &state))
 	}
 	for _, batch := range [][]store.Item{items, notes} {

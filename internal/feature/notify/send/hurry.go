@@ -10,8 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-// Hurry moves the jobs that the notifications' users have in these keys out of the bulk lane, if
-// they still wait for their first attempt. It adds no job, and is safe to repeat.
+// Hurry finds the jobs for the keys and users of the notifications, and moves them out of the bulk
+// lanes if they still wait for their first attempt. It adds no job, and is safe to repeat.
 func (s *Service) Hurry(ctx context.Context, notifications []Notification) error {
 	named := slices.DeleteFunc(s.toOrders(notifications), func(o order) bool { return o.user == "" })
 	for orders := range slices.Chunk(named, enqueueUsers) {

@@ -14,51 +14,59 @@ import (
 	"gopush/internal/store"
 )
 
-// A span is a range of message IDs. First is a message that was not acknowledged in time.
+// A span is the range of message IDs that one wake-up covers, including both ends. First is the
+// message whose deadline has passed without an acknowledgement.
 type span struct {
 	First int64 `json:"first"`
 	Last  int64 `json:"last"`
 }
 
-// A job is a notification that is still to be sent to one device. It holds neither the message nor the
-// endpoint, so deleting either of them cancels it.
+// A job is a notification that is still to be sent to one device. It holds neither the message nor
+// the endpoint, so deleting either of them cancels it.
 type job struct {
 	Key        string     `json:"key"`
 	Device     devices.ID `json:"subscription"`
 	PhoneSince int64      `json:"phone_since,omitempty"` // see audience.Target
 	span                  // the messages that the wake-up covers
 	Created    time.Time  `json:"created"`
-	// Expires is when the message expires that the job was last going to show.
+	// Expires is the expiry time of the message to show. Each attempt that finds a message updates
+	// it.
 	Expires  time.Time     `json:"expires"`
 	Failures int           `json:"failures,omitempty"`
 	Keep     time.Duration `json:"keep,omitempty"` // see Notification
 	// IsShort is set when the push service has found the whole notification too large.
 	IsShort bool `json:"omits_msg,omitempty"`
-	// IsBadge means that the job only updates the badge. First then orders such jobs.
+	// IsBadge means that the job only updates the number on the app's icon. It has no message, and
+	// First is an ID made from the time of the update, so that a newer update replaces an older
+	// one.
 	IsBadge bool `json:"is_badge,omitempty"`
-	// IsReopened means that the job was done, but its receipt has reported a failure.
+	// IsReopened means that Expo accepted the notification, but later reported a failure in its
+	// receipt. The job is then tried again, although its progress item says that it is done.
 	IsReopened bool `json:"is_reopened,omitempty"`
 
 	// Nodes before 0.6.0 ignore the following fields.
 
-	// Replaced has the messages of the waiting jobs that this one has replaced, the newest first. The
-	// job shows one of them if none of its own is left.
+	// Replaced has the spans of the waiting jobs that this job has replaced, the newest first. If
+	// no message of its own span needs a notification any more, the job shows one from these spans.
 	Replaced []span  `json:"replaced,omitempty"`
-	Refused  []int64 `json:"refused,omitempty"` // the messages whose notifications the service has refused
+	Refused  []int64 `json:"refused,omitempty"` // IDs of messages that the service has refused
 	IsBulk   bool    `json:"is_bulk,omitempty"`
-	IsSmall  bool    `json:"is_small,omitempty"`  // see Notification
-	HasMarks bool    `json:"has_marks,omitempty"` // all nodes set message.Meta.Wake
-	Subject  string  `json:"subject,omitempty"`   // see Notification
+	IsSmall  bool    `json:"is_small,omitempty"` // see Notification
+	// HasMarks means that the cluster had no node before 0.6.0 when the job was created. So
+	// message.Meta.Wake is reliable, and says which messages of the span should wake a user.
+	HasMarks bool   `json:"has_marks,omitempty"`
+	Subject  string `json:"subject,omitempty"` // see Notification
 }
 
-// jobGrace is how long a job outlives its message. Its next attempt may find another message, or a later
-// version, that expires later.
+// jobGrace is how long a job stays in the store after its message has expired. The next attempt may
+// still find another message to show, or a later version with a longer lifetime.
 const jobGrace = 7 * 24 * time.Hour
 
-// item returns j as an item of a queue.
+// item returns the item that stores j in q, for an attempt at the given time.
 func (j *job) item(q *queue, due time.Time) store.Item {
 	it := store.Item{Set: q.set, Expires: j.Expires}
-	if j.IsBulk { // With the key first, a page reads neighbouring data.
+	if j.IsBulk {
+		// These names sort by key, so that the jobs of a page read neighbouring data in the store.
 		at := jobs.BulkTime(due)
 		if j.IsSmall {
 			at = jobs.SmallBulkTime(due)
@@ -81,7 +89,7 @@ func (j *job) target() audience.Target {
 // spans returns the ranges of all messages that j may show, in the order in which it tries them.
 func (j *job) spans() []span { return append([]span{j.span}, j.Replaced...) }
 
-// maxReplaced limits job.Replaced. Beyond it, the oldest spans are joined.
+// maxReplaced limits the length of job.Replaced. Beyond it, the oldest spans are merged into one.
 const maxReplaced = 8
 
 // replace adds the spans of older jobs to j. Copies of j are not affected.
@@ -99,11 +107,12 @@ func (j *job) replace(older []span) {
 // firstDue returns when the first attempt of j is due. A repeated wake-up gets the same time, and
 // so overwrites its waiting jobs.
 //
-// The time is a little before that of the wake-up, by an amount that shuffles the jobs. If a room
-// is woken again before all its jobs are done, the rest are replaced. In a fixed order, that would
-// always be the jobs of the same members, who would never be notified.
+// The time is up to 255 ms before that of the wake-up, by an amount that shuffles the devices. If a
+// key is woken again before all its jobs are done, new jobs at the end of the queue replace the
+// remaining ones. In a fixed order, the same members of a busy key would always remain, and would
+// never be notified.
 func (j *job) firstDue() time.Time {
-	if j.IsBulk { // See takeOver for such jobs.
+	if j.IsBulk { // A bulk job inherits the place of the job that it replaces; see takeOver.
 		return j.Created
 	}
 	hash := sha256.Sum256(fmt.Append(nil, j.Device, j.First))

@@ -79,8 +79,8 @@ func (q *queue) isExpo() bool {
 	return app != nil && app.Service == "expo"
 }
 
-// maxJobs is low for Expo, because further requests would only wait for its rate, ahead of urgent
-// ones.
+// maxJobs returns how many jobs of a lane may be in progress. The limit is low for Expo, because
+// further requests would only wait for Expo's rate limit, and would delay urgent requests.
 func (q *queue) maxJobs() int {
 	if q.browsers != nil || q.isExpo() || q.health.err() != nil {
 		return maxJobs

@@ -12,22 +12,27 @@ import (
 
 // The jobs of one device coordinate through two more items in the store:
 //
-//   - The progress item of a device in a key has the version 2×First of its newest job, plus 1 once
-//     that job is done. An older job is dropped if the newest one is done, or has taken over its
-//     messages. So a device gets one notification for a key after an outage, and a repeated wake-up
-//     does not repeat the notification. In an inbox, each subject has its own progress item.
+//   - The progress item describes the newest job of a device for one key. An older job is dropped
+//     if the newest job is done, or has taken over its messages. So a device gets one notification
+//     for a key after an outage, and a repeated wake-up does not repeat the notification. In an
+//     inbox, each subject has its own progress item.
 //   - The pause item of a device exists until the time that its push service has given in
 //     Retry-After. The device's jobs wait until then, or until the settings of its app change.
 
 const stateSetPrefix = "webpush:state:"
 
+// progressItem returns the progress item that names j as the newest job, without a value.
+//
+// Its version is 2×j.First, plus 1 if j is done. The store ignores a write with a lower version. So
+// an older job cannot overwrite the item of a newer job, and "waiting" cannot overwrite "done".
 func (j *job) progressItem(isDone bool) store.Item {
 	it := store.Item{Set: stateSetPrefix + j.Device.Owner(), Name: j.Device.Hash() + j.Key, Version: 2 * j.First, Expires: j.Expires}
 	if j.IsBadge {
 		it.Name += "\x00"
 	}
 	if j.Subject != "" {
-		// These items add up, so they last only as long as a wake-up can be repeated.
+		// An inbox has one such item for each message. To save space, the item lasts only as long
+		// as its wake-up can be repeated.
 		it.Name += "\x00" + j.Subject
 		it.Expires = time.Now().Add(notify.Retention)
 	}
@@ -37,6 +42,8 @@ func (j *job) progressItem(isDone bool) store.Item {
 	return it
 }
 
+// pauseItem returns the item that stops requests to a device until the given time. Its name has the
+// fingerprint of the app's settings, so the item is no longer found when they change.
 func pauseItem(id devices.ID, fingerprint string, until time.Time) store.Item {
 	return store.Item{Set: stateSetPrefix + id.Owner(), Name: id.Hash() + fingerprint, Version: until.UnixMilli(), Expires: until}
 }
@@ -51,13 +58,16 @@ type waiting struct {
 	IsSmall bool   `json:"m,omitempty"`
 }
 
+// waitingItem returns the progress item which says that j is queued for the given time.
 func (j *job) waitingItem(due time.Time) store.Item {
 	it := j.progressItem(false)
-	// The replaced jobs must not come back when the message of j expires, because j shows theirs.
+	// The item must outlast the message of j. Without the item, the replaced jobs would be sent
+	// too, although j already shows their messages.
 	if least := time.Now().Add(notify.Retention); len(j.Replaced) > 0 && !it.Expires.IsZero() && it.Expires.Before(least) {
 		it.Expires = least
 	}
-	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk, j.IsSmall}) // It can always be encoded.
+	// The value can always be encoded.
+	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk, j.IsSmall})
 	return it
 }
 
@@ -70,25 +80,27 @@ func decodeWaiting(progress *store.Item) (w waiting, ok bool) {
 	return w, err == nil && len(w.Spans) > 0
 }
 
-// takeOver makes the new job j replace the waiting job that a progress item describes, if there is one.
-// It returns when j is due.
+// takeOver lets the new job j replace the older job that waits for the same device and key, by
+// adding that job's spans to j. The progress item describes the older job, and may be nil. takeOver
+// returns when j is due.
 func (j *job) takeOver(progress *store.Item) (due time.Time) {
 	w, ok := decodeWaiting(progress)
 	switch {
-	case !ok || j.IsBadge || progress.Version > 2*j.First:
+	case !ok || j.IsBadge || progress.Version > 2*j.First: // There is nothing to take over.
 		return j.firstDue()
 	case progress.Version == 2*j.First: // The wake-up is repeated, and must overwrite its job.
 		j.replace(w.Spans[1:])
 		j.IsBulk, j.IsSmall = w.IsBulk, w.IsSmall
 		return time.UnixMilli(w.Due)
 	case j.IsBulk && !w.IsBulk, j.IsBulk && !j.IsSmall && w.IsSmall:
-		// The waiting job must not be put into a slower lane.
+		// j is in a slower lane, and would delay the messages of the waiting job. So both jobs
+		// stay.
 		return j.firstDue()
 	}
 	j.replace(w.Spans)
 	if j.IsBulk {
-		// The job keeps the place in the queue. Otherwise the last members of a large and busy room
-		// would never have their turn.
+		// j inherits the older job's place in the queue. Otherwise the last members of a large and
+		// busy room would never have their turn.
 		return time.UnixMilli(w.Due)
 	}
 	return j.firstDue()
@@ -103,6 +115,7 @@ func (j *job) isObsolete(progress *store.Item) bool {
 	if !isWaiting || j.IsBadge {
 		return true
 	}
+	// A newer job is waiting. It replaces j only if it covers all messages of j.
 	for _, own := range j.spans() {
 		if !slices.ContainsFunc(w.Spans, func(s span) bool { return s.First <= own.First && own.Last <= s.Last }) {
 			return false
