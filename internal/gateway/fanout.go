@@ -175,7 +175,7 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 	return max(n*weight, 1)
 }
 
-// bytesPerWrite is the size of the messages that count as one write of a turn's budget.
+// Every bytesPerWrite bytes of messages count as one write in the budget of a loop's turn.
 const bytesPerWrite = 4 << 10
 
 // weight returns how many writes the delivery to one connection counts as. Each connection with TLS

@@ -113,8 +113,9 @@ func (lm *limiter) fitsMaxConnections() bool {
 	return true
 }
 
-// hasSpareUnproven reports whether the next connection without a credential may be closed. In a
-// burst of pushes, most of these connections are a backend's, and are about to send its API key.
+// hasSpareUnproven reports whether a connection that has sent no credential yet may be closed to
+// make room. It protects the address of a backend, because a burst of pushes opens many connections
+// that are about to send an API key.
 func (lm *limiter) hasSpareUnproven(conns *evictable) bool {
 	top, count := conns.Top()
 	return conns.Len() > toleratedUnproven && (count > reserveSize || !lm.IsBackend(top))

@@ -9,8 +9,8 @@ import (
 )
 
 // ReserveWork is like ReserveRead, for a request that needs "size" bytes while it works, but has a
-// short answer. Such a request may write, and does not wait for slow readers. The caller must call
-// release exactly once.
+// short answer. Such a request may write to the store, and does not wait for slow readers. The
+// caller must call release exactly once.
 //
 // A worker of the pool may call ReserveWork. That is why this memory has its own budget and queues:
 // a reply keeps its memory while it waits for a worker, so with a shared budget, replies and

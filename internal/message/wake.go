@@ -21,8 +21,8 @@ type Deadline struct {
 	Key   string
 	ID    int64
 	Delay time.Duration
-	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of other
-	// messages do not wait for such a deadline.
+	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of
+	// other messages do not wait for such a deadline.
 	IsBulk bool
 	// IsCampaign means that the batch had at least CampaignPushes.
 	IsCampaign bool
@@ -34,8 +34,8 @@ const BulkPushes = 64
 // CampaignPushes is the size from which a batch must not delay smaller bulk work.
 const CampaignPushes = 500
 
-// A WakeMark records whether a push has set its own wake_after. With it, a notification whose message
-// is gone can tell which of the following messages may take its place.
+// A WakeMark records whether a push has set its own wake_after. With it, a notification whose
+// message is gone can tell which of the following messages may take its place.
 type WakeMark uint8
 
 // These are the values of a WakeMark. Stores keep them, so they must not change.
@@ -45,8 +45,8 @@ const (
 	WakesNever
 )
 
-// WithWakeMark returns the Meta to store for a push with the given Push.WakeAfter. It does not change
-// m, which may be nil.
+// WithWakeMark returns the Meta to store for a push with the given Push.WakeAfter. It does not
+// change m, which may be nil.
 func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
 	if wakeAfter == 0 || m.StreamKind() != NoStream {
 		return m

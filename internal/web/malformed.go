@@ -39,8 +39,8 @@ type requestState struct {
 	handled bool  // a handler has received the request
 	written int64 // bytes written to the connection before this request
 
-	// These fields count consecutive simple pushes. One count ends with this request, and the other
-	// with the previous request.
+	// These fields count the consecutive simple pushes on the connection; see returnToLoop.
+	// simplePushes includes this request, and earlierSimplePushes ends with the previous one.
 	simplePushes, earlierSimplePushes int
 }
 

@@ -62,8 +62,8 @@ type inboxApp struct {
 	services *testkit.PhoneServices
 	flags    []string
 
-	// knowsOnlyItems means that the second node runs 0.5.0, which can read the versions that a later
-	// release has stored, but does not find them when it replaces or edits.
+	// knowsOnlyItems means that the second node runs 0.5.0, which can read the versions that a
+	// later release has stored, but does not find them when it replaces or edits.
 	knowsOnlyItems bool
 
 	markedIDs []string

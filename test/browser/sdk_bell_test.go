@@ -91,7 +91,8 @@ func TestInboxComponentHasSwitchesAndActions(t *testing.T) {
 		p.awaitItems("From a client", "Sale")
 		p.await(`location.hash === "#no" && clicked === "No"`)
 
-		// expect waits for the switches on the other device, and for the keys that the node has muted.
+		// expect waits for the switches on the other device, and for the keys that the node has
+		// muted.
 		expect := func(switches, mutedKeys string) {
 			t.Helper()
 			testkit.Eventually(t, "the muted keys are "+mutedKeys, func() bool {

@@ -37,7 +37,8 @@ func TestCrashOfRedisCausesGapNotices(t *testing.T) {
 			cause, outcomes := "Redis lacks writes", "gone"
 			if !isWatched {
 				n, cause = testkit.StartNode(t, flags...), "no running node could confirm"
-				// The new node's connection records may begin too long after the push for a verdict.
+				// The new node's connection records may begin too long after the push for a
+				// verdict.
 				outcomes = "gone, unknown"
 			}
 			testkit.Eventually(t, "the node takes pushes", func() bool {

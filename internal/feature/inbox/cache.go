@@ -18,7 +18,8 @@ const (
 	maxCacheBytes = 32 << 20
 	// maxIdleTime is how long an unused outline stays in the cache.
 	maxIdleTime = 5 * time.Minute
-	// Reading an outline with fewer entries than minCachedEntries costs no more than checking it.
+	// Only outlines whose lengths are within these bounds are cached. Reading a shorter outline
+	// again costs no more than checking whether it is current.
 	minCachedEntries, maxCachedEntries = 32, 2 * int(fullCount)
 )
 

@@ -90,7 +90,8 @@ type outline struct {
 	// stored.
 	record      store.Info
 	isCheckable bool
-	// isSnapshot means that the record also counts no other message between "after" and "last".
+	// isSnapshot means that the record and the entries were read at one instant, and that every
+	// message between "after" and "last" that the record counts has an entry.
 	isSnapshot bool
 	// isAtomic is the value of Config.ReplacesAtomically before the first read.
 	isAtomic bool

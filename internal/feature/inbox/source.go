@@ -88,7 +88,7 @@ func (s *source) getMessages(ctx context.Context, key string, ids []int64) (all 
 		for _, m := range found {
 			for ; len(ids) > 0 && ids[0] >= m.ID; ids = ids[1:] {
 				if ids[0] == m.ID {
-					// It may share its memory with the whole range.
+					// The payload may share its memory with the whole range.
 					m.Payload = bytes.Clone(m.Payload)
 					all = append(all, m)
 					limit++

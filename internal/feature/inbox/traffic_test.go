@@ -115,7 +115,8 @@ func TestTrafficToTheStore(t *testing.T) {
 			f := &fullInbox{t: t, store: openStore(t, kind, time.Now, func(addr string) string { return m.listen(t, addr) })}
 			f.service = newService(f.store, time.Now, new(atomic.Bool), positions.Limits{Keep: testKeep, MaxDevices: 3, MaxKeys: 4})
 			expect := func(name string, maxTrips, maxBytes int64, prepare, do func()) {
-				// The lowest figures are free of the store's periodic checks, and of preparing statements.
+				// The lowest figures are free of the store's periodic checks, and of preparing
+				// statements.
 				trips, size := int64(math.MaxInt64), int64(math.MaxInt64)
 				for range 12 {
 					prepare()

@@ -5,7 +5,7 @@
 //
 //	wake      deadlines, and the decision to wake users
 //	send      one job for each device, its attempts and its retries
-//	audience  whom a key wakes, and whether a device may still be notified
+//	audience  which users a key wakes, and whether a device may still be notified
 //	devices   browsers, phones and their routes
 //	provider  the protocols of APNs, FCM and Expo; package webpush adds that of browsers
 package notify

@@ -33,7 +33,8 @@ type DismissalQuery struct {
 	Owners  []message.Holder
 }
 
-// A wantedDismissal is one owner of a query, in a key that has marks.
+// A wantedDismissal names a user or token whose marks on one message must be read, and the place
+// for the result.
 type wantedDismissal struct {
 	slot
 	id     int64

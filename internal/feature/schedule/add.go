@@ -22,7 +22,8 @@ func (s *Service) add(ctx context.Context, changes []change) error {
 	if err != nil {
 		return err
 	}
-	// Concurrent requests should not get the same version, and findReminders needs a gap.
+	// The random part keeps concurrent requests from getting the same version. The fixed part
+	// leaves a gap, by which findReminders distinguishes this batch from the previous one.
 	version += batchJobs + rand.Int64N(1<<20)
 	now, jobs := s.cfg.Now(), make([]*job, len(changes))
 	err = parallel.Each(len(changes), maxCalls, func(i int) (err error) {

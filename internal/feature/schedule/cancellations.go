@@ -59,7 +59,8 @@ func (s *Service) Cancellations(ctx context.Context, key string, limit int) (all
 	return all[:min(len(all), limit)], err
 }
 
-// eraseCancellations deletes the notes in a span for whose keys isOwn is true.
+// eraseCancellations deletes the recorded cancellations in a range of names, if isOwn accepts their
+// keys.
 func (s *Service) eraseCancellations(ctx context.Context, names span, isOwn func(key string) bool) error {
 	for {
 		items, err := s.cfg.Items.ListItems(ctx, cancellationSet, names.from, names.to, maxCancellations)

@@ -10,15 +10,18 @@ import (
 	"gopush/internal/store"
 )
 
-// A reminder is a job that was not scheduled in a large batch. If it has the very time of a
-// campaign, its entry is among the campaign's. Reading entries is much faster than firing them, so
-// the leader searches a campaign for reminders before it begins. It recognizes a batch by its
-// consecutive versions, because Service.add leaves a random gap before each batch.
+// In this file, a campaign is a large number of jobs with the same due time, and a reminder is a
+// job that was not scheduled in a large batch. If a reminder has exactly the time of a campaign,
+// its entry lies among the campaign's entries, and would wait for them. Reading entries is much
+// faster than firing them, so the leader first searches the campaign for reminders. It recognizes a
+// batch by its consecutive versions, because Service.add leaves a random gap before each batch.
 
 const (
-	// maxReminders is the most reminders with one time that are not a campaign themselves.
+	// If more than maxReminders reminders have the same time, none of them is fired ahead of its
+	// turn.
 	maxReminders = 1024
-	// remindersAtOnce keeps the pushes from being bulk work, even if each takes another one along.
+	// remindersAtOnce is the number of reminders in one batch of pushes. The batch stays below
+	// message.BulkPushes, even if addOvertaken adds an earlier job for each reminder.
 	remindersAtOnce = message.BulkPushes/2 - 1
 )
 

@@ -15,7 +15,8 @@ import (
 	"gopush/internal/store"
 )
 
-// deletedSet holds these notes. A note stays for as long as the data of its stream.
+// deletedSet holds a note for each stream with forks that was deleted in a full store. A note stays
+// for as long as the data of its stream.
 const deletedSet = "streams:deleted"
 
 // deletionNote returns the note for a stream. The note's name is a hash, because the key may belong

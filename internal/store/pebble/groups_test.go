@@ -332,7 +332,8 @@ func TestIdleGroupsUseNoMemory(t *testing.T) {
 	testenv.Slow(t)
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
-	// Without cgo, the caches of Pebble are part of the heap, so they must be smaller than the limit.
+	// Without cgo, the caches of Pebble are part of the heap, so they must be smaller than the
+	// limit.
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 256 << 10, MemTableBytes: 256 << 10})
 	e := store.Entry{Message: message.Message{ID: 4, Expires: message.Never}}
 	for k := range keys {

@@ -81,7 +81,8 @@ func (t *target) seriesStatements(parts []store.KeyPart) []pg.Statement {
 	return chunks.appendTo(all, "INSERT INTO gopush.series_chunks"+selectIDListsSQL)
 }
 
-// formatArray returns the text of an array, because the rows of an array cannot differ in length.
+// formatArray returns ids as the text of a PostgreSQL array. The lists are sent as texts, because
+// the rows of a two-dimensional array cannot differ in length.
 func formatArray(ids []int64) string {
 	return "{" + strings.Join(column(ids, func(id int64) string { return strconv.FormatInt(id, 10) }), ",") + "}"
 }

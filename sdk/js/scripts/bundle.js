@@ -1,5 +1,6 @@
-// This script runs after tsc. It bundles the element with Preact in the place of React: as the entry
-// "gopush/element", which shares the client with the entry "gopush", and as one self-contained file.
+// This script runs after tsc. It bundles the element with Preact in the place of React: as the
+// entry "gopush/element", which shares the client with the entry "gopush", and as one
+// self-contained file.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { build } from "esbuild";

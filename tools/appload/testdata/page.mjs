@@ -30,7 +30,7 @@ globalThis.fetch = (target, init) => {
   return fetch(target, init);
 };
 
-/** Waits for a condition, and until the package's 200 ms between two loads have passed in silence. */
+/** Waits for a condition, and then for a silence as long as the package's 200 ms between loads. */
 async function settle(isMet = () => true) {
   for (let quiet = 0; quiet < 30; quiet = isMet() && unanswered.size === 0 ? quiet + 1 : 0) {
     await new Promise((resolve) => setTimeout(resolve, 10));

@@ -32,7 +32,7 @@ type Credential struct {
 
 var errAnonymous = errors.New("a Web Push subscription needs a user, or a token from gopush")
 
-// maxMetaBytes limits credential.Meta, to keep stored subscriptions small. A larger value is left
+// maxMetaBytes limits Credential.Meta, to keep stored subscriptions small. A larger value is left
 // out.
 const maxMetaBytes = 4 << 10
 

@@ -29,7 +29,8 @@ import (
 // KEY is a hash, because a key may contain the ID of an erased user. The value of the last item is
 // the hash of the registered token on which the user's access depends, if there is one.
 
-// A Membership holds the versions of these items for one user in one key. They are 0 if absent.
+// A Membership holds the times at which a user was removed from a key, and the latest removal that
+// the user has undone. They are the versions of the four items above, or 0 for an absent item.
 // Package audience decides what they mean for a phone.
 type Membership struct {
 	Removed, RemovedWithAll, RemovedEverywhere, Returned int64

@@ -189,7 +189,8 @@ func (s *Service) enqueue(ctx context.Context, deliveries []delivery) error {
 		d := &deliveries[i]
 		q, err := s.queueOf(d.device)
 		if err != nil {
-			// The subscription stays, because its service may have left webpush.services by mistake.
+			// The subscription stays, because its service may have left webpush.services by
+			// mistake.
 			s.stats.countDropped(unknownService, 1)
 			notes = s.appendResult(notes, d, provider.Answer{Err: err}, false)
 			continue

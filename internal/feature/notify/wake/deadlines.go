@@ -64,8 +64,8 @@ func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store
 	return store.Item{Set: DeadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 
-// The name of an item is its time and a random number. One more byte marks bulk deadlines, which
-// nodes before 0.6.0 ignore.
+// The name of an item is its time and a random number. An item with bulk deadlines has one more
+// byte; see nameSuffix. Nodes before 0.6.0 ignore that byte.
 const plainNameBytes = 16
 
 func nameSuffix(d message.Deadline) string {

@@ -44,8 +44,8 @@ type wakeUp struct {
 	*summary
 }
 
-// newDecision returns a decision for a page of members. The argument "named" is from the earlier
-// pages.
+// newDecision returns a decision for a page of members. The argument "named" is decision.named of
+// the key's previous page, or nil.
 func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decision {
 	d := &decision{service: s, key: k, audience: p, reached: p.Members, named: named}
 	if policy := s.cfg.Namespaces().For(k.name); policy.IsInbox {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// maxBulkMembers is the most positions of a key with bulk deadlines that are read together with
-	// other keys. It limits the time and the memory that a batch to many rooms takes at once.
+	// maxBulkMembers limits the positions that are read for each key when many keys with bulk
+	// deadlines are read together. A key with more positions counts as large. This limits the time
+	// and the memory that a batch to many rooms takes at once.
 	maxBulkMembers = 128
 	// maxEarlierRecords limits the records that are read for a key. If it has more, a user may be
 	// woken more often than necessary.

@@ -55,7 +55,8 @@ func (w *largeWakeUp) repeat(ctx context.Context, r Record) error {
 	}
 	p.IsPartial = true
 	for user := range p.Members {
-		p.Members[user] = math.MaxInt64 // The pages decide about new wake-ups.
+		// Prevent new wake-ups here. handleLargeKey decides on them when it walks the members.
+		p.Members[user] = math.MaxInt64
 	}
 	d := w.newDecision(w.key, p, nil)
 	d.repeats = []Record{r}

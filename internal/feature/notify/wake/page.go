@@ -26,8 +26,9 @@ const (
 	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
-	// maxPromptBulkBytes is the size of a page's small batches, about 500 pushes, from which they
-	// move to the bulk lane. Fewer delay nobody, and keep their order with the other deadlines.
+	// If the deadlines of the small batches in a page together take maxPromptBulkBytes, which is
+	// about 500 pushes, they move to the bulk lane. Fewer deadlines cause little delay, so they
+	// stay in order with the other deadlines.
 	maxPromptBulkBytes = 12 << 10
 	// maxMisses is how often the leader looks again for a message that it has not found, after 2,
 	// 4, 8, 16 and 32 seconds. Usually the message was deleted or its push has failed, but a slow
@@ -55,8 +56,9 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 	return nil
 }
 
-// moveBulk moves the deadlines of large batches to the bulk lane, and those of small batches if
-// together they are many.
+// moveBulk divides the jobs of a page. The jobs in "moved" get a result that stores them again in
+// the bulk lane. They are the deadlines of campaigns, and also those of smaller batches if these
+// reach maxPromptBulkBytes.
 func moveBulk(all []*jobs.Job) (others, moved []*jobs.Job) {
 	sizeOfSmall := 0
 	for _, j := range all {

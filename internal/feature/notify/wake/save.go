@@ -74,7 +74,7 @@ func (s *Service) saveBatch(ctx context.Context, b *batch) error {
 	return s.cfg.AppendEvents(ctx, b.events...)
 }
 
-// maxPromptUsers is the most users in one key whose notifications are not bulk work.
+// If a key wakes more than maxPromptUsers users, their notifications go into a bulk lane.
 const maxPromptUsers = 256
 
 // notify passes the wake-ups of decisions to the sender.

@@ -39,7 +39,8 @@ type Provider struct {
 // Send implements provider.Provider.
 func (p *Provider) Send(ctx context.Context, n *provider.Notification, r *http.Request) provider.Answer {
 	a := provider.Post(ctx, p.client, r, func(response *http.Response, body []byte) provider.Answer { return newAnswer(r, response, body) })
-	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show that.
+	// Mozilla takes only about 3,000 bytes for Firefox on Android, and the endpoint does not show
+	// that.
 	if a.Status == http.StatusRequestEntityTooLarge {
 		_, a.IsTooBig = encodeContent(n)
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// MaxRequests is how many requests to one push service should be in progress for one kind of
-	// work.
+	// MaxRequests is how many requests to one push service each lane of a queue may have in
+	// progress.
 	MaxRequests = 128
 	// MaxPayloadBytes is the size above which a payload would hardly fit into a notification, even
 	// without its white space.

@@ -1,4 +1,4 @@
-/** The milliseconds for which a window waits for the next page of another window to name its user. */
+/** How long a window waits for another window's next page to name its user, in milliseconds. */
 const nextPageDelay = 1000;
 
 /**
