@@ -1,6 +1,6 @@
 -- This file implements store.Versions by the rules of the Go package store/lineage. Other functions
--- remove messages without changing these tables. So a series counts only while its newest ID is that
--- of a stored message, and removing outdated rows only saves space.
+-- remove messages without changing these tables. So a series counts only while its newest ID is
+-- that of a stored message, and removing outdated rows only saves space.
 
 -- The table lineages has a row for each key with versions. A transaction locks the key's row in the
 -- table keys before it changes any of these four tables.
@@ -60,8 +60,9 @@ CREATE OR REPLACE FUNCTION gopush.series_hash_v1(series bytea) RETURNS bytea
 LANGUAGE sql IMMUTABLE
 RETURN substr(sha256(series), 1, 16);
 
--- describe_version_v1 decodes a message.Meta, which may be null. "series" is null unless the message
--- is a version, and "first" is null unless it is an edit. The tags are the end of the encoding.
+-- describe_version_v1 decodes a message.Meta, which may be null. "series" is null unless the
+-- message is a version, and "first" is null unless it is an edit. The tags are the end of the
+-- encoding.
 CREATE OR REPLACE FUNCTION gopush.describe_version_v1(
     p_meta bytea, OUT series bytea, OUT first bigint, OUT keeps_tags boolean, OUT tags bytea
 ) LANGUAGE plpgsql IMMUTABLE AS $$
@@ -93,9 +94,9 @@ BEGIN
     END LOOP;
 END $$;
 
--- supersede_v1 makes a message the current version of its series, and describes the version that the
--- caller must delete. "added" is the number of new series and runs. It is null if the message is a new
--- edit that must be refused.
+-- supersede_v1 makes a message the current version of its series, and describes the version that
+-- the caller must delete. "added" is the number of new series and runs. It is null if the message
+-- is a new edit that must be refused.
 CREATE OR REPLACE FUNCTION gopush.supersede_v1(
     p_id bigint, p_mid bigint, p_prev bigint, p_meta bytea, p_is_new boolean, p_now bigint,
     OUT added integer, OUT old_mid bigint, OUT old_first bigint, OUT old_row tid
@@ -191,7 +192,8 @@ BEGIN
     RETURN v_latest;
 END $$;
 
--- sweep_lineage_v1 prunes the lineage of a key, if it has one, and removes it or plans its next sweep.
+-- sweep_lineage_v1 prunes the lineage of a key, if it has one, and removes it or plans its next
+-- sweep.
 CREATE OR REPLACE FUNCTION gopush.sweep_lineage_v1(p_id bigint, p_now bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -1,5 +1,5 @@
--- adopt_versions_v1 enters the versions of a locked key that have an ID above p_indexed, because they
--- were stored without store.Entry.Replaces. It returns the highest of their IDs, or null.
+-- adopt_versions_v1 enters the versions of a locked key that have an ID above p_indexed, because
+-- they were stored without store.Entry.Replaces. It returns the highest of their IDs, or null.
 CREATE OR REPLACE FUNCTION gopush.adopt_versions_v1(
     p_key bytea, p_id bigint, p_indexed bigint, p_now bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -20,9 +20,9 @@ BEGIN
     RETURN v_adopted;
 END $$;
 
--- append_versions_v1 is like append_v2 for keys that have an entry with store.Entry.Replaces. What an
--- entry removes depends on the entries before it, so they are applied one by one. The elements of
--- p_keeps and p_min_ids therefore apply only to their own entries.
+-- append_versions_v1 is like append_v2 for keys that have an entry with store.Entry.Replaces. What
+-- an entry removes depends on the entries before it, so they are applied one by one. The elements
+-- of p_keeps and p_min_ids therefore apply only to their own entries.
 CREATE OR REPLACE FUNCTION gopush.append_versions_v1(
     p_now bigint, p_idempotency_expires bigint,
     p_keys bytea[], p_starts integer[], p_counts integer[], p_prevs bigint[], p_earliest bigint[],
