@@ -215,7 +215,7 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 // All nodes must report the same value, no matter when they started.
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
-	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")
+	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes", "--appendfsync", "always")
 	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, rawClient(t, srv.Addr)
 	s := mustOpen(t, cfg)
 	mustAppend(t, s, "k")
@@ -239,6 +239,7 @@ func TestSinceAfterEvictions(t *testing.T) {
 		{"another eviction", func() { evictOne(t, c) }},
 		{"a restart, before which keys may have been evicted", func() {
 			srv.Kill()
+			eventually(t, "the store is unhealthy", func() bool { return s.Healthy() != nil })
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
@@ -267,7 +268,7 @@ func TestSinceAfterEvictions(t *testing.T) {
 // enough free memory, causes no gap notices.
 func TestRestartWithFreeMemoryCausesNoGap(t *testing.T) {
 	t.Parallel()
-	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes")
+	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes", "--appendfsync", "always")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	before, err := s.Info(t.Context(), "unknown")
 	if err != nil {

@@ -3,8 +3,10 @@
 package redis_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"strings"
@@ -196,6 +198,28 @@ func TestRestartWithAllWritesIsNoLoss(t *testing.T) {
 	srv.MustRestart()
 	wantNoLoss(t, mustOpen(t, cfg), lossKey, last) // This node must wait for the running one.
 	wantNoLoss(t, s, lossKey, last)
+}
+
+// The wait for a silent node outlasts a health check. If that check failed, the store would refuse
+// calls even after it has accepted the server.
+func TestWaitForASilentNodeIsNoOutage(t *testing.T) {
+	t.Parallel()
+	srv, cfg := startDurableRedis(t)
+	mustOpen(t, cfg).Close() // This node cannot confirm the new server.
+	var log bytes.Buffer
+	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	s := mustOpen(t, cfg)
+	srv.Kill()
+	srv.MustRestart()
+	c := rawClient(t, srv.Addr)
+	runID := infoField(t, c, "run_id")[:12] // A term has only the start of the ID.
+	eventually(t, "the store accepts the server", func() bool {
+		return strings.Contains(send(t, c, "HGET", "gopush:term{gopush:midlimits}", "servers"), runID)
+	})
+	s.Close()
+	if strings.Contains(log.String(), "waits for other nodes") {
+		t.Errorf("the store reported the wait as an outage:\n%s", &log)
+	}
 }
 
 func TestCompleteSnapshotIsNoLoss(t *testing.T) {

@@ -78,15 +78,17 @@ func (m *monitor) probeServers(ctx context.Context) error {
 	return cmp.Or(m.topology.findOutage(probeCtx), <-format, <-losses, m.checkReplicas())
 }
 
-// probeForLosses runs the guard's check. That check takes several round trips, so its timeout does
-// not show that Redis is unreachable, and is ignored. The guard still refuses an unchecked server.
+// probeForLosses runs the guard's check. That check takes several round trips and may wait for
+// other nodes, so its timeout does not show that Redis is unreachable, and is ignored. The guard
+// still keeps calls away from an unchecked server.
 func (m *monitor) probeForLosses(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if err := m.guard.check(ctx, nil); !errors.Is(err, context.DeadlineExceeded) {
-		return err
+	err := m.guard.check(ctx, nil)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errUnconfirmed) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // Healthy implements store.Health.
