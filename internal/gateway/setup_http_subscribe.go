@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/message"
+	"gopush/internal/message/grant"
 )
 
 // Subscribe takes over the connection of a request that net/http has read, and makes the
@@ -177,7 +178,11 @@ func RefusalOfAny(joins []Join) *Refusal {
 		case WrongNode:
 			return &Refusal{http.StatusMisdirectedRequest, "wrong_node", j.Err.Error(), 0, WrongNode}
 		default:
-			return &Refusal{http.StatusServiceUnavailable, "unavailable", cmp.Or(j.explanation(), "the token cannot be checked now") + ", try again later", max(j.Retry, time.Second), AuthFailed}
+			text := cmp.Or(j.explanation(), "the token cannot be checked now") + ", try again later"
+			if errors.Is(j.Err, grant.ErrRemoved) {
+				text = grant.ErrRemoved.Error() + "; repeat the request"
+			}
+			return &Refusal{http.StatusServiceUnavailable, "unavailable", text, max(j.Retry, time.Second), AuthFailed}
 		}
 	}
 	return nil

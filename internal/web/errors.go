@@ -95,7 +95,10 @@ func toError(err error) *Error {
 	case errors.Is(err, auth.ErrKeySet):
 		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", auth.ErrKeySet.Error()+", try again later"
 		p.Header = map[string]string{"Retry-After": "1"}
-	case errors.Is(err, grant.ErrRemoved), errors.Is(err, hooks.ErrFailed), errors.Is(err, hooks.ErrRefused):
+	case errors.Is(err, grant.ErrRemoved):
+		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", p.Message+"; repeat the request"
+		p.Header = map[string]string{"Retry-After": "1"}
+	case errors.Is(err, hooks.ErrFailed), errors.Is(err, hooks.ErrRefused):
 		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", p.Message+", try again later"
 		p.Header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrTooLarge):

@@ -11,7 +11,7 @@ import (
 
 // ErrRemoved is the error for a request during which the backend has removed the client from the
 // key. The permission for the request may be older than the removal, so the client must ask again.
-var ErrRemoved = errors.New("the client was unsubscribed while its request was in progress")
+var ErrRemoved = errors.New("the access of the client has changed while its request was in progress")
 
 // Removals records when the backend has removed users or tokens from keys on this node. A node
 // finds and ends existing subscriptions by itself. Removals is for the permissions that it cannot
