@@ -1,7 +1,7 @@
 -- Appends entries to one or more keys.
 --
--- KEYS: for each key, the six Redis keys of record.lua, and then for each of its entries the Redis key
---   of its idempotency key, if it has one, and V of versions.lua, if it replaces a version.
+-- KEYS: for each key, the six Redis keys of record.lua, and then for each of its entries the Redis
+--   key of its idempotency key, if it has one, and V of versions.lua, if it replaces a version.
 -- ARGV: now, since, the maximum number of messages per key (0: no limit), the idempotency window in
 --   ms, and then for each key:
 --   - the owner that appends ('': the owner is not checked)
@@ -15,7 +15,7 @@
 -- value of the entry's field for its metadata, followed by the name of that field.
 --
 -- Reply: one of these elements for each key:
---   - The key's previous last message ID, if all entries were stored and none has replaced a version.
+--   - The key's previous last message ID, if all entries were stored and none replaced a version.
 --   - { -1, epoch }, if the key has another owner.
 --   - { number of entries stored, previous last message ID, ... }, followed for each duplicate by
 --     its position (from 1) and the message ID that was stored first. Once an entry is not stored,

@@ -1,6 +1,6 @@
 -- Saves on which servers a node has found all its writes, and returns what all nodes have saved.
 --
--- KEYS: a hash that maps each node to the time of its last call in seconds, followed by its servers.
+-- KEYS: a hash that maps each node to the time of its last call in seconds, and its servers.
 -- ARGV: the node, its servers, and 1 to forget the nodes that have been silent for some seconds.
 -- Reply: the values of the hash.
 

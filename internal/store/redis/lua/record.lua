@@ -85,8 +85,8 @@ local function load()
   r.exists, r.groups, r.early = exists == '1', groups == '0' and 0 or groups + 0, early == '1'
   r.whole, r.sd, r.rd = early == '2' and r.exists, sd + 0, rd + 0
   sdKnown, sdText, rdKnown, rdText = r.sd, sd, r.rd, rd
-  -- After a loss, each older key looks as if it had had one more message, which has been deleted. The
-  -- next message names that ID as its predecessor, so subscribers notice the gap.
+  -- After a loss, each older key looks as if it had had one more message, which has been deleted.
+  -- The next message names that ID as its predecessor, so subscribers notice the gap.
   if lostUpTo and since < lostUpTo then
     if last < lostUpTo and last >= FIRST_TIME then r.last = lostUpTo end
     r.since = lostUpTo

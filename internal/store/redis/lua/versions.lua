@@ -7,8 +7,8 @@
 --   r LAST BEFORE     a store.Run
 --   s HASH FIRST IDS  the first ID of a series, and its newest IDs
 --
--- HASH has 32 characters. The IDs in a series or a chunk are packed into 8 bytes, and the others have
--- 19 digits. V expires soon after the last version, and a key without versions does not have it.
+-- HASH has 32 characters. The IDs in a series or a chunk are packed into 8 bytes, and the others
+-- have 19 digits. V expires soon after the last version. A key without versions does not have it.
 local V
 
 -- newVersions returns the operations on the current key.
