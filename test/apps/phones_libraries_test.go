@@ -86,8 +86,8 @@ func describePhoneRequest(n testkit.PhoneNotification) map[string]any {
 	return parts
 }
 
-// Both senders have 128 requests in flight, and the mock answers after 30 ms. A rate counts the time
-// from the first request to the last.
+// The library has 128 requests in flight, the node up to 512, and the mock answers after 30 ms. A
+// rate counts the time from the first request to the last.
 func TestAPNsRate(t *testing.T) {
 	if !*measureAPNs {
 		t.Skip("this benchmark needs the flag -apns")
