@@ -33,7 +33,7 @@ func (s *staticList) checkNameConflict(ctx context.Context) {
 		isSelf, err := s.links.ProbeSelf(checkCtx, addr)
 		cancel()
 		if err == nil && !isSelf {
-			conflict = fmt.Errorf("another process serves under the name %s at %s, where cluster.registry has it: give each process a name of its own (node)", s.name, addr)
+			conflict = fmt.Errorf("another process serves under the name %s at its registered address %s; give each process its own name with --node", s.name, addr)
 		}
 	}
 	before := s.registry.SetNameConflict(conflict)

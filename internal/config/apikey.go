@@ -16,7 +16,7 @@ type APIKey struct {
 	Secret string // never printed
 }
 
-var errAPIKey = errors.New("an API key is NAME:SECRET, the name without blanks and quotation marks, the secret of 8 bytes or more")
+var errAPIKey = errors.New("an API key is NAME:SECRET; the name must have no spaces or quotation marks, and the secret needs at least 8 bytes")
 
 // minAPIKeySecret is the minimum length of a secret in bytes. Shorter secrets are easy to guess.
 const minAPIKeySecret = 8

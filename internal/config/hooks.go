@@ -65,7 +65,7 @@ func (p PrefixURL) MarshalText() ([]byte, error) { return []byte(p.String()), ni
 func (p *PrefixURL) UnmarshalText(text []byte) error {
 	prefix, address, found := strings.Cut(string(text), "=")
 	if !found {
-		return errors.New("it is PREFIX=URL, such as billing:=http://127.0.0.1:3001/rpc")
+		return errors.New("must be PREFIX=URL, such as billing:=http://127.0.0.1:3001/rpc")
 	}
 	*p = PrefixURL{prefix, strings.TrimSpace(address)}
 	return nil

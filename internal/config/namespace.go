@@ -31,7 +31,7 @@ type Namespace struct {
 	MaxStored *int      `example:"10000" min:"1" max:"16777216" help:"Maximum number of stored messages per key, instead of max_stored_per_key."`
 	Expire    *Duration `example:"30d" min:"0s" max:"36500d" help:"How long a message is stored if its push does not specify this, instead of default_expire. With 0s, such a message is not stored."`
 	Recovery  *string   `example:"stream" oneof:"stream,cache" help:"What a subscriber gets first when it resumes: all messages that it has missed (stream, the default), or only the newest one (cache)."`
-	WakeAfter *Duration `example:"30s" min:"0s" max:"30d" help:"Time within which a user must acknowledge a stored message. Otherwise the backend gets the event message.unacknowledged, and browsers get a Web Push notification. With 0s, the default, nobody is woken."`
+	WakeAfter *Duration `example:"30s" min:"0s" max:"30d" help:"Time within which a user must see a stored message. Without inbox = true, it is enough that a device acknowledges the message. Otherwise the backend gets the event message.unacknowledged, and the user's phones and browsers are notified. With 0s, the default, nobody is woken."`
 
 	Inbox        *bool `example:"true" help:"Treat each message as a notification of its own, which wakes a user who has not seen it, even if a device has received it. If the prefix ends in #, the rest of a key is the ID of the one user who may read it. All nodes need version 0.6.0."`
 	RequireOwner *bool `example:"true" help:"Refuse keys that do not end in # and a user's ID. A key loses that part if # is not written as %23 in a URL. All nodes need version 0.6.0."`

@@ -23,7 +23,7 @@ type PhoneApp struct {
 	Topic   *string `only:"apns" example:"com.example.shop" help:"Bundle ID of the app. APNs requires it."`
 	Sandbox *bool   `only:"apns" example:"false" help:"Use the development environment of APNs, which builds from Xcode need. The default is production."`
 
-	Badge         *bool     `example:"true" help:"Make the iOS badge follow the unread count of the personal key. By default, the badge is not changed."`
+	Badge         *bool     `example:"true" help:"Make the iOS badge follow the unread count of all the user's personal keys. By default, the badge is not changed."`
 	FallbackTitle *string   `example:"Shop" help:"Title of a notification whose message has no text, or may not be shown. By default, there is none."`
 	FallbackBody  *string   `example:"You have news" help:"Body of such a notification. The default is: New message."`
 	ReceiptDelay  *Duration `only:"expo" example:"15m" min:"1s" max:"12h" help:"How long the node waits before it asks Expo for a receipt. The default is 15m."`

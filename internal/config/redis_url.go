@@ -41,7 +41,7 @@ func (c *Config) useRedisURL(text string) error {
 	}
 	password, _ := u.User.Password()
 	if password != "" && c.RedisPassword != "" || u.User.Username() != "" && c.RedisUsername != "" {
-		return errors.New("the URL has a user or password, and so has redis.username or redis.password: leave one out")
+		return errors.New("credentials are set both in the URL and in redis.username or redis.password: leave one out")
 	}
 	c.RedisAddress = []string{net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379"))}
 	c.RedisUsername, c.RedisPassword = cmp.Or(c.RedisUsername, u.User.Username()), cmp.Or(c.RedisPassword, Secret(password))

@@ -18,7 +18,7 @@ type Rule struct {
 // clientClasses lists the classes of clients that a right can be granted to.
 var clientClasses = [...]string{"nobody", "token", "users", "everybody"}
 
-var errRule = errors.New("a rule is PREFIX=subscribe:WHO publish:WHO history:WHO, each WHO nobody, token, users or everybody, as chat/=subscribe:users publish:users")
+var errRule = errors.New("a rule is PREFIX=subscribe:WHO publish:WHO history:WHO, where WHO is nobody, token, users or everybody; for example, chat/=subscribe:users publish:users")
 
 // String returns r in the form that UnmarshalText accepts.
 func (r Rule) String() string {

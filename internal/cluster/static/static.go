@@ -52,7 +52,7 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 		return nil, fmt.Errorf("this node, %q, is not in the list of cluster.registry, which has %s: add it there, on all nodes, or set node to one of them", self.Name, strings.Join(names, ", "))
 	}
 	if self.Weight > 1 && self.Weight != own.Weight {
-		return nil, fmt.Errorf("this node has the weight %d, and %d in the list of cluster.registry: write %s=%s*%[1]d there, on all nodes", self.Weight, own.Weight, self.Name, own.Admin[0])
+		return nil, fmt.Errorf("cluster.weight is %d, but this node has the weight %d in cluster.registry: write %s=%s*%[1]d there, on all nodes", self.Weight, own.Weight, self.Name, own.Admin[0])
 	}
 	r.self = self
 	r.self.Weight, r.self.Self = own.Weight, true
