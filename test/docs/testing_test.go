@@ -24,11 +24,24 @@ func saveBlock(t *testing.T, dir, page, fence string) string {
 	return path
 }
 
+// newCheckout returns a directory that has the settings of "gopush init", but not its secrets.
+func newCheckout(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	(&testkit.Terminal{T: t, Dir: dir}).Run(testkit.BinaryPath(), "init")
+	for _, name := range []string{"jwt-secret", "api-keys", "backend.env"} {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
 // The test is built as a part of this module, because another module would compile the server again.
 func TestDocsTestingInGo(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	dir := t.TempDir()
+	dir := newCheckout(t)
 	printed := (&testkit.Terminal{T: t}).Run("go", "test", "-trimpath", "-vet=off", "-v", saveBlock(t, dir, goPage, "go routes.go"),
 		saveBlock(t, dir, goPage, "go main.go"), saveBlock(t, dir, testingPage, "go routes_test.go"))
 	if !strings.Contains(printed, "--- PASS: TestOrder") {
@@ -38,7 +51,7 @@ func TestDocsTestingInGo(t *testing.T) {
 
 func TestDocsTestingInJavaScript(t *testing.T) {
 	t.Parallel()
-	node, dir := testenv.Program(t, "node"), t.TempDir()
+	node, dir := testenv.Program(t, "node"), newCheckout(t)
 	testenv.File(t, "the JavaScript package", "../../sdk/js/dist/server/index.js")
 	sdk, err := filepath.Abs("../../sdk/js")
 	err = errors.Join(err, os.Mkdir(dir+"/node_modules", 0o700), os.Symlink(sdk, dir+"/node_modules/gopush"), os.Symlink(testkit.BinaryPath(), dir+"/gopush"))
