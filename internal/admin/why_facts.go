@@ -87,13 +87,29 @@ func describeOrigin(o namespace.Origin) string {
 }
 
 // addAbsenceFacts adds the facts that may explain why the message with the given ID is not in the
-// store: deletions, and similar keys that may have the message.
+// store: deletions, edits, and similar keys that may have the message.
 func (e *explainer) addAbsenceFacts(ctx context.Context, f *why.Facts, id int64) (err error) {
 	if f.Deletions, err = e.readDeletions(ctx, f.Key); err != nil {
 		return err
 	}
+	// The store may forget the versions of a deleted message.
+	if len(f.Deletions) > 0 && !f.IsReplaced {
+		if f.IsReplaced, err = e.wasEdited(ctx, f.Key, id); err != nil {
+			return err
+		}
+	}
 	f.SimilarKeys, f.InSimilarKey, err = e.findSimilarKeys(ctx, f.Key, id)
 	return err
+}
+
+// wasEdited reports whether the audit log has a successful edit that names the given ID.
+func (e *explainer) wasEdited(ctx context.Context, key string, id int64) (bool, error) {
+	entries, _, err := e.audit.find(ctx, auditQuery{Key: key, Limit: maxAuditEntries})
+	isEdit := func(entry auditlog.Entry) bool {
+		hasSucceeded := strings.HasPrefix(string(entry.Result), "{") // An error is a string.
+		return entry.Action == "edit message" && hasSucceeded && slices.Contains(entry.Messages, message.FormatID(id))
+	}
+	return slices.ContainsFunc(entries, isEdit), err
 }
 
 // disconnectTolerance is the maximum time between the end of a connection and the matching entry in

@@ -120,6 +120,10 @@ func (f *Facts) wasStoredAt(m *target, at time.Time) bool {
 	if m.stored != nil {
 		return true
 	}
+	if f.IsReplaced {
+		// A deletion that names this ID has removed a later version. This version was gone before.
+		return false
+	}
 	d := f.findDeletion(m.id)
 	return d != nil && len(d.IDs) > 0 && d.Time.After(at)
 }
