@@ -1828,6 +1828,9 @@ components:
           description: The number of stored messages
           type: integer
         last: {$ref: "#/components/schemas/MessageID"}
+        warning:
+          description: Present if the key seems to have lost the ID of its user in the URL
+          type: string
     Closed:
       type: object
       required: [closed]

@@ -73,8 +73,9 @@ type keyInfo struct {
 	Key         string `json:"key"`
 	Subscribers int    `json:"subscribers"`
 	// Last is the last stored ID, even if that message has expired or was deleted.
-	Last   string `json:"last,omitempty"`
-	Stored int    `json:"stored"`
+	Last    string `json:"last,omitempty"`
+	Stored  int    `json:"stored"`
+	Warning string `json:"warning,omitempty"`
 }
 
 func (l *listener) serveKeyInfo(r *http.Request) (any, error) {
@@ -89,6 +90,13 @@ func (l *listener) serveKeyInfo(r *http.Request) (any, error) {
 	info := keyInfo{Key: key, Subscribers: found.Subscribers, Stored: found.Stored}
 	if found.Last != 0 {
 		info.Last = message.FormatID(found.Last)
+	}
+	if l.seemsCutOff(key) {
+		// A key that was used before require_owner was set must stay visible to operators.
+		if err := l.cfg.Settings().Access.CheckOwner(key); err != nil && found.Last == 0 {
+			return nil, err
+		}
+		info.Warning = cutOffPathHint
 	}
 	return info, nil
 }

@@ -1057,6 +1057,8 @@ export interface components {
             /** @description The number of stored messages */
             stored: number;
             last?: components["schemas"]["MessageID"];
+            /** @description Present if the key seems to have lost the ID of its user in the URL */
+            warning?: string;
         };
         Closed: {
             /** @description The number of closed connections */

@@ -203,6 +203,7 @@ class _KeyInfo(TypedDict):
 
 class KeyInfo(_KeyInfo, total=False):
     last: str
+    warning: str
 
 
 class _MemberPage(TypedDict):
