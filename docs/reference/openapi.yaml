@@ -823,6 +823,8 @@ paths:
       operationId: deleteStream
       tags: [streams]
       summary: Delete a stream
+      parameters:
+        - $ref: "#/components/parameters/reason"
       responses:
         "204":
           description: The stream was deleted.

@@ -45,14 +45,21 @@ func withoutReason(r *http.Request) (*http.Request, error) {
 	if err != nil || !q.Has("reason") {
 		return r, nil // The handler reports a malformed query.
 	}
-	if len(q["reason"]) > 1 || len(q.Get("reason")) > auditlog.MaxReasonBytes {
-		return nil, BadParameter("reason is one text of at most %d bytes", auditlog.MaxReasonBytes)
+	if err := checkReason(q); err != nil {
+		return nil, err
 	}
 	q.Del("reason")
 	rest, at := r.WithContext(r.Context()), *r.URL
 	at.RawQuery = q.Encode()
 	rest.URL = &at
 	return rest, nil
+}
+
+func checkReason(q url.Values) error {
+	if len(q["reason"]) > 1 || len(q.Get("reason")) > auditlog.MaxReasonBytes {
+		return BadParameter("reason is one text of at most %d bytes", auditlog.MaxReasonBytes)
+	}
+	return nil
 }
 
 // writeAudit writes a destructive request to the log and the audit log. It skips requests that were

@@ -27,12 +27,19 @@ func (c *Caller) CheckRight(right string) error {
 	return c.listener.checkAccess(asking, apiKeyAccess)
 }
 
+// CheckReason returns an *Error if the query parameter "reason" is repeated or too long.
+func (c *Caller) CheckReason() error { return checkReason(c.request.URL.Query()) }
+
 // Audit writes a destructive action of the caller to the log and the audit log. The user and the
-// key that the action concerns may be empty.
+// key that the action concerns may be empty. For a DELETE request, the entry includes the query
+// parameter "reason", so the route must call CheckReason before it acts.
 func (c *Caller) Audit(action, user, key string, result any) {
 	entry := auditlog.Action{Name: action, User: user, Result: result}
 	if key != "" {
 		entry.Keys = []string{key}
+	}
+	if c.request.Method == http.MethodDelete {
+		entry.Reason = c.request.URL.Query().Get("reason")
 	}
 	entry.By, entry.Address = c.listener.identifyAdministrator(c.request)
 	entry.Log(c.listener.cfg.Log)

@@ -162,6 +162,10 @@ func (s *Server) stop(r *request) error {
 
 // delete serves DELETE.
 func (s *Server) delete(r *request) error {
+	caller := web.CallerOf(r.Request)
+	if err := caller.CheckReason(); err != nil {
+		return err
+	}
 	err := s.cfg.Streams.Delete(r.ctx, r.key)
 	if findRefusal(err) == nil { // The stream may be gone although the store has failed.
 		s.onDelete(r.key)
@@ -169,7 +173,7 @@ func (s *Server) delete(r *request) error {
 	if err != nil {
 		return toResponse(err)
 	}
-	web.CallerOf(r.Request).Audit("delete stream", "", r.key, nil)
+	caller.Audit("delete stream", "", r.key, nil)
 	r.w.WriteHeader(http.StatusNoContent)
 	return nil
 }

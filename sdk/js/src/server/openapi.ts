@@ -2985,7 +2985,10 @@ export interface operations {
     };
     deleteStream: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A text of up to 1,000 bytes for the audit log */
+                reason?: components["parameters"]["reason"];
+            };
             header?: never;
             path: {
                 /** @description The key that clients subscribe to */
