@@ -7,8 +7,11 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/alecthomas/kong"
 )
 
 // A process cannot reply to a signal. So "gopush reload" listens on an abstract socket that is
@@ -16,7 +19,7 @@ import (
 // needs neither the configuration, which may be invalid, nor an API key.
 
 const (
-	reloadSucceeded = "configuration reloaded"
+	reloadSucceeded = "configuration reloaded" // followed by the settings that need a restart
 	reloadTimeout   = time.Minute
 	maxReloadResult = 16 << 10 // bytes
 )
@@ -28,8 +31,9 @@ type reloadCmd struct {
 	PID int `arg:"" name:"pid" help:"Process ID of the node."`
 }
 
-// Run sends SIGHUP to the node, and returns the node's error if it keeps its old configuration.
-func (c *reloadCmd) Run(ctx context.Context) error {
+// Run sends SIGHUP to the node, and returns the node's error if it keeps its old configuration. It
+// prints a warning if changed settings need a restart.
+func (c *reloadCmd) Run(ctx context.Context, app *kong.Kong) error {
 	if runtime.GOOS != "linux" || c.PID <= 0 {
 		return errors.New("this command needs Linux and the process ID of a node")
 	}
@@ -48,34 +52,43 @@ func (c *reloadCmd) Run(ctx context.Context) error {
 	if listenErr != nil {
 		return fmt.Errorf("the result of the reload is only in the node's log: %w", listenErr)
 	}
-	return awaitReloadResult(ctx, socket)
+	needRestart, err := awaitReloadResult(ctx, socket)
+	if len(needRestart) > 0 {
+		fmt.Fprintln(app.Stderr, "gopush: warning: these changed settings need a restart:", strings.Join(needRestart, ", "))
+	}
+	return err
 }
 
-func awaitReloadResult(ctx context.Context, socket net.PacketConn) error {
+func awaitReloadResult(ctx context.Context, socket net.PacketConn) (needRestart []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
 	buffer := make([]byte, maxReloadResult)
 	n, _, err := socket.ReadFrom(buffer)
 	if err != nil {
-		return errors.New("the node has not reported the result of the reload; see its log")
+		return nil, errors.New("the node has not reported the result of the reload; see its log")
 	}
-	if result := string(buffer[:n]); result != reloadSucceeded {
-		return errors.New(result)
+	result := string(buffer[:n])
+	settings, hasSucceeded := strings.CutPrefix(result, reloadSucceeded)
+	if !hasSucceeded {
+		return nil, errors.New(result)
 	}
-	return nil
+	return strings.Fields(settings), nil
 }
 
 // reportReload calls reload, and also sends its result to a waiting "gopush reload". It connects
 // first, so that the command cannot get the result of a reload that began before the command.
-func reportReload(reload func() error) error {
+func reportReload(reload func() (needRestart []string, err error)) error {
 	command, err := net.Dial("unixgram", reloadSocket(os.Getpid()))
 	if err != nil {
-		return reload() // The signal came from another program.
+		// The signal came from another program.
+		_, err := reload()
+		return err
 	}
 	defer command.Close()
-	result := reloadSucceeded
-	if err = reload(); err != nil {
+	needRestart, err := reload()
+	result := reloadSucceeded + " " + strings.Join(needRestart, " ")
+	if err != nil {
 		result = "configuration not reloaded; the old one stays: " + err.Error()
 	}
 	// The command reports a missing result itself.

@@ -68,7 +68,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	wg.Go(func() {
 		for range hangups {
 			manager.reloading()
-			err := reportReload(func() error { return s.reload(ctx, line, n, log) })
+			err := reportReload(func() ([]string, error) { return s.reload(ctx, line, n, log) })
 			if isClosed(n.Ready()) {
 				manager.ready(err)
 			}
@@ -91,19 +91,20 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// reload reads the configuration again and applies the reloadable settings to the node. If the new
-// configuration is invalid, reload returns the error and changes nothing except the API keys.
-func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) error {
+// reload reads the configuration again and applies the reloadable settings to the node. It returns
+// the names of the other settings that have changed. If the new configuration is invalid, reload
+// returns the error and changes nothing except the API keys.
+func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) (needRestart []string, _ error) {
 	parsed, _, err := line.parse()
 	if err != nil {
 		s.keepOldConfig(&parsed.Serve, n, log, err)
-		return err
+		return nil, err
 	}
 	reloaded, fixed := config.Changes(s.Config, parsed.Serve.Config)
 	next := config.Reloaded(s.Config, parsed.Serve.Config)
 	if err := n.Reload(ctx, next); err != nil {
 		s.keepOldConfig(&parsed.Serve, n, log, err)
-		return err
+		return nil, err
 	}
 	s.Config = next
 	log.Info("configuration reloaded", "changed", reloaded)
@@ -111,7 +112,7 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 		log.Warn("settings changed that need a restart", "settings", fixed)
 	}
 	logWarnings(s.Config, log)
-	return nil
+	return fixed, nil
 }
 
 // keepOldConfig keeps the current configuration, because next has failed with err. It still applies

@@ -114,6 +114,17 @@ func TestTheUnitReportsTheResultOfAReload(t *testing.T) {
 		}
 	}
 	readUntil(t, s.log, "configuration reloaded")
+
+	for _, step := range []struct{ config, output string }{
+		{"max_connections = 200", ""},
+		{"max_patterns = 7", "gopush: warning: these changed settings need a restart: max_patterns"},
+	} {
+		write(step.config)
+		text, err := exec.Command(filepath.Base(words[0]), words[1:]...).CombinedOutput()
+		if err != nil || strings.TrimSpace(string(text)) != step.output {
+			t.Errorf("the reload of %s ends with %v and prints %q, want success and %q", step.config, err, text, step.output)
+		}
+	}
 }
 
 // A target waits for the units that it wants, unless they have no default dependencies. See
