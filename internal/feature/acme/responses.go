@@ -9,7 +9,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 	"go.uber.org/zap/zapcore"
 
-	"gopush/internal/base/timetext"
+	"gopush/internal/base/outbound"
 )
 
 // maxRetryAfter limits the wait that a CA can ask for, so that one wrong header cannot let the
@@ -55,12 +55,7 @@ func (r *lastRefusal) Write(_ zapcore.Entry, fields []zapcore.Field) error {
 func (r *lastRefusal) retryAfter() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	value := r.header.Get("Retry-After")
-	wait, _ := timetext.ParseSeconds(value) // An invalid header asks for no wait.
-	if at, err := http.ParseTime(value); err == nil {
-		wait = time.Until(at)
-	}
-	return min(max(wait, 0), maxRetryAfter)
+	return outbound.RetryAfter(r.header, maxRetryAfter)
 }
 
 // concernsAccount reports whether err means that the CA refuses the account (RFC 8555, section

@@ -54,7 +54,7 @@ func (s *Sender) post(ctx context.Context, to Endpoint, b *batch) (status int, e
 	defer response.Body.Close()
 	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // Only the status matters.
 	if status = response.StatusCode; status/100 != 2 {
-		return status, &refusal{status, parseRetryAfter(response.Header.Get("Retry-After"))}
+		return status, &refusal{status, outbound.RetryAfter(response.Header, maxWait)}
 	}
 	return status, nil
 }
@@ -98,16 +98,4 @@ func requestedWait(err error) time.Duration {
 	default:
 		return r.retryAfter
 	}
-}
-
-// parseRetryAfter converts seconds or a date (RFC 9110, section 10.2.3) to a wait of at most
-// maxWait. It returns 0 for any other value.
-func parseRetryAfter(value string) time.Duration {
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, maxWait)
-	}
-	if date, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(date), 0), maxWait)
-	}
-	return 0
 }

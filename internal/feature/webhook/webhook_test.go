@@ -152,14 +152,3 @@ func TestBatchIsHalvedIfTooLarge(t *testing.T) {
 		r.expect("c d", 200, nil)
 	})
 }
-
-func FuzzRetryAfter(f *testing.F) {
-	for _, value := range []string{"", "1", "-1", "4294967296", "Sun, 06 Nov 1994 08:49:37 GMT", "Fri, 31 Dec 9999 23:59:59 GMT"} {
-		f.Add(value)
-	}
-	f.Fuzz(func(t *testing.T, value string) {
-		if wait := parseRetryAfter(value); wait < 0 || wait > maxWait {
-			t.Errorf("Retry-After %q means %v", value, wait)
-		}
-	})
-}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -19,8 +18,8 @@ const (
 	// maxResponseBytes is how much of a response is read. It has room for a page of Expo's
 	// receipts.
 	maxResponseBytes = 256 << 10
-	// maxRetryAfter is the longest wait that a push service can ask for.
-	maxRetryAfter = 24 * time.Hour
+	// MaxRetryAfter is the longest wait that a push service can ask for.
+	MaxRetryAfter = 24 * time.Hour
 )
 
 // Post sends r, and passes the response and its body to classify. Without a response, the outcome
@@ -51,18 +50,6 @@ func Unsent(err error) Answer {
 		return e.answer
 	}
 	return Answer{Outcome: Failed, Err: err}
-}
-
-// ParseRetryAfter converts seconds or a date (RFC 9110, section 10.2.3) to a wait of at most
-// one day. It returns 0 for any other value.
-func ParseRetryAfter(value string) time.Duration {
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if date, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(date), 0), maxRetryAfter)
-	}
-	return 0
 }
 
 const (

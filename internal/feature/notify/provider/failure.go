@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"gopush/internal/base/outbound"
 )
 
 // mismatchWait is the pause of a phone whose token does not fit the app's settings. The services
@@ -16,7 +18,7 @@ const mismatchWait = 24 * time.Hour
 // response that no provider recognizes loses neither the token nor the notification.
 func newFailure(response *http.Response, reason, detail, token string) Answer {
 	status, secret := response.StatusCode, token+" "+bearerOf(response.Request)
-	a := Answer{Outcome: Failed, Status: status, Reason: Sanitize(reason, secret), RetryAfter: ParseRetryAfter(response.Header.Get("Retry-After"))}
+	a := Answer{Outcome: Failed, Status: status, Reason: Sanitize(reason, secret), RetryAfter: outbound.RetryAfter(response.Header, MaxRetryAfter)}
 	text := strings.TrimSpace(fmt.Sprint("the response was ", status, " ", http.StatusText(status)))
 	if said := strings.Trim(a.Reason+": "+Sanitize(detail, secret), ": "); said != "" {
 		text += " (" + said + ")"

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"gopush/internal/base/outbound"
 	"gopush/internal/feature/notify/provider"
 )
 
@@ -17,7 +18,7 @@ const fcmRetryAfter = time.Minute
 // newAnswer classifies the response of a push service for browsers.
 func newAnswer(r *http.Request, response *http.Response, body []byte) provider.Answer {
 	status, header := response.StatusCode, response.Header
-	a := provider.Answer{Outcome: outcomeOf(status), Status: status, RetryAfter: provider.ParseRetryAfter(header.Get("Retry-After"))}
+	a := provider.Answer{Outcome: outcomeOf(status), Status: status, RetryAfter: outbound.RetryAfter(header, provider.MaxRetryAfter)}
 	// Microsoft also uses a successful status for a notification that it has discarded.
 	switch fate := wnsStatus(header); {
 	case a.Outcome == provider.Accepted && fate == "channelthrottled":

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"gopush/internal/feature/notify/provider"
 )
@@ -107,17 +106,5 @@ func TestClientChecksAddressAndCertificateAndFollowsNoRedirect(t *testing.T) {
 	}
 	if a := send(pushService{mayBePrivate: true}, roots); a.Outcome != provider.Refused || requests.Load() != 1 {
 		t.Errorf("a service that redirects has got %d requests: %v", requests.Load(), a.Err)
-	}
-}
-
-func TestRetryAfterIsLimited(t *testing.T) {
-	t.Parallel()
-	for value, want := range map[string]time.Duration{
-		"": 0, "-1": 0, "soon": 0, "120": 2 * time.Minute, "99999999999999999999": 24 * time.Hour,
-		"Mon, 01 Jan 2001 00:00:00 GMT": 0, "Fri, 01 Jan 2999 00:00:00 GMT": 24 * time.Hour,
-	} {
-		if got := provider.ParseRetryAfter(value); got != want {
-			t.Errorf("ParseRetryAfter(%q) = %v, want %v", value, got, want)
-		}
 	}
 }
