@@ -43,13 +43,14 @@ type ID string
 
 const (
 	ownerIDBytes        = 32
-	subscriptionIDBytes = ownerIDBytes + 16
+	browserBytes        = 16 // the hash of a browser's endpoint
+	subscriptionIDBytes = ownerIDBytes + browserBytes
 	phoneIDBytes        = 2 * sha256.Size
 )
 
 func newSubscriptionID(owner message.Holder, endpoint string) ID {
 	hash := sha256.Sum256([]byte(endpoint))
-	return ID(ownerID(owner) + hex.EncodeToString(hash[:(subscriptionIDBytes-ownerIDBytes)/2]))
+	return ID(ownerID(owner) + hex.EncodeToString(hash[:browserBytes/2]))
 }
 
 // ownerID returns a text of fixed length that stands for a user, or for a token without a user.

@@ -7,7 +7,6 @@ import (
 
 // KeysOf returns the keys for which user has a Web Push subscription.
 func (s *Service) KeysOf(ctx context.Context, user string) (keys []string, err error) {
-	const browserBytes = subscriptionIDBytes - ownerIDBytes
 	index, err := s.registry.items.ListItems(ctx, ownerSetPrefix+UserID(user), "", "", 0)
 	for _, it := range index {
 		if len(it.Name) > browserBytes {

@@ -178,7 +178,6 @@ func (r registry) removeOfKey(ctx context.Context, key, prefix string) (int, err
 // If browser is empty, it deletes those of all browsers. It needs no store.RemoveDurably, because
 // an item leaves the index only after the deletion of its subscription has been confirmed.
 func (r registry) removeOfOwner(ctx context.Context, owner, browser string) error {
-	const browserBytes = subscriptionIDBytes - ownerIDBytes
 	for from := browser; ; {
 		index, err := r.items.ListItems(ctx, ownerSetPrefix+owner, from, endOfPrefix(browser), pageSize)
 		if err != nil {

@@ -14,15 +14,16 @@ import (
 )
 
 const (
-	// The retention shrinks in proportion to the users beyond fewUsers, down to minRetention.
+	// The retention shrinks in proportion to the users beyond fewUsers, down to MinRetention.
 	// Otherwise a large and busy room would store all its members thousands of times.
-	fewUsers     = 10
-	minRetention = 15 * time.Minute
+	fewUsers = 10
+	// MinRetention is the shortest time for which a wake-up of many users is recorded.
+	MinRetention = 15 * time.Minute
 )
 
 // retentionFor returns how long the records and results of a wake-up of so many users are kept.
 func retentionFor(users int) time.Duration {
-	return max(notify.Retention*fewUsers/time.Duration(max(users, fewUsers)), minRetention)
+	return max(notify.Retention*fewUsers/time.Duration(max(users, fewUsers)), MinRetention)
 }
 
 // Record says that users were woken for a message. A wake-up of many users has several records.
@@ -51,9 +52,9 @@ func (r *Record) deadlineID() int64 { return cmp.Or(r.Cause, r.Message) }
 // The item is kept for the given time, and in any case until the deadlines of all messages that r
 // covers have long passed.
 func (r *Record) item(keep time.Duration) store.Item {
-	keep = max(keep, time.Duration(r.Last-r.Message)*message.IDTick+minRetention)
+	keep = max(keep, time.Duration(r.Last-r.Message)*message.IDTick+MinRetention)
 	if r.Cause != 0 { // The deadline of r.Message itself is still to come.
-		keep = max(keep, time.Duration(r.bound-r.Message)*message.IDTick+minRetention)
+		keep = max(keep, time.Duration(r.bound-r.Message)*message.IDTick+MinRetention)
 	}
 	value, _ := json.Marshal(r) // A Record can always be encoded.
 	return store.Item{

@@ -10,9 +10,6 @@ import (
 	"gopush/internal/store"
 )
 
-// MinRetention is the shortest time for which a wake-up of many users is recorded.
-const MinRetention = minRetention
-
 // userReportPage is the number of records that ReportsFor reads at once.
 const userReportPage = 128
 
