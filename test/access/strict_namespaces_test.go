@@ -164,6 +164,10 @@ func TestJoinsWorkWithoutAListOfMembers(t *testing.T) {
 	expectOutcome(t, "leaving", second.try("room:1", "unsubscribe"), "ok")
 	first.expectPush(`"leave":{"info":{"user":"43"`)
 	expectOutcome(t, "/api/presence", callAPI(t, n, "presence", "room:1"), "108")
+	got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/presence/room:1"), "")
+	if got.Status != http.StatusConflict || !strings.Contains(got.Body, "list_members = false") {
+		t.Errorf("a client's HTTP request gets %d %s, want 409 and the name of the setting", got.Status, got.Body)
+	}
 }
 
 func TestGrantedSubscriptionCannotRequestJoins(t *testing.T) {

@@ -18,6 +18,8 @@ const (
 	maxPageSize     = 1000
 )
 
+var errHidden = errors.New("clients cannot list the members of this key, because its namespace has list_members = false")
+
 // Routes returns the routes of the admin listeners.
 func (p *Presence) Routes() []web.Route {
 	return []web.Route{{Pattern: "GET /v1/keys/{key}/presence", Backend: true, Right: auth.Read, JSON: func(r *http.Request) (any, error) {
@@ -38,8 +40,11 @@ func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string
 			return nil, err
 		}
 		key := r.PathValue("key")
-		if !p.cfg.Namespaces().For(key).ListsMembers() {
+		switch policy := p.cfg.Namespaces().For(key); {
+		case !policy.KeepsPresence:
 			return nil, toResponse(ErrNotKept)
+		case policy.HidesMembers:
+			return nil, toResponse(errHidden)
 		}
 		g, err := authorize(r, key, web.ClientToken(r))
 		if err != nil {
@@ -64,7 +69,7 @@ func (p *Presence) servePage(r *http.Request, g grant.Grant, params url.Values) 
 // toResponse returns the HTTP error for an error of Find, or nil if err is nil.
 func toResponse(err error) error {
 	switch {
-	case errors.Is(err, ErrNotKept):
+	case errors.Is(err, ErrNotKept), errors.Is(err, errHidden):
 		return &web.Error{Status: http.StatusConflict, Code: "no_presence", Message: err.Error()}
 	case errors.Is(err, peers.ErrOldNodes):
 		return &web.Error{Status: http.StatusConflict, Code: "old_nodes", Message: err.Error()}
