@@ -35,6 +35,9 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	if found := problems(1, &accepted); len(found) != 1 || found[0].Level != health.Warning {
 		t.Errorf("when pushes succeed again there are %+v, want a warning", found)
 	}
+	if found := problems(20, new(float64)); len(found) != 1 || found[0].Level != health.Warning {
+		t.Errorf("when the node is idle after a successful push there are %+v, want a warning", found)
+	}
 	if found := problems(1, &failed); len(found) != 1 || found[0].Level != health.Critical {
 		t.Errorf("after another failure there are %+v, want a critical problem", found)
 	}

@@ -224,8 +224,11 @@ func detectFailedPushes(m *Metrics) (level, text string) {
 		return "", ""
 	}
 	text = fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
-	if m.rate(recent, failures...) == 0 && m.rate(recent, accepted) > 0 {
-		return Warning, text + " The most recent pushes have succeeded."
+	// The node may be idle, so look back as far as the last failure, which is at most a minute old.
+	for period := recent; period < time.Minute && m.rate(period, failures...) == 0; period += time.Second {
+		if m.rate(period, accepted) > 0 {
+			return Warning, text + " The most recent pushes have succeeded."
+		}
 	}
 	return Critical, text
 }
