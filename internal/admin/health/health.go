@@ -118,7 +118,7 @@ func RedisWastesMemory(since time.Time) Problem {
 func NoStatus(since time.Time) Problem {
 	return Problem{
 		"down", Note, since, "{node} is connected, but does not report its status.",
-		"If the node runs an older version, upgrade it. Otherwise check its load and its log.",
+		"Check the node's log and its load, because it may just have crashed or be too busy. If the node runs an older version, upgrade it.",
 	}
 }
 

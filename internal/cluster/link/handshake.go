@@ -26,7 +26,7 @@ const (
 	nonceBytes       = 32
 	secretHint       = "set the same cluster.secret on all nodes"
 	versionHint      = "run the same version of gopush on all nodes"
-	noClusterHint    = "set cluster.secret there, or take the node out of cluster.registry"
+	noClusterHint    = "set cluster.secret there, or take the node out of cluster.registry; ignore this if the node is just starting"
 	noRegistryHint   = "set cluster.registry there"
 	wrongNodesHint   = "see the advertise_admin of both"
 )
