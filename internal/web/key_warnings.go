@@ -9,7 +9,7 @@ import (
 var (
 	errCutOffKey = errors.New("the key is a personal key without # and the user's ID, so the user does not get the message; in a URL, write # as %23")
 
-	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure keeps it; " +
+	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure may keep it; " +
 		"add a namespace whose prefix is the key up to and including #")
 )
 
@@ -29,12 +29,20 @@ func (l *listener) warnAboutKey(key string) error {
 	return nil
 }
 
+const cutOffPathHint = "the path seems to be cut off at a #, which a URL must have as %23"
+
+// seemsCutOff reports whether key has probably lost a "#" and the ID of its user.
+func (l *listener) seemsCutOff(key string) bool {
+	access := l.cfg.Settings().Access
+	return access != nil && (access.IsCutOff(key) || access.LacksOwner(key))
+}
+
 // explainCutOffPath adds a hint to refusal if the path of r seems to have lost a "#" and all that
 // follows it, so that the request has reached another route.
 func (l *listener) explainCutOffPath(r *http.Request, refusal *Error) *Error {
-	access, key := l.cfg.Settings().Access, r.PathValue("key")
-	if access != nil && key != "" && strings.HasSuffix(r.URL.Path, key) && (access.IsCutOff(key) || access.LacksOwner(key)) {
-		refusal.Message += "; the path seems to be cut off at a #, which a URL must have as %23"
+	key := r.PathValue("key")
+	if key != "" && strings.HasSuffix(r.URL.Path, key) && l.seemsCutOff(key) {
+		refusal.Message += "; " + cutOffPathHint
 	}
 	return refusal
 }
