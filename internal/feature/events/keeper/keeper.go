@@ -71,6 +71,7 @@ type Keeper struct {
 	// Only runRounds uses the following fields.
 	witness witness
 	index   index
+	recheck recheck
 	// warned has the consumer groups that have been sent a notice of lost events, and the ID just
 	// before that notice. A group gets no further notice until it has read that far.
 	warned map[string]int64
@@ -190,6 +191,7 @@ func (k *Keeper) runRound(ctx context.Context, isLeader bool, requests []request
 	lossErr := k.reportLoss(ctx)
 	if !isLeader {
 		k.index, k.warned, k.hasNoParked = index{}, nil, false
+		k.recheck = recheck{}
 		if len(requests) > 0 {
 			return events.ErrNotLeader
 		}
@@ -206,6 +208,7 @@ func (k *Keeper) runRound(ctx context.Context, isLeader bool, requests []request
 	if erasedErr == nil { // Otherwise a parked event may still name an erased user.
 		r.appendParked(ctx)
 	}
+	r.recheckTexts(ctx, requests)
 	return errors.Join(lossErr, deletedErr, erasedErr, r.trim(ctx))
 }
 

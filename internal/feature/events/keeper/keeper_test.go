@@ -34,6 +34,9 @@ type rig struct {
 	hub    *channel.Hub
 	log    *events.Log
 	keeper *keeper.Keeper
+	nodes  *twoNodes
+
+	newKeeper func(peers.Nodes) *keeper.Keeper
 
 	delivered atomic.Int64 // the position of the webhook; negative if there is no webhook
 	forgotten atomic.Int64 // the number of events that the store has lost without a trace
@@ -54,10 +57,14 @@ func withRig(t *testing.T, test func(r *rig)) {
 		r.hub, err = channel.Open(t.Context(), channel.Config{Store: r.Backend, Instant: true})
 		r.check(err)
 		r.log = events.NewLog(r.hub, peers.Single{Name: "n1"}, limits.Lifetime, new(events.Stats))
-		r.keeper = keeper.New(keeper.Config{
-			Nodes: peers.Single{Name: "n1"}, Events: r.log, Store: r, Timeout: time.Second, Limits: func() keeper.Limits { return limits }, OnLoss: func() {}, Log: slog.New(slog.DiscardHandler),
-			Delivered: func(context.Context) (int64, bool, error) { return r.delivered.Load(), r.delivered.Load() >= 0, nil },
-		})
+		r.newKeeper = func(nodes peers.Nodes) *keeper.Keeper {
+			return keeper.New(keeper.Config{
+				Nodes: nodes, Events: r.log, Store: r, Timeout: time.Second, Limits: func() keeper.Limits { return limits }, OnLoss: func() {}, Log: slog.New(slog.DiscardHandler),
+				Delivered: func(context.Context) (int64, bool, error) { return r.delivered.Load(), r.delivered.Load() >= 0, nil },
+			})
+		}
+		r.nodes = &twoNodes{Single: peers.Single{Name: "n1"}}
+		r.keeper = r.newKeeper(r.nodes)
 		r.hub.OnRemove(r.keeper.NoteDeleted)
 		var wg sync.WaitGroup
 		wg.Go(func() { r.hub.Run(t.Context()) })

@@ -72,6 +72,8 @@ func (k *Keeper) NoteDeleted(key string, ids ...int64) {
 
 // reportDeletions reports deletions to the leader until ctx ends.
 func (k *Keeper) reportDeletions(ctx context.Context) {
+	k.reporter.unsent = []deletion{{Key: anyKey}} // The previous process may have crashed.
+	k.sendUnsent(ctx)
 	for ctx.Err() == nil {
 		select {
 		case <-k.reporter.noted:
