@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -89,14 +90,37 @@ func (s *itemStore) writeItems(ctx context.Context, c itemColumns) error {
 	return fmt.Errorf("write items: %w", err)
 }
 
-// commitItems applies the writes of several calls in one transaction.
+// commitItems applies the writes of several calls in one transaction. If the disk is full, it
+// repeats the deletions, which need no space. A finished job would otherwise stay in its queue, and
+// its notification would be sent again.
 func (s *itemStore) commitItems(ctx context.Context, calls []itemColumns) []store.Result[struct{}] {
+	err := s.commit(ctx, calls)
+	results := failAll[struct{}](len(calls), err)
+	if pg.Code(err) != pg.CodeDiskFull {
+		return results
+	}
+	deletions := slices.DeleteFunc(slices.Clone(calls), itemColumns.storesItems)
+	if len(deletions) == 0 {
+		return results
+	}
+	err = s.commit(ctx, deletions)
+	for i, c := range calls {
+		if !c.storesItems() {
+			results[i].Err = err
+		}
+	}
+	return results
+}
+
+// storesItems reports whether c comes from PutItems, and not from DeleteItems.
+func (c itemColumns) storesItems() bool { return c.values[0] != nil }
+
+func (s *itemStore) commit(ctx context.Context, calls []itemColumns) error {
 	var all itemColumns
 	for _, c := range calls {
 		all.add(c)
 	}
-	err := s.owner.db.Write(ctx, nil, `SELECT gopush.write_items_v1($1, $2, $3, $4, $5, $6)`, append(all.args(), s.owner.now())...)
-	return failAll[struct{}](len(calls), err)
+	return s.owner.db.Write(ctx, nil, `SELECT gopush.write_items_v1($1, $2, $3, $4, $5, $6)`, append(all.args(), s.owner.now())...)
 }
 
 // CreateItem implements store.Items.
