@@ -27,7 +27,7 @@ const (
 
 // fireReminders fires the reminders of a campaign that begins in p and goes on after it. Their
 // entries stay in the queue, so a reminder that fails here is fired when its turn comes.
-func (s *Service) fireReminders(ctx context.Context, p *jobs.Page) error {
+func (s *Service) fireReminders(ctx context.Context, p *jobs.Page) (err error) {
 	if len(p.Jobs) < pageJobs {
 		return nil
 	}
@@ -36,6 +36,11 @@ func (s *Service) fireReminders(ctx context.Context, p *jobs.Page) error {
 	if !isCampaign || s.searched.Swap(due.UnixMilli()) == due.UnixMilli() {
 		return nil
 	}
+	defer func() {
+		if err != nil {
+			s.searched.Store(0) // The next attempt must search again.
+		}
+	}()
 	reminders, err := s.findReminders(ctx, due)
 	if err != nil {
 		return err
