@@ -13,6 +13,7 @@ func (n *Node) openSchedules(cfg *config.Config) {
 	n.schedules = schedule.New(schedule.Config{
 		Items: timed.Items(n.storage.store, time.Duration(cfg.StoreTimeout)), Nodes: n.peers(), Publish: n.keys.publishNow, Check: n.hub.CheckPush,
 		CancelInOutbox:    n.cancelInOutbox,
+		Delete:            n.keys.Delete,
 		Jobs:              n.jobs,
 		IdempotencyWindow: func() time.Duration { return time.Duration(n.settings.config().IdempotencyWindow) },
 		Now:               n.faults.now(), Log: partLogger(n.log, "schedule"),

@@ -100,7 +100,9 @@ func (s *Service) EraseUser(ctx context.Context, user string, personalKeys []str
 func (s *Service) erase(ctx context.Context, jobs []*job) error {
 	var outcomes []store.Item
 	for _, j := range jobs {
-		outcomes = append(outcomes, s.outcome(j.id, cancelled))
+		outcome := s.outcome(j.id, cancelled)
+		outcome.Value = []byte(erasedValue)
+		outcomes = append(outcomes, outcome)
 	}
 	if err := s.cfg.Items.PutItems(store.WithReserve(ctx), outcomes); err != nil {
 		return err

@@ -26,8 +26,9 @@ type firing struct {
 	name  string // of the job's item
 	size  int
 
-	job      *job // nil if the job is gone or was replaced
-	hasFired bool // the job is to be pushed
+	job      *job  // nil if the job is gone or was replaced
+	hasFired bool  // the job is to be pushed
+	storedID int64 // the ID of the message that this attempt has stored, or 0
 }
 
 func newFiring(entry *jobs.Job) *firing {
@@ -79,10 +80,14 @@ func (s *Service) firePage(ctx context.Context, p *jobs.Page) (err error) {
 // fire pushes jobs, and deletes those that need no further attempt. The runner then deletes their
 // entries.
 func (s *Service) fire(ctx context.Context, all []*firing, blocked map[string]error) error {
+	began := s.cfg.Now()
 	if err := s.claim(ctx, all); err != nil {
 		return err
 	}
 	s.push(ctx, all, blocked)
+	if s.cfg.Now().Sub(began) >= maxAwaitedFiring {
+		s.deleteErased(ctx, all)
+	}
 	var ended []store.Item
 	for _, f := range all {
 		if f.job != nil && !f.entry.Keep {
@@ -150,6 +155,7 @@ func (s *Service) push(ctx context.Context, all []*firing, blocked map[string]er
 		case r.Err == nil:
 			if !r.Duplicate {
 				s.Stats.Pushed.Add(1)
+				f.storedID = r.ID
 			}
 		case message.IsPermanent(r.Err) && blocked[key] == nil:
 			s.Stats.noteRejection(r.Err)

@@ -56,6 +56,8 @@ type Config struct {
 
 	// Publish pushes messages now, and returns a receipt for each, like channel.Hub.Publish.
 	Publish func(ctx context.Context, pushes []message.Push) []message.Receipt
+	// Delete deletes messages that Publish has stored.
+	Delete func(ctx context.Context, key string, ids ...int64) (int, error)
 	// Check returns an error if Publish would refuse a push; see channel.Hub.CheckPush.
 	Check             func(*message.Push) error
 	IdempotencyWindow func() time.Duration
