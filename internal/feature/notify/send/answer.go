@@ -63,8 +63,14 @@ func (a *attempt) handleAnswer(ctx context.Context, answer provider.Answer) {
 		a.isDropped = true
 	default:
 		a.addTicket(answer)
-		a.notes = append(a.notes, a.progressItem(true))
+		a.markAccepted()
 	}
+}
+
+// markAccepted ends a job whose notification the push service has accepted.
+func (a *attempt) markAccepted() {
+	a.isAccepted = true
+	a.notes = append(a.notes, a.progressItem(true))
 }
 
 // handleUnsent handles an error that has kept the node from sending a request.

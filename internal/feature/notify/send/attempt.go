@@ -30,10 +30,11 @@ type attempt struct {
 	recheck    func(context.Context, audience.Target) (audience.Verdict, error)
 	dismissals func(context.Context, positions.DismissalQuery) ([]positions.Dismissal, error)
 
-	grant     grant.Grant  // for the key; an update of a badge has none
-	shown     int64        // the ID of the message in the notification, or 0
-	notes     []store.Item // results, tickets and progress, without which the job can still end
-	isDropped bool         // the job has ended without a notification
+	grant      grant.Grant  // for the key; an update of a badge has none
+	shown      int64        // the ID of the message in the notification, or 0
+	notes      []store.Item // results, tickets and progress, without which the job can still end
+	isDropped  bool         // the job has ended without a notification
+	isAccepted bool         // the push service has accepted the notification
 }
 
 // run sends the notification if it is still needed, and sets the job's result.
@@ -45,6 +46,10 @@ func (a *attempt) run(ctx context.Context, f facts) {
 	}
 	if f.Err != nil {
 		a.handleUnsent(ctx, f.Err)
+		return
+	}
+	if a.queue.unsaved.contains(&a.job) {
+		a.markAccepted()
 		return
 	}
 	switch current, err := a.queue.queueOf(a.device); {

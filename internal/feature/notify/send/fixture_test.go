@@ -46,6 +46,7 @@ type fixture struct {
 	devices       devices.Config
 	endpoint      string       // of all browsers
 	calls, listed atomic.Int64 // calls of the store, and subscriptions in their results
+	isReadOnly    atomic.Bool
 
 	mu     sync.Mutex
 	answer func(*provider.Notification) provider.Answer // nil accepts everything after 50 ms
@@ -122,11 +123,17 @@ func (f *fixture) roundTrip() {
 
 func (f *fixture) PutItems(ctx context.Context, items []store.Item) error {
 	f.roundTrip()
+	if f.isReadOnly.Load() {
+		return store.ErrUnavailable
+	}
 	return f.Store.PutItems(ctx, items)
 }
 
 func (f *fixture) DeleteItems(ctx context.Context, items []store.Item) error {
 	f.roundTrip()
+	if f.isReadOnly.Load() {
+		return store.ErrUnavailable
+	}
 	return f.Store.DeleteItems(ctx, items)
 }
 

@@ -119,8 +119,8 @@ func (q *queue) load(ctx context.Context, attempts []*attempt) ([]facts, error) 
 	return all, err
 }
 
-// complete stores the outcomes of attempts. If the notes of the attempts cannot be stored, a
-// notification may be repeated, but none is lost.
+// complete stores the outcomes of attempts. If the notes of the attempts cannot be stored,
+// another leader may repeat a notification, but none is lost.
 func (q *queue) complete(ctx context.Context, p *jobs.Page, attempts []*attempt) {
 	var notes, outdated []store.Item
 	var done []*jobs.Job
@@ -136,7 +136,10 @@ func (q *queue) complete(ctx context.Context, p *jobs.Page, attempts []*attempt)
 		}
 	}
 	if len(notes) > 0 {
-		q.noteError(ctx, q.cfg.Items.PutItems(context.WithoutCancel(ctx), notes))
+		if err := q.cfg.Items.PutItems(context.WithoutCancel(ctx), notes); err != nil {
+			q.noteError(ctx, err)
+			q.unsaved.add(attempts)
+		}
 	}
 	if len(outdated) > 0 {
 		q.noteError(ctx, q.cfg.Items.DeleteItems(ctx, outdated))

@@ -70,6 +70,7 @@ type Service struct {
 	// from the configuration, its queue keeps its jobs until the app is added again.
 	apps        sync.Map
 	staleBadges chan string // the users who have read messages
+	unsaved     unsavedJobs
 }
 
 // New returns a Service, and adds its queues to the runner.
