@@ -55,6 +55,9 @@ type Queue struct {
 	MaxJobs      func() int
 	HasBulk      bool // the feature uses BulkTime
 	HasSmallBulk bool // the feature also uses SmallBulkTime
+	// Recency returns a number that is higher for the jobs of a later request. The bulk lanes then
+	// give every second scan to the latest request; see lane_latest.go. The field may be nil.
+	Recency func(*store.Item) int64
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
 	RestIfUnsaved time.Duration
 	// Overdue is the lag at which Status reports a problem.

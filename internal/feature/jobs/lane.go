@@ -38,10 +38,13 @@ type lane struct {
 	workers sync.WaitGroup
 	rewound time.Time // when a pass last began at the lane's first name; only run uses it
 
+	isOutOfOrder bool // scanLatest is running; only run uses it
+
 	// queue.mu guards the following fields.
-	start      string // the name at which the next pass begins
-	inProgress int    // the number of jobs that are being handled or are resting
-	hadJobs    bool   // the lane has found a job at least once
+	start      string    // the name at which the next pass begins
+	inProgress int       // the number of jobs that are being handled or are resting
+	hadJobs    bool      // the lane has found a job at least once
+	arrivals   []arrival // sorted by recency
 
 	// The status reports the oldest of these delays. A job is "kept" if it stays in the store for
 	// another attempt, and it may "rest" before that attempt; see Result. queue.mu guards them too.
@@ -192,6 +195,9 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	}
 	for from < to && err == nil && q.mayWork(ctx) {
 		from, err = l.scan(ctx, from, to)
+		if err == nil && from < to {
+			err = l.scanLatest(ctx, from)
+		}
 	}
 	return minPause - max(q.Now().Sub(now), 0), err
 }

@@ -12,7 +12,9 @@ import (
 // if the node should no longer work.
 func (l *lane) takePage(ctx context.Context, items []store.Item) *Page {
 	q := l.queue
-	l.locked(func() { l.waiting = delay{since: q.Times.Due(items[0].Name)} })
+	if !l.isOutOfOrder {
+		l.locked(func() { l.waiting = delay{since: q.Times.Due(items[0].Name)} })
+	}
 	size := l.awaitRoom(ctx, min(len(items), q.PageSize))
 	if !q.mayWork(ctx) {
 		return nil

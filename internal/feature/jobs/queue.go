@@ -95,6 +95,11 @@ func (q *queue) notice(items []store.Item) {
 			q.prompt.include(it.Name)
 		}
 	}
+	for _, l := range q.lanes {
+		if l.isBulk() && q.Recency != nil {
+			l.noteArrival(items)
+		}
+	}
 }
 
 // divide decides which of the items of a scan the prompt lane handles itself, and leaves crowds and

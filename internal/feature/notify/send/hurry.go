@@ -31,7 +31,7 @@ func (s *Service) hurry(ctx context.Context, deliveries []delivery) error {
 	if err != nil {
 		return err
 	}
-	var moved, outdated []store.Item
+	var moved, states, outdated []store.Item
 	for i, it := range found {
 		var j job
 		if it == nil || json.Unmarshal(it.Value, &j) != nil {
@@ -39,13 +39,18 @@ func (s *Service) hurry(ctx context.Context, deliveries []delivery) error {
 		}
 		j.IsBulk, j.IsSmall = false, false
 		now := time.Now()
-		moved = append(moved, j.item(queues[i], now), j.waitingItem(now))
+		moved = append(moved, j.item(queues[i], now))
+		states = append(states, j.waitingItem(now))
 		outdated = append(outdated, store.Item{Set: queues[i].set, Name: it.Name})
 	}
 	if len(moved) == 0 {
 		return nil
 	}
 	if err := s.cfg.Items.PutItems(ctx, moved); err != nil {
+		return err
+	}
+	// The progress items end the bulk jobs, so they must follow the new jobs.
+	if err := s.cfg.Items.PutItems(ctx, states); err != nil {
 		return err
 	}
 	s.cfg.Jobs.Notice(moved)

@@ -82,6 +82,13 @@ func (j *job) item(q *queue, due time.Time) store.Item {
 	return it
 }
 
+// recencyOf implements jobs.Queue.Recency with the ID of the job's message.
+func recencyOf(it *store.Item) int64 {
+	var ids span
+	_ = json.Unmarshal(it.Value, &ids) // A damaged job is reported at its attempt.
+	return ids.First
+}
+
 func (j *job) target() audience.Target {
 	return audience.Target{Ref: devices.Ref{Key: j.Key, ID: j.Device}, PhoneSince: j.PhoneSince, Decided: j.Created}
 }

@@ -108,6 +108,9 @@ func (j *job) takeOver(progress *store.Item) (due time.Time) {
 
 // isObsolete reports whether a progress item, which may be nil, shows that j is done or replaced.
 func (j *job) isObsolete(progress *store.Item) bool {
+	if j.wasHurried(progress) {
+		return true
+	}
 	if progress == nil || progress.Version <= j.progressItem(j.IsReopened).Version {
 		return false
 	}
@@ -122,4 +125,14 @@ func (j *job) isObsolete(progress *store.Item) bool {
 		}
 	}
 	return true
+}
+
+// wasHurried reports whether a progress item, which may be nil, shows that Service.Hurry has moved
+// j out of its bulk lane. That lane may have read j before the move.
+func (j *job) wasHurried(progress *store.Item) bool {
+	if !j.IsBulk || progress == nil || progress.Version != 2*j.First {
+		return false
+	}
+	w, isWaiting := decodeWaiting(progress)
+	return isWaiting && !w.IsBulk
 }
