@@ -147,7 +147,7 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner, maxStored in
 		callSize := len(p.call.receipts)
 		b.deadlines = append(b.deadlines, message.Deadline{
 			Key: p.push.Key, ID: p.id, Delay: p.wakeAfter,
-			IsBulk: callSize >= message.BulkPushes, IsCampaign: callSize >= message.CampaignPushes,
+			IsBulk: callSize >= message.BulkPushes, BatchPushes: callSize,
 		})
 	}
 	if p.arrived.Before(b.oldestPush) {

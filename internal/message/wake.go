@@ -24,8 +24,8 @@ type Deadline struct {
 	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of
 	// other messages do not wait for such a deadline.
 	IsBulk bool
-	// IsCampaign means that the batch had at least CampaignPushes.
-	IsCampaign bool
+	// BatchPushes is how many pushes of that batch this node has got.
+	BatchPushes int
 }
 
 // BulkPushes is the size from which a batch counts as bulk work.

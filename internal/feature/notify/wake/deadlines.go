@@ -37,16 +37,22 @@ func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadlin
 func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 	now := s.cfg.Now()
 	s.Stats.Deadlines.Add(int64(len(deadlines)))
+	nodes := 1
+	if slices.ContainsFunc(deadlines, func(d message.Deadline) bool { return d.IsBulk }) {
+		nodes = max(len(s.cfg.Nodes.Members()), 1)
+	}
 	slices.SortFunc(deadlines, func(a, b message.Deadline) int {
-		return cmp.Or(cmp.Compare(a.Delay, b.Delay), cmp.Compare(nameSuffix(a), nameSuffix(b)))
+		return cmp.Or(cmp.Compare(a.Delay, b.Delay), cmp.Compare(nameSuffix(a, nodes), nameSuffix(b, nodes)))
 	})
 	var items []store.Item
 	for len(deadlines) > 0 {
-		n := 1
-		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && nameSuffix(deadlines[n]) == nameSuffix(deadlines[0]) {
+		n, suffix := 1, nameSuffix(deadlines[0], nodes)
+		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && nameSuffix(deadlines[n], nodes) == suffix {
 			n++
 		}
-		items = append(items, deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n]))
+		it := deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n])
+		it.Name += suffix
+		items = append(items, it)
 		deadlines = deadlines[n:]
 	}
 	if !promise.WakeUps.IsKept() {
@@ -60,7 +66,7 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 // The argument "misses" says how often the leader has already looked for their messages without
 // finding them.
 func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store.Item {
-	name := jobs.Millis.Prefix(due.Add(time.Millisecond)) + sortable(rand.Int64()) + nameSuffix(deadlines[0])
+	name := jobs.Millis.Prefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
 	return store.Item{Set: DeadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 
@@ -68,9 +74,11 @@ func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store
 // byte; see nameSuffix. Nodes before 0.6.0 ignore that byte.
 const plainNameBytes = 16
 
-func nameSuffix(d message.Deadline) string {
+// nameSuffix returns that byte for a deadline. The nodes of a cluster divide a batch among them, so
+// the size of the whole batch is estimated from this node's part and the number of nodes.
+func nameSuffix(d message.Deadline, nodes int) string {
 	switch {
-	case d.IsCampaign:
+	case d.IsBulk && d.BatchPushes*nodes >= message.CampaignPushes:
 		return "c"
 	case d.IsBulk:
 		return "b"

@@ -14,6 +14,10 @@ import (
 	"gopush/internal/store"
 )
 
+// Many users share a record or an item of deadlines. Two erasures may both read such an item, and
+// the later write would then undo the earlier one. So each write leaves out all erased users. Every
+// node knows of an erasure before its steps begin.
+
 const (
 	// eraseTime limits the time for which EraseUser searches. The records of large and busy rooms
 	// can be too many to read within a request.
@@ -86,7 +90,9 @@ func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased fu
 	if !slices.ContainsFunc(deadlines, isErased) {
 		return nil
 	}
-	deadlines = slices.DeleteFunc(deadlines, isErased)
+	deadlines = slices.DeleteFunc(deadlines, func(d message.Deadline) bool {
+		return isErased(d) || s.cfg.WasKeyErased != nil && s.cfg.WasKeyErased(d.Key, message.IDTime(d.ID))
+	})
 	if len(deadlines) == 0 {
 		return s.cfg.Store.DeleteItems(ctx, []store.Item{it})
 	}
@@ -116,7 +122,10 @@ func (s *Service) eraseFromRecords(ctx context.Context, user string, items []sto
 		if json.Unmarshal(it.Value, &r) != nil || !slices.Contains(r.Users, user) {
 			continue
 		}
-		if r.Users = slices.DeleteFunc(r.Users, func(other string) bool { return other == user }); len(r.Users) == 0 {
+		r.Users = slices.DeleteFunc(r.Users, func(other string) bool {
+			return other == user || s.cfg.WasErased != nil && s.cfg.WasErased(other, r.Time)
+		})
+		if len(r.Users) == 0 {
 			emptied = append(emptied, it)
 			continue
 		}

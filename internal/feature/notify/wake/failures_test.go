@@ -26,6 +26,8 @@ type rooms struct {
 	members []string      // of every key
 	latency time.Duration // for each thousand users who are notified
 
+	configure func(*wake.Config) // may be nil
+
 	mu       sync.Mutex
 	badStep  string
 	notified []string // the key of each notification
@@ -38,6 +40,9 @@ var errBadKey = errors.New("the data of the key is damaged")
 func (r *rooms) start(t *testing.T) {
 	r.store = memory.New(memory.Config{})
 	cfg := newConfig(r.store, r.readMembers, r)
+	if r.configure != nil {
+		r.configure(&cfg)
+	}
 	r.Service = wake.New(cfg)
 	var running sync.WaitGroup
 	running.Go(func() { cfg.Jobs.Run(t.Context()) })
@@ -96,7 +101,7 @@ func (r *rooms) push(t *testing.T, keys ...string) {
 		}
 		m := message.Message{Key: key, ID: message.NextID(time.Now(), info.Last), Prev: info.Last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
 		deadlines = append(deadlines, message.Deadline{
-			Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes, IsCampaign: len(keys) >= message.CampaignPushes,
+			Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes, BatchPushes: len(keys),
 		})
 		if err := r.store.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)

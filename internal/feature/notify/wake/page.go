@@ -176,7 +176,8 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 }
 
 // laterDeadlines returns the items for the deadlines that are handled later: those of large keys,
-// which move to the bulk lane, and those whose messages were not found.
+// and those whose messages were not found. Large keys move to the small bulk lane, where they do
+// not wait for the deadlines of large batches.
 func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	type place struct {
 		due    time.Time
@@ -186,7 +187,7 @@ func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	for _, k := range p.keys {
 		if k.isLarge && !p.isInBulkLane {
 			for _, d := range k.deadlines {
-				at := place{jobs.BulkTime(jobs.Millis.Due(p.items[0].Name)).Add(-time.Millisecond), d.misses}
+				at := place{jobs.SmallBulkTime(jobs.Millis.Due(p.items[0].Name)).Add(-time.Millisecond), d.misses}
 				later[at] = append(later[at], d.Deadline)
 			}
 		}

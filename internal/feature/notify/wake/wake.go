@@ -77,6 +77,10 @@ type Config struct {
 
 	// Quota charges the record of a wake-up to the user who has sent its message. It may be nil.
 	Quota *quota.Limiter
+	// WasErased reports whether user was erased after the given time. WasKeyErased does the same
+	// for the owner of a personal key. Both fields may be nil.
+	WasErased    func(user string, after time.Time) bool
+	WasKeyErased func(key string, after time.Time) bool
 
 	Now func() time.Time
 	Log *slog.Logger
@@ -104,7 +108,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, large: make(chan struct{}, maxLargeMessages)}
 	s.Stats.runner = cfg.Jobs
 	cfg.Jobs.Add(jobs.Queue{
-		Name: QueueName, Set: DeadlineSet, Leader: events.Key, Now: cfg.Now, HasBulk: true,
+		Name: QueueName, Set: DeadlineSet, Leader: events.Key, Now: cfg.Now, HasBulk: true, HasSmallBulk: true,
 		Handle: s.handlePage, PageSize: pageItems, Overdue: overdueAfter, Observe: s.Stats.countFailure,
 		IsOn: s.hasReceiver, // Otherwise the deadlines wait until a reload adds one.
 	})
