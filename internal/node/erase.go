@@ -63,7 +63,11 @@ func (n *Node) eraseSchedules(ctx context.Context, user string) error {
 }
 
 func (n *Node) eraseFromWakeUps(ctx context.Context, user string) error {
-	if err := n.wake.EraseKeys(ctx, n.personalKeys(user)); err != nil {
+	own, err := n.keysToErase(ctx, user)
+	if err != nil {
+		return err
+	}
+	if err := n.wake.EraseKeys(ctx, own); err != nil {
 		return err
 	}
 	keys, err := n.positions.KeysOf(ctx, user)
@@ -111,18 +115,33 @@ func (n *Node) personalKeys(user string) (keys []string) {
 	return slices.DeleteFunc(keys, func(key string) bool { return message.CheckKey(key, message.MaxKeyBytes) != nil })
 }
 
+// wasKeyErased reports whether key is a personal key whose owner was erased after the given time.
+func (n *Node) wasKeyErased(key string, after time.Time) bool {
+	owner, isPersonal := n.settings.access().OwnerOf(key)
+	return isPersonal && n.users.WasErased(owner, after)
+}
+
+// keysToErase returns the personal keys of user, and the user's keys in undeclared categories. It
+// returns the personal keys even if it fails.
+func (n *Node) keysToErase(ctx context.Context, user string) ([]string, error) {
+	undeclared, err := n.categories.KeysOf(ctx, user)
+	return append(n.personalKeys(user), undeclared...), err
+}
+
 // erasePersonalKeys deletes the personal keys of user. The error is a message.MissingNodes if only
 // some nodes did not answer.
 func (n *Node) erasePersonalKeys(ctx context.Context, user string) (missing error) {
-	for _, key := range n.personalKeys(user) {
+	keys, failure := n.keysToErase(ctx, user)
+	for _, key := range keys {
 		err := n.eraseKey(ctx, key)
 		if _, isMissing := errors.AsType[message.MissingNodes](err); isMissing {
 			missing = err
-		} else if err != nil {
-			return err
+		} else {
+			// Go on after a failure, because a full disk may still allow deleting the messages.
+			failure = cmp.Or(failure, err)
 		}
 	}
-	return missing
+	return cmp.Or(failure, missing)
 }
 
 // eraseKey deletes a key, with everything that gives access to it.

@@ -34,6 +34,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/config"
 	"gopush/internal/config/certs"
+	"gopush/internal/feature/categories"
 	"gopush/internal/feature/deletions"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/jobs"
@@ -93,6 +94,7 @@ type Node struct {
 	rosters       *roster.Service
 	positions     *positions.Service
 	inbox         *inbox.Service
+	categories    *categories.Service
 	versions      *versions.Service
 	deletions     *deletions.Service
 	wake          *wake.Service
@@ -166,6 +168,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.openPositions(cfg)
 	n.openInbox()
+	n.openCategories(cfg)
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}

@@ -50,7 +50,11 @@ func (n *Node) eraseFromOutbox(ctx context.Context, user string) error {
 	isOwn := func(key string) bool {
 		return slices.Equal(slices.Compact(n.settings.access().ReservedFor(key)), []string{user})
 	}
-	if err := n.outbox.EraseUser(ctx, user, n.personalKeys(user), isOwn); err != nil {
+	keys, err := n.keysToErase(ctx, user)
+	if err != nil {
+		return err
+	}
+	if err := n.outbox.EraseUser(ctx, user, keys, isOwn); err != nil {
 		return err
 	}
 	return n.awaitWork(ctx)

@@ -14,6 +14,7 @@ func (n *Node) openWake(cfg *config.Config) {
 		Store: n.storage.store, StoreTimeout: time.Duration(cfg.StoreTimeout), Namespaces: n.settings.namespaces, Nodes: n.peers(),
 		Quota: n.quota, HasWebhook: func() bool { return n.settings.config().WebhookURL != "" }, Now: n.faults.now(), Log: partLogger(n.log, "wake"),
 	}
+	wc.WasErased, wc.WasKeyErased = n.users.WasErased, n.wasKeyErased
 	if cfg.HasEvents() {
 		wc.AppendEvents, wc.WebhookProgress = n.events.log.Append, n.events.webhook.Progress
 	}

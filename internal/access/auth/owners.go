@@ -98,3 +98,13 @@ func (a *Access) IsUndeclaredCategory(key string) bool {
 	}
 	return a.IsSharedInbox(key) && a.hasUsersMarker(key)
 }
+
+// IsBesideCategories reports whether key has the namespace from which personal keys inherit their
+// settings, as "inbox:orders#42" does if "inbox:likes#" is a category. It does not allocate.
+func (a *Access) IsBesideCategories(key string) bool {
+	policy := a.Namespaces.For(key)
+	inherits := func(prefix string) bool {
+		return prefix != "" && a.Namespaces.For(prefix[:len(prefix)-1]) == policy
+	}
+	return inherits(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), inherits)
+}

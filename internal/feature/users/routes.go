@@ -162,5 +162,13 @@ func (h handlers) serveErase(r *http.Request, user string) (any, error) {
 	if r.ContentLength != 0 {
 		return nil, web.BadBody("this path erases all data of the user, and takes no body")
 	}
-	return h.service.Erase(r.Context(), user)
+	erased, err := h.service.Erase(r.Context(), user)
+	if errors.Is(err, message.ErrUnavailable) && !errors.Is(err, message.ErrUnknown) {
+		// The usual text says that nothing was stored, but some steps may have succeeded.
+		return nil, &web.Error{
+			Status: http.StatusServiceUnavailable, Code: "unavailable", Header: map[string]string{"Retry-After": "1"},
+			Message: "the erasure is incomplete, so repeat it later: " + err.Error(),
+		}
+	}
+	return erased, err
 }

@@ -39,6 +39,7 @@ func All() []Set {
 		{"api:unstored", "protocol/centrifuge/serverapi", "5 minutes", Deleted, ""},
 		{"api:version", "protocol/centrifuge/serverapi", "30 days", Deleted, ""},
 		{"backends:addresses", "access/backends", "2 days", Anonymous, ""},
+		{"categories:undeclared", "feature/categories", forever, Anonymous, ""},
 		{"events:erased", "feature/events", untilDone, Deleted, ""},
 		{"events:moved", "feature/events", "as long as the event", Anonymous, ""},
 		{"events:parked", "feature/events", "until the store has room, at most events_keep", Deleted, ""},
