@@ -97,11 +97,17 @@ func (s *initServer) addBrowser() *testkit.HTTP2Conn {
 	}
 	if c.ConnectionState().NegotiatedProtocol != "h2" {
 		raw := testkit.NewConn(s.T, c)
-		raw.Send(testkit.WSHandshake(initKey, "&token="+s.token))
+		handshake := testkit.WSHandshake(initKey, "&token="+s.token)
+		raw.Send(strings.Replace(handshake, "heartbeat=60", "heartbeat=600", 1))
 		ws := raw.ReadUpgrade()
 		ws.ExpectText("+h\r\n")
 		s.webSockets = append(s.webSockets, ws)
 		return nil
+	}
+	// The transport always reads, so the usual timeout of a read would close the connection while
+	// the test waits for certificates.
+	if err := c.SetReadDeadline(time.Now().Add(10 * time.Minute)); err != nil {
+		s.T.Fatal(err)
 	}
 	transport := testkit.HTTP2Transport()
 	transport.DialTLSContext = func(context.Context, string, string) (net.Conn, error) { return c, nil }

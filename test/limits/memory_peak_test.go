@@ -83,7 +83,10 @@ func TestPeakOfClientsThatListMembers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		testkit.ConnectRawCentrifuge(t, n, token).Ask("subscribe", `{"channel":"room:1"}`)
+		// A subscriber over HTTP stays a member without answering pings.
+		member := n.DialPublic()
+		member.Send(httpRequest("GET /v1/sub/room:1?token="+token, ""))
+		member.Expect("HTTP/1.1 200")
 	}
 	askAtOnce(n, n.Public[0], httpRequest("GET /v1/presence/room:1?limit=1000", ""))
 }
