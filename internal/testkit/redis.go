@@ -14,7 +14,7 @@ import (
 // restart.
 func StartStore(t *testing.T) *server.Server {
 	t.Helper()
-	return server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "no")
+	return server.StartDurableRedis(t)
 }
 
 // AskRedis sends a Redis command to the admin listener and returns the reply.

@@ -25,7 +25,7 @@ const timeout = 5 * time.Second
 func TestRegistryInRedis(t *testing.T) {
 	t.Parallel()
 	k := newKind(openRedis)
-	k.Start = func(t testing.TB) *server.Server { return server.StartRedis(t, "--appendonly", "yes") }
+	k.Start = server.StartDurableRedis
 	// Several addresses mean Sentinels or a Redis Cluster, which the tests of the store cover.
 	k.HasOneAddress = true
 	registrytest.Run(t, k)

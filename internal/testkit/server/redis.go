@@ -37,6 +37,23 @@ func StartRedis(t testing.TB, args ...string) *Server {
 	return start(t, func(addr, dir string) *Process { return NewRedis("redis", addr, dir, args...) })
 }
 
+// StartDurableRedis starts a redis-server that keeps all acknowledged writes across Kill and
+// Restart, unless it is paused when it is killed.
+//
+// It does not use "appendfsync always", because a busy disk would then cause timeouts. Without that
+// setting, Redis may reply before it writes to its file. So Kill first stops further writes, and
+// waits for the next turn of the server's event loop.
+func StartDurableRedis(t testing.TB) *Server {
+	t.Helper()
+	s := StartRedis(t, "--appendonly", "yes", "--appendfsync", "no")
+	s.beforeKill = func() {
+		if s.call("CLIENT PAUSE %d WRITE", time.Hour.Milliseconds()).isOK() {
+			s.call("PING")
+		}
+	}
+	return s
+}
+
 // StartRedisReplica starts a replica of master, and waits until it is up to date.
 func StartRedisReplica(t testing.TB, master *Server, args ...string) *Server {
 	t.Helper()

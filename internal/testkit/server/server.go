@@ -28,6 +28,8 @@ type Server struct {
 
 	t       testing.TB
 	process *Process
+
+	beforeKill func() // may be nil
 }
 
 // start starts the process that newProcess returns for a free address and a new directory, and
@@ -36,7 +38,7 @@ func start(t testing.TB, newProcess func(addr, dir string) *Process) *Server {
 	t.Helper()
 	s := &Server{Addr: testenv.FreeAddress(t), Dir: t.TempDir(), t: t}
 	s.process = newProcess(s.Addr, s.Dir)
-	t.Cleanup(s.Kill)
+	t.Cleanup(s.process.Kill)
 	if err := s.process.Start(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +46,12 @@ func start(t testing.TB, newProcess func(addr, dir string) *Process) *Server {
 }
 
 // Kill ends the server abruptly, without a shutdown, and waits until it has exited.
-func (s *Server) Kill() { s.process.Kill() }
+func (s *Server) Kill() {
+	if s.beforeKill != nil {
+		s.beforeKill()
+	}
+	s.process.Kill()
+}
 
 // Restart starts the server again after Kill, with the same address and files, and waits until it
 // is ready. It may be called from any goroutine.
