@@ -21,7 +21,8 @@ type Response struct {
 // and values, in alternation.
 func DoHTTP(t *testing.T, method, url, body string, header ...string) Response {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
+	// Some requests, such as imports, make the node work for long on a busy machine.
+	ctx, cancel := context.WithTimeout(t.Context(), 3*WaitTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {

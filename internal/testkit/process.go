@@ -27,9 +27,10 @@ func RunToEnd(t *testing.T, cmd *exec.Cmd) string {
 	return printed.String()
 }
 
-// killLater kills cmd after a timeout, unless the caller stops the returned timer first.
+// killLater kills cmd after a timeout, unless the caller stops the returned timer first. On a busy
+// machine, a program that needs some seconds of processor time can take a minute.
 func killLater(cmd *exec.Cmd) *time.Timer {
-	return time.AfterFunc(3*WaitTimeout, func() { killProcessGroup(cmd) })
+	return time.AfterFunc(9*WaitTimeout, func() { killProcessGroup(cmd) })
 }
 
 // Process is a program that runs until it is killed.

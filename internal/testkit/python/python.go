@@ -27,5 +27,10 @@ func Variables(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	path := strings.Join([]string{links, programs, os.Getenv("PATH")}, string(os.PathListSeparator))
-	return []string{"PATH=" + path, "PYTHONPATH=" + filepath.Join(root, "sdk/python/src")}
+	return []string{
+		"PATH=" + path,
+		"PYTHONPATH=" + filepath.Join(root, "sdk/python/src"),
+		// Many containers set this variable, and every process would then compile the libraries again.
+		"PYTHONDONTWRITEBYTECODE=",
+	}
 }
