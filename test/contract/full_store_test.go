@@ -38,6 +38,10 @@ func (w *site) fillStore() {
 func (w *site) enlargeStore() {
 	w.setMaxMemory("0")
 	w.awaitStore()
+	// Pushes succeed before the next health check, but some features follow that check.
+	testkit.Eventually(w.node.T, "the node finds that the store has room", func() bool {
+		return w.node.MetricText("gopush_store_healthy") == "1"
+	})
 }
 
 func (w *site) setMaxMemory(bytes string) {

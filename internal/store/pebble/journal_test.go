@@ -112,11 +112,11 @@ func TestDamagedJournal(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			disk := vfs.NewCrashableMem()
-			s := mustOpen(t, pebble.Config{Dir: "data", FS: disk})
+			// At a tick, the store may end its journal to reclaim space.
+			s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, Tick: time.Hour})
 			h := newHistory(math.MaxInt)
 			h.appendRounds(t, s, 5)
 			clone := disk.CrashClone(vfs.CrashCloneCfg{})
-			// On a slow machine, the store has already begun a further journal.
 			last := slices.Max(listJournals(t, clone))
 			b := readFile(t, clone, last)
 			if at := c.at(len(b)); at >= 0 {
