@@ -10,8 +10,9 @@ import (
 type KeyInfo struct {
 	Key         string `json:"key"`
 	Subscribers int    `json:"subscribers"`
-	Stored      int    `json:"stored"` // the number of stored messages
-	Last        string `json:"last"`   // the ID of the newest message, or ""
+	Stored      int    `json:"stored"`  // the number of stored messages
+	Last        string `json:"last"`    // the ID of the newest message, or ""
+	Warning     string `json:"warning"` // why the key seems to be wrong; usually empty
 }
 
 // KeyInfo returns the numbers of subscribers and stored messages of key.
