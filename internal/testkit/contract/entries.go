@@ -12,7 +12,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush /up"),
 			entries("HEAD ", "/1/server/get /2/server/get /server/get /1/time/get /time/get"),
 			entries("Centrifuge ", "id send unsubscribe"),
-			entries("package ", "feature/acme"),
+			entries("package ", "feature/acme feature/categories"),
 			entries("Pusher ", "pusher:ping pusher:unsubscribe"),
 			entries("Redis ", "auth hello echo ping quit reset role select time info unsubscribe sunsubscribe punsubscribe"),
 			entries("Redis ", "command config|help memory|help pubsub|help xgroup|help xinfo|help"),
