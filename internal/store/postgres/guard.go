@@ -163,10 +163,13 @@ func (g *guard) enter(ctx context.Context, over *term) error {
 	case t.id == "":
 		return errUnconfirmed
 	}
-	g.term.Store(t)
-	if over != nil && t.id == over.id {
-		g.main.Reset() // the two pools have reached different servers, or sessions have cached used IDs
+	if over != nil {
+		// After a quick failover, each idle connection to the former server would fail one call. If
+		// the term is unchanged, the two pools have reached different servers, or sessions have
+		// cached used IDs.
+		g.main.Reset()
 	}
+	g.term.Store(t)
 	return nil
 }
 
