@@ -77,9 +77,13 @@ func TestWaitingPhoneNotificationIsCancelled(t *testing.T) {
 			n.awaitDropped(r.reason, 1)
 			return
 		}
-		// An attempt may come between the revocation and the removal of the phone.
 		awaitRetry(n.T, "the notification is dropped", func() bool {
-			return n.MetricValue(`gopush_phone_dropped_total{reason="unsubscribed"}`)+n.MetricValue(`gopush_phone_dropped_total{reason="forbidden"}`) == 1
+			// An attempt may come between the revocation and the removal of the phone.
+			dropped := n.MetricValue(`gopush_phone_dropped_total{reason="unsubscribed"}`) +
+				n.MetricValue(`gopush_phone_dropped_total{reason="forbidden"}`)
+			// If an attempt begins just as an erasure deletes its job, both count the job.
+			isErasure := r.path == "/v1/users/ann"
+			return dropped == 1 || isErasure && dropped == 2
 		})
 		n.admin("GET", "/v1/users/ann/phones", "", `"phones":[]`)
 	})

@@ -102,6 +102,16 @@ func (a *attempt) drop(reason dropReason, cause error) {
 	}
 }
 
+// discard ends the job of an erased user without storing anything. If another attempt was planned,
+// the notification counts as dropped.
+func (a *attempt) discard() {
+	if a.stored.Keep || len(a.stored.Next) > 0 {
+		a.queue.counters.countDropped(unsubscribed, 1)
+	}
+	a.notes, a.stored.Next = nil, nil
+	a.stored.Keep, a.isDropped = false, true
+}
+
 // backoff returns the minimum wait after the next failure of j.
 func (j *job) backoff() time.Duration { return pace.Backoff(minBackoff, maxBackoff, j.Failures) }
 

@@ -127,8 +127,7 @@ func (q *queue) complete(ctx context.Context, p *jobs.Page, attempts []*attempt)
 	for _, a := range attempts {
 		// An answer that arrives after an erasure must not bring the user's ID back into the store.
 		if a.device != nil && q.cfg.WasErased != nil && q.cfg.WasErased(a.device.Credential.User, a.Created) {
-			a.notes, a.stored.Next = nil, nil
-			a.stored.Keep, a.isDropped = false, true
+			a.discard()
 		}
 		notes, done = append(notes, a.notes...), append(done, a.stored)
 		if a.isDropped { // No later job must take over its messages.
