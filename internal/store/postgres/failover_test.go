@@ -108,6 +108,20 @@ func TestAsynchronousFailoverIsLoss(t *testing.T) {
 	}
 }
 
+// The pool tests a connection only after an idle second, and this failover takes less time.
+func TestNoCallFailsOnceAQuickFailoverIsNoticed(t *testing.T) {
+	t.Parallel()
+	p := startAsyncPair(t)
+	p.cutStandby()
+	p.standby.Promote()
+	p.store.push("k")
+	p.primary.Kill()
+	p.store.waitForWrites()
+	if _, err := p.store.Info(t.Context(), "k"); err != nil {
+		t.Errorf("Info fails although the store reports a working server: %v", err)
+	}
+}
+
 // The store's connections to the pooler outlast the failover.
 func TestFailoverIsNoticedBehindPgBouncer(t *testing.T) {
 	t.Parallel()
