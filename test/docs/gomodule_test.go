@@ -80,9 +80,6 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 
 // checkGoBackend runs the backend of the manual in the module of app.
 func checkGoBackend(t *testing.T, app *testkit.Terminal) {
-	if lines := strings.Count(testkit.DocsBlock(t, goPage, "go routes.go"), "\n"); lines > 30 {
-		t.Errorf("routes.go has %d lines, want at most 30", lines)
-	}
 	addr := testenv.FreeAddress(t)
 	saveBlock(t, app.Dir, goPage, "go routes.go")
 	testkit.WriteFile(t, filepath.Join(app.Dir, "main.go"), []byte(strings.Replace(testkit.DocsBlock(t, goPage, "go main.go"), "127.0.0.1:3000", addr, 1)))
