@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"gopush/internal/config"
 	"gopush/internal/feature/outbox"
@@ -32,6 +33,7 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 	relay := outbox.New(outbox.Config{
 		DB: db, Nodes: n.peers(), Publish: n.keys.Publish, Items: n.storage.store,
 		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: pool.Log,
+		ErasedAt: n.keyErasedAt, Delete: n.keys.Delete, Now: time.Now,
 	})
 	relay.Prepare(ctx)
 	n.outbox = relay
@@ -58,6 +60,18 @@ func (n *Node) eraseFromOutbox(ctx context.Context, user string) error {
 		return err
 	}
 	return n.awaitWork(ctx)
+}
+
+// keyErasedAt implements outbox.Config.ErasedAt.
+func (n *Node) keyErasedAt(ctx context.Context, key string) (time.Time, error) {
+	owner, isPersonal := n.settings.access().OwnerOf(key)
+	if !isPersonal {
+		return time.Time{}, nil
+	}
+	if err := n.users.CatchUp(ctx); err != nil {
+		return time.Time{}, err
+	}
+	return n.users.ErasedAt(owner), nil
 }
 
 // cancelInOutbox implements schedule.Config.CancelInOutbox.

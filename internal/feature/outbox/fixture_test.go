@@ -131,6 +131,9 @@ func (a *app) startRelayAt(url string, change func(*outbox.Config)) *relay {
 		DB: db, Nodes: r, Publish: a.hub.Publish, Items: a.store, Stats: &r.Stats, Log: slog.New(slog.DiscardHandler),
 		Limits:     func() outbox.Limits { return *r.limits.Load() },
 		Namespaces: func() *namespace.Table { return namespaces },
+		ErasedAt:   func(context.Context, string) (time.Time, error) { return time.Time{}, nil },
+		Delete:     a.store.Delete,
+		Now:        time.Now,
 	}
 	if change != nil {
 		change(&cfg)

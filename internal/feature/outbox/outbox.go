@@ -62,6 +62,13 @@ type Config struct {
 	Limits     func() Limits
 	Namespaces func() *namespace.Table
 
+	// ErasedAt returns when the owner of a personal key was last erased, or the zero time.
+	ErasedAt func(ctx context.Context, key string) (time.Time, error)
+	// Delete deletes messages that Publish has stored.
+	Delete func(ctx context.Context, key string, ids ...int64) (int, error)
+	// Now is the clock that decides whether rows are stale; see stale.go.
+	Now func() time.Time
+
 	Stats *Stats
 	Log   *slog.Logger
 }

@@ -113,6 +113,7 @@ func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 	}
 	defer r.holdRows()()
 	p := &r.position
+	readAt := r.cfg.Now()
 	rows, err := r.table.read(ctx, rest, p.blocked)
 	if err != nil || len(rows) == 0 {
 		return err
@@ -120,7 +121,7 @@ func (r *Relay) relayPage(ctx context.Context, rest *span) error {
 	if len(p.blocked) == 0 {
 		r.cfg.Stats.setOldest(rows[0].created)
 	}
-	r.pushRows(ctx, rows)
+	r.pushRows(ctx, rows, readAt)
 	if err := r.removeFinished(ctx); err != nil {
 		return err
 	}
@@ -138,13 +139,14 @@ func (r *Relay) overtake(ctx context.Context) (next time.Time) {
 	defer r.holdRows()()
 	began := time.Now()
 	all, err := r.table.begin(ctx, snapshot{})
+	readAt := r.cfg.Now()
 	var rows []*row
 	if err == nil {
 		all.onlyOvertakers = true
 		rows, _ = r.table.read(ctx, &all, r.position.blocked)
 	}
 	pause := max(overtakePause*time.Since(began), pollInterval)
-	r.pushRows(ctx, rows)
+	r.pushRows(ctx, rows, readAt)
 	return time.Now().Add(pause)
 }
 

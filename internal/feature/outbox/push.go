@@ -13,8 +13,9 @@ import (
 )
 
 // pushRows pushes rows with as few calls of Publish as possible, while keeping the order within
-// each key. Afterwards, each row is in r.finished or has a blocked key, unless ctx has ended.
-func (r *Relay) pushRows(ctx context.Context, rows []*row) {
+// each key. Afterwards, each row is in r.finished, has a blocked key or has left the table, unless
+// ctx has ended. The argument readAt is when the relay began to read the rows.
+func (r *Relay) pushRows(ctx context.Context, rows []*row, readAt time.Time) {
 	rows = slices.DeleteFunc(rows, func(row *row) bool {
 		if row.problem != "" {
 			r.reject(row, row.problem)
@@ -22,7 +23,17 @@ func (r *Relay) pushRows(ctx context.Context, rows []*row) {
 		return row.problem != ""
 	})
 	for len(rows) > 0 && ctx.Err() == nil {
-		rows = r.pushRound(ctx, rows)
+		if r.isStale(readAt) {
+			readAt = r.cfg.Now()
+			if rows = r.dropWithdrawn(ctx, rows); len(rows) == 0 {
+				return
+			}
+		}
+		rest := r.pushRound(ctx, rows)
+		if r.isStale(readAt) {
+			r.deleteErased(ctx, rows)
+		}
+		rows = rest
 	}
 }
 
@@ -38,7 +49,8 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 	for _, row := range rows {
 		err := message.ErrSkipped
 		if next < len(batch) && batch[next] == row {
-			err = receipts[next].Err
+			row.receipt = &receipts[next]
+			err = row.receipt.Err
 			next++
 		}
 		switch {
@@ -51,12 +63,19 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 		case message.IsPermanent(err) && len(batch) > 1:
 			// When pushes are forwarded to another node, one invalid push makes all pushes of the
 			// call fail. So push this row alone, to find out whether it caused the error.
-			r.finish(row, r.cfg.Publish(ctx, []message.Push{r.newPush(row)})[0].Err)
+			r.finish(row, r.pushAlone(ctx, row))
 		default:
 			r.finish(row, err)
 		}
 	}
 	return rest
+}
+
+// pushAlone pushes one row, and keeps the receipt in it.
+func (r *Relay) pushAlone(ctx context.Context, row *row) error {
+	receipts := r.cfg.Publish(ctx, []message.Push{r.newPush(row)})
+	row.receipt = &receipts[0]
+	return row.receipt.Err
 }
 
 // selectBatch returns the rows that can be passed to one call of Publish, and their pushes.

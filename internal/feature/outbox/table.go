@@ -55,6 +55,7 @@ type row struct {
 	expire, wakeAfter *int64 // in milliseconds; nil if the key's namespace decides
 	meta              *message.Meta
 	schedule          *message.Schedule
+	receipt           *message.Receipt // of the latest push; nil before the first
 }
 
 // finishedRow identifies a row that was pushed or rejected, and must be deleted from the outbox.
