@@ -24,7 +24,9 @@ const (
 
 // deleteErased deletes the messages that the firings have stored for erased jobs.
 func (s *Service) deleteErased(ctx context.Context, all []*firing) {
-	stored := slices.DeleteFunc(slices.Clone(all), func(f *firing) bool { return f.storedID == 0 })
+	stored := slices.DeleteFunc(slices.Clone(all), func(f *firing) bool {
+		return f.storedID == 0 && !f.isUnknown
+	})
 	if len(stored) == 0 {
 		return
 	}
@@ -52,9 +54,23 @@ func (s *Service) tryDeleteErased(ctx context.Context, stored []*firing) error {
 		if outcome == nil || string(outcome.Value) != erasedValue {
 			continue
 		}
-		if _, err := s.cfg.Delete(ctx, stored[i].key(), stored[i].storedID); err != nil {
+		if err := s.deleteMessage(ctx, stored[i]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *Service) deleteMessage(ctx context.Context, f *firing) error {
+	if f.isUnknown {
+		// Repeating the push reveals the message's ID, and keeps the first attempt from being
+		// stored later.
+		receipt := s.pushAlone(ctx, f.newPush())
+		if receipt.Err != nil {
+			return receipt.Err
+		}
+		f.storedID, f.isUnknown = receipt.ID, false
+	}
+	_, err := s.cfg.Delete(ctx, f.key(), f.storedID)
+	return err
 }

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -10,17 +11,32 @@ import (
 
 func TestFrozenLeaderLeavesNoMessageOfAnErasedUser(t *testing.T) {
 	t.Parallel()
+	t.Run("with receipts", func(t *testing.T) { testFrozenLeader(t, nil) })
+	t.Run("unknown outcome", func(t *testing.T) { testFrozenLeader(t, message.ErrUnknown) })
+}
+
+// testFrozenLeader freezes a leader in a push, which is then stored and returns pushErr.
+func testFrozenLeader(t *testing.T, pushErr error) {
 	w := newWorld(t, "memory")
 	leader, other := w.newService(w.store, 0, nil), w.newService(w.store, 0, nil)
 	leader.cfg.Delete = w.store.Delete
+	wasFrozen := false
 	leader.cfg.Publish = func(ctx context.Context, pushes []message.Push) (receipts []message.Receipt) {
+		if wasFrozen {
+			return []message.Receipt{{ID: must(w.store.Info(ctx, pushes[0].Key)).Last, Duplicate: true}}
+		}
+		wasFrozen = true
 		// The leader has read its jobs, and is frozen while another node serves two requests.
 		must(0, other.EraseUser(ctx, "ada", []string{"erased"}, func(string) []string { return nil }))
 		mustPublish(t, other, newPush("replaced", "name", "next"))
 		w.advance(time.Minute)
 		for _, p := range pushes {
 			must(0, w.append(p))
-			receipts = append(receipts, message.Receipt{ID: must(w.store.Info(ctx, p.Key)).Last})
+			receipt := message.Receipt{Err: pushErr}
+			if pushErr == nil {
+				receipt.ID = must(w.store.Info(ctx, p.Key)).Last
+			}
+			receipts = append(receipts, receipt)
 		}
 		return receipts
 	}
@@ -29,7 +45,9 @@ func TestFrozenLeaderLeavesNoMessageOfAnErasedUser(t *testing.T) {
 		mustPublish(t, other, newPush(key, "name", "reminder"))
 	}
 	w.advance(time.Second)
-	must(0, leader.fireDue(t.Context()))
+	if err := leader.fireDue(t.Context()); err != nil && !errors.Is(err, pushErr) {
+		t.Fatal(err)
+	}
 	for key, count := range want {
 		if got := w.stored(key); len(got) != count {
 			t.Errorf("the key %q has %q, want %d messages", key, got, count)

@@ -26,9 +26,10 @@ type firing struct {
 	name  string // of the job's item
 	size  int
 
-	job      *job  // nil if the job is gone or was replaced
-	hasFired bool  // the job is to be pushed
-	storedID int64 // the ID of the message that this attempt has stored, or 0
+	job       *job  // nil if the job is gone or was replaced
+	hasFired  bool  // the job is to be pushed
+	storedID  int64 // the ID of the stored message, or 0
+	isUnknown bool  // the outcome of the push is unknown
 }
 
 func newFiring(entry *jobs.Job) *firing {
@@ -136,9 +137,7 @@ func (s *Service) push(ctx context.Context, all []*firing, blocked map[string]er
 		if cause := blocked[f.key()]; f.hasFired && cause != nil {
 			f.keep(cause)
 		} else if f.hasFired {
-			push := f.job.Push
-			push.Schedule, push.IdemKey = nil, f.id[:]
-			pushes, pushed = append(pushes, push), append(pushed, f)
+			pushes, pushed = append(pushes, f.newPush()), append(pushed, f)
 		}
 	}
 	if len(pushes) == 0 {
@@ -155,16 +154,24 @@ func (s *Service) push(ctx context.Context, all []*firing, blocked map[string]er
 		case r.Err == nil:
 			if !r.Duplicate {
 				s.Stats.Pushed.Add(1)
-				f.storedID = r.ID
 			}
+			f.storedID = r.ID
 		case message.IsPermanent(r.Err) && blocked[key] == nil:
 			s.Stats.noteRejection(r.Err)
 			s.cfg.Log.Error("a scheduled push was refused, and is dropped", "key", key, "schedule", f.job.Schedule.Name, "err", r.Err)
 		default:
 			blocked[key] = cmp.Or(blocked[key], fmt.Errorf("push to %q: %w", key, r.Err))
 			f.keep(blocked[key])
+			f.isUnknown = errors.Is(r.Err, message.ErrUnknown)
 		}
 	}
+}
+
+// newPush returns the push of the job. Its idempotency key makes it safe to repeat.
+func (f *firing) newPush() message.Push {
+	push := f.job.Push
+	push.Schedule, push.IdemKey = nil, f.id[:]
+	return push
 }
 
 // pushAlone pushes p. If its wake-up has become impossible since it was scheduled, for example
