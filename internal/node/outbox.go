@@ -33,7 +33,7 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 	relay := outbox.New(outbox.Config{
 		DB: db, Nodes: n.peers(), Publish: n.keys.Publish, Items: n.storage.store,
 		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: pool.Log,
-		ErasedAt: n.keyErasedAt, Delete: n.keys.Delete, Now: time.Now,
+		ErasedAt: n.keyErasedAt, Delete: n.keys.Delete, Retract: n.schedules.Retract, Now: time.Now,
 	})
 	relay.Prepare(ctx)
 	n.outbox = relay

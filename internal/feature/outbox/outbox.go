@@ -66,6 +66,8 @@ type Config struct {
 	ErasedAt func(ctx context.Context, key string) (time.Time, error)
 	// Delete deletes messages that Publish has stored.
 	Delete func(ctx context.Context, key string, ids ...int64) (int, error)
+	// Retract deletes the pushes that Publish has scheduled under the given idempotency keys.
+	Retract func(ctx context.Context, key string, idemKeys [][]byte) error
 	// Now is the clock that decides whether rows are stale; see stale.go.
 	Now func() time.Time
 

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,11 +13,12 @@ import (
 )
 
 // An erasure or a cancellation waits for the rows that the leader has already read, but not for a
-// leader that has been frozen or cut off beyond its lease. When that node returns, its rows may be
-// stale. So after a delay, the relay pushes only the rows that are still in the table. If the delay
-// came during a push, it deletes the messages that it has stored for erased users.
+// leader that has been frozen or cut off for several seconds. When that node returns, its rows may
+// be stale. So after a delay, the relay pushes only the rows that are still in the table. If the
+// delay came during a push, it deletes what it has stored for erased users.
 
-// staleAfter is shorter than the shortest lease of a node, so an erasure waits for younger rows.
+// staleAfter is how long the relay trusts the rows that it has read. The cluster waits for a silent
+// node for at least twice as long, whatever its session timeout is.
 const staleAfter = 2 * time.Second
 
 // isStale reports whether rows that were read at the given time may have been withdrawn unnoticed.
@@ -24,70 +26,106 @@ func (r *Relay) isStale(readAt time.Time) bool {
 	return r.cfg.Now().Sub(readAt) >= staleAfter
 }
 
-// dropWithdrawn returns the rows that are still in the table. If the database does not answer, it
-// blocks the keys of all rows, and returns none.
-func (r *Relay) dropWithdrawn(ctx context.Context, rows []*row) []*row {
-	var ids, present []int64
+// findPresent splits rows into those that are still in the table and those that are gone.
+func (t table) findPresent(ctx context.Context, rows []*row) (present, gone []*row, err error) {
+	var ids, found []int64
 	for _, row := range rows {
 		ids = append(ids, row.id)
 	}
 	const query = "SELECT array_agg(id) FROM gopush.outbox WHERE id = ANY ($1)"
-	if err := r.table.write(ctx, pg.Into(&present), query, ids); err != nil {
+	if err := t.write(ctx, pg.Into(&found), query, ids); err != nil {
+		return nil, nil, err
+	}
+	for _, row := range rows {
+		if slices.Contains(found, row.id) {
+			present = append(present, row)
+		} else {
+			gone = append(gone, row)
+		}
+	}
+	return present, gone, nil
+}
+
+// dropWithdrawn returns the rows that are still in the table. If the database does not answer, it
+// blocks the keys of all rows, and returns none.
+func (r *Relay) dropWithdrawn(ctx context.Context, rows []*row) []*row {
+	present, _, err := r.table.findPresent(ctx, rows)
+	if err != nil {
 		for _, row := range rows {
 			r.position.block(row, err)
 		}
-		return nil
 	}
-	return slices.DeleteFunc(rows, func(row *row) bool { return !slices.Contains(present, row.id) })
+	return present
 }
 
-// deleteErased deletes the messages that were stored for rows whose users have been erased since.
-// It keeps trying for a while, because a node that has just returned must first reconnect.
+// deleteErased undoes the pushes of those rows that an erasure has withdrawn meanwhile. It keeps
+// trying for a while, because a node that has just returned must first reconnect.
 func (r *Relay) deleteErased(ctx context.Context, rows []*row) {
-	stored := map[string][]*row{}
-	for _, row := range rows {
-		if r.mayBeStored(row) {
-			stored[row.key] = append(stored[row.key], row)
-		}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row *row) bool { return !r.mayBeStored(row) })
+	if len(rows) == 0 {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	for {
-		var failure error
-		for key, rows := range stored {
-			if err := r.deleteErasedOfKey(ctx, key, rows); err != nil {
-				failure = err
-			} else {
-				delete(stored, key)
-			}
-		}
-		if failure == nil {
-			return
-		}
-		if sleep.For(ctx, retryDelay) != nil {
-			r.cfg.Log.Warn("delayed messages of the outbox may have been stored for erased users; repeat recent erasures", "err", failure)
-			return
-		}
+	err := r.tryDeleteErased(ctx, rows)
+	for err != nil && sleep.For(ctx, retryDelay) == nil {
+		err = r.tryDeleteErased(ctx, rows)
+	}
+	if err != nil {
+		r.cfg.Log.Warn("cannot check delayed messages of the outbox; if users were erased just now, repeat those erasures", "err", err)
 	}
 }
 
-// mayBeStored reports whether the latest push of a row may have stored a message.
+// mayBeStored reports whether the latest push of a row may have stored or scheduled a message.
 func (r *Relay) mayBeStored(row *row) bool {
-	if row.receipt == nil || row.schedule != nil || r.newPush(row).Expire == 0 {
+	isCancellation := row.schedule != nil && row.schedule.Cancels
+	if row.receipt == nil || isCancellation || r.newPush(row).Expire == 0 {
 		return false
 	}
 	return row.receipt.Err == nil || errors.Is(row.receipt.Err, message.ErrUnknown)
 }
 
-func (r *Relay) deleteErasedOfKey(ctx context.Context, key string, rows []*row) error {
-	erasedAt, err := r.cfg.ErasedAt(ctx, key)
+// tryDeleteErased uses the store only if rows are gone, so that a slow store is not asked in vain.
+func (r *Relay) tryDeleteErased(ctx context.Context, rows []*row) error {
+	_, gone, err := r.table.findPresent(ctx, rows)
 	if err != nil {
 		return err
 	}
+	erased := map[string][]*row{}
+	for _, row := range gone {
+		// A row is also gone if the next leader has pushed it.
+		erasedAt, err := r.cfg.ErasedAt(ctx, row.key)
+		if err != nil {
+			return err
+		}
+		if row.created.Before(erasedAt) {
+			erased[row.key] = append(erased[row.key], row)
+		}
+	}
+	for key, rows := range erased {
+		err = cmp.Or(err, r.retractSchedules(ctx, key, rows), r.deleteMessages(ctx, key, rows))
+	}
+	return err
+}
+
+func (r *Relay) retractSchedules(ctx context.Context, key string, rows []*row) error {
+	var idemKeys [][]byte
+	for _, row := range rows {
+		if row.schedule != nil {
+			idemKeys = append(idemKeys, row.idem[:])
+		}
+	}
+	if len(idemKeys) == 0 {
+		return nil
+	}
+	return r.cfg.Retract(ctx, key, idemKeys)
+}
+
+func (r *Relay) deleteMessages(ctx context.Context, key string, rows []*row) error {
 	var ids []int64
 	var pushErr error
 	for _, row := range rows {
-		if !row.created.Before(erasedAt) {
+		if row.schedule != nil {
 			continue
 		}
 		if row.receipt.Err != nil && pushErr == nil {
@@ -99,8 +137,9 @@ func (r *Relay) deleteErasedOfKey(ctx context.Context, key string, rows []*row) 
 			ids = append(ids, row.receipt.ID)
 		}
 	}
-	if len(ids) > 0 {
-		_, err = r.cfg.Delete(ctx, key, ids...)
+	if len(ids) == 0 {
+		return pushErr
 	}
-	return errors.Join(pushErr, err)
+	_, err := r.cfg.Delete(ctx, key, ids...)
+	return cmp.Or(pushErr, err)
 }

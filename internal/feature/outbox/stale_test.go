@@ -24,6 +24,53 @@ func freezeInFirstPush(cfg *outbox.Config, meanwhile func()) {
 	}
 }
 
+// awaitRows waits until the table is empty, and r has finished the rows that it had read.
+func (a *app) awaitRows(r *relay) {
+	a.t.Helper()
+	a.waitUntilEmpty()
+	if err := r.AwaitRows(a.t.Context()); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func TestSlowPushCausesNoFurtherCallsOfTheStore(t *testing.T) {
+	t.Parallel()
+	a := newApp(t)
+	a.exec("SELECT gopush.push('k', 'text')")
+	a.startRelay(func(cfg *outbox.Config) {
+		freezeInFirstPush(cfg, func() {})
+		cfg.ErasedAt = func(context.Context, string) (time.Time, error) {
+			t.Error("the relay asks for erasures, although the row is still in the table")
+			return cfg.Now(), nil
+		}
+	})
+	a.waitUntilEmpty()
+	a.expect("k", "text")
+}
+
+func TestFrozenRelayRetractsSchedulesOfAnErasedUser(t *testing.T) {
+	t.Parallel()
+	a := newApp(t)
+	a.exec("SELECT gopush.schedule('erased', 'text', now() + '1 day')")
+	var pushed recorder
+	var retracted [][]byte
+	r := a.startRelay(func(cfg *outbox.Config) {
+		cfg.Publish = func(_ context.Context, pushes []message.Push) []message.Receipt {
+			return []message.Receipt{{Err: pushed.record(pushes[0])}}
+		}
+		freezeInFirstPush(cfg, func() { a.exec("DELETE FROM gopush.outbox") })
+		cfg.ErasedAt = func(context.Context, string) (time.Time, error) { return cfg.Now(), nil }
+		cfg.Retract = func(_ context.Context, _ string, idemKeys [][]byte) error {
+			retracted = idemKeys
+			return nil
+		}
+	})
+	a.awaitRows(r)
+	if want := pushed.all()[0].IdemKey; len(retracted) != 1 || !slices.Equal(retracted[0], want) {
+		t.Errorf("the relay has retracted %x, want %x", retracted, want)
+	}
+}
+
 func TestFrozenRelayPushesNoWithdrawnRow(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)
@@ -46,9 +93,10 @@ func TestFrozenRelayLeavesNoMessageOfAnErasedUser(t *testing.T) {
 	a := newApp(t)
 	a.exec("SELECT gopush.push(key, 'text') FROM unnest('{erased,returned,untouched}'::text[]) key")
 	erasedAt := map[string]time.Time{"returned": time.Now().Add(-time.Hour)}
-	a.startRelay(func(cfg *outbox.Config) {
+	r := a.startRelay(func(cfg *outbox.Config) {
 		freezeInFirstPush(cfg, func() {
 			erasedAt["erased"] = cfg.Now()
+			a.exec("DELETE FROM gopush.outbox") // The next leader deletes the other rows.
 			a.hub.Publish(t.Context(), []message.Push{{Key: "erased", Payload: []byte("new"), Expire: time.Hour}})
 		})
 		cfg.ErasedAt = func(_ context.Context, key string) (time.Time, error) { return erasedAt[key], nil }
@@ -61,7 +109,7 @@ func TestFrozenRelayLeavesNoMessageOfAnErasedUser(t *testing.T) {
 			return a.store.Delete(ctx, key, ids...)
 		}
 	})
-	a.waitUntilEmpty()
+	a.awaitRows(r)
 	a.expect("erased", "new")
 	a.expect("returned", "text")
 	a.expect("untouched", "text")
@@ -81,9 +129,6 @@ func TestFrozenRelayDeletesAMessageWhoseReceiptWasLost(t *testing.T) {
 		freezeInFirstPush(cfg, func() { a.exec("DELETE FROM gopush.outbox") })
 		cfg.ErasedAt = func(context.Context, string) (time.Time, error) { return cfg.Now(), nil }
 	})
-	a.waitUntilEmpty()
-	if err := r.AwaitRows(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	a.awaitRows(r)
 	a.expect("erased")
 }

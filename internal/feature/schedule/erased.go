@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gopush/internal/base/sleep"
+	"gopush/internal/message"
 )
 
 // An erasure waits for the jobs that the leader has already read, but not for a leader that has
@@ -73,4 +74,28 @@ func (s *Service) deleteMessage(ctx context.Context, f *firing) error {
 	}
 	_, err := s.cfg.Delete(ctx, f.key(), f.storedID)
 	return err
+}
+
+// Retract erases the jobs that pushes to key have added under the given idempotency keys. It is for
+// pushes that have arrived after the erasure of their user. A later job of the same name remains.
+func (s *Service) Retract(ctx context.Context, key string, idemKeys [][]byte) error {
+	var names []string
+	for _, idemKey := range idemKeys {
+		names = append(names, requestName(&message.Push{Key: key, IdemKey: idemKey}))
+	}
+	requests, err := s.cfg.Items.GetItems(ctx, requestSet, names)
+	if err != nil {
+		return err
+	}
+	isRetracted := map[jobID]bool{}
+	for _, request := range requests {
+		if request != nil {
+			var id jobID
+			copy(id[:], request.Value)
+			isRetracted[id] = true
+		}
+	}
+	return s.eachPage(ctx, spanOf(key, ""), func(jobs []*job) error {
+		return s.erase(ctx, slices.DeleteFunc(jobs, func(j *job) bool { return !isRetracted[j.id] }))
+	})
 }

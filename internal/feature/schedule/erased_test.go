@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -52,5 +53,24 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 		if got := w.stored(key); len(got) != count {
 			t.Errorf("the key %q has %q, want %d messages", key, got, count)
 		}
+	}
+}
+
+func TestRetractSparesALaterJobOfTheSameName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "memory")
+	s := w.newService(w.store, 0, w.append)
+	for _, name := range []string{"a", "b"} {
+		push := newPush("k", name, "old")
+		push.IdemKey = []byte(name)
+		mustPublish(t, s, push)
+	}
+	mustPublish(t, s, newPush("k", "b", "new"))
+
+	must(0, s.Retract(t.Context(), "k", [][]byte{[]byte("a"), []byte("b"), []byte("unused")}))
+	w.advance(time.Minute)
+	must(0, s.fireDue(t.Context()))
+	if got := w.stored("k"); !slices.Equal(got, []string{"new"}) {
+		t.Errorf("the key has %q, want only the new message", got)
 	}
 }

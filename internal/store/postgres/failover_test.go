@@ -108,7 +108,8 @@ func TestAsynchronousFailoverIsLoss(t *testing.T) {
 	}
 }
 
-// The pool tests a connection only after an idle second, and this failover takes less time.
+// The pool reuses a connection without testing it if it was idle for less than a second. This
+// failover is usually quicker, so the store must close the connections to the former server itself.
 func TestNoCallFailsOnceAQuickFailoverIsNoticed(t *testing.T) {
 	t.Parallel()
 	p := startAsyncPair(t)
