@@ -88,6 +88,8 @@ func parseStatus(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) 
 		return nil, message.ErrTooManyGroups
 	case first == "LARGE":
 		return nil, errDeliveryTooLarge
+	case first == "LATE":
+		return nil, errReadOvertaken
 	}
 	return nil, fmt.Errorf("the reply %q", first)
 }

@@ -120,3 +120,54 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 		eventually(t, "new keys are stored", func() bool { return appendTo(s, entry(fmt.Sprint("new", i), message.IDAt(time.Now()), 0)) == nil })
 	}
 }
+
+// A network can delay a read until its consumer has moved to another node, and has found no pending
+// messages there. The consumer would never get a message that the delayed read takes.
+func TestAbandonedGroupReadTakesNoMessage(t *testing.T) {
+	t.Parallel()
+	srv := server.StartRedis(t)
+	ctx := patientContext(t)
+	current := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
+	// With this clock, each call looks as if it had been on its way for ten minutes.
+	delayed := mustOpen(t, redis.Config{
+		Addresses: []string{srv.Addr},
+		Now:       func() time.Time { return time.Now().Add(-10 * time.Minute) },
+	})
+	read := message.GroupRead{Key: "k", Group: "g", Consumer: "phone", Count: 1}
+	id := message.IDAt(time.Now())
+	err := errors.Join(
+		appendTo(current, entry("k", id, 0)),
+		appendTo(current, entry("k", id+message.IDStep, id)),
+		current.CreateGroup(ctx, "k", "g", 0, false),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	readPending := func() {
+		if _, err := current.ReadPending(ctx, "k", "g", "phone", 0, 0, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	readPending()
+	if got, err := delayed.ReadGroup(ctx, read); len(got) != 1 || err != nil {
+		t.Fatalf("a late read whose caller still waits = %v, %v; want the first message", got, err)
+	}
+
+	readPending()
+	srv.Pause()
+	brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	_, err = delayed.ReadGroup(brief, read)
+	srv.Resume()
+	if err == nil {
+		t.Fatal("ReadGroup succeeds while Redis is paused")
+	}
+	eventually(t, "Redis answers again", func() bool {
+		_, err := current.Info(ctx, "k")
+		return err == nil
+	})
+	if got, err := current.ReadGroup(ctx, read); len(got) != 1 || err != nil {
+		t.Errorf("ReadGroup after an abandoned read = %v, %v; want the second message", got, err)
+	}
+}

@@ -11,6 +11,7 @@
 --   - EXISTS: the group already exists.
 --   - FULL: a new group or consumer would exceed the limit.
 --   - LARGE: the messages exceed the byte limit (see readgroup.lua).
+--   - LATE: a later call for the consumer has overtaken this one (see readgroup.lua).
 
 local name = ARGV[3] -- the group's name; the empty string is a valid name
 
