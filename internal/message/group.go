@@ -65,6 +65,23 @@ type GroupRead struct {
 	Count                int  // maximum number of messages; 0 means no limit
 	MaxBytes             int  // payload limit, which the first message may exceed; 0 means no limit
 	NoAck                bool // do not mark the delivered messages as pending
+
+	// AsOf is the latest time at which the consumer may have been seen. If it was seen later, a read
+	// fails with *OvertakenError instead of delivering messages. The zero time disables this check.
+	AsOf time.Time
+}
+
+// IsOvertaken reports whether r must deliver nothing to a consumer that was last seen at that time.
+func (r *GroupRead) IsOvertaken(seen time.Time) bool { return !r.AsOf.IsZero() && seen.After(r.AsOf) }
+
+// OvertakenError means that a read has delivered nothing, because a later request for the same
+// consumer reached the store first. The client may have given up the read and connected again.
+type OvertakenError struct {
+	Seen time.Time // when the consumer was last seen, by the clock of the node that saw it
+}
+
+func (*OvertakenError) Error() string {
+	return "a later request of the consumer has overtaken the read"
 }
 
 // PendingFilter selects pending messages.

@@ -75,6 +75,6 @@ type MessageBatcher interface {
 	// ReadGroupBatch does what Groups.ReadGroup does for each read, and returns the results in
 	// order. The reads name different keys. Each delivery is all or nothing: if the messages that a
 	// read asks for exceed its MaxBytes, including message.BatchOverhead, none of them is
-	// delivered.
+	// delivered. A read that is both overtaken and too large is reported as overtaken.
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }

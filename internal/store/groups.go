@@ -41,12 +41,15 @@ type Groups interface {
 	// ReadGroup delivers the unexpired messages after the group's position, oldest first, and
 	// advances the position. They become pending for r.Consumer, unless r.NoAck is set. If
 	// ReadGroup, Claim or AutoClaim delivers nothing, it neither creates the consumer nor updates
-	// the time at which the consumer was last seen.
+	// the time at which the consumer was last seen. See also message.GroupRead.AsOf.
 	ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error)
 	// ReadPending redelivers the consumer's pending messages with ID > after, oldest first. As in
 	// Redis, this increments their delivery counts. A message that no longer exists is returned
 	// with Gone set, and its delivery count is unchanged. count and maxBytes are limits as in
 	// message.GroupRead.
+	//
+	// ReadPending always marks the consumer as seen. So a concurrent ReadGroup with an earlier AsOf
+	// either is overtaken, or has made its messages pending before ReadPending looks for them.
 	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
 	// Ack removes the pending entries with the given IDs, and returns how many it removed. An
 	// unknown key or group is not an error.

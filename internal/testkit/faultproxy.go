@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"bytes"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -14,10 +15,12 @@ type FaultProxy struct {
 	target string
 
 	bytesIn, BytesOut atomic.Int64 // bytes sent to the server and received from it
+	HeldRequests      atomic.Int64 // requests that HoldRequests has held back
 
 	mu      sync.Mutex
-	changed *sync.Cond // signalled under mu when held or isCut changes
+	changed *sync.Cond // signalled under mu when held, marker or isCut changes
 	held    bool       // data from the server is held back
+	marker  []byte     // data for the server is held back if it contains these bytes; may be nil
 	isCut   bool
 	conns   map[net.Conn]bool
 	done    sync.WaitGroup
@@ -47,6 +50,10 @@ func (p *FaultProxy) Addr() string { return p.Ln.Addr().String() }
 // Hold holds back the data from the server until Release is called.
 func (p *FaultProxy) Hold() { p.update(func() { p.held = true }) }
 
+// HoldRequests holds back each short request that contains marker, and whatever follows it on the
+// same connection. After Release, the server gets the request even if its sender has disconnected.
+func (p *FaultProxy) HoldRequests(marker string) { p.update(func() { p.marker = []byte(marker) }) }
+
 // Cut closes all connections and rejects new ones until Release is called.
 func (p *FaultProxy) Cut() {
 	p.update(func() {
@@ -63,8 +70,10 @@ func (p *FaultProxy) Drop() {
 	p.Release()
 }
 
-// Release undoes Hold and Cut.
-func (p *FaultProxy) Release() { p.update(func() { p.held, p.isCut = false, false }) }
+// Release undoes Hold, HoldRequests and Cut.
+func (p *FaultProxy) Release() {
+	p.update(func() { p.held, p.marker, p.isCut = false, nil, false })
+}
 
 func (p *FaultProxy) update(change func()) {
 	p.mu.Lock()
@@ -97,10 +106,10 @@ func (p *FaultProxy) serve(c net.Conn) {
 	defer p.untrack(c, server)
 	var back sync.WaitGroup
 	back.Go(func() {
-		p.forward(c, server, &p.BytesOut, true)
+		p.forward(c, server, &p.BytesOut, p.holdReply)
 		c.Close()
 	})
-	p.forward(server, c, &p.bytesIn, false)
+	p.forward(server, c, &p.bytesIn, p.holdRequest)
 	server.Close()
 	back.Wait()
 }
@@ -122,27 +131,38 @@ func (p *FaultProxy) untrack(conns ...net.Conn) {
 	}
 }
 
-// forward copies data from one connection to the other and counts the bytes. If the parameter
-// "holds" is true, forward pauses between calls of Hold and Release.
-func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
+// forward copies data from one connection to the other and counts the bytes. It calls hold
+// before it passes data on.
+func (p *FaultProxy) forward(to, from net.Conn, count *atomic.Int64, hold func(data []byte)) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
-		if holds {
-			p.waitWhileHeld()
-		}
-		bytes.Add(int64(n))
+		hold(buf[:n])
+		count.Add(int64(n))
 		if _, failed := to.Write(buf[:n]); err != nil || failed != nil {
 			return
 		}
 	}
 }
 
-// waitWhileHeld blocks after a call of Hold, until Release or Cut is called.
-func (p *FaultProxy) waitWhileHeld() {
+// holdReply blocks after a call of Hold, until Release or Cut is called.
+func (p *FaultProxy) holdReply([]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.held && !p.isCut {
+		p.changed.Wait()
+	}
+}
+
+// holdRequest blocks if data contains the marker of HoldRequests, until Release or Cut is called.
+func (p *FaultProxy) holdRequest(data []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.marker == nil || !bytes.Contains(data, p.marker) {
+		return
+	}
+	p.HeldRequests.Add(1)
+	for p.marker != nil && !p.isCut {
 		p.changed.Wait()
 	}
 }

@@ -74,6 +74,15 @@ func (g *Group) checkConsumerLimit(consumer string) error {
 	return err
 }
 
+// checkOvertaken returns *message.OvertakenError if the consumer of q was seen after q.AsOf.
+func (g *Group) checkOvertaken(q *message.GroupRead) error {
+	consumers, err := g.Tx.Consumers()
+	if seen := consumers[q.Consumer]; err == nil && q.IsOvertaken(seen) {
+		return &message.OvertakenError{Seen: seen}
+	}
+	return err
+}
+
 // touchConsumer records that the consumer was active, and creates it if necessary.
 func (g *Group) touchConsumer(consumer string) error {
 	g.Used = true

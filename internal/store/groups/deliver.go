@@ -17,6 +17,11 @@ func (r Rules) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Me
 		if err != nil {
 			return nil, err
 		}
+		if len(messages) > 0 {
+			if err := g.checkOvertaken(&q); err != nil {
+				return nil, err
+			}
+		}
 		g.advance(messages)
 		if !q.NoAck {
 			if err := g.addPending(q.Consumer, messages); err != nil {

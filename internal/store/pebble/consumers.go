@@ -52,6 +52,22 @@ func (s *groupStore) checkConsumerLimit(c *commit, g *group, consumer string) er
 	return err
 }
 
+// checkOvertaken returns *message.OvertakenError if the consumer of q was seen after q.AsOf.
+func (c *commit) checkOvertaken(g *group, q *message.GroupRead) error {
+	value, err := c.lookup(g.consumerKey(q.Consumer))
+	if err != nil || value == nil {
+		return err
+	}
+	var millis int64
+	if _, err := readVarints(value, &millis); err != nil {
+		return err
+	}
+	if seen := time.UnixMilli(millis); q.IsOvertaken(seen) {
+		return &message.OvertakenError{Seen: seen}
+	}
+	return nil
+}
+
 // recordDelivery records that n messages were delivered to the consumer. As in Redis 7.0, a
 // consumer that receives no messages is neither created nor marked as seen.
 func (s *groupStore) recordDelivery(c *commit, g *group, consumer string, n int) error {

@@ -80,6 +80,9 @@ func (s *groupStore) deliver(c *commit, r *record, g *group, q *message.GroupRea
 	if len(messages) == 0 {
 		return nil
 	}
+	if err := c.checkOvertaken(g, q); err != nil {
+		return err
+	}
 	before := g.last
 	g.last, g.changed = messages[len(messages)-1].ID, true
 	r.updateReadCount(g, before, int64(len(messages)))
@@ -149,22 +152,34 @@ func (c *commit) trimPending(r *record, g *group, limit int64) error {
 	return nil
 }
 
-// ReadPending implements store.Groups.
+// ReadPending implements store.Groups. It first reads the pending messages, and then marks the
+// consumer as seen in a commit. If the group has delivered messages in between, they may be the
+// consumer's, so ReadPending reads again. Once is enough, because the first commit has overtaken
+// all earlier reads of the consumer.
 func (s *groupStore) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
-	var read []message.Delivery
-	err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
-		read, err = in.readPendingOf(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return doGroupWithResult(ctx, s, key, name, &op{entries: len(read), noSync: true}, func(c *commit, g *group) ([]message.Delivery, error) {
-		if err := s.touchConsumer(c, g, consumer); err != nil {
+	for isRepeated := false; ; isRepeated = true {
+		var read []message.Delivery
+		var before int64
+		err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
+			before = g.last
+			read, err = in.readPendingOf(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
-		return c.redeliver(g, consumer, read)
-	})
+		var isOutdated bool
+		found, err := doGroupWithResult(ctx, s, key, name, &op{entries: len(read), noSync: true}, func(c *commit, g *group) ([]message.Delivery, error) {
+			isOutdated = g.last != before && !isRepeated
+			if err := s.touchConsumer(c, g, consumer); err != nil || isOutdated {
+				return nil, err
+			}
+			return c.redeliver(g, consumer, read)
+		})
+		if err != nil || !isOutdated {
+			return found, err
+		}
+	}
 }
 
 // readPendingOf returns the consumer's pending messages whose IDs are above the given ID.

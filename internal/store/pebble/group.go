@@ -166,7 +166,8 @@ func isRefusal(err error) bool {
 			return true
 		}
 	}
-	return false
+	_, isOvertaken := errors.AsType[*message.OvertakenError](err)
+	return isOvertaken
 }
 
 // doGroup calls f with the group during a commit, and writes the group if f has changed it. It

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,7 +17,7 @@ import (
 const (
 	// maxDeliveryKeys limits the groups that one transaction locks.
 	maxDeliveryKeys = 512
-	// inlineBytes limits the total size of the messages that deliver_v1 returns while it holds its
+	// inlineBytes limits the total size of the messages that deliver_v2 returns while it holds its
 	// locks. A result of this size fits into the connection's buffers, so the server can commit
 	// even if the node has stopped reading.
 	inlineBytes = 32 << 10
@@ -36,16 +38,28 @@ func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) [
 	return results
 }
 
+// ReadPending implements store.Groups. The transaction of the rules reads without a lock, so it
+// would miss a delivery that commits meanwhile. ReadPending therefore marks the consumer as seen
+// first, which waits for a delivery in progress and overtakes the reads that are on their way.
+func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
+	err := s.db.WriteVolatile(ctx, nil, `SELECT gopush.see_consumer_v1($1, $2, $3, $4, $5)`,
+		[]byte(key), []byte(group), []byte(consumer), s.maxGroups.Load(), s.now())
+	if err != nil {
+		return nil, fmt.Errorf("read a group of %q: %w", key, err)
+	}
+	return s.Rules.ReadPending(ctx, key, group, consumer, after, count, maxBytes)
+}
+
 // deliver performs the consumer group reads in one transaction. If whole is true, a read whose
 // messages exceed its byte limit delivers nothing, instead of delivering fewer messages.
 //
 // The commit does not wait for the disk, because messages whose delivery is lost in a crash are
 // simply delivered again. The commit of a later acknowledgement makes the delivery durable.
 func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bool) []message.GroupResult {
-	const sql = `SELECT n, outcome, extent, coalesce((message).mid, 0), coalesce((message).prev, 0),
+	const sql = `SELECT n, outcome, seen, extent, coalesce((message).mid, 0), coalesce((message).prev, 0),
 			coalesce((message).expires, 0), coalesce((message).gid, 0), coalesce((message).form, 0),
 			(message).payload, (message).meta
-		FROM gopush.deliver_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`
+		FROM gopush.deliver_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 	d := deliveries{reads: reads, results: make([]message.GroupResult, len(reads))}
 	err := s.db.WriteVolatile(ctx, d.scan, sql,
 		column(reads, func(r message.GroupRead) []byte { return []byte(r.Key) }),
@@ -54,6 +68,7 @@ func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bo
 		column(reads, func(r message.GroupRead) int64 { return int64(max(r.Count, 0)) }),
 		column(reads, func(r message.GroupRead) int64 { return int64(r.MaxBytes) }),
 		column(reads, func(r message.GroupRead) bool { return r.NoAck }),
+		column(reads, asOfMillis),
 		whole, message.BatchOverhead, inlineBytes, s.maxGroups.Load(), s.maxStored.Load(), s.now())
 	if err != nil {
 		for i, r := range reads {
@@ -65,7 +80,15 @@ func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bo
 	return d.results
 }
 
-// deliveries collects the result of deliver_v1.
+// asOfMillis returns r.AsOf for deliver_v2.
+func asOfMillis(r message.GroupRead) int64 {
+	if r.AsOf.IsZero() {
+		return math.MaxInt64
+	}
+	return r.AsOf.UnixMilli()
+}
+
+// deliveries collects the result of deliver_v2.
 type deliveries struct {
 	reads   []message.GroupRead
 	results []message.GroupResult
@@ -80,13 +103,18 @@ func (d *deliveries) scan(row pgx.Rows) error {
 	var (
 		n       int
 		outcome string
+		seen    *int64 // set only if the read was overtaken
 		extent  []int64
 		m       messageRow
 	)
-	if err := row.Scan(m.columns(&n, &outcome, &extent)...); err != nil {
+	if err := row.Scan(m.columns(&n, &outcome, &seen, &extent)...); err != nil {
 		return err
 	}
 	key, result := d.reads[n-1].Key, &d.results[n-1]
+	if seen != nil {
+		result.Err = &message.OvertakenError{Seen: time.UnixMilli(*seen)}
+		return nil
+	}
 	switch err := outcomeError(outcome); {
 	case errors.Is(err, errDeliveryTooLarge):
 		result.TooLarge = true

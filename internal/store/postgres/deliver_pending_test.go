@@ -17,7 +17,7 @@ func TestLargeDeliveryDuringLongTransaction(t *testing.T) {
 	s.mustAppend(s.chain("k", slices.Repeat([]time.Duration{time.Hour}, 100)...))
 	s.check(s.CreateGroup(t.Context(), "k", "g", 0, false))
 	db.Exec("DO $$ BEGIN FOR i IN 1..500 LOOP UPDATE gopush.groups SET read = -1; END LOOP; END $$")
-	const deliver = "SELECT FROM gopush.deliver_v1('{k}', '{g}', '{c}', '{100}', '{0}', '{f}', false, 0, 0, 0, 0, 0)"
+	const deliver = "SELECT FROM gopush.deliver_v2('{k}', '{g}', '{c}', '{100}', '{0}', '{f}', '{NULL}', false, 0, 0, 0, 0, 0)"
 	if pages := pagesFetched(t, db, "gopush.groups", deliver); pages > 100 {
 		t.Errorf("a delivery of 100 messages fetched %d pages of the table groups", pages)
 	}

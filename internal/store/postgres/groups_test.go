@@ -72,7 +72,7 @@ func (n *twoNodes) wantIDs(label string, got []message.Message, err error, want 
 }
 
 // The pending entries and the messages fill several pages, and the deliveries are too large for
-// deliver_v1 to return their messages inline.
+// deliver_v2 to return their messages inline.
 func TestGroupWithManyPendingEntries(t *testing.T) {
 	t.Parallel()
 	n, ctx := openTwoNodes(t, postgres.Config{}), t.Context()
@@ -207,4 +207,30 @@ func TestGroupsDoNotDeadlockWithAppendsAndDeletions(t *testing.T) {
 				func(expected error) bool { return errors.Is(err, expected) })
 		})...)
 	})
+}
+
+// A consumer that reconnects must get the messages that its earlier read is about to take.
+func TestReadPendingWaitsForDeliveryInProgress(t *testing.T) {
+	t.Parallel()
+	n, ctx := openTwoNodes(t, postgres.Config{}), t.Context()
+	n.fillGroup("k", 1, 1)
+	_, err := n.stores[0].CreateConsumer(ctx, "k", "g", "c")
+	n.check(err)
+
+	conn := n.db.Connect()
+	const deliver = "BEGIN; SELECT FROM gopush.deliver_v2('{k}', '{g}', '{c}', '{0}', '{0}', '{f}', '{NULL}', false, 0, 0, 0, 0, 0)"
+	_, err = conn.Exec(ctx, pg.Schema(n.db.Schema).Expand(deliver))
+	n.check(err)
+
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	reader.Go(func() {
+		got, err := n.stores[1].ReadPending(ctx, "k", "g", "c", 0, 0, 0)
+		if len(got) != 1 || err != nil {
+			t.Errorf("ReadPending = %v, %v, want the message", got, err)
+		}
+	})
+	n.db.WaitFor("SELECT EXISTS (SELECT FROM pg_stat_activity WHERE $1 = ANY (pg_blocking_pids(pid)))", conn.PgConn().PID())
+	_, err = conn.Exec(ctx, "COMMIT")
+	n.check(err)
 }

@@ -22,10 +22,6 @@ func (s *groupStore) ReadGroup(ctx context.Context, q message.GroupRead) ([]mess
 // would exceed the byte limit of the read.
 var errDeliveryTooLarge = errors.New("the messages exceed the limit")
 
-// errReadOvertaken means that readgroup.lua delivered no messages, because the node may have given
-// up the call. A caller that gets this error is evidently still waiting, and repeats the call.
-var errReadOvertaken = errors.New("a later call for the consumer has overtaken the read")
-
 // ReadGroupBatch implements store.MessageBatcher. The Redis client pipelines the concurrent calls.
 func (s *groupStore) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
 	results := make([]message.GroupResult, len(reads))
@@ -43,17 +39,15 @@ func (s *groupStore) ReadGroupBatch(ctx context.Context, reads []message.GroupRe
 // readGroup calls readgroup.lua to deliver new messages to a consumer. The strings in the last
 // parameter are passed to the script after its required arguments.
 func (s *groupStore) readGroup(ctx context.Context, q message.GroupRead, optional ...string) ([]message.Message, error) {
-	read := func(isRepeated bool) ([]rueidis.RedisMessage, error) {
-		args := []string{
-			q.Consumer, strconv.Itoa(q.Count), strconv.Itoa(q.MaxBytes), formatBool(q.NoAck), s.maxGroupsArg(),
-			formatInt(s.maxStored()), formatBool(isRepeated),
-		}
-		return s.runGroup(ctx, readGroupScript, "read", q.Key, q.Group, append(args, optional...)...)
+	asOf := ""
+	if !q.AsOf.IsZero() {
+		asOf = formatInt(q.AsOf.UnixMilli())
 	}
-	values, err := read(false)
-	if errors.Is(err, errReadOvertaken) {
-		values, err = read(true)
+	args := []string{
+		q.Consumer, strconv.Itoa(q.Count), strconv.Itoa(q.MaxBytes), formatBool(q.NoAck), s.maxGroupsArg(),
+		formatInt(s.maxStored()), asOf,
 	}
+	values, err := s.runGroup(ctx, readGroupScript, "read", q.Key, q.Group, append(args, optional...)...)
 	if err != nil {
 		return nil, err
 	}

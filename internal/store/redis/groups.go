@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/rueidis"
 
@@ -88,8 +89,12 @@ func parseStatus(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) 
 		return nil, message.ErrTooManyGroups
 	case first == "LARGE":
 		return nil, errDeliveryTooLarge
-	case first == "LATE":
-		return nil, errReadOvertaken
+	case first == "LATE" && len(values) == 2:
+		seen, err := values[1].AsInt64()
+		if err != nil {
+			return nil, err
+		}
+		return nil, &message.OvertakenError{Seen: time.UnixMilli(seen)}
 	}
 	return nil, fmt.Errorf("the reply %q", first)
 }

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"testing"
@@ -17,6 +18,7 @@ func RunBatchReader(t *testing.T, open Open) {
 		"ranges":           testRangeBatch,
 		"expired messages": testRangeBatchSkipsExpired,
 		"group deliveries": testReadGroupBatch,
+		"overtaken read":   testOvertakenReadInBatch,
 		"Meta":             testMetaInBatches,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,5 +101,25 @@ func testReadGroupBatch(t *testing.T, open Open) {
 	f.wantMessages("ReadGroupBatch of the rest", read(0, batchBytes(4)).Messages, seq(2, 6)...)
 	if r := read(0, 1); r.TooLarge || len(r.Messages) > 0 {
 		t.Errorf("ReadGroupBatch without new messages = %+v, want nothing", r)
+	}
+}
+
+func testOvertakenReadInBatch(t *testing.T, open Open) {
+	f := newGroupFixture(t, open)
+	f.mustAppend(f.chain("other", 0, 0, time.Hour)...)
+	f.mustCreateGroup("other", "g", 0, false)
+	asOf := f.clock.Now()
+	f.clock.advance(time.Second)
+	f.mustCreateConsumer("g", "c", true)
+
+	results := f.s.(store.MessageBatcher).ReadGroupBatch(f.ctx, []message.GroupRead{
+		{Key: "k", Group: "g", Consumer: "c", MaxBytes: 1, AsOf: asOf},
+		{Key: "other", Group: "g", Consumer: "c", MaxBytes: 1 << 20, AsOf: asOf},
+	})
+	if _, isOvertaken := errors.AsType[*message.OvertakenError](results[0].Err); !isOvertaken {
+		t.Errorf("a late read that is also too large = %+v, want it overtaken", results[0])
+	}
+	if r := results[1]; len(r.Messages) != 1 || r.Err != nil {
+		t.Errorf("the read of the other key = %+v, want its message", r)
 	}
 }

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -286,6 +287,38 @@ func seq(from, to int) (s []int) {
 		s = append(s, n)
 	}
 	return s
+}
+
+// testOvertakenReadGroup checks reads that reach the store after a later call for their consumer.
+func testOvertakenReadGroup(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
+	f.mustAppend(f.chain("k", 0, 1, time.Hour)...)
+	f.mustCreateGroup("k", "g", 0, false)
+	late := message.GroupRead{Key: "k", Group: "g", Consumer: "c", Count: 1, AsOf: f.clock.Now()}
+	f.clock.advance(time.Second)
+	_, err := f.s.ReadPending(f.ctx, "k", "g", "c", 0, 0, 0)
+	f.wantError("ReadPending", err, nil)
+
+	got, err := f.s.ReadGroup(f.ctx, late)
+	overtaken, isOvertaken := errors.AsType[*message.OvertakenError](err)
+	if !isOvertaken || len(got) > 0 || !overtaken.Seen.Equal(f.clock.Now()) {
+		t.Fatalf("a late ReadGroup = %v, %#v, want it overtaken at %v", got, err, f.clock.Now())
+	}
+	f.wantPending("g")
+
+	repeated := late
+	repeated.AsOf = overtaken.Seen
+	if got, err := f.s.ReadGroup(f.ctx, repeated); len(got) != 1 || err != nil {
+		t.Errorf("the repeated ReadGroup = %v, %v, want a message", got, err)
+	}
+	other := late
+	other.Consumer = "other"
+	if got, err := f.s.ReadGroup(f.ctx, other); len(got) != 1 || err != nil {
+		t.Errorf("a late ReadGroup of another consumer = %v, %v, want a message", got, err)
+	}
+	if got, err := f.s.ReadGroup(f.ctx, late); len(got) > 0 || err != nil {
+		t.Errorf("a late ReadGroup without new messages = %v, %v, want neither", got, err)
+	}
 }
 
 // testReadGroupConcurrently checks that concurrent consumers get each message exactly once, and in

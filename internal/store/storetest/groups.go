@@ -26,6 +26,7 @@ func groupTests() map[string]func(*testing.T, Open) {
 		"groups/consumers":              testConsumers,
 		"groups/read":                   testReadGroup,
 		"groups/read, limits":           testReadGroupLimits,
+		"groups/read, overtaken":        testOvertakenReadGroup,
 		"groups/read pending":           testReadPending,
 		"groups/ack":                    testAck,
 		"groups/pending":                testPendingRange,

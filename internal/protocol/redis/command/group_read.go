@@ -31,6 +31,7 @@ func xreadgroup(c *call) {
 		read: message.GroupRead{Group: string(o.group), Consumer: string(o.consumer), Count: o.count, NoAck: o.noAck},
 	}
 	l.quota, l.owner = c.groupQuota(), c.owner
+	l.read.AsOf, l.hasLeft = c.server.cfg.Now(), c.watchDisconnect()
 	c.limitReservation(min(o.count, l.maxBytes) * len(o.keys))
 	l.parsePositions(o)
 	if o.blocks && l.readsOnlyNew() {
@@ -60,6 +61,7 @@ type groupRead struct {
 	batches            Batches        // nil if the store runs in this process
 	quota              *quota.Limiter // charges the batches to owner; nil for a backend
 	owner              quota.Owner
+	hasLeft            func() bool // reports whether the client has disconnected
 	maxConcurrentCalls int
 	read               message.GroupRead // template; Key and MaxBytes are set for each stream
 	streams            []groupPosition
@@ -312,9 +314,7 @@ func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err err
 // readOne reads at most count messages, with at most maxBytes bytes of payload, from one stream.
 func (l *groupRead) readOne(ctx context.Context, p groupPosition, count, maxBytes int) (d groupReadResult, err error) {
 	if d.key = p.key; p.onlyNew {
-		read := l.read
-		read.Key, read.Count, read.MaxBytes = p.key, count, maxBytes
-		d.undelivered, err = l.groups.ReadGroup(ctx, read)
+		d.undelivered, err = l.readNew(ctx, p.key, count, maxBytes)
 	} else {
 		d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, maxBytes)
 	}

@@ -5,13 +5,13 @@
 -- groups. C holds the time when each consumer was last seen, by the clocks of the nodes.
 --
 -- ARGV: now, since, group. Each script adds its own arguments.
--- Reply: an array that holds either OK followed by the results, or only a failure status:
+-- Reply: an array that holds either OK followed by the results, or a failure status:
 --   - NOKEY: the key does not exist.
 --   - NOGROUP: the group does not exist.
 --   - EXISTS: the group already exists.
 --   - FULL: a new group or consumer would exceed the limit.
 --   - LARGE: the messages exceed the byte limit (see readgroup.lua).
---   - LATE: a later call for the consumer has overtaken this one (see readgroup.lua).
+--   - LATE: a later call for the consumer has overtaken this read. Its time follows the status.
 
 local name = ARGV[3] -- the group's name; the empty string is a valid name
 

@@ -4,8 +4,9 @@
 -- ARGV: now, since, group, consumer, the maximum number of messages, the maximum bytes, 1 if the
 --   messages need no acknowledgement, the maximum number of consumers, and the number of pending
 --   entries above which those of expired or deleted messages are dropped. A limit of 0 means no
---   limit. The next argument is 1 if the call repeats one with the status LATE. An optional last
---   argument gives the bytes to count for each message in addition to its payload.
+--   limit. The next argument is the latest time at which the consumer may have been seen, or the
+--   empty string for any time. An optional last argument gives the bytes to count for each message
+--   in addition to its payload.
 -- Reply: OK followed by the entries. On failure, the status is NOKEY, NOGROUP, FULL or LATE (see
 --   group.lua).
 --
@@ -15,8 +16,12 @@
 local g, missing = need()
 if missing then return missing end
 local consumer, count, most, noAck = ARGV[4], tonumber(ARGV[5]), tonumber(ARGV[6]), ARGV[7] == '1'
-local isRepeated, overhead = ARGV[10] == '1', tonumber(ARGV[11])
+local asOf, overhead = tonumber(ARGV[10]), tonumber(ARGV[11])
 if not room(g, consumer, tonumber(ARGV[8])) then return { 'FULL' } end
+if asOf and g.last < rec.last then
+  local seen = call('HGET', C, seenField(consumer))
+  if seen and tonumber(seen) > asOf then return { 'LATE', seen } end
+end
 
 -- unseen returns the reply with the unexpired messages after the group's position that fit within
 -- the limits.
@@ -85,15 +90,8 @@ local function forget(most)
   end
 end
 
--- isOvertaken reports whether Redis has already run a later call for the consumer. The network may
--- then have delayed this call for so long that nobody waits for its messages.
-local function isOvertaken()
-  return tonumber(call('HGET', C, seenField(consumer)) or 0) > now
-end
-
 local found = unseen()
 if #found > 1 then
-  if not isRepeated and isOvertaken() then return { 'LATE' } end
   local after = g.last
   g.last = mid(found[#found][1])
   see(g, consumer)
