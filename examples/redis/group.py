@@ -6,11 +6,12 @@ try:
     r.xgroup_create("hello", "my-phone", "0", mkstream=True)
 except redis.ResponseError:
     pass  # BUSYGROUP: it exists
-since = "0"
 while True:
-    for _, messages in r.xreadgroup("my-phone", "app", {"hello": since}, block=30_000):
-        if not messages:
-            since = ">"
-        for id, fields in messages:
+    [(_, pending)] = r.xreadgroup("my-phone", "app", {"hello": "0"})
+    for id, fields in pending:
+        if fields:  # A deleted message has no fields.
             print(fields["msg"])
-            r.xack("hello", "my-phone", id)
+        r.xack("hello", "my-phone", id)
+    if not pending:
+        # Wait for new messages. They become pending, so the next round handles them.
+        r.xreadgroup("my-phone", "app", {"hello": ">"}, block=30_000)

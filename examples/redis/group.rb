@@ -7,11 +7,12 @@ begin
 rescue Redis::CommandError
   # BUSYGROUP: it exists
 end
-since = "0"
 loop do
-  (r.xreadgroup("my-phone", "app", "hello", since, block: 30_000)["hello"] || []).each do |id, fields|
-    puts fields["msg"]
+  pending = r.xreadgroup("my-phone", "app", "hello", "0")["hello"]
+  pending.each do |id, fields|
+    puts fields["msg"] if fields # A deleted message has no fields.
     r.xack("hello", "my-phone", id)
   end
-  since = ">"
+  # Wait for new messages. They become pending, so the next round handles them.
+  r.xreadgroup("my-phone", "app", "hello", ">", block: 30_000) if pending.empty?
 end

@@ -122,9 +122,34 @@ func TestDocsRedisPrograms(t *testing.T) {
 			})
 			reader.Kill()
 			m.run("gopush push hello 'while it was offline'")
-			testkit.StartProcess(t, m.redisExample(lang, "group")).Expect("while it was offline")
+			reader = testkit.StartProcess(t, m.redisExample(lang, "group"))
+			reader.Expect("while it was offline")
+			m.checkMessagesOfLostConnection(reader)
 		})
 	}
+}
+
+// checkMessagesOfLostConnection checks that a running example "group" handles messages that an
+// earlier connection of its consumer has taken. A node can keep such a connection for minutes after
+// the client has lost its network.
+func (m *sandbox) checkMessagesOfLostConnection(reader *testkit.Process) {
+	m.t.Helper()
+	cli := func(command string) string { return strings.TrimSpace(m.run("redis-cli -p 6970 " + command)) }
+	testkit.Eventually(m.t, "the program waits for messages", func() bool {
+		return strings.HasPrefix(cli("XPENDING hello my-phone"), "0") && strings.Contains(cli("CLIENT LIST"), "flags=b")
+	})
+
+	// Two connections would race for the messages, so these commands produce the result directly:
+	// the group skips the messages, and they become pending. One of them is then deleted.
+	cli("XGROUP SETID hello my-phone 99999999999999-0")
+	deleted := cli("XADD hello '*' msg deleted")
+	taken := cli("XADD hello '*' msg taken")
+	cli("XCLAIM hello my-phone app 0 " + deleted + " " + taken + " FORCE")
+	cli("XDEL hello " + deleted)
+	cli("XGROUP SETID hello my-phone " + taken)
+
+	cli("XADD hello '*' msg next")
+	reader.Expect("taken", "next")
 }
 
 // The redis-cli examples of docs/features/redis.md print the expected output.
