@@ -1,30 +1,66 @@
 // This program receives every stored message with a consumer group, even after it was offline.
-// It exits after an error. The next run begins with the first unacknowledged message.
 #include <hiredis/hiredis.h>
+#include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+// check reports whether a command has succeeded, and prints its error otherwise. The error
+// BUSYGROUP only means that the group exists.
+static bool check(redisContext *c, redisReply *reply) {
+	if (reply != NULL && (reply->type != REDIS_REPLY_ERROR || strstr(reply->str, "BUSYGROUP"))) {
+		return true;
+	}
+	fprintf(stderr, "%s\n", reply == NULL ? c->errstr : reply->str);
+	return false;
+}
+
+// discard is like check, and also frees the reply.
+static bool discard(redisContext *c, redisReply *reply) {
+	bool ok = check(c, reply);
+	freeReplyObject(reply);
+	return ok;
+}
+
+// handle prints the values of a message. A deleted message has no fields.
+static void handle(redisReply *fields) {
+	for (size_t i = 1; i < fields->elements; i += 2) {
+		printf("%s\n", fields->element[i]->str);
+	}
+}
+
+// handle_pending handles the pending messages. If there are none, it waits for new messages, which
+// are pending at the next call. It returns false after an error.
+static bool handle_pending(redisContext *c) {
+	redisReply *reply = redisCommand(c, "XREADGROUP GROUP my-phone app STREAMS hello 0");
+	bool ok = check(c, reply);
+	redisReply *pending = ok ? reply->element[0]->element[1] : NULL;
+	for (size_t i = 0; ok && i < pending->elements; i++) {
+		const char *id = pending->element[i]->element[0]->str;
+		handle(pending->element[i]->element[1]);
+		ok = discard(c, redisCommand(c, "XACK hello my-phone %s", id));
+	}
+	if (ok && pending->elements == 0) {
+		ok = discard(c, redisCommand(c, "XREADGROUP GROUP my-phone app BLOCK 30000 STREAMS hello >"));
+	}
+	freeReplyObject(reply);
+	return ok;
+}
 
 int main(void) {
-	redisContext *c = redisConnect("127.0.0.1", 6969);
-	freeReplyObject(redisCommand(c, "XGROUP CREATE hello my-phone 0 MKSTREAM")); /* BUSYGROUP: it exists */
+	// The timeout is longer than BLOCK, so it ends only a connection that has been lost.
+	const struct timeval timeout = {.tv_sec = 40};
 	for (;;) {
-		redisReply *reply = redisCommand(c, "XREADGROUP GROUP my-phone app STREAMS hello 0");
-		if (reply == NULL || reply->type == REDIS_REPLY_ERROR) {
-			fprintf(stderr, "%s\n", reply == NULL ? c->errstr : reply->str);
-			return 1;
+		redisContext *c = redisConnectWithTimeout("127.0.0.1", 6969, timeout);
+		if (!c->err) {
+			redisSetTimeout(c, timeout);
 		}
-		redisReply *pending = reply->element[0]->element[1];
-		for (size_t i = 0; i < pending->elements; i++) {
-			redisReply *id = pending->element[i]->element[0];
-			redisReply *fields = pending->element[i]->element[1];
-			if (fields->elements > 0) { /* A deleted message has no fields. */
-				printf("%s\n", fields->element[1]->str);
-			}
-			freeReplyObject(redisCommand(c, "XACK hello my-phone %s", id->str));
+		bool ok = discard(c, redisCommand(c, "XGROUP CREATE hello my-phone 0 MKSTREAM"));
+		while (ok) {
+			ok = handle_pending(c);
 		}
-		if (pending->elements == 0) {
-			/* Wait for new messages. They become pending, so the next round handles them. */
-			freeReplyObject(redisCommand(c, "XREADGROUP GROUP my-phone app BLOCK 30000 STREAMS hello >"));
-		}
-		freeReplyObject(reply);
+		redisFree(c);
+		sleep(1);
 	}
 }

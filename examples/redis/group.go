@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -14,13 +15,22 @@ import (
 func main() {
 	ctx := context.Background()
 	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6969"})
-	c.XGroupCreateMkStream(ctx, "hello", "my-phone", "0") // BUSYGROUP: it exists
 	for {
-		if err := handlePending(ctx, c); err != nil {
-			fmt.Println(err)
-			time.Sleep(time.Second)
-		}
+		log.Print(consume(ctx, c))
+		time.Sleep(time.Second)
 	}
+}
+
+// consume handles messages until a command fails.
+func consume(ctx context.Context, c *redis.Client) error {
+	err := c.XGroupCreateMkStream(ctx, "hello", "my-phone", "0").Err()
+	if redis.HasErrorPrefix(err, "BUSYGROUP") { // The group exists.
+		err = nil
+	}
+	for err == nil {
+		err = handlePending(ctx, c)
+	}
+	return err
 }
 
 // handlePending handles the pending messages. If there are none, it waits for new messages, which
@@ -32,8 +42,8 @@ func handlePending(ctx context.Context, c *redis.Client) error {
 	}
 	pending := streams[0].Messages
 	for _, m := range pending {
-		if m.Values != nil { // A deleted message has no fields.
-			fmt.Println(m.Values["msg"])
+		for _, value := range m.Values { // A deleted message has no fields.
+			fmt.Println(value)
 		}
 		if err := c.XAck(ctx, "hello", "my-phone", m.ID).Err(); err != nil {
 			return err
@@ -53,6 +63,6 @@ func read(ctx context.Context, c *redis.Client, id string) ([]redis.XStream, err
 		Group:    "my-phone",
 		Consumer: "app",
 		Streams:  []string{"hello", id},
-		Block:    30 * time.Second,
+		Block:    30 * time.Second, // The library gives up 10 seconds later.
 	}).Result()
 }

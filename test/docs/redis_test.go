@@ -125,8 +125,35 @@ func TestDocsRedisPrograms(t *testing.T) {
 			reader = testkit.StartProcess(t, m.redisExample(lang, "group"))
 			reader.Expect("while it was offline")
 			m.checkMessagesOfLostConnection(reader)
+			m.checkRecoveryFromErrors(reader)
 		})
 	}
+}
+
+// awaitGroupReader waits until the example "group" has acknowledged all messages, and is blocked.
+func (m *sandbox) awaitGroupReader() {
+	m.t.Helper()
+	testkit.Eventually(m.t, "the program waits for messages", func() bool {
+		isAcknowledged := strings.HasPrefix(m.run("redis-cli -p 6970 XPENDING hello my-phone"), "0\n")
+		return isAcknowledged && strings.Contains(m.run("redis-cli -p 6970 CLIENT LIST"), "flags=b")
+	})
+}
+
+// checkRecoveryFromErrors checks that a running example "group" survives the loss of its connection
+// and of its group.
+func (m *sandbox) checkRecoveryFromErrors(reader *testkit.Process) {
+	m.t.Helper()
+	m.awaitGroupReader()
+	if killed := m.run("redis-cli -p 6970 CLIENT KILL TYPE normal LADDR 127.0.0.1:6969"); killed != "1\n" {
+		m.t.Fatalf("CLIENT KILL = %q, want 1", killed)
+	}
+	m.run("redis-cli -p 6970 XADD hello '*' text 'after a disconnect'")
+	reader.Expect("after a disconnect")
+
+	m.awaitGroupReader()
+	m.run("redis-cli -p 6970 DEL hello")
+	m.run("gopush push hello 'after the loss of the group'")
+	reader.Expect("after the loss of the group")
 }
 
 // checkMessagesOfLostConnection checks that a running example "group" handles messages that an
@@ -135,9 +162,7 @@ func TestDocsRedisPrograms(t *testing.T) {
 func (m *sandbox) checkMessagesOfLostConnection(reader *testkit.Process) {
 	m.t.Helper()
 	cli := func(command string) string { return strings.TrimSpace(m.run("redis-cli -p 6970 " + command)) }
-	testkit.Eventually(m.t, "the program waits for messages", func() bool {
-		return strings.HasPrefix(cli("XPENDING hello my-phone"), "0") && strings.Contains(cli("CLIENT LIST"), "flags=b")
-	})
+	m.awaitGroupReader()
 
 	// Two connections would race for the messages, so these commands produce the result directly:
 	// the group skips the messages, and they become pending. One of them is then deleted.
