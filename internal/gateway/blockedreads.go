@@ -53,6 +53,9 @@ type Wait struct {
 	// result "ok" is false, Try is called next, and Short must have changed nothing except the
 	// slice "after". Short may be nil.
 	Short func(ctx context.Context, dst []byte, after []int64) (answer []byte, found, ok bool)
+	// End is called when the read is answered or its connection ends, even if Try is still running.
+	// It may be nil, and must not block.
+	End func()
 	// Append appends to dst an answer that consists of the given stored messages. The argument
 	// "key" is the index of their key in Keys and After. There is at least one message, all IDs are
 	// above After[key], and no message is missing in between. If Append is nil, Try is called
@@ -109,13 +112,16 @@ func (read *blockedRead) memory() int {
 	return read.Size
 }
 
-// setState sets the state of the read and updates Stats.Blocked.
+// setState sets the state of the read, updates Stats.Blocked, and calls Wait.End if the read ends.
 func (br *blockedReads) setState(l *loop, read *blockedRead, s readState) {
 	switch waits := s != following; {
 	case waits && read.state == following:
 		l.g.Stats.Blocked.Add(1)
 	case !waits && read.state != following:
 		l.g.Stats.Blocked.Add(-1)
+		if read.End != nil {
+			read.End()
+		}
 	}
 	read.state = s
 }
@@ -127,7 +133,11 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 		l.requests.Answers = w.Fail(l.requests.Answers, message.ErrToken)
 		return
 	}
-	c.ensureRequestState().exclusive = true
+	p := c.ensureRequestState()
+	p.exclusive = true
+	if p.inputEnded && w.Group != "" {
+		return // The connection is about to be closed, so the read must not take messages.
+	}
 	if br.continuesPrevious(l, c, w) {
 		w.admit(Session{l, c})
 		br.block(l, c.aux.blockedRead)

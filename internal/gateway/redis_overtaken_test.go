@@ -38,30 +38,26 @@ func (g *delayedGroups) ReadGroupBatch(ctx context.Context, reads []message.Grou
 // overtakenRead is an XREADGROUP of the consumer "c" for a group that has one new message.
 type overtakenRead struct {
 	*redisLoop
-	groups  *delayedGroups
-	client  *conn
-	command string
+	groups *delayedGroups
+	client *conn
 }
 
-// forEachGroupRead runs test for each way in which XREADGROUP reaches a store.
+const (
+	plainGroupRead    = "XREADGROUP GROUP g c STREAMS k >"
+	blockingGroupRead = "XREADGROUP GROUP g c BLOCK 0 STREAMS k >"
+)
+
+// forEachGroupRead runs test with a store that serves batches, and with one that does not.
 func forEachGroupRead(t *testing.T, test func(*testing.T, *overtakenRead)) {
-	for _, way := range []struct {
-		name, options string
-		isShared      bool
-	}{
-		{"embedded store", "", false},
-		{"embedded store, BLOCK", "BLOCK 0", false},
-		{"shared store", "", true},
-		{"shared store, BLOCK", "BLOCK 0", true},
-	} {
-		t.Run(way.name, func(t *testing.T) {
+	for name, isShared := range map[string]bool{"embedded store": false, "shared store": true} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			groups := &delayedGroups{meanwhile: func() {}, now: time.Now()}
 			f := newRedisLoopWith(t, func(hub *channel.Config, cfg *command.Config) {
 				now := func() time.Time { return groups.now }
 				shared := memory.New(memory.Config{Now: now})
 				hub.Store, groups.Groups, cfg.Groups, cfg.Now = shared, shared, groups, now
-				if way.isShared {
+				if isShared {
 					cfg.Batches = groups
 				}
 			})
@@ -69,7 +65,7 @@ func forEachGroupRead(t *testing.T, test func(*testing.T, *overtakenRead)) {
 			if err := groups.CreateGroup(t.Context(), "k", "g", 0, false); err != nil {
 				t.Fatal(err)
 			}
-			test(t, &overtakenRead{f, groups, f.dial(), "XREADGROUP GROUP g c " + way.options + " STREAMS k >"})
+			test(t, &overtakenRead{f, groups, f.dial()})
 		})
 	}
 }
@@ -91,7 +87,7 @@ func (r *overtakenRead) closeClientSide() {
 
 // run sends the command and returns the reply. It calls meanwhile with the number of the attempt,
 // from 1, before each attempt reaches the store.
-func (r *overtakenRead) run(meanwhile func(attempt int)) string {
+func (r *overtakenRead) run(command string, meanwhile func(attempt int)) string {
 	attempt, output := 0, r.got[r.client.fd]
 	r.groups.meanwhile = func() {
 		if attempt++; attempt > 10 {
@@ -99,19 +95,19 @@ func (r *overtakenRead) run(meanwhile func(attempt int)) string {
 		}
 		meanwhile(attempt)
 	}
-	r.send(r.client, r.command)
+	r.send(r.client, command)
 	r.runJobs()
 	return output.String()
 }
 
-// wantTakesNothing checks a read whose client leaves, and connects again, during the given attempt.
-func (r *overtakenRead) wantTakesNothing(leavesAt int) {
+// wantTakesNothing checks a blocking read that the function "end" ends during the given attempt.
+func (r *overtakenRead) wantTakesNothing(endsAt int, end func()) {
 	r.t.Helper()
-	r.run(func(attempt int) {
-		if attempt == leavesAt {
-			r.closeClientSide()
+	r.run(blockingGroupRead, func(attempt int) {
+		if attempt == endsAt {
+			end()
 		}
-		if attempt <= leavesAt {
+		if attempt <= endsAt {
 			r.overtake()
 		}
 	})
@@ -122,29 +118,81 @@ func (r *overtakenRead) wantTakesNothing(leavesAt int) {
 
 func TestOvertakenGroupReadTakesNothingAfterDisconnect(t *testing.T) {
 	t.Parallel()
-	forEachGroupRead(t, func(_ *testing.T, r *overtakenRead) { r.wantTakesNothing(1) })
+	forEachGroupRead(t, func(_ *testing.T, r *overtakenRead) { r.wantTakesNothing(1, r.closeClientSide) })
 }
 
 func TestRepeatedGroupReadTakesNothingAfterDisconnect(t *testing.T) {
 	t.Parallel()
-	forEachGroupRead(t, func(_ *testing.T, r *overtakenRead) { r.wantTakesNothing(2) })
+	forEachGroupRead(t, func(_ *testing.T, r *overtakenRead) { r.wantTakesNothing(2, r.closeClientSide) })
+}
+
+// A client may keep its old socket open after the node has told it to reconnect.
+func TestOvertakenGroupReadTakesNothingAfterDisconnectNotice(t *testing.T) {
+	t.Parallel()
+	forEachGroupRead(t, func(_ *testing.T, r *overtakenRead) {
+		r.wantTakesNothing(1, func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.disconnect(r.client, Draining, time.Second)
+		})
+	})
+}
+
+// A worker could begin the query before the loop has closed the connection.
+func TestBlockingGroupReadDoesNotStartAfterDisconnect(t *testing.T) {
+	t.Parallel()
+	forEachGroupRead(t, func(t *testing.T, r *overtakenRead) {
+		id := r.client.id
+		r.send(r.client, "XACK k g 1-0", blockingGroupRead)
+		r.closeClientSide()
+		acknowledge := r.g.pool.jobs[0]
+		r.g.pool.jobs = nil
+		acknowledge()
+		r.turn()
+		if n := len(r.g.pool.jobs); n > 0 || r.find(id) != nil {
+			t.Errorf("%d jobs are queued and the connection is open: %v, want neither", n, r.find(id) != nil)
+		}
+	})
 }
 
 func TestBusyConsumerDoesNotStarveItsOtherConnection(t *testing.T) {
 	t.Parallel()
 	forEachGroupRead(t, func(t *testing.T, r *overtakenRead) {
-		if reply := r.run(func(int) { r.overtake() }); !strings.Contains(reply, "hello") {
+		if reply := r.run(blockingGroupRead, func(int) { r.overtake() }); !strings.Contains(reply, "hello") {
 			t.Errorf("the reply is %q, want the message", reply)
 		}
 	})
 }
 
-// A program such as nc closes its side after the last command, and still reads the replies.
-func TestGroupReadIsAnsweredAfterHalfClose(t *testing.T) {
+// Activity of the consumer while a read is blocked must not cost that read a round trip.
+func TestBlockedGroupReadIsNotOvertakenByEarlierActivity(t *testing.T) {
 	t.Parallel()
 	forEachGroupRead(t, func(t *testing.T, r *overtakenRead) {
-		r.command = "XREADGROUP GROUP g c STREAMS k >"
-		if reply := r.run(func(int) { r.closeClientSide() }); !strings.Contains(reply, "hello") {
+		r.run(plainGroupRead, func(int) {})
+		r.run(blockingGroupRead, func(int) {})
+		r.overtake()
+		attempts := 0
+		r.groups.meanwhile = func() { attempts++ }
+		r.push("k", "second")
+		r.turn()
+		r.runJobs()
+		if reply := r.got[r.client.fd].String(); attempts != 1 || !strings.Contains(reply, "second") {
+			t.Errorf("the replies after %d attempts are %q, want the second message after one", attempts, reply)
+		}
+	})
+}
+
+// A program such as nc closes its side after the last command, and still reads the replies.
+func TestOvertakenGroupReadIsAnsweredAfterHalfClose(t *testing.T) {
+	t.Parallel()
+	forEachGroupRead(t, func(t *testing.T, r *overtakenRead) {
+		reply := r.run(plainGroupRead, func(attempt int) {
+			if attempt == 1 {
+				r.closeClientSide()
+				r.overtake()
+			}
+		})
+		if !strings.Contains(reply, "hello") {
 			t.Errorf("the reply is %q, want the message", reply)
 		}
 	})

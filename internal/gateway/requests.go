@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/channel"
@@ -80,8 +79,6 @@ type requestState struct {
 	partial       bool // the next request is incomplete
 	handsOver     bool // the next request must be handed over to net/http
 	inputEnded    bool // the peer has closed its side
-
-	hasLeft atomic.Bool // the input or the connection has ended; written by the loop, read by anyone
 
 	why    Reason        // if not 0, the connection is closed once all requests are answered
 	retry  time.Duration // retry time for the disconnect notice

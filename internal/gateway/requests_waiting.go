@@ -41,16 +41,8 @@ func (call *call) HasLeft() bool { return call.hasLeft.Load() }
 // NoteWait implements message.Caller.
 func (call *call) NoteWait() { call.loop.post(call.stepAside) }
 
-// WatchDisconnect returns a function that reports whether the client has closed its side, or the
-// connection has ended. Any goroutine may call that function until the current request is answered.
-func (s Session) WatchDisconnect() (hasLeft func() bool) {
-	return s.c.ensureRequestState().hasLeft.Load
-}
-
-// stopWaiting records that the client has left. The pushes of the connection then fail instead of
-// waiting for an owner.
+// stopWaiting makes the pushes of the connection fail instead of waiting for an owner.
 func (p *requestState) stopWaiting() {
-	p.hasLeft.Store(true)
 	for _, calls := range [][]*call{p.calls, p.aside} {
 		for _, call := range calls {
 			call.hasLeft.Store(true)

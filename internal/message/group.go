@@ -66,8 +66,8 @@ type GroupRead struct {
 	MaxBytes             int  // payload limit, which the first message may exceed; 0 means no limit
 	NoAck                bool // do not mark the delivered messages as pending
 
-	// AsOf is the latest time at which the consumer may have been seen. If it was seen later, a read
-	// fails with *OvertakenError instead of delivering messages. The zero time disables this check.
+	// AsOf is when the client was last known to wait for this read. If the consumer was active
+	// later, the read fails with *OvertakenError. The zero time disables this check.
 	AsOf time.Time
 }
 

@@ -277,7 +277,7 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *ga
 	}
 	do.Wait = &gateway.Wait{
 		Keys: w.Keys, After: w.After, Group: w.Group, Block: w.Block, Try: w.Try, Append: w.Append, Fail: p.server.AppendError, None: w.TimeoutReply,
-		Mute: step.Mute, Size: w.Size, MaxReply: w.MaxReplyBytes, RepeatsKey: w.RepeatsKey, Grants: step.Grants,
+		Mute: step.Mute, Size: w.Size, MaxReply: w.MaxReplyBytes, RepeatsKey: w.RepeatsKey, Grants: step.Grants, End: w.End,
 	}
 	if short, maxBytes := w.TrySmall, min(w.MaxReplyBytes, gateway.ShortReply); short != nil {
 		do.Wait.Short = func(ctx context.Context, dst []byte, after []int64) ([]byte, bool, bool) {

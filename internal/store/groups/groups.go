@@ -30,7 +30,7 @@
 // The pebble and Redis stores have their own implementations of the rules: pebble reads messages
 // outside of its commits for speed, and Redis runs each operation as one atomic script. The
 // PostgreSQL store has its own ReadGroup, Ack and SetGroup, so that each takes one round trip.
-// It also adds a step to ReadPending, which a store without locks needs.
+// Because it reads without locks, it also marks the consumer as seen before Rules.ReadPending.
 package groups
 
 import (

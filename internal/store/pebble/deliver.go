@@ -154,8 +154,8 @@ func (c *commit) trimPending(r *record, g *group, limit int64) error {
 
 // ReadPending implements store.Groups. It first reads the pending messages, and then marks the
 // consumer as seen in a commit. If the group has delivered messages in between, they may be the
-// consumer's, so ReadPending reads again. Once is enough, because the first commit has overtaken
-// all earlier reads of the consumer.
+// consumer's, so ReadPending reads again. One repetition is enough, because the first commit has
+// overtaken all earlier reads of the consumer.
 func (s *groupStore) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	for isRepeated := false; ; isRepeated = true {
 		var read []message.Delivery

@@ -38,9 +38,9 @@ func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) [
 	return results
 }
 
-// ReadPending implements store.Groups. The transaction of the rules reads without a lock, so it
-// would miss a delivery that commits meanwhile. ReadPending therefore marks the consumer as seen
-// first, which waits for a delivery in progress and overtakes the reads that are on their way.
+// ReadPending implements store.Groups. Rules.ReadPending reads without a lock, so it would miss a
+// delivery that commits meanwhile. This method therefore marks the consumer as seen first, which
+// waits for a delivery in progress and overtakes the reads that are delayed.
 func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	err := s.db.WriteVolatile(ctx, nil, `SELECT gopush.see_consumer_v1($1, $2, $3, $4, $5)`,
 		[]byte(key), []byte(group), []byte(consumer), s.maxGroups.Load(), s.now())

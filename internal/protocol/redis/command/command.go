@@ -201,6 +201,9 @@ type BlockingRead struct {
 	// and nothing was delivered. TrySmall is nil if the command or the store does not support such
 	// reads.
 	TrySmall func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
+	// End must be called when the client no longer waits for the reply, unless End is nil. A call of
+	// Try may still be running then.
+	End func()
 	// Append appends a reply with stored messages that the caller already has, without reading the
 	// store. The parameter key is the index of their key in Keys. There must be at least one
 	// message, and the messages must follow the ID After[key] without a gap. If Append is nil, the

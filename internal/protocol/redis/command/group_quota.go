@@ -10,9 +10,6 @@ import (
 type Peer interface {
 	// Address returns the address of the client. It may need a system call.
 	Address() fair.Address
-	// WatchDisconnect returns a function that reports whether the client has left. Any goroutine may
-	// call that function until the command is answered.
-	WatchDisconnect() (hasLeft func() bool)
 }
 
 // checkGroupSpace reports whether the client may add to consumer groups, and sets c.owner. If the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"gopush/internal/access/quota"
 	"gopush/internal/base/parallel"
@@ -31,7 +32,7 @@ func xreadgroup(c *call) {
 		read: message.GroupRead{Group: string(o.group), Consumer: string(o.consumer), Count: o.count, NoAck: o.noAck},
 	}
 	l.quota, l.owner = c.groupQuota(), c.owner
-	l.read.AsOf, l.hasLeft = c.server.cfg.Now(), c.watchDisconnect()
+	l.read.AsOf = c.server.cfg.Now()
 	c.limitReservation(min(o.count, l.maxBytes) * len(o.keys))
 	l.parsePositions(o)
 	if o.blocks && l.readsOnlyNew() {
@@ -61,7 +62,7 @@ type groupRead struct {
 	batches            Batches        // nil if the store runs in this process
 	quota              *quota.Limiter // charges the batches to owner; nil for a backend
 	owner              quota.Owner
-	hasLeft            func() bool // reports whether the client has disconnected
+	hasEnded           atomic.Bool // the gateway has ended the blocking read
 	maxConcurrentCalls int
 	read               message.GroupRead // template; Key and MaxBytes are set for each stream
 	streams            []groupPosition
@@ -123,8 +124,10 @@ func (l *groupRead) blockingRead(o readOptions, c *call) *BlockingRead {
 			w.Keys = append(w.Keys, p.key)
 		}
 	}
-	isRESP3, stats := c.resp3, &c.server.Stats
+	isRESP3, stats, now := c.resp3, &c.server.Stats, c.server.cfg.Now
+	w.End = func() { l.hasEnded.Store(true) }
 	w.Try = func(ctx context.Context, dst []byte, _ []int64) ([]byte, bool) {
+		l.confirmWaiting(now())
 		r := reply{dst: dst, resp3: isRESP3}
 		ok := l.reply(ctx, &r)
 		stats.countReply(r.dst[len(dst):])
@@ -132,6 +135,7 @@ func (l *groupRead) blockingRead(o readOptions, c *call) *BlockingRead {
 	}
 	if l.batches != nil && len(l.streams) == 1 {
 		w.TrySmall = func(ctx context.Context, dst []byte, _ []int64, maxBytes int) ([]byte, bool, bool) {
+			l.confirmWaiting(now())
 			r := reply{dst: dst, resp3: isRESP3}
 			found, ok := l.trySmallRead(ctx, &r, maxBytes)
 			stats.countReply(r.dst[len(dst):])

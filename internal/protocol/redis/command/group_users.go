@@ -35,19 +35,20 @@ func (r *reply) groupName(g *message.Group) {
 	r.text(name)
 }
 
-// readUserBatch is like Batches.ReadGroupBatch for the groups of l.user. A read that finds no group
-// is marked as too large, so that the caller repeats it with l.groups, which may find another group.
-// So is a read that was overtaken, unless its client has left.
+// readUserBatch is like Batches.ReadGroupBatch for the groups of l.user. It also marks two other
+// kinds of reads as too large, so that the caller repeats them with groupRead.readNew: a read that
+// was overtaken, and a read that finds no group, for which l.groups may find another group.
 func (l *groupRead) readUserBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
 	for i := range reads {
 		reads[i].Group = usergroups.StoredName(l.read.Group, l.user)
 	}
 	results := l.batches.ReadGroupBatch(ctx, reads)
 	for i := range results {
-		switch _, isOvertaken := errors.AsType[*message.OvertakenError](results[i].Err); {
-		case isOvertaken && l.hasLeft():
-			results[i] = message.GroupResult{}
-		case isOvertaken, errors.Is(results[i].Err, message.ErrNoGroup):
+		overtaken, isOvertaken := errors.AsType[*message.OvertakenError](results[i].Err)
+		if isOvertaken {
+			l.confirmWaiting(overtaken.Seen)
+		}
+		if isOvertaken || errors.Is(results[i].Err, message.ErrNoGroup) {
 			results[i] = message.GroupResult{TooLarge: true}
 		}
 		l.quota.ChargeRead(l.owner, &reads[i], results[i].Messages)

@@ -11,7 +11,7 @@
 --   - EXISTS: the group already exists.
 --   - FULL: a new group or consumer would exceed the limit.
 --   - LARGE: the messages exceed the byte limit (see readgroup.lua).
---   - LATE: a later call for the consumer has overtaken this read. Its time follows the status.
+--   - LATE: a later call has overtaken this read. The time of the consumer's last activity follows.
 
 local name = ARGV[3] -- the group's name; the empty string is a valid name
 

@@ -4,9 +4,9 @@
 -- ARGV: now, since, group, consumer, the maximum number of messages, the maximum bytes, 1 if the
 --   messages need no acknowledgement, the maximum number of consumers, and the number of pending
 --   entries above which those of expired or deleted messages are dropped. A limit of 0 means no
---   limit. The next argument is the latest time at which the consumer may have been seen, or the
---   empty string for any time. An optional last argument gives the bytes to count for each message
---   in addition to its payload.
+--   limit. The next argument is a time: if the consumer was active later, the status is LATE. The
+--   empty string disables that check. An optional last argument gives the bytes to count for each
+--   message in addition to its payload.
 -- Reply: OK followed by the entries. On failure, the status is NOKEY, NOGROUP, FULL or LATE (see
 --   group.lua).
 --
