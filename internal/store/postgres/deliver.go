@@ -56,10 +56,7 @@ func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, af
 // The commit does not wait for the disk, because messages whose delivery is lost in a crash are
 // simply delivered again. The commit of a later acknowledgement makes the delivery durable.
 func (s *Store) deliver(ctx context.Context, reads []message.GroupRead, whole bool) []message.GroupResult {
-	const sql = `SELECT n, outcome, seen, extent, coalesce((message).mid, 0), coalesce((message).prev, 0),
-			coalesce((message).expires, 0), coalesce((message).gid, 0), coalesce((message).form, 0),
-			(message).payload, (message).meta
-		FROM gopush.deliver_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
+	const sql = `SELECT * FROM gopush.deliver_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 	d := deliveries{reads: reads, results: make([]message.GroupResult, len(reads))}
 	err := s.db.WriteVolatile(ctx, d.scan, sql,
 		column(reads, func(r message.GroupRead) []byte { return []byte(r.Key) }),

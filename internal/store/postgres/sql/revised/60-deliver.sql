@@ -1,11 +1,18 @@
 -- deliver_v2 is like deliver_v1, but a read delivers nothing if its consumer was seen after the
 -- read's time in p_as_of. If the group has new messages, such a read gets one row with the outcome
 -- 'overtaken' and the time at which the consumer was seen.
+--
+-- The result has the columns of a message instead of a value of the table's type. With that type in
+-- the signature, pg_restore could not drop the table to restore the dump of an earlier version.
 CREATE OR REPLACE FUNCTION gopush.deliver_v2(
     p_keys bytea[], p_names bytea[], p_consumers bytea[], p_counts bigint[], p_max_bytes bigint[],
     p_no_acks boolean[], p_as_of bigint[], p_whole boolean, p_overhead bigint,
     p_inline_bytes bigint, p_max_consumers bigint, p_max_stored bigint, p_now bigint
-) RETURNS TABLE (n bigint, outcome text, seen bigint, extent bigint[], message gopush.messages)
+) RETURNS TABLE (
+    n bigint, outcome text, seen bigint, extent bigint[],
+    o_mid bigint, o_prev bigint, o_expires bigint, o_gid bigint, o_form smallint,
+    o_payload bytea, o_meta bytea
+)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -34,7 +41,8 @@ BEGIN
         n := q.n;
         seen := NULL;
         extent := NULL;
-        message := NULL;
+        o_mid := 0; o_prev := 0; o_expires := 0; o_gid := 0; o_form := 0;
+        o_payload := NULL; o_meta := NULL;
         IF g.id IS NULL THEN
             outcome := gopush.missing_group_v1(q.key);
             RETURN NEXT;
@@ -84,7 +92,9 @@ BEGIN
             RETURN NEXT;
         ELSE
             p_inline_bytes := p_inline_bytes - v_bytes;
-            FOREACH message IN ARRAY v_messages LOOP
+            FOREACH m IN ARRAY v_messages LOOP
+                o_mid := m.mid; o_prev := m.prev; o_expires := m.expires; o_gid := m.gid;
+                o_form := m.form; o_payload := m.payload; o_meta := m.meta;
                 RETURN NEXT;
             END LOOP;
         END IF;
