@@ -150,8 +150,9 @@ func must(t *testing.T, err error) {
 
 func dumpAndRestore(t *testing.T, from, to *server.Database, flags ...string) {
 	t.Helper()
-	// The servers of tests are clones with one system identifier, so only object IDs tell them apart.
-	// Use up some IDs, so that a restored table cannot get its former ID by coincidence.
+	// The servers of tests are clones with one system identifier, so only object IDs show that a
+	// dump of an earlier version was restored. Use up some IDs, so that a restored table cannot get
+	// its former ID by coincidence.
 	to.Exec("SELECT lo_unlink(lo_create(0)) FROM generate_series(1, 1000)")
 	dir := newProgramDir(t, server.NeedPostgres(t))
 	must(t, dir.Run(t.Context(), "pg_dump", slices.Concat(flags, []string{"--format", "custom", "--schema", "gopush", "--file", "dump", from.URL()})...))

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/store/pg"
 )
 
-// The statements of a copy call no function of a later revision, so that the source needs no
+// The statements of a copy need no function of a later revision, so that the source needs no
 // migration.
 const (
 	copySettingsSQL = `SELECT set_config('jit', 'off', true),
@@ -28,9 +28,14 @@ const (
 	itemsSQL = "SELECT version, value, expires, set_name, head || tail FROM gopush.items"
 
 	// A restart of the server ends the term, but loses nothing.
-	isReplacedSQL = `SELECT t.oids <> s.oids, t.system, t.timeline FROM gopush.terms t, gopush.this_server s
+	isReplacedSQL = `SELECT true, t.oids <> s.oids, t.system, t.timeline FROM gopush.terms t, gopush.this_server s
 		WHERE NOT EXISTS (SELECT FROM gopush.current_term) ORDER BY t.number DESC LIMIT 1`
 	timelineSQL = "SELECT (pg_control_system()).system_identifier, left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
+
+	// The view this_copy is missing before the revision 7, and is empty after a restore of the
+	// definitions alone.
+	copyViewSQL    = "SELECT true, relispopulated FROM pg_class WHERE oid = to_regclass('gopush.this_copy')"
+	isOtherCopySQL = "SELECT EXISTS (SELECT FROM gopush.known_copy WHERE id <> gopush.copy_id_v1())"
 
 	exportKeysSQL = `SELECT r.key, r.id, gopush.last_after_loss_v1(r.last, r.since, s.lost), r.added,
 			greatest(r.since, s.lost), r.present,
@@ -84,20 +89,49 @@ func (s *source) check(ctx context.Context) error {
 	case installed > format:
 		return fmt.Errorf("the schema %s has format %d, and this gopush knows only formats up to %d; upgrade gopush", s.db.Schema(), installed, format)
 	}
-	var isReplaced bool
-	var system, systemNow int64
-	var timeline, timelineNow string
-	if err := s.db.Read(ctx, pg.Into(&isReplaced, &system, &timeline), isReplacedSQL); err != nil {
+	isReplaced, err := s.isReplaced(ctx)
+	if err != nil {
 		return err
-	}
-	if timeline != "" && !isReplaced {
-		err := s.db.Read(ctx, pg.Into(&systemNow, &timelineNow), timelineSQL)
-		isReplaced = err != nil || system != 0 && system != systemNow || timeline != timelineNow
 	}
 	if isReplaced {
 		return errors.New("PostgreSQL was restored or has failed over since a node last used it: start a node and stop it again, so that it checks for lost data")
 	}
 	return nil
+}
+
+// isReplaced reports whether the data was restored, or the server has failed over, since the latest
+// term began.
+func (s *source) isReplaced(ctx context.Context) (bool, error) {
+	var hasTermEnded, hasOtherOIDs bool
+	var system, systemNow int64
+	var timeline, timelineNow string
+	if err := s.db.Read(ctx, pg.Into(&hasTermEnded, &hasOtherOIDs, &system, &timeline), isReplacedSQL); err != nil || hasOtherOIDs {
+		return hasOtherOIDs, err
+	}
+	if !hasTermEnded {
+		return false, nil
+	}
+	if timeline != "" {
+		err := s.db.Read(ctx, pg.Into(&systemNow, &timelineNow), timelineSQL)
+		isSameServer := err == nil && (system == 0 || system == systemNow) && timeline == timelineNow
+		if !isSameServer {
+			return true, nil
+		}
+	}
+	return s.isOtherCopy(ctx)
+}
+
+// isOtherCopy reports whether the view this_copy shows a restore that no node has noticed.
+func (s *source) isOtherCopy(ctx context.Context) (bool, error) {
+	var hasView, isFilled, isOther bool
+	if err := s.db.Read(ctx, pg.Into(&hasView, &isFilled), copyViewSQL); err != nil || !hasView {
+		return false, err
+	}
+	if !isFilled {
+		return true, nil
+	}
+	err := s.db.Read(ctx, pg.Into(&isOther), isOtherCopySQL)
+	return isOther, err
 }
 
 // Close implements store.Source.

@@ -16,7 +16,7 @@ import (
 
 // The version of the tables and functions; see pg.Part. Raise the revision after each change to the
 // directory sql/revised.
-const format, revision = 1, 6
+const format, revision = 1, 7
 
 //go:embed sql
 var sqlFiles embed.FS

@@ -13,15 +13,16 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// dumpSchema runs pg_dump, and returns a function that restores the dump into a database.
-func dumpSchema(t *testing.T, db *server.Database) (restore func(into *server.Database)) {
+// dumpSchema runs pg_dump with additional flags, and returns a function that restores the dump into
+// a database.
+func dumpSchema(t *testing.T, db *server.Database, flags ...string) (restore func(into *server.Database)) {
 	programs, file := server.NeedPostgres(t), filepath.Join(t.TempDir(), "dump")
 	run := func(program string, args ...string) {
 		if output, err := exec.Command(filepath.Join(programs, program), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", program, err, output)
 		}
 	}
-	run("pg_dump", "--format", "custom", "--schema", db.Schema, "--file", file, db.URL())
+	run("pg_dump", append(flags, "--format", "custom", "--schema", db.Schema, "--file", file, db.URL())...)
 	return func(into *server.Database) {
 		run("pg_restore", "--clean", "--if-exists", "--single-transaction", "--dbname", into.URL(), file)
 	}
@@ -46,6 +47,65 @@ func TestRestoreFromDumpIsLoss(t *testing.T) {
 	other := server.StartPostgres(t)
 	restore(other.Database)
 	openWatched(t, other.URL()).wantLoss(lost)
+}
+
+// restoreOnClone restores a dump on a new server. All servers of the tests are clones with one
+// system identifier. The function also pretends that the tables have got their former object IDs,
+// as they can by coincidence.
+func restoreOnClone(t *testing.T, restore func(into *server.Database)) *server.Postgres {
+	clone := server.StartPostgres(t)
+	restore(clone.Database)
+	clone.Exec("UPDATE gopush.terms SET oids = (SELECT oids FROM gopush.this_server)")
+	return clone
+}
+
+func TestRestoreOnCloneIsLoss(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t).NewDatabase()
+	s := openWatched(t, db.URL())
+	s.push("k")
+	restore := dumpSchema(t, db)
+	lost := s.push("k")
+	s.Close()
+
+	clone := restoreOnClone(t, restore)
+	source, err := postgres.OpenSource(postgres.Config{DB: pg.Config{URL: clone.URL()}})
+	if err == nil {
+		source.Close()
+	}
+	if err == nil || !strings.Contains(err.Error(), "was restored") {
+		t.Errorf("OpenSource() = %v, want an error that names the restore", err)
+	}
+	s = openWatched(t, clone.URL())
+	s.wantLoss(lost)
+
+	// The next term must not declare the same loss again.
+	e := s.push("k")
+	s.Close()
+	clone.Stop()
+	clone.MustRestart()
+	openWatched(t, clone.URL()).wantNoLoss(e)
+}
+
+// A dump without data, which precedes a move by logical replication, leaves the view this_copy
+// empty. The node's role does not own the view.
+func TestRestoreOnCloneIsLossAfterMove(t *testing.T) {
+	t.Parallel()
+	db := server.StartPostgres(t)
+	url := urlWithMinimalRights(db.Database)
+	s := openWatched(t, url)
+	e := s.push("k")
+	s.Close()
+	db.Exec("REFRESH MATERIALIZED VIEW gopush.this_copy WITH NO DATA")
+	db.Stop()
+	db.MustRestart()
+	s = openWatched(t, url)
+	s.wantLoss(e)
+
+	restore := dumpSchema(t, db.Database, "--no-privileges")
+	lost := s.push("k")
+	s.Close()
+	openWatched(t, restoreOnClone(t, restore).URL()).wantLoss(lost)
 }
 
 // The tables of the copy have the same OIDs.

@@ -70,6 +70,7 @@ DECLARE
     v_server gopush.this_server;
     v_last   gopush.terms;
     v_loss   text;
+    v_is_other_copy boolean := gopush.adopt_copy_v1();
     -- If the server process has kept running, it has lost nothing, and transactions of the old term
     -- may still commit. The term then ends with this position.
     c_all constant bigint := 9223372036854775807;
@@ -78,7 +79,9 @@ BEGIN
     SELECT * INTO v_last FROM gopush.terms ORDER BY number DESC LIMIT 1;
     IF NOT FOUND THEN
         NULL; -- The store is new.
-    ELSIF nullif(v_last.system, 0) <> v_wal.system OR v_last.oids <> v_server.oids THEN
+    ELSIF nullif(v_last.system, 0) <> v_wal.system OR v_last.oids <> v_server.oids
+        OR v_is_other_copy
+    THEN
         v_loss := 'the data was restored from a dump or copied to another database';
     ELSIF (nullif(v_last.timeline, '') <> v_wal.timeline) IS NOT TRUE THEN
         NULL; -- The server has restarted, its setting has changed, or it hides its timeline.
