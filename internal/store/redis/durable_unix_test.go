@@ -89,20 +89,23 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 		{"ClaimKey", own},
 		{"DeleteToken", func(ctx context.Context) error { _, err := s.DeleteTokens(ctx, "k", [32]byte{1}); return err }},
 	}
-	// The first use of a script checks the server before it can write, which may outlast the short
-	// timeouts below. So load the scripts beforehand, with another key.
+	// The reply that a script is not cached arrives only after WAIT, which uses nine tenths of the
+	// timeout while the replica is paused. The rest may be too short to check the server and send
+	// the script. So load the scripts beforehand, with another key.
 	patient := patientContext(t)
 	groupErr := s.CreateGroup(patient, "other", "group", 0, true)
 	_, consumerErr := s.CreateConsumer(patient, "other", "group", "app")
+	_, ackErr := s.Ack(patient, "other", "group", id)
 	_, deleteErr := s.Delete(patient, "other", id)
 	putErr := s.PutToken(patient, "other", [32]byte{1}, time.Hour, time.Now())
 	_, claimErr := s.ClaimKey(patient, "other", store.Owner{Name: "a", Epoch: 1})
 	_, tokensErr := s.DeleteTokens(patient, "other", [32]byte{1})
-	if err := errors.Join(groupErr, consumerErr, deleteErr, putErr, claimErr, tokensErr); err != nil {
+	if err := errors.Join(groupErr, consumerErr, ackErr, deleteErr, putErr, claimErr, tokensErr); err != nil {
 		t.Fatal(err)
 	}
 	replica.Pause()
 	for _, c := range calls {
+		// The first call gets more time, so that it makes the change that the second call repeats.
 		timeouts := []time.Duration{time.Second, 100 * time.Millisecond}
 		for i, again := range []string{"", " again, which changes nothing"} {
 			ctx, cancel := context.WithTimeout(t.Context(), timeouts[i])
