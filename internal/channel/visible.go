@@ -118,7 +118,7 @@ func (b visibleBatcher) ReadGroupBatch(ctx context.Context, reads []message.Grou
 		if r := &results[i]; len(r.Messages) > 0 {
 			r.Messages, r.Err = b.groups.filter(ctx, reads[i].Key, reads[i].Group, r.Messages, r.Err)
 			// If only control messages were delivered, the caller must read this key again.
-			r.TooLarge = r.Err == nil && len(r.Messages) == 0
+			r.NeedsSingleRead = r.Err == nil && len(r.Messages) == 0
 		}
 	}
 	return results

@@ -28,6 +28,8 @@ type Excerpt struct {
 // GroupResult is the result of one GroupRead of a batch.
 type GroupResult struct {
 	Messages []Message
-	TooLarge bool // nothing was delivered, because the messages exceed GroupRead.MaxBytes
-	Err      error
+	// NeedsSingleRead means that nothing was delivered, and that the caller must repeat the read
+	// outside a batch. A store sets it if the messages exceed GroupRead.MaxBytes.
+	NeedsSingleRead bool
+	Err             error
 }

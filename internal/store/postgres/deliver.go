@@ -114,7 +114,7 @@ func (d *deliveries) scan(row pgx.Rows) error {
 	}
 	switch err := outcomeError(outcome); {
 	case errors.Is(err, errDeliveryTooLarge):
-		result.TooLarge = true
+		result.NeedsSingleRead = true
 	case err != nil:
 		result.Err = err
 	case extent != nil:

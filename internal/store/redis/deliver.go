@@ -29,7 +29,7 @@ func (s *groupStore) ReadGroupBatch(ctx context.Context, reads []message.GroupRe
 		r := &results[i]
 		r.Messages, r.Err = s.readGroup(ctx, reads[i], strconv.Itoa(message.BatchOverhead))
 		if errors.Is(r.Err, errDeliveryTooLarge) {
-			*r = message.GroupResult{TooLarge: true}
+			*r = message.GroupResult{NeedsSingleRead: true}
 		}
 		return nil
 	})

@@ -92,14 +92,14 @@ func testReadGroupBatch(t *testing.T, open Open) {
 		f.wantError("ReadGroupBatch", results[1].Err, nil)
 		return results[1]
 	}
-	if r := read(0, batchBytes(6)-1); !r.TooLarge || len(r.Messages) > 0 {
-		t.Fatalf("ReadGroupBatch with too few bytes = %+v, want TooLarge and no messages", r)
+	if r := read(0, batchBytes(6)-1); !r.NeedsSingleRead || len(r.Messages) > 0 {
+		t.Fatalf("ReadGroupBatch with too few bytes = %+v, want NeedsSingleRead and no messages", r)
 	}
 	f.wantPending("g")
 	f.wantMessages("ReadGroupBatch of 2", read(2, batchBytes(2)).Messages, 0, 1)
 	f.wantPending("g", pendingEntry(0, "c", 1), pendingEntry(1, "c", 1))
 	f.wantMessages("ReadGroupBatch of the rest", read(0, batchBytes(4)).Messages, seq(2, 6)...)
-	if r := read(0, 1); r.TooLarge || len(r.Messages) > 0 {
+	if r := read(0, 1); r.NeedsSingleRead || len(r.Messages) > 0 {
 		t.Errorf("ReadGroupBatch without new messages = %+v, want nothing", r)
 	}
 }

@@ -112,8 +112,8 @@ func testMetaInBatches(t *testing.T, open Open) {
 	f.wantError("RangeBatch", err, nil)
 	f.wantEntries("RangeBatch", excerpts[0].Messages, entries[:3])
 	read := message.GroupRead{Key: "k", Group: "g", Consumer: "c", MaxBytes: maxBytes - 1}
-	if r := batches.ReadGroupBatch(f.ctx, []message.GroupRead{read})[0]; !r.TooLarge {
-		t.Errorf("ReadGroupBatch with one byte too few = %+v, want TooLarge", r)
+	if r := batches.ReadGroupBatch(f.ctx, []message.GroupRead{read})[0]; !r.NeedsSingleRead {
+		t.Errorf("ReadGroupBatch with one byte too few = %+v, want NeedsSingleRead", r)
 	}
 	read.MaxBytes = maxBytes
 	f.wantEntries("ReadGroupBatch", batches.ReadGroupBatch(f.ctx, []message.GroupRead{read})[0].Messages, entries)

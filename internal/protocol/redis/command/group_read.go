@@ -161,7 +161,7 @@ func (l *groupRead) reply(ctx context.Context, r *reply) bool {
 // messages exceed maxBytes, nothing is delivered and the result ok is false.
 func (l *groupRead) trySmallRead(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
 	result := l.readBatch(ctx, maxBytes)[0]
-	if result.TooLarge {
+	if result.NeedsSingleRead {
 		return false, false
 	}
 	var all []groupReadResult
@@ -295,7 +295,7 @@ func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err err
 	for i, p := range l.streams {
 		d := groupReadResult{key: p.key}
 		switch {
-		case batch != nil && !batch[i].TooLarge:
+		case batch != nil && !batch[i].NeedsSingleRead:
 			d.undelivered = batch[i].Messages
 		case err != nil || bytesLeft <= 0 || left <= 0:
 			continue

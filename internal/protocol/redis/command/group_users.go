@@ -35,9 +35,9 @@ func (r *reply) groupName(g *message.Group) {
 	r.text(name)
 }
 
-// readUserBatch is like Batches.ReadGroupBatch for the groups of l.user. It also marks two other
-// kinds of reads as too large, so that the caller repeats them with groupRead.readNew: a read that
-// was overtaken, and a read that finds no group, for which l.groups may find another group.
+// readUserBatch is like Batches.ReadGroupBatch for the groups of l.user. It also sets
+// NeedsSingleRead for a read that was overtaken, and for a read that finds no group, for which
+// l.groups may find another group. The caller repeats those reads with groupRead.readNew.
 func (l *groupRead) readUserBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
 	for i := range reads {
 		reads[i].Group = usergroups.StoredName(l.read.Group, l.user)
@@ -49,7 +49,7 @@ func (l *groupRead) readUserBatch(ctx context.Context, reads []message.GroupRead
 			l.confirmWaiting(overtaken.Seen)
 		}
 		if isOvertaken || errors.Is(results[i].Err, message.ErrNoGroup) {
-			results[i] = message.GroupResult{TooLarge: true}
+			results[i] = message.GroupResult{NeedsSingleRead: true}
 		}
 		l.quota.ChargeRead(l.owner, &reads[i], results[i].Messages)
 	}
