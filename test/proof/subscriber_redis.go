@@ -136,7 +136,8 @@ func parseEntries(v respValue) (all []streamEntry, err error) {
 
 // listenGroup reads with a consumer group that belongs to this subscriber alone. It reads pending
 // messages first and then new ones. It acknowledges them, but sometimes disconnects before doing
-// so.
+// so. Half of the connections use the manual's loop, which ignores the replies with new messages
+// and reads those messages again as pending ones. The others handle the replies directly.
 func listenGroup(ctx context.Context, sub *subscriber, n *Node) error {
 	c, err := sub.connectRedis(ctx, n)
 	if err != nil {
@@ -149,10 +150,15 @@ func listenGroup(ctx context.Context, sub *subscriber, n *Node) error {
 		return err
 	}
 	sub.recordSubscribed(n)
+	handlesOnlyPending := sub.rng.IntN(2) == 0
 	for from := "0"; ; {
 		v, err := sub.read(ctx, c, "XREADGROUP", "GROUP", group, "phone", "COUNT", "20", "BLOCK", "2000", "STREAMS", sub.key.name, from)
 		if err != nil {
 			return err
+		}
+		if handlesOnlyPending && from == ">" {
+			from = "0"
+			continue
 		}
 		if from, err = sub.processEntries(c, group, from, v); err != nil {
 			return err
