@@ -52,7 +52,7 @@ $part$;
                CASE relkind WHEN 'S' THEN 'USAGE, SELECT, UPDATE' ELSE 'SELECT, INSERT, UPDATE, DELETE' END
         FROM pg_class
         WHERE relnamespace = '"{schema}"'::regnamespace AND oid <> ALL (old_relations)
-            AND relkind IN ('r', 'v', 'S')
+            AND relkind IN ('r', 'v', 'm', 'S')
     LOOP
         IF created.rights = 'EXECUTE' THEN
             EXECUTE format('REVOKE ALL ON %s FROM PUBLIC', created.name);

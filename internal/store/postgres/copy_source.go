@@ -35,7 +35,7 @@ const (
 	// The view this_copy is missing before the revision 7, and is empty after a restore of the
 	// definitions alone.
 	copyViewSQL    = "SELECT true, relispopulated FROM pg_class WHERE oid = to_regclass('gopush.this_copy')"
-	isOtherCopySQL = "SELECT EXISTS (SELECT FROM gopush.known_copy WHERE id <> gopush.copy_id_v1())"
+	isOtherCopySQL = "SELECT gopush.is_other_copy_v1()"
 
 	exportKeysSQL = `SELECT r.key, r.id, gopush.last_after_loss_v1(r.last, r.since, s.lost), r.added,
 			greatest(r.since, s.lost), r.present,

@@ -108,6 +108,28 @@ func TestRestoreOnCloneIsLossAfterMove(t *testing.T) {
 	openWatched(t, restoreOnClone(t, restore).URL()).wantLoss(lost)
 }
 
+// Routine work on the database must neither stop the store nor count as a loss at the next restart.
+func TestMaintenanceIsNoLoss(t *testing.T) {
+	t.Parallel()
+	db := server.StartPostgres(t)
+	url := urlWithMinimalRights(db.Database)
+	s := openWatched(t, url)
+	for _, sql := range []string{
+		"SELECT", // The next step needs another server process than the one that has filled the view.
+		"REFRESH MATERIALIZED VIEW gopush.this_copy",
+		"CREATE ROLE former_admin; ALTER FUNCTION gopush.fill_copy_v1 OWNER TO former_admin",
+		"REFRESH MATERIALIZED VIEW gopush.this_copy WITH NO DATA", // Now nobody may fill the view.
+	} {
+		e := s.push("k")
+		s.Close()
+		db.Exec(sql)
+		db.Stop()
+		db.MustRestart()
+		s = openWatched(t, url)
+		s.wantNoLoss(e)
+	}
+}
+
 // The tables of the copy have the same OIDs.
 func TestCopyOfDatabaseIsLoss(t *testing.T) {
 	t.Parallel()
