@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
@@ -40,6 +41,23 @@ func TestNodeRecoversFromAsynchronousFailover(t *testing.T) {
 		if r := subscribe(key, position); !r.Subscribe.Recovered {
 			t.Errorf("%s: subscribing from %d, which history has reported: %+v, want it recovered", key, position, r)
 		}
+	}
+}
+
+// The manual says to stop the nodes for a restore, so a node that starts afterwards must warn.
+func TestNodeThatStartsAfterLossWarns(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t).NewDatabase()
+	n := startNode(t, db)
+	n.ExpectProblems()
+	must(t, n.Stop())
+	db.Exec("SELECT gopush.declare_loss()")
+
+	n = startNode(t, db)
+	n.ExpectProblems("store_lost_data")
+	const cause = "declared by an operator"
+	if status := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/status"), "").Body; !strings.Contains(status, cause) {
+		t.Errorf("the status is %s, want the cause %q", status, cause)
 	}
 }
 

@@ -23,7 +23,9 @@ const (
 	// full. A probe cannot detect a full disk, because its write needs no new space.
 	fullDiskPeriod = 5 * time.Second
 
-	probeSQL = "SELECT identity::text, greatest(created, lost), gopush.may_have_standby_v1() FROM gopush.meta"
+	probeSQL = `SELECT identity::text, greatest(created, lost), gopush.may_have_standby_v1(), lost,
+			coalesce((SELECT loss FROM gopush.terms WHERE loss IS NOT NULL ORDER BY number DESC LIMIT 1), '')
+		FROM gopush.meta`
 )
 
 var errStoreClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
@@ -36,10 +38,11 @@ func (e standbyError) Error() string {
 		"; start a standby, or clear synchronous_standby_names"
 }
 
-// facts holds what the latest probe has read from the table meta.
+// facts holds what the latest probe has read from the tables meta and terms.
 type facts struct {
 	identity string
 	created  int64
+	loss     store.Loss // the cause is empty if no term has a loss
 }
 
 // A monitor finds out whether the server accepts writes, and refuses the writes that could only
@@ -149,7 +152,8 @@ func (m *monitor) readFacts(ctx context.Context) (hasStandby bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var f facts
-	err = m.guard.run(ctx, m.guard.side, pg.ReadOnly, pg.Statement{SQL: probeSQL, Scan: pg.Into(&f.identity, &f.created, &hasStandby)})
+	scan := pg.Into(&f.identity, &f.created, &hasStandby, &f.loss.UpTo, &f.loss.Cause)
+	err = m.guard.run(ctx, m.guard.side, pg.ReadOnly, pg.Statement{SQL: probeSQL, Scan: scan})
 	if err == nil {
 		m.facts.Store(&f)
 	}

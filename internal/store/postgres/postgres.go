@@ -73,6 +73,7 @@ type Store struct {
 var (
 	_ store.Backend        = (*Store)(nil)
 	_ store.Epochs         = (*Store)(nil)
+	_ store.LossReporter   = (*Store)(nil)
 	_ store.RecordBatcher  = (*Store)(nil)
 	_ store.BacklogBatcher = (*Store)(nil)
 	_ store.MessageBatcher = (*Store)(nil)

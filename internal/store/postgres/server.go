@@ -14,7 +14,8 @@ import (
 const sideConnections = 2
 
 // A serverWatch is the part of a Store that watches the server and the other nodes. It implements
-// store.Server, store.Health, store.Dated and store.Replicated. Its fields never change.
+// store.Server, store.Health, store.Dated, store.LossReporter and store.Replicated. Its fields
+// never change.
 type serverWatch struct {
 	guard        *guard
 	monitor      *monitor
@@ -81,6 +82,15 @@ func (w *serverWatch) Identity() string { return w.monitor.facts.Load().identity
 // Created implements store.Dated. After any loss of data, even a partial one, it returns the time
 // of the loss, as if the store had been created then.
 func (w *serverWatch) Created() int64 { return w.monitor.facts.Load().created }
+
+// LastLoss implements store.LossReporter. The store forgets a loss after 100 further terms.
+func (w *serverWatch) LastLoss() store.Loss {
+	loss := w.monitor.facts.Load().loss
+	if loss.Cause == "" {
+		return store.Loss{}
+	}
+	return loss
+}
 
 // Enter implements store.Server.
 func (w *serverWatch) Enter(ctx context.Context, p store.Process) error {
