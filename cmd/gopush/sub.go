@@ -104,7 +104,7 @@ func (s *subCmd) subscribe(ctx context.Context, key string, tlsConfig *tls.Confi
 			status.Printf("subscribed to %q after %s", key, after)
 		},
 		OnGap: func(g client.Gap) {
-			status.Printf("%q: messages after %s and before %s have expired or were deleted", key, g.After, g.From)
+			status.Printf("%q: messages after %s and before %s have expired or were deleted or lost", key, g.After, g.From)
 		},
 		OnDisconnect: func(err error, pause time.Duration) {
 			if !connected {

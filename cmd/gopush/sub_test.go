@@ -57,7 +57,7 @@ func TestSubPrintsMessages(t *testing.T) {
 	if want := "one\n{\"n\":2}\n"; out != want || err != nil {
 		t.Errorf("sub printed %q (%v), want %q", out, err, want)
 	}
-	want := "gopush: subscribed to \"k\" after 0-0\ngopush: \"k\": messages after 0-0 and before 0-4 have expired or were deleted\n"
+	want := "gopush: subscribed to \"k\" after 0-0\ngopush: \"k\": messages after 0-0 and before 0-4 have expired or were deleted or lost\n"
 	if diff := cmp.Diff(want, status); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}

@@ -58,6 +58,8 @@ func (g *groupStates) describe(m *target) (outcome Outcome, text string) {
 	}
 	switch {
 	case len(g.unread) == 0:
+	case m.stored == nil && m.mayBeLost:
+		outcome, text = Gone, text+" The message was removed, or lost by the store, before it was read by consumer group "+joinFew(g.unread)+"."
 	case m.stored == nil:
 		outcome, text = Gone, text+" The message was removed before it was read by consumer group "+joinFew(g.unread)+"."
 	default:

@@ -149,6 +149,11 @@ func TestExplain(t *testing.T) {
 			f.Stored, f.Last, f.CompleteAfter = nil, 0, m2
 			f.Records = []records.Record{tab("alice", -time.Hour, m1), newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") })}
 		}, why.Gone, []string{"Received by 1 of 2", "push the message again"}},
+		"lost before a consumer group has read it": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter = nil, 0, m2
+			f.Groups = []why.Group{{Name: "mailer", Last: m0}}
+			f.Records = []records.Record{tab("alice", -time.Hour, m1)}
+		}, why.Gone, []string{`or lost by the store, before it was read by consumer group "mailer"`}},
 		"expired before a loss": {func(f *why.Facts) {
 			f.Stored, f.Last, f.CompleteAfter = storedMessages(m1, m2)[1:], m2, m2
 		}, why.Gone, []string{"It has expired."}},
