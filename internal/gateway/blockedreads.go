@@ -399,14 +399,14 @@ func (br *blockedReads) answerFound(l *loop, c *conn, read *blockedRead, keyInde
 }
 
 // Answer ends the blocking read of c and sends the reply, which is copied unless it is long. The
-// argument "found" is true if the reply contains messages. The connection is still notified of new
-// messages of the keys afterwards.
-func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte, found bool) {
+// argument "more" says that the store may have messages for other readers of the group. The
+// connection is still notified of new messages of the keys afterwards.
+func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte, more bool) {
 	br.clearDeadline(read)
 	read.timedOut = false
 	br.setState(l, read, following)
 	if read.Group != "" {
-		br.leaveGroupQueues(l, c, read, found)
+		br.leaveGroupQueues(l, c, read, more)
 	}
 	p := c.ensureRequestState()
 	p.exclusive = false

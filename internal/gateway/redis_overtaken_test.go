@@ -138,6 +138,34 @@ func TestOvertakenGroupReadTakesNothingAfterDisconnectNotice(t *testing.T) {
 	})
 }
 
+// Only the first of a group's blocked reads queries the store. If that read loses its access and
+// takes nothing, the next one must get the message.
+func TestGroupReadThatLosesAccessWakesTheNextRead(t *testing.T) {
+	t.Parallel()
+	forEachGroupRead(t, func(t *testing.T, r *overtakenRead) {
+		r.run(plainGroupRead, func(int) {})
+		r.run(blockingGroupRead, func(int) {})
+		next := r.dial()
+		r.send(next, "XREADGROUP GROUP g next BLOCK 0 STREAMS k >")
+		r.runJobs()
+		r.push("k", "second")
+		r.turn() // The first read queues its query.
+
+		r.mu.Lock()
+		for s := range r.client.subscriptions() {
+			r.subs.End(r.loop, r.client, s, TokenRefused)
+			break
+		}
+		r.mu.Unlock()
+		r.overtake()
+		r.turn()
+		r.runJobs()
+		if reply := r.got[next.fd].String(); !strings.Contains(reply, "second") {
+			t.Errorf("the next read got %q, want the message", reply)
+		}
+	})
+}
+
 // A worker could begin the query before the loop has closed the connection.
 func TestBlockingGroupReadDoesNotStartAfterDisconnect(t *testing.T) {
 	t.Parallel()

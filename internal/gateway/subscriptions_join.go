@@ -201,7 +201,7 @@ func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 		if read.state == following {
 			l.blockedReads.Unfollow(l, c)
 		} else {
-			l.blockedReads.Answer(l, c, read, read.Fail(nil, message.ErrToken), false)
+			l.blockedReads.Answer(l, c, read, read.Fail(nil, message.ErrToken), true)
 		}
 		if c.state != open || ss.ByName(c, name) == nil {
 			return // Ending the blocking read has already removed the subscription or closed c.
