@@ -67,18 +67,30 @@ func needPackage(t *testing.T) string {
 func runJavaScript(t *testing.T, dir, name string, setup map[string]any) {
 	t.Helper()
 	setup["apiKey"], setup["pushKey"], setup["jwtSecret"] = apiKey, pushKey, jwtSecret
+	runJavaScriptFile(t, dir+"/test/server/"+name+".test.js", setup)
+}
+
+// runJavaScriptFile runs a test file with Node.js, and passes setup to it.
+func runJavaScriptFile(t *testing.T, path string, setup map[string]any) {
+	t.Helper()
 	encoded, err := json.Marshal(setup)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, needPackage(t), "--test-reporter=tap", dir+"/test/server/"+name+".test.js")
+	cmd := exec.CommandContext(ctx, needPackage(t), "--test-reporter=tap", path)
 	cmd.Env = append(os.Environ(), "TEST_SETUP="+string(encoded))
 	out, err := cmd.CombinedOutput()
 	if err != nil || !regexp.MustCompile(`# pass [1-9]\d*\n# fail 0\n# cancelled 0\n`).Match(out) {
 		t.Errorf("not all tests have passed (%v):\n%s", err, out)
 	}
+}
+
+// This test of the browser entry needs neither a browser nor a node.
+func TestRetriesOfFailedLoadsBecomeRare(t *testing.T) {
+	t.Parallel()
+	runJavaScriptFile(t, packageDir+"/test/browser/replica.test.js", nil)
 }
 
 func TestServerEntry(t *testing.T) {

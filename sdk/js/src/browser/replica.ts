@@ -6,10 +6,11 @@ const loadInterval = 200;
 
 /**
  * Returns the milliseconds to wait after the node has failed a number of loads in a row. An
- * overloaded node fails the loads of many pages at once, so their retries must be far apart.
+ * overloaded node fails the loads of many pages at once, so their retries must be far apart. With
+ * a limit of 15 seconds, the retries alone could keep a slow store from recovering.
  */
 function spread(failures: number): number {
-  return loadInterval + Math.random() * Math.min(2000 * 2 ** failures, 15000);
+  return loadInterval + Math.random() * Math.min(2000 * 2 ** failures, 60000);
 }
 
 /**
