@@ -36,6 +36,9 @@ func (e *explainer) collectStoreFacts(ctx context.Context, key, user string) (*w
 		f.Policy, f.Full = policy, info.Stored >= maxStored
 	}
 	f.CompleteAfter = info.Since
+	if owner, isPersonal := e.cfg.Access().OwnerOf(key); isPersonal {
+		f.OwnerErasedAt = e.cfg.Users.ErasedAt(owner)
+	}
 	if e.cfg.LastLoss != nil {
 		loss := e.cfg.LastLoss()
 		f.LostUpTo, f.LossCause = loss.UpTo, loss.Cause

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"gopush/internal/message"
 )
 
 func TestBurstKeepsAMoreUrgentMessage(t *testing.T) {
@@ -42,6 +45,22 @@ func TestPathThatIsCutOffGetsAHint(t *testing.T) {
 	n.send("POST", n.AdminURL("/v1/keys/news:all"), "", 405, `takes GET"`)
 }
 
+// A message with an ID from before the erasure stands in for one that an interrupted erasure left.
+func TestWhyPointsOutAnUnfinishedErasure(t *testing.T) {
+	t.Parallel()
+	n := startInboxNode(t)
+	n.admin("DELETE", "/v1/users/ada", "", "")
+	id := message.FormatID(message.IDAt(time.Now().Add(-time.Hour).Truncate(time.Second)))
+	n.AskRedis("XADD", "inbox:#ada", id, "msg", "1")
+	path := "/v1/why?key=inbox:%23ada&id=" + id
+	n.admin("GET", path, "", "has not finished, because this message is still stored")
+
+	n.admin("DELETE", "/v1/users/ada", "", "")
+	if got := n.admin("GET", path, "", "no longer stored"); strings.Contains(got, "has not finished") {
+		t.Errorf("the answer doubts a complete erasure: %s", got)
+	}
+}
+
 func TestWhyDoesNotGuessAfterAnErasure(t *testing.T) {
 	t.Parallel()
 	n := startInboxNode(t)
@@ -59,5 +78,7 @@ func TestWhyDoesNotGuessAfterAnErasure(t *testing.T) {
 		}
 	}
 	n.wake("inbox:#ada", "later")
-	n.awaitStory("ada", "because the user was banned")
+	if got := n.awaitStory("ada", "because the user was banned"); strings.Contains(got, "has not finished") {
+		t.Errorf("the report doubts a complete erasure: %s", got)
+	}
 }

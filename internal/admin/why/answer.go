@@ -311,6 +311,8 @@ func (f *Facts) explainRemoval(m *target) (text, advice string) {
 		return "A later push has replaced or edited it.", ""
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
+	case f.wasOwnerErasedAfter(m):
+		return "It was deleted when the user was erased on " + FormatMoment(f.OwnerErasedAt) + ", unless it had expired before.", ""
 	case m.mayBeLost:
 		text, advice = f.explainLoss(m)
 		return "It is no longer stored. " + text, advice

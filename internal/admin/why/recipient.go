@@ -58,12 +58,12 @@ type WakeUp struct {
 	Results     map[string]Notification // by Phone.ID
 }
 
-// ExplainToUser returns one sentence that says whether f.Recipient has seen a message, and what
+// ExplainToUser returns a text that says whether f.Recipient has seen a message, and what
 // happened on each phone. It needs neither f.Records nor f.Positions. The advice may be empty.
 func (f *Facts) ExplainToUser(id int64) (text, advice string) {
 	m := f.findTarget(id)
 	phones, advice := f.describePhones(m)
-	return f.describeSight(m) + "; " + phones + ".", advice
+	return f.addUnfinishedErasure(m, f.describeSight(m)+"; "+phones+".", advice)
 }
 
 // FormatMoment formats a time for a sentence.

@@ -61,6 +61,9 @@ type Facts struct {
 	// cause.
 	LostUpTo  int64
 	LossCause string
+	// OwnerErasedAt is when the last erasure of the key's owner began. It is zero if there was none,
+	// or if the key is not a personal key.
+	OwnerErasedAt time.Time
 	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
 	Positions        []Position
 	HasMorePositions bool
@@ -180,6 +183,7 @@ func (f *Facts) explain(m *target, found *deliveries) Answer {
 	if f.HasMorePositions {
 		a.Text += " Only the first " + formatNumber(len(f.Positions)) + " saved positions were considered; ask about one user for an exact answer."
 	}
+	a.Text, a.Advice = f.addUnfinishedErasure(m, a.Text, a.Advice)
 	a.Events = f.timeline(m, found)
 	return f.addNotifications(m, found, a)
 }

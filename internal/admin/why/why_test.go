@@ -154,6 +154,12 @@ func TestExplain(t *testing.T) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m0}}
 			f.Records = []records.Record{tab("alice", -time.Hour, m1)}
 		}, why.Gone, []string{`or lost by the store, before it was read by consumer group "mailer"`}},
+		"deleted by an erasure": {func(f *why.Facts) {
+			f.Stored, f.OwnerErasedAt = storedMessages(m1, m2)[1:], afterNoon(time.Minute)
+		}, why.Gone, []string{"It was deleted when the user was erased on"}},
+		"left by an erasure": {func(f *why.Facts) {
+			f.OwnerErasedAt = afterNoon(time.Minute)
+		}, why.Waiting, []string{"has not finished, because this message is still stored", "gopush user erase"}},
 		"expired before a loss": {func(f *why.Facts) {
 			f.Stored, f.Last, f.CompleteAfter = storedMessages(m1, m2)[1:], m2, m2
 		}, why.Gone, []string{"It has expired."}},
