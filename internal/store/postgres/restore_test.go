@@ -49,13 +49,16 @@ func TestRestoreFromDumpIsLoss(t *testing.T) {
 	openWatched(t, other.URL()).wantLoss(lost)
 }
 
-// restoreOnClone restores a dump on a new server. All servers of the tests are clones with one
-// system identifier. The function also pretends that the tables have got their former object IDs,
-// as they can by coincidence.
+// sameOIDsSQL pretends that restored tables have got their former object IDs, as they can by
+// coincidence.
+const sameOIDsSQL = "UPDATE gopush.terms SET oids = (SELECT oids FROM gopush.this_server)"
+
+// restoreOnClone restores a dump on a new server, with the former object IDs. All servers of the
+// tests are clones with one system identifier.
 func restoreOnClone(t *testing.T, restore func(into *server.Database)) *server.Postgres {
 	clone := server.StartPostgres(t)
 	restore(clone.Database)
-	clone.Exec("UPDATE gopush.terms SET oids = (SELECT oids FROM gopush.this_server)")
+	clone.Exec(sameOIDsSQL)
 	return clone
 }
 
@@ -85,6 +88,24 @@ func TestRestoreOnCloneIsLoss(t *testing.T) {
 	clone.Stop()
 	clone.MustRestart()
 	openWatched(t, clone.URL()).wantNoLoss(e)
+}
+
+// The store moves to a clone, and a dump from there is restored on the first server, which has kept
+// running.
+func TestRestoreOnFormerServerIsLoss(t *testing.T) {
+	t.Parallel()
+	first := server.StartPostgres(t)
+	openWatched(t, first.URL()).Close()
+	clone := restoreOnClone(t, dumpSchema(t, first.Database))
+	s := openWatched(t, clone.URL())
+	s.push("k")
+	restore := dumpSchema(t, clone.Database)
+	lost := s.push("k")
+	s.Close()
+
+	restore(first.Database)
+	first.Exec(sameOIDsSQL)
+	openWatched(t, first.URL()).wantLoss(lost)
 }
 
 // A dump without data, which precedes a move by logical replication, leaves the view this_copy

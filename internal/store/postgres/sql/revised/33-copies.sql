@@ -9,14 +9,15 @@ SELECT pg_postmaster_start_time() AS started;
 CREATE TABLE IF NOT EXISTS gopush.known_copy (started timestamptz PRIMARY KEY);
 
 -- is_other_copy_v1 reports whether the data was restored since the latest term began. A value from
--- the server process of any term does not count, because operators may refresh all views, and a
--- restore within one process always changes the OIDs.
+-- the server process of that term does not count, because operators may refresh all views, and a
+-- restore within that process always changes the OIDs.
 CREATE OR REPLACE FUNCTION gopush.is_other_copy_v1() RETURNS boolean
 LANGUAGE plpgsql AS $$
 BEGIN
     RETURN EXISTS (
         SELECT FROM gopush.this_copy c, gopush.known_copy k
-        WHERE c.started <> k.started AND c.started NOT IN (SELECT started FROM gopush.terms));
+        WHERE c.started <> k.started
+            AND c.started <> (SELECT started FROM gopush.terms ORDER BY number DESC LIMIT 1));
 END $$;
 
 -- fill_copy_v1 fills the view this_copy, which only its owner may do. The view is empty after a
@@ -43,10 +44,13 @@ BEGIN
 EXCEPTION WHEN insufficient_privilege THEN
     -- Scripts that change owners often overlook materialized views. That must not stop the store
     -- at the next failover, because the OIDs still show almost every restore.
-    RAISE WARNING 'postgres refuses access to the materialized view this_copy, so a restore on a cloned server may go unnoticed: give the view and the function fill_copy_v1 to the owner of the schema'
+    RAISE WARNING 'postgres refuses access to the materialized view this_copy, so a restore on a cloned server may go unnoticed: give the view and the function fill_copy_v1 to the owner of the schema, and apply the output of "gopush postgres sql --node-role ROLE"'
     USING ERRCODE = '01GP0', DETAIL = SQLERRM;
     RETURN false;
 END $$;
 
 -- A later migration must keep the recorded value, because the data may just have been restored.
-SELECT gopush.adopt_copy_v1() WHERE NOT EXISTS (SELECT FROM gopush.known_copy);
+-- That is not so if a term is current. The value may then be outdated, because the functions of an
+-- earlier version have begun the term.
+SELECT gopush.adopt_copy_v1()
+WHERE NOT EXISTS (SELECT FROM gopush.known_copy) OR EXISTS (SELECT FROM gopush.current_term);
