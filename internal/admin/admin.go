@@ -69,6 +69,8 @@ type Config struct {
 	// ResumeOf returns the ID of the Pusher app whose setting resume says how long the messages of
 	// key are stored, or "" if another setting does.
 	ResumeOf func(key string) string
+	// ErasedWith returns the user whose erasure deletes key, or "" if there is none.
+	ErasedWith func(key string) (user string)
 
 	Settings func() Settings  // returns the current settings
 	Now      func() time.Time // returns the time from which message IDs are derived

@@ -36,7 +36,7 @@ func (e *explainer) collectStoreFacts(ctx context.Context, key, user string) (*w
 		f.Policy, f.Full = policy, info.Stored >= maxStored
 	}
 	f.CompleteAfter = info.Since
-	if owner, isPersonal := e.cfg.Access().OwnerOf(key); isPersonal {
+	if owner := e.cfg.ErasedWith(key); owner != "" {
 		f.OwnerErasedAt = e.cfg.Users.ErasedAt(owner)
 	}
 	if e.cfg.LastLoss != nil {

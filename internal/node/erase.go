@@ -128,6 +128,14 @@ func (n *Node) keysToErase(ctx context.Context, user string) ([]string, error) {
 	return append(n.personalKeys(user), undeclared...), err
 }
 
+// erasedWith implements admin.Config.ErasedWith. It is the inverse of keysToErase.
+func (n *Node) erasedWith(key string) (user string) {
+	if owner, isPersonal := n.settings.access().OwnerOf(key); isPersonal {
+		return owner
+	}
+	return cmp.Or(n.settings.pusherApps().UserOfKey(key), n.categories.UserOf(key))
+}
+
 // erasePersonalKeys deletes the personal keys of user. The error is a message.MissingNodes if only
 // some nodes did not answer.
 func (n *Node) erasePersonalKeys(ctx context.Context, user string) (missing error) {

@@ -2,6 +2,7 @@ package apps
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -51,13 +52,18 @@ func TestWhyPointsOutAnUnfinishedErasure(t *testing.T) {
 	n := startInboxNode(t)
 	n.admin("DELETE", "/v1/users/ada", "", "")
 	id := message.FormatID(message.IDAt(time.Now().Add(-time.Hour).Truncate(time.Second)))
-	n.AskRedis("XADD", "inbox:#ada", id, "msg", "1")
-	path := "/v1/why?key=inbox:%23ada&id=" + id
-	n.admin("GET", path, "", "has not finished, because this message is still stored")
+	keys := []string{"inbox:#ada", "inbox:undeclared#ada"}
+	path := func(key string) string { return "/v1/why?id=" + id + "&key=" + url.QueryEscape(key) }
+	for _, key := range keys {
+		n.AskRedis("XADD", key, id, "msg", "1")
+		n.admin("GET", path(key), "", "has not finished, because this message is still stored")
+	}
 
 	n.admin("DELETE", "/v1/users/ada", "", "")
-	if got := n.admin("GET", path, "", "no longer stored"); strings.Contains(got, "has not finished") {
-		t.Errorf("the answer doubts a complete erasure: %s", got)
+	for _, key := range keys {
+		if got := n.admin("GET", path(key), "", "no longer stored"); strings.Contains(got, "has not finished") {
+			t.Errorf("the answer for %s doubts a complete erasure: %s", key, got)
+		}
 	}
 }
 

@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 )
@@ -19,6 +22,19 @@ func TestErasureDeletesTheChannelOfAPusherUser(t *testing.T) {
 		if got := n.StoredMessages(appPrefix + "#server-to-user-" + id); len(got) != want {
 			t.Errorf("the channel of user %s has the messages %v, want %d", id, got, want)
 		}
+	}
+}
+
+func TestWhyNamesTheErasureOfAPusherUser(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, `resume = "1h"`)
+	key := appPrefix + "#server-to-user-7"
+	id := fmt.Sprintf("%d-0", time.Now().Add(-time.Minute).UnixMilli())
+	n.AskRedis("XADD", key, id, "msg", "1")
+	callUserRoute(n, "DELETE", "7", "")
+	answer := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/why?id="+id+"&key="+url.QueryEscape(key)), "").Body
+	if want := "deleted when the user was erased"; !strings.Contains(answer, want) {
+		t.Errorf("the answer is %s, want %q", answer, want)
 	}
 }
 

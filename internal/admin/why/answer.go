@@ -312,7 +312,7 @@ func (f *Facts) explainRemoval(m *target) (text, advice string) {
 	case d != nil:
 		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
 	case f.wasOwnerErasedAfter(m):
-		return "It was deleted when the user was erased on " + FormatMoment(f.OwnerErasedAt) + ", unless it had expired before.", ""
+		return f.explainErasure(), ""
 	case m.mayBeLost:
 		text, advice = f.explainLoss(m)
 		return "It is no longer stored. " + text, advice
@@ -410,7 +410,10 @@ func (f *Facts) explainNoEvidence(m *target, found *deliveries) (a Answer) {
 	case m.evidence == noEvidence:
 		a.Outcome, a.Text = Gone, "If the message was pushed to this key, it is no longer stored: messages from that time have expired or were removed."
 		condition := " In that case"
-		if m.mayBeLost && f.findDeletion(m.id) == nil {
+		if f.wasOwnerErasedAfter(m) {
+			a.Text = "If the message was pushed to this key, it is no longer stored. " + f.explainErasure()
+			condition = " If it was pushed"
+		} else if m.mayBeLost && f.findDeletion(m.id) == nil {
 			text, advice := f.explainLoss(m)
 			a.Text, a.Advice = "If the message was pushed to this key, it is no longer stored. "+text, advice
 			condition = " If it was pushed"

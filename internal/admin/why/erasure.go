@@ -2,11 +2,19 @@ package why
 
 import "time"
 
-const unfinishedErasureAdvice = `Unless the erasure is still in progress, repeat it with "gopush user erase".`
+const unfinishedErasureAdvice = `Unless the erasure is still in progress, repeat it with "gopush user erase". ` +
+	"That also bans the user and deletes newer data, so if the user has returned, delete only this message."
 
-// wasOwnerErasedAfter reports whether an erasure should have deleted m with its personal key.
+// wasOwnerErasedAfter reports whether an erasure should have deleted m with its key. IDs can be
+// a few seconds ahead of the clock, so the result may be false for the last messages before the
+// erasure. A tolerance would instead make a returned user's first messages look left over.
 func (f *Facts) wasOwnerErasedAfter(m *target) bool {
-	return m.pushed.Truncate(time.Millisecond).Before(f.OwnerErasedAt)
+	return !m.pushed.Truncate(time.Millisecond).After(f.OwnerErasedAt)
+}
+
+// explainErasure explains the absence of a message for which wasOwnerErasedAfter is true.
+func (f *Facts) explainErasure() string {
+	return "It was deleted when the user was erased on " + FormatMoment(f.OwnerErasedAt) + ", unless it had expired before."
 }
 
 // addUnfinishedErasure extends an explanation and replaces its advice if m has outlasted the

@@ -62,7 +62,7 @@ type Facts struct {
 	LostUpTo  int64
 	LossCause string
 	// OwnerErasedAt is when the last erasure of the key's owner began. It is zero if there was none,
-	// or if the key is not a personal key.
+	// or if erasures keep the key.
 	OwnerErasedAt time.Time
 	// Positions holds the saved positions. HasMorePositions means that the key has further ones.
 	Positions        []Position

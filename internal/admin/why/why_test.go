@@ -157,6 +157,9 @@ func TestExplain(t *testing.T) {
 		"deleted by an erasure": {func(f *why.Facts) {
 			f.Stored, f.OwnerErasedAt = storedMessages(m1, m2)[1:], afterNoon(time.Minute)
 		}, why.Gone, []string{"It was deleted when the user was erased on"}},
+		"deleted by an erasure before a loss": {func(f *why.Facts) {
+			f.Stored, f.Last, f.CompleteAfter, f.OwnerErasedAt = nil, 0, m2, afterNoon(time.Minute)
+		}, why.Gone, []string{"It was deleted when the user was erased on"}},
 		"left by an erasure": {func(f *why.Facts) {
 			f.OwnerErasedAt = afterNoon(time.Minute)
 		}, why.Waiting, []string{"has not finished, because this message is still stored", "gopush user erase"}},

@@ -128,6 +128,14 @@ func (s *Service) list(ctx context.Context) ([]store.Item, error) {
 	return s.cfg.Store.ListItems(ctx, prefixSet, "", "", 0)
 }
 
+// UserOf returns the user whom key names if key is in an undeclared category, and otherwise "".
+func (s *Service) UserOf(key string) string {
+	if !s.isUndeclared(key) {
+		return ""
+	}
+	return key[strings.LastIndexByte(key, '#')+1:]
+}
+
 // KeysOf returns the keys of user in undeclared categories that have or recently had messages. The
 // error is one of the store.
 func (s *Service) KeysOf(ctx context.Context, user string) (keys []string, _ error) {

@@ -1,6 +1,7 @@
 package pusher
 
 import (
+	"strings"
 	"time"
 
 	"gopush/internal/namespace"
@@ -50,4 +51,13 @@ func (t *Apps) UserKey(user string) string {
 func (t *Apps) OwnsUser(user string) bool {
 	appID, _ := splitUser(user)
 	return t.ByID(appID) != nil
+}
+
+// UserOfKey is the inverse of UserKey. It returns "" if key is not the channel of a user.
+func (t *Apps) UserOfKey(key string) string {
+	app, channel := t.Find(key)
+	if id, isUserChannel := strings.CutPrefix(channel, userPrefix); app != nil && isUserChannel {
+		return app.UserOf(id)
+	}
+	return ""
 }
