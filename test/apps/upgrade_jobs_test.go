@@ -1,12 +1,16 @@
 package apps
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"gopush/internal/feature/notify/wake"
+	"gopush/internal/store"
+	"gopush/internal/store/redis"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
@@ -51,20 +55,52 @@ func TestSchedulesAreStoredOnceDuringAnUpgrade(t *testing.T) {
 	}
 }
 
+// awaitOneRetry waits until the store has no deadline, and only a retry in the queue of the app
+// "expo". A crash before that may cause a duplicate, because a node stores the next job before it
+// deletes the previous one.
+func awaitOneRetry(t *testing.T, items store.Items) {
+	t.Helper()
+	list := func(set string) []store.Item {
+		found, err := items.ListItems(testkit.TimeoutContext(t), set, "", "", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found
+	}
+	testkit.Eventually(t, "only a retry waits", func() bool {
+		hasDeadlines := len(list(wake.DeadlineSet)) > 0
+		jobs := list("phones:app:expo")
+		return !hasDeadlines && len(jobs) == 1 && strings.Contains(string(jobs[0].Value), `"failures":`)
+	})
+}
+
 func TestWaitingCampaignSurvivesAChangeOfVersion(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	released, services := server.Release(t, "0.5.0"), testkit.StartPhoneServices(t)
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(testkit.FaultFreeConfig().Flags, userNodeFlags(), services.Flags())})
+	items, err := redis.Open(redis.Config{Addresses: []string{c.Store.Addr}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer items.Close()
 	member := c.Members[0]
 	for round, next := range []string{released, ""} {
 		n, user := phoneNode{member.Node, services}, fmt.Sprint("user", round)
 		phone := n.newPhone("expo", user)
 		services.Fail(phone.token, 503, "Unavailable")
+		// The retry gets no answer before the crash, so that its job stays as it is.
+		running, endRunning := context.WithCancel(t.Context())
+		services.BeforeAnswer(func(testkit.PhoneNotification) {
+			if len(services.For(phone.token)) > 1 {
+				<-running.Done()
+			}
+		})
 		keys := `"` + strings.Join(testkit.NumberRange(1, 100), `","`) + `","inbox:#` + user + `"`
 		n.admin("POST", "/v1/push", `{"messages":[{"keys":[`+keys+`],"payload":{"text":"sale"},"wake_after":1}]}`, "")
-		services.Await(t, phone.token, 1)
+		awaitOneRetry(t, items)
 		member.Kill()
+		endRunning()
 		services.Recover(phone.token)
 		member.Binary = next
 		member.Start()
