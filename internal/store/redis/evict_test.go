@@ -161,13 +161,16 @@ func wantTTLs(t *testing.T, c rueidis.Client) {
 func evictOne(t *testing.T, c rueidis.Client) {
 	t.Helper()
 	before := infoField(t, c, "evicted_keys")
-	// The policy volatile-ttl evicts this Redis key first, because it has the shortest TTL.
-	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "600")
+	// The policy volatile-ttl evicts this Redis key first, because it has the shortest TTL. A large
+	// argument would add a query buffer to used_memory, which Redis could free instead of the key.
+	const size = 4 << 20
+	send(t, c, "SETRANGE", "victim", strconv.Itoa(size), "x")
+	send(t, c, "EXPIRE", "victim", "600")
 	used, err := strconv.Atoi(infoField(t, c, "used_memory"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	send(t, c, "CONFIG", "SET", "maxmemory", strconv.Itoa(used-1<<19))
+	send(t, c, "CONFIG", "SET", "maxmemory", strconv.Itoa(used-size/2))
 	eventually(t, "a key is evicted", func() bool {
 		send(t, c, "PING")
 		return infoField(t, c, "evicted_keys") != before
