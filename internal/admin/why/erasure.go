@@ -5,11 +5,17 @@ import "time"
 const unfinishedErasureAdvice = `Unless the erasure is still in progress, repeat it with "gopush user erase". ` +
 	"That also bans the user and deletes newer data, so if the user has returned, delete only this message."
 
-// wasOwnerErasedAfter reports whether an erasure should have deleted m with its key. IDs can be
-// a few seconds ahead of the clock, so the result may be false for the last messages before the
-// erasure. A tolerance would instead make a returned user's first messages look left over.
+// precedesErasure reports whether m was pushed before an erasure that began at the given time, or
+// in the same millisecond. IDs can be a few seconds ahead of the clock, so the result may be false
+// for the last messages before the erasure. A tolerance would instead count the first messages of a
+// user who has returned.
+func (m *target) precedesErasure(began time.Time) bool {
+	return !m.pushed.Truncate(time.Millisecond).After(began)
+}
+
+// wasOwnerErasedAfter reports whether an erasure should have deleted m with its key.
 func (f *Facts) wasOwnerErasedAfter(m *target) bool {
-	return !m.pushed.Truncate(time.Millisecond).After(f.OwnerErasedAt)
+	return m.precedesErasure(f.OwnerErasedAt)
 }
 
 // explainErasure explains the absence of a message for which wasOwnerErasedAfter is true.

@@ -154,7 +154,7 @@ func (f *Facts) describePhones(m *target) (text, advice string) {
 
 // wasErasedAfter reports whether an erasure has deleted what was known about the user and m.
 func (a *Account) wasErasedAfter(m *target) bool {
-	return !m.pushed.Truncate(time.Millisecond).After(a.ErasedAt)
+	return m.precedesErasure(a.ErasedAt)
 }
 
 func (r *Recipient) wasMutedAtPush(m *target) bool {

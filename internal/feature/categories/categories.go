@@ -128,7 +128,8 @@ func (s *Service) list(ctx context.Context) ([]store.Item, error) {
 	return s.cfg.Store.ListItems(ctx, prefixSet, "", "", 0)
 }
 
-// UserOf returns the user whom key names if key is in an undeclared category, and otherwise "".
+// UserOf returns the user ID at the end of key. It returns "" if key is not in an undeclared
+// category.
 func (s *Service) UserOf(key string) string {
 	if !s.isUndeclared(key) {
 		return ""

@@ -105,11 +105,14 @@ func (s *source) isReplaced(ctx context.Context) (bool, error) {
 	var hasTermEnded, hasOtherOIDs bool
 	var system, systemNow int64
 	var timeline, timelineNow string
-	if err := s.db.Read(ctx, pg.Into(&hasTermEnded, &hasOtherOIDs, &system, &timeline), isReplacedSQL); err != nil || hasOtherOIDs {
-		return hasOtherOIDs, err
+	if err := s.db.Read(ctx, pg.Into(&hasTermEnded, &hasOtherOIDs, &system, &timeline), isReplacedSQL); err != nil {
+		return false, err
 	}
 	if !hasTermEnded {
 		return false, nil
+	}
+	if hasOtherOIDs {
+		return true, nil
 	}
 	if timeline != "" {
 		err := s.db.Read(ctx, pg.Into(&systemNow, &timelineNow), timelineSQL)

@@ -136,7 +136,7 @@ func TestMaintenanceIsNoLoss(t *testing.T) {
 	url := urlWithMinimalRights(db.Database)
 	s := openWatched(t, url)
 	for _, sql := range []string{
-		"SELECT", // The next step needs another server process than the one that has filled the view.
+		"SELECT", // This step only restarts the server, so that the refresh changes the view.
 		"REFRESH MATERIALIZED VIEW gopush.this_copy",
 		"CREATE ROLE former_admin; ALTER FUNCTION gopush.fill_copy_v1 OWNER TO former_admin",
 		"REFRESH MATERIALIZED VIEW gopush.this_copy WITH NO DATA", // Now nobody may fill the view.
