@@ -36,6 +36,9 @@ func (c *checkConfigCmd) Run(ctx context.Context, app *kong.Kong) error {
 	for _, warning := range c.Config.Warnings() {
 		fmt.Fprintln(app.Stderr, "gopush: warning:", warning)
 	}
+	if warning := node.DescribeKeptKeys(&c.Config); warning != "" {
+		fmt.Fprintln(app.Stderr, "gopush: warning:", warning)
+	}
 	for _, warning := range setup.CheckServiceAccess(c.File, c.Config.Files()) {
 		fmt.Fprintln(app.Stderr, "gopush: warning:", warning)
 	}

@@ -42,6 +42,7 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 			add(label+": stream_writer_timeout", "must be 1s or more, or 0s for streams that stay open")
 		}
 	}
+	c.checkPersonalNamespaces(add)
 }
 
 // namespaceWarnings warns about settings that have no effect, or that leave messages readable
@@ -62,7 +63,7 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 			add("key_events has no effect while events are off; set events = true or webhook.url")
 		}
 		ignoresOwners := p.Markers == namespace.MarkersPrivate || p.Markers == namespace.MarkersDefault && c.RulesIgnoreMarkers
-		if valueOrZero(n.RequireOwner) && ignoresOwners && p.PersonalPrefix == "" {
+		if valueOrZero(n.RequireOwner) && ignoresOwners && !p.IsPersonal && p.PersonalPrefix == "" {
 			add("require_owner refuses all keys but personal ones, because subscribe_markers or rules_ignore_markers turns off the marker #")
 		}
 		// An inbox gets no warning. It is useful without a phone app, and adding an app later

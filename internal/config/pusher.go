@@ -211,6 +211,8 @@ func (c *Config) describeBadPrefix(prefix string) string {
 		return fmt.Sprintf("%q overlaps the personal keys, whose prefix is %q", prefix, c.PersonalKeyPrefix)
 	case slices.ContainsFunc(c.NamespaceTable().PersonalPrefixes(), func(personal string) bool { return overlaps(prefix, personal) }):
 		return fmt.Sprintf("%q overlaps the personal keys of a namespace with inbox = true", prefix)
+	case slices.ContainsFunc(c.Namespaces.Personal(), func(personal string) bool { return overlaps(prefix, personal) }):
+		return fmt.Sprintf("%q overlaps a namespace with personal = true", prefix)
 	}
 	return ""
 }

@@ -38,6 +38,7 @@ type Namespace struct {
 
 	HidesHistory, HidesMembers *bool
 	IsInbox, RequiresOwner     *bool
+	IsPersonal                 *bool
 
 	KeepsPresence *bool
 	JoinLeave     *JoinLeave

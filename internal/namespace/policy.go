@@ -27,6 +27,10 @@ type Policy struct {
 	// IsInbox means that each message is a notification of its own, which wakes a user even if a
 	// device has received it.
 	IsInbox bool
+	// IsPersonal means that all that follows the key's first "#" is one user's ID, and that a key
+	// without such an ID is refused.
+	IsPersonal   bool
+	PersonalFrom Origin
 	// PersonalPrefix is the key's shortest prefix that ends in "#" and is an inbox. The rest of the
 	// key is one user's ID. It is empty if the key has no such prefix.
 	PersonalPrefix string
@@ -142,6 +146,9 @@ func (p *Policy) apply(n *Namespace) {
 	override(&p.Streams.AllowsStop, n.StreamStop)
 	if n.PublishRate != nil || n.PublishBytes != nil {
 		p.PublishLimits.From = origin
+	}
+	if n.IsPersonal != nil {
+		p.IsPersonal, p.PersonalFrom = *n.IsPersonal, origin
 	}
 	if n.MaxStored != 0 {
 		p.MaxStored, p.MaxStoredFrom = n.MaxStored, origin

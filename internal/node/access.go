@@ -23,7 +23,13 @@ func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	}
 }
 
-// checkOwner applies the setting require_owner to a key that is being written.
+// ownerOf returns the user whose data key is, or "". See auth.Access.OwnerOf.
+func (s *settings) ownerOf(key string) string {
+	user, _ := s.access().OwnerOf(key)
+	return user
+}
+
+// checkOwner applies the settings personal and require_owner to a key that is being written.
 func (s *settings) checkOwner(key string) error { return s.access().CheckOwner(key) }
 
 // noteKick invalidates the permissions for a key whose connections are about to be closed.

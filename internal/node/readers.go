@@ -17,7 +17,7 @@ func newReaderSettings(cfg *config.Config) readers.Settings {
 		// With a separator, even a namespace without settings makes its keys known. A prefix that
 		// ends in "#" can make its keys personal.
 		rights := readers.Rights{Prefix: n.Prefix, Subscribe: n.Subscribe, History: n.History, IsRule: n.IsRule, Markers: n.Markers, Resume: n.Resume}
-		rights.IsInbox, rights.RequiresOwner = n.IsInbox, n.RequiresOwner
+		rights.IsInbox, rights.IsPersonal, rights.RequiresOwner = n.IsInbox, n.IsPersonal, n.RequiresOwner
 		if rights != (readers.Rights{Prefix: n.Prefix}) || s.Separator != "" || strings.HasSuffix(n.Prefix, "#") {
 			s.Prefixes = append(s.Prefixes, rights)
 		}

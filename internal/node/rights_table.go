@@ -6,6 +6,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/config"
 	"gopush/internal/namespace"
 )
@@ -51,10 +52,21 @@ func DescribeRights(cfg *config.Config) string {
 			fmt.Fprintf(&out, "# A key that begins with %q is the inbox of the user whose ID follows.\n", prefix)
 		}
 	}
+	for prefix, policy := range access.Namespaces.All() {
+		if policy.IsPersonal {
+			fmt.Fprintf(&out, "# A key of the row %q is reserved for the user whose ID follows its first #.\n", prefix)
+		}
+	}
 	for _, app := range cfg.Pusher {
 		fmt.Fprintf(&out, "# Pusher clients ignore this table. Anybody can read the public channels that begin with %q.\n", app.KeyPrefix())
 	}
 	return out.String()
+}
+
+// DescribeKeptKeys returns a warning if an erasure keeps keys of cfg that must name their users,
+// and "" otherwise.
+func DescribeKeptKeys(cfg *config.Config) string {
+	return auth.KeptKeysWarning(newAccess(cfg, cfg.NamespaceTable()).KeptPrefixes())
 }
 
 // anyPolicy reports whether the function "matches" returns true for any policy of table.

@@ -10,7 +10,7 @@ var (
 	errCutOffKey = errors.New("the key is a personal key without # and the user's ID, so the user does not get the message; in a URL, write # as %23")
 
 	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure may keep it; " +
-		"add a namespace whose prefix is the key up to and including #")
+		"set personal = true in its namespace, or add a namespace whose prefix is the key up to and including #")
 )
 
 // warnAboutKey returns the warning for a push to a key that was probably meant to be a personal

@@ -97,7 +97,7 @@ func (a *Access) Decide(r Request) Verdict {
 		return NeedsToken
 	}
 	marker := unmarked
-	switch owner, isPersonal := a.OwnerOf(r.Key); {
+	switch owner, isPersonal := a.personalOwner(r.Key); {
 	case policy.Markers != namespace.MarkersDefault:
 		if isPersonal && (owner != r.User || owner == "") && r.Action != Publish && r.Proof != message.TokenProof {
 			return NeedsToken
@@ -105,6 +105,9 @@ func (a *Access) Decide(r Request) Verdict {
 		if verdict, isDecided := decideByMarkers(r, policy.Markers); isDecided {
 			return verdict
 		}
+	// With a separator, "$inbox:a#7" has the policy of "inbox:", but its marker "$" still applies.
+	case policy.IsPersonal && !strings.HasPrefix(r.Key, policy.PersonalFrom.Prefix) && !a.IgnoreMarkers:
+		marker = excluded
 	case isPersonal && owner == r.User && owner != "":
 		marker = listed
 	case isPersonal: // The rest of the key is one user ID, even if it contains "," or "#".
@@ -203,7 +206,7 @@ func (a *Access) IsSealed(key string) bool {
 // ReservedFor returns the users for whom key is reserved: the owner of a personal key, or the users
 // after the marker "#". It returns nil for any other key.
 func (a *Access) ReservedFor(key string) []string {
-	if owner, isPersonal := a.OwnerOf(key); isPersonal {
+	if owner, isPersonal := a.personalOwner(key); isPersonal {
 		return []string{owner}
 	}
 	if at := strings.LastIndexByte(key, usersMarker); at >= 0 && a.hasUsersMarker(key) {
@@ -219,7 +222,7 @@ func (a *Access) hasUsersMarker(key string) bool {
 }
 
 func (a *Access) isPersonal(key string) bool {
-	_, isPersonal := a.OwnerOf(key)
+	_, isPersonal := a.personalOwner(key)
 	return isPersonal
 }
 
@@ -274,7 +277,7 @@ func (a *Access) grantFor(r Request) (grant namespace.Grant, hasMarkers bool) {
 		return grant, !a.IgnoreMarkers
 	case r.Action == Publish || r.Action == Presence:
 		return namespace.Grant{Class: namespace.Nobody}, false
-	case a.isPersonal(r.Key):
+	case policy.IsPersonal, a.isPersonal(r.Key):
 		return namespace.Grant{Class: namespace.Users}, false
 	case !a.OpenByDefault || r.WithRules && strings.HasPrefix(r.Key, privateMarker):
 		return namespace.Grant{Class: namespace.Token}, false

@@ -13,6 +13,8 @@ type Apps interface {
 	// OwnsKey reports whether key belongs to an app, and whether the app's own clients need a
 	// signature to read it. It must not block or allocate.
 	OwnsKey(key string) (isOwned, isPrivate bool)
+	// UserOfKey returns the user whose own channel key is, or "". It must not block.
+	UserOfKey(key string) string
 }
 
 // ErrAppUser means that a credential names a user whom only an app's signature may name.

@@ -3,23 +3,109 @@ package auth
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gopush/internal/message"
 )
 
-const noOwnerText = "require_owner is set, so the key must end in # and a user's ID; in a URL, write # as %23"
+const noOwnerText = "its namespace sets personal or require_owner, so the key must end in # and a user's ID; in a URL, write # as %23"
 
-// OwnerOf returns the user whose personal key is key, and reports whether key is a personal key.
+// OwnerOf returns the user whose data key is, or "" if the key is shared or names nobody. The
+// erasure of that user deletes the key. OwnerOf also reports whether the key is personal, which
+// means that the access rules reserve it for its owner.
+//
+//	Key                          Setting                              Personal
+//	inbox:acme#ada               personal = true                      yes
+//	inbox:#ada                   personal_key_prefix                  yes
+//	inbox:likes#ada              an inbox whose prefix ends in "#"    yes
+//	inbox:orders#ada             none; see IsUndeclaredCategory       no
+//	pusher:1:#server-to-user-7   a Pusher app                         no
+//
+// OwnerOf does not block, and allocates only for the user of an app.
 func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
-	prefix := a.PersonalPrefix
-	if prefix == "" || !strings.HasPrefix(key, prefix) {
-		prefix = a.Namespaces.For(key).PersonalPrefix
-	}
-	if prefix == "" || !strings.HasPrefix(key, prefix) {
+	if strings.IndexByte(key, usersMarker) < 0 {
 		return "", false
 	}
-	return key[len(prefix):], true
+	if owner, isPersonal := a.personalOwner(key); isPersonal {
+		return owner, true
+	}
+	if a.Apps != nil {
+		user = a.Apps.UserOfKey(key)
+	}
+	if user == "" && a.IsUndeclaredCategory(key) && a.IsBesideCategories(key) {
+		user = key[strings.LastIndexByte(key, usersMarker)+1:]
+	}
+	return user, false
+}
+
+// personalOwner is the part of OwnerOf that concerns personal keys. It never allocates.
+func (a *Access) personalOwner(key string) (user string, isPersonal bool) {
+	policy := a.Namespaces.For(key)
+	if policy.IsPersonal {
+		_, user, isPersonal = strings.Cut(key, "#")
+		return user, isPersonal
+	}
+	for _, prefix := range [...]string{a.PersonalPrefix, policy.PersonalPrefix} {
+		if prefix != "" && strings.HasPrefix(key, prefix) {
+			return key[len(prefix):], true
+		}
+	}
+	return "", false
+}
+
+// OwnershipRules returns a text that changes whenever a change of settings may change the results
+// of OwnerOf. It ignores the keys of apps, and is empty if no other key can have an owner.
+func (a *Access) OwnershipRules() string {
+	var rules strings.Builder
+	if a.PersonalPrefix != "" {
+		fmt.Fprintf(&rules, "%q: personal_key_prefix\n", a.PersonalPrefix)
+	}
+	var owned []string
+	for prefix, policy := range a.Namespaces.All() {
+		owner, isPersonal := a.OwnerOf(prefix + sampleSuffix)
+		if owner != "" {
+			owned = append(owned, prefix)
+		}
+		// This includes the shared namespaces that are exceptions to a shorter prefix.
+		if hasAnyPrefix(prefix, owned) {
+			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
+		}
+	}
+	return rules.String()
+}
+
+// sampleSuffix turns a prefix into a key that has the policy of this prefix, and names one user.
+const sampleSuffix = sampleName + "#user"
+
+func hasAnyPrefix(text string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+}
+
+// KeptPrefixes returns the prefixes with the setting require_owner whose keys an erasure keeps,
+// even if they name only the erased user. It omits a prefix that begins with a returned one.
+func (a *Access) KeptPrefixes() (prefixes []string) {
+	for prefix, policy := range a.Namespaces.All() {
+		key := prefix + sampleSuffix
+		owner, _ := a.OwnerOf(key)
+		if policy.RequiresOwner && owner == "" && !a.LacksOwner(key) && !hasAnyPrefix(prefix, prefixes) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
+}
+
+// KeptKeysWarning returns the warning about the result of KeptPrefixes, or "" if that is empty.
+func KeptKeysWarning(prefixes []string) string {
+	if len(prefixes) == 0 {
+		return ""
+	}
+	var quoted []string
+	for _, prefix := range prefixes {
+		quoted = append(quoted, strconv.Quote(prefix))
+	}
+	return "an erasure keeps the keys that begin with " + strings.Join(quoted, " or ") +
+		", because with require_owner, a key may belong to several users; if each key has one user, set personal = true in its namespace"
 }
 
 // isSubscribedByServer reports whether r.Key is the personal key to which the node itself
@@ -29,7 +115,8 @@ func (a *Access) isSubscribedByServer(r Request) bool {
 	return a.PersonalPrefix != "" && hasPrefix && owner == r.User && owner != ""
 }
 
-// PersonalKeys returns the valid personal keys of user, beginning with that of a.PersonalPrefix.
+// PersonalKeys returns the valid personal keys that consist of a configured prefix and user,
+// beginning with that of a.PersonalPrefix. With the setting personal, a user can have further keys.
 func (a *Access) PersonalKeys(user string) (keys []string) {
 	for _, prefix := range append([]string{a.PersonalPrefix}, a.Namespaces.PersonalPrefixes()...) {
 		key := prefix + user
@@ -52,12 +139,13 @@ func (a *Access) IsSharedInbox(key string) bool {
 	return a.Namespaces.For(key).IsInbox && !a.isPersonal(key)
 }
 
-// LacksOwner reports whether the setting require_owner refuses key. It does not allocate.
+// LacksOwner reports whether the setting personal or require_owner refuses key. It does not
+// allocate.
 func (a *Access) LacksOwner(key string) bool {
-	if !a.Namespaces.For(key).RequiresOwner {
+	if policy := a.Namespaces.For(key); !policy.RequiresOwner && !policy.IsPersonal {
 		return false
 	}
-	if owner, isPersonal := a.OwnerOf(key); isPersonal {
+	if owner, isPersonal := a.personalOwner(key); isPersonal {
 		return owner == ""
 	}
 	at := strings.LastIndexByte(key, usersMarker)
@@ -90,7 +178,8 @@ func (a *Access) IsCutOff(key string) bool {
 }
 
 // IsUndeclaredCategory reports whether key is an inbox that names one user, but is not a personal
-// key, because its prefix has no namespace. It is false if a is nil, and does not allocate.
+// key, because it has neither the setting personal nor a namespace that ends in "#". It is false if
+// a is nil, and does not allocate.
 func (a *Access) IsUndeclaredCategory(key string) bool {
 	at := strings.LastIndexByte(key, usersMarker)
 	if a == nil || at < 0 || strings.Contains(key[at:], ",") {

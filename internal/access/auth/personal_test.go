@@ -1,6 +1,7 @@
 package auth_test
 
 import (
+	"slices"
 	"testing"
 
 	"gopush/internal/access/auth"
@@ -23,5 +24,109 @@ func TestSubscribeMarkersOpenNoPersonalKey(t *testing.T) {
 			expectVerdict(t, a, auth.Request{Action: action, Key: "p:#ann", User: "ann"}, auth.Allowed)
 		}
 		expectVerdict(t, a, auth.Request{Action: auth.Publish, Key: "p:#ann", User: "bob"}, auth.Allowed)
+	}
+}
+
+// mixedOwners returns rules with the setting personal and with each other way to name an owner.
+func mixedOwners(more ...namespace.Namespace) *auth.Access {
+	a := newAccess(false, append([]namespace.Namespace{
+		{Prefix: "own:", IsPersonal: new(true)},
+		{Prefix: "own:open:", Subscribe: namespace.Everybody, Publish: namespace.Users, Presence: namespace.Users},
+		{Prefix: "own:team:", IsPersonal: new(false)},
+		{Prefix: "inbox:", IsInbox: new(true), RequiresOwner: new(true)},
+		{Prefix: "inbox:likes#"},
+		{Prefix: "inbox:a#b#"},
+		{Prefix: "news:", IsInbox: new(true)},
+		{Prefix: "chat", Subscribe: namespace.Users, RequiresOwner: new(true)},
+		{Prefix: "chat:typing"},
+	}, more...)...)
+	a.PersonalPrefix = "inbox:#"
+	return a
+}
+
+func TestOwnerOf(t *testing.T) {
+	a := mixedOwners()
+	for key, want := range map[string]struct {
+		user       string
+		isPersonal bool
+	}{
+		"own:acme:tasks#ada":  {"ada", true},
+		"own:7#ada#42":        {"ada#42", true},
+		"own:7#ada,42":        {"ada,42", true},
+		"own:7":               {},
+		"own:team:7#ada":      {},
+		"inbox:#ada#42":       {"ada#42", true},
+		"inbox:likes#ada,42":  {"ada,42", true},
+		"inbox:a#b#ada":       {"ada", true},
+		"inbox:orders#ada":    {"ada", false},
+		"inbox:orders#ada,42": {},
+		"news:issue#42":       {},
+		"chat#ada":            {},
+		"chat#ada,ben":        {},
+	} {
+		if user, isPersonal := a.OwnerOf(key); user != want.user || isPersonal != want.isPersonal {
+			t.Errorf("OwnerOf(%q) = %q, %v, want %v", key, user, isPersonal, want)
+		}
+		if got := testing.AllocsPerRun(100, func() { a.OwnerOf(key) }); got > 0 {
+			t.Errorf("OwnerOf(%q) allocates %v times", key, got)
+		}
+	}
+}
+
+func TestPersonalNamespaceAdmitsOnlyTheOwner(t *testing.T) {
+	t.Parallel()
+	a := mixedOwners()
+	users := []string{"ada", "42", "ada#42", "ada,42", ""}
+	for _, a.IgnoreMarkers = range []bool{false, true} {
+		for _, owner := range users {
+			for _, user := range users {
+				for action := range auth.Count + 1 {
+					r := auth.Request{Action: action, Key: "own:open:7#" + owner, User: user, Proof: message.IdentityProof}
+					if got, want := a.Decide(r) == auth.Allowed, user == owner && owner != ""; got != want {
+						t.Errorf("%+v is allowed: %v, want %v", r, got, want)
+					}
+				}
+			}
+		}
+		expectVerdict(t, a, auth.Request{Key: "own:7#ada", User: "ada"}, auth.Allowed)
+		expectVerdict(t, a, auth.Request{Key: "own:7#ada", Proof: message.TokenProof}, auth.Allowed)
+		expectVerdict(t, a, auth.Request{Key: "own:7", User: "ada", Proof: message.TokenProof}, auth.Denied)
+	}
+}
+
+func TestPrivateMarkerAppliesInAPersonalNamespace(t *testing.T) {
+	t.Parallel()
+	own := namespace.Namespace{Prefix: "own:", IsPersonal: new(true)}
+	a := &auth.Access{Namespaces: namespace.New(namespace.Defaults{Separator: ":"}, own)}
+	expectVerdict(t, a, auth.Request{Key: "$own:7#ada", User: "ada"}, auth.NeedsToken)
+	expectVerdict(t, a, auth.Request{Key: "$own:7#ada", User: "ada", Proof: message.TokenProof}, auth.Allowed)
+}
+
+func TestKeptPrefixes(t *testing.T) {
+	t.Parallel()
+	if got := mixedOwners().KeptPrefixes(); !slices.Equal(got, []string{"chat"}) {
+		t.Errorf("KeptPrefixes() = %q, want only chat", got)
+	}
+	if got := mixedOwners(namespace.Namespace{Prefix: "chat", IsPersonal: new(true)}).KeptPrefixes(); got != nil {
+		t.Errorf("with the setting personal, KeptPrefixes() = %q, want none", got)
+	}
+}
+
+func TestOwnershipRulesChangeWithTheOwners(t *testing.T) {
+	t.Parallel()
+	if got := newAccess(false, namespace.Namespace{Prefix: "chat", RequiresOwner: new(true)}).OwnershipRules(); got != "" {
+		t.Errorf("without owners, the rules are %q", got)
+	}
+	for change, want := range map[namespace.Namespace]bool{
+		{Prefix: "chat", IsPersonal: new(true)}:       true,
+		{Prefix: "inbox:", IsPersonal: new(true)}:     true,
+		{Prefix: "own:all:", IsPersonal: new(false)}:  true,
+		{Prefix: "inbox:orders#"}:                     true,
+		{Prefix: "own:", MaxStored: 5}:                false,
+		{Prefix: "room:", Subscribe: namespace.Users}: false,
+	} {
+		if got := mixedOwners(change).OwnershipRules() != mixedOwners().OwnershipRules(); got != want {
+			t.Errorf("the namespace %q changes the rules: %v, want %v", change.Prefix, got, want)
+		}
 	}
 }

@@ -49,6 +49,7 @@ type Rights struct {
 	Resume    namespace.Resume  `json:"resume,omitzero"`
 
 	IsInbox       *bool `json:"inbox,omitzero"`
+	IsPersonal    *bool `json:"personal,omitzero"`
 	RequiresOwner *bool `json:"require_owner,omitzero"`
 }
 
@@ -67,7 +68,7 @@ func (s Settings) access() *auth.Access {
 	for _, p := range s.Prefixes {
 		all = append(all, namespace.Namespace{
 			Prefix: p.Prefix, Subscribe: p.Subscribe, History: p.History, IsRule: p.IsRule, Markers: p.Markers, Resume: p.Resume,
-			IsInbox: p.IsInbox, RequiresOwner: p.RequiresOwner,
+			IsInbox: p.IsInbox, IsPersonal: p.IsPersonal, RequiresOwner: p.RequiresOwner,
 		})
 	}
 	return &auth.Access{

@@ -317,7 +317,7 @@ func TestHelloIsExchangedAndUpdated(t *testing.T) {
 	one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 	one.handler.waitEvent(t, "up n2 n2")
 	h, ok := one.links.To("n2").Hello()
-	if got, want := strings.Join(h.Features, " "), "renew reach feed inform users lease streams inbox 0.6"; got != want {
+	if got, want := strings.Join(h.Features, " "), "renew reach feed inform users lease streams inbox 0.6 0.7"; got != want {
 		t.Errorf("the features are %q, but a node of 0.6.0 expects %q", got, want)
 	}
 	h.Features = nil
