@@ -114,20 +114,18 @@ type ReadNotifying interface {
 }
 
 // NotifyRead sends a moved read marker to the user's connections that subscribe to the key, except
-// to the one that has moved it. It waits for their loops until ctx ends. A client with much unread
-// output does not get the notice.
-func (g *Gateway) NotifyRead(ctx context.Context, marker message.ReadMarker) {
+// to the one that has moved it. It waits for their loops until ctx ends, and then returns the error
+// of ctx.
+func (g *Gateway) NotifyRead(ctx context.Context, marker message.ReadMarker) error {
 	if !g.HasUser(marker.User) {
-		return
+		return nil
 	}
-	_ = g.VisitUser(ctx, marker.User, func(s Session) { // Notices may be lost.
+	return g.VisitUser(ctx, marker.User, func(s Session) {
 		l, c := s.l, s.c
 		p, ok := l.protocolOf(c).(ReadNotifying)
-		if !ok || s.Subscription(marker.Key).findLive() == nil || s.ClientID() == marker.Client || c.out.memory() >= maxOutputBeforeNotices {
+		if !ok || s.Subscription(marker.Key).findLive() == nil || s.ClientID() == marker.Client {
 			return
 		}
-		if notice := p.AppendRead(s, nil, &marker); len(notice) > 0 {
-			l.sender.Send(l, c, l.encoder.Frame(c, notice, 0), 0)
-		}
+		sendOrCloseSlow(l, c, p.AppendRead(s, nil, &marker))
 	})
 }

@@ -11,6 +11,9 @@ type DeletionNotifying interface {
 	// AppendDeleted appends the notice, which is JSON, to dst in the format of the connection. It
 	// appends nothing unless the client has asked for such notices.
 	AppendDeleted(s Session, dst, notice []byte) []byte
+	// ListedKeys returns the subscribed keys whose messages the client should load again if notices
+	// may have been lost. It returns none unless the client has asked for notices of deletions.
+	ListedKeys(s Session) []string
 }
 
 var _ channel.DeletionSink = (*loop)(nil)
@@ -26,16 +29,17 @@ func (l *loop) NotifyDeleted(ch *channel.Channel, ref uint32, d *message.Deletio
 }
 
 // sendDeleted sends the notice if the client wants it, and reports whether it did.
-//
-// A client that missed the notice would keep showing a deleted message. So a slow client is closed
-// instead of skipped, and then loads its messages again. Messages alone may fill the queue up to
-// the limit, so the notices may use as much again.
 func sendDeleted(l *loop, c *conn, notice []byte) bool {
 	p, ok := l.protocolOf(c).(DeletionNotifying)
-	if !ok {
-		return false
-	}
-	b := p.AppendDeleted(Session{l, c}, nil, notice)
+	return ok && sendOrCloseSlow(l, c, p.AppendDeleted(Session{l, c}, nil, notice))
+}
+
+// sendOrCloseSlow sends the encoded notice b unless it is empty, and reports whether it did.
+//
+// A client that missed the notice would keep showing a deleted message or a wrong count. So a slow
+// client is closed instead of skipped, and then loads its messages again. Messages alone may fill
+// the queue up to the limit, so the notices may use as much again.
+func sendOrCloseSlow(l *loop, c *conn, b []byte) bool {
 	if len(b) == 0 {
 		return false
 	}

@@ -47,6 +47,7 @@ func (n *Node) openLease(cfg *config.Config, admin []string) (self cluster.Proce
 		oc := overlap.Config{
 			Others: n.storage.lease, SetOverlapping: n.hub.SetOverlapping, Resync: n.hub.ResyncAll,
 			HoldDepartures: n.holdDepartures, CloseClients: lc.CloseClients, Log: lc.Log,
+			ReloadPages: func() { n.notices.ReloadLocal() }, // n.notices is opened later.
 		}
 		n.tasks = append(n.tasks, func(ctx context.Context) { overlap.Run(ctx, oc) })
 	}

@@ -38,6 +38,7 @@ import (
 	"gopush/internal/feature/deletions"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/jobs"
+	"gopush/internal/feature/notices"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
@@ -96,6 +97,7 @@ type Node struct {
 	inbox         *inbox.Service
 	categories    *categories.Service
 	versions      *versions.Service
+	notices       *notices.Service
 	deletions     *deletions.Service
 	wake          *wake.Service
 	schedules     *schedule.Service
@@ -167,6 +169,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	n.openPositions(cfg)
+	n.openNotices()
 	n.openInbox()
 	n.openCategories(cfg)
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {

@@ -103,7 +103,9 @@ func (n *Node) readPhoneApps(cfg *config.Config) ([]*provider.App, error) {
 
 // notifyRead tells the connections and the phones of a user that the user has read messages.
 func (n *Node) notifyRead(ctx context.Context, m message.ReadMarker) {
-	n.gateway.NotifyRead(ctx, m)
+	if n.gateway.NotifyRead(ctx, m) != nil {
+		n.notices.ReloadLocal()
+	}
 	n.sender.NoteRead(m.Key, m.User)
 }
 

@@ -11,7 +11,7 @@ import (
 
 // openVersions creates n.versions and n.deletions.
 func (n *Node) openVersions(cfg *config.Config) {
-	n.deletions = deletions.New(n.peers(), n.hub.NotifyDeleted)
+	n.deletions = deletions.New(n.peers(), n.notices, n.hub.NotifyDeleted)
 	n.deletions.RegisterMetrics(n.metrics)
 	n.versions = versions.New(versions.Config{
 		Store: n.storage.store, Remove: n.hub.Delete, OnRemove: n.hub.NoteRemoved, OnDelete: n.deletions.Report,

@@ -129,7 +129,7 @@ var onlyNamedBy = map[string]string{
 		message/grant clients gateway feature/notify/devices/credential.go feature/notify/audience/access.go
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places also serve admin listeners.
-	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go
+	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go feature/inbox/notices_late.go
 		feature/inbox/routes_receipts.go feature/inbox/routes_counts.go feature/positions/dismissals.go feature/positions/lasting.go
 		protocol/durablestreams/durablestreams.go protocol/redis/step.go protocol/sse/handler.go`,
 }

@@ -10,6 +10,7 @@
 //   - The older process asks its clients to reconnect, because unstored messages and notices of
 //     marks and deletions reach only the clients of the process that gets the request.
 //   - Meanwhile nobody is reported as offline, because the leader knows only its own clients.
+//   - Afterwards, the pages of the remaining process load their lists again.
 package overlap
 
 import (
@@ -53,7 +54,9 @@ type Config struct {
 	HoldDepartures func(time.Duration)
 	// CloseClients tells all clients to reconnect.
 	CloseClients func(context.Context)
-	Log          *slog.Logger
+	// ReloadPages makes the clients load their lists again.
+	ReloadPages func()
+	Log         *slog.Logger
 }
 
 // Run handles overlaps until ctx ends. It does not use the store while this process is alone.
@@ -66,10 +69,15 @@ func Run(ctx context.Context, cfg Config) {
 
 func poll(ctx context.Context, cfg Config) {
 	var resynced time.Time // when the last successful pass began
+	wasOver := true
 	for sleep.For(ctx, pollInterval) == nil {
 		seen := cfg.Others.LastSeen()
 		isOver := seen.IsZero() || resynced.After(seen.Add(linger))
 		cfg.SetOverlapping(!isOver)
+		if isOver && !wasOver {
+			cfg.ReloadPages()
+		}
+		wasOver = isOver
 		if isOver {
 			continue
 		}

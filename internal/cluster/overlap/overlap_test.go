@@ -16,7 +16,7 @@ import (
 type process struct {
 	lastSeen                                 atomic.Pointer[time.Time]
 	hasSuccessor, isStoreDown, isOverlapping atomic.Bool
-	resyncs, closes, holds                   atomic.Int64
+	resyncs, closes, holds, reloads          atomic.Int64
 }
 
 func (p *process) LastSeen() time.Time { return *p.lastSeen.Load() }
@@ -37,6 +37,7 @@ func start(t *testing.T) *process {
 		Others: p, Resync: p.resync, Log: slog.New(slog.DiscardHandler),
 		SetOverlapping: p.isOverlapping.Store,
 		HoldDepartures: func(time.Duration) { p.holds.Add(1) },
+		ReloadPages:    func() { p.reloads.Add(1) },
 		CloseClients:   func(context.Context) { p.closes.Add(1) },
 	})
 	return p
@@ -63,6 +64,7 @@ func TestStoreIsPolledOnlyAroundAnOverlap(t *testing.T) {
 		expectWithin(t, time.Hour, &p.resyncs, 0)
 		p.isStoreDown.Store(false)
 		expectWithin(t, time.Hour, &p.resyncs, 1)
+		expectWithin(t, 0, &p.reloads, 1)
 		if p.isOverlapping.Load() {
 			t.Error("the overlap has not ended after the last pass")
 		}

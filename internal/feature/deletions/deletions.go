@@ -4,7 +4,8 @@
 //	        └─> remote queue ──> other nodes: local queue ──> Notify ──> subscribers there
 //
 // The node that has deleted the messages sends the notices, so the key's owner plays no part.
-// Notices are not stored. A client loads its messages again whenever it subscribes.
+// Notices are not stored. A client loads its messages again whenever it subscribes, and when
+// package notices finds that a notice may have been lost.
 package deletions
 
 import (
@@ -16,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/base/metric"
+	"gopush/internal/feature/notices"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 )
@@ -33,8 +35,9 @@ type Notify func(ctx context.Context, d message.Deletion) (int, error)
 
 // Service sends the notices of one node. It is safe for concurrent use.
 type Service struct {
-	nodes  peers.Nodes
-	notify Notify
+	nodes   peers.Nodes
+	notices *notices.Service
+	notify  Notify
 	// There are two queues, so that a node that does not answer delays no client of this node.
 	local, remote *queue
 
@@ -42,8 +45,8 @@ type Service struct {
 }
 
 // New returns a Service. Call it before the cluster runs.
-func New(nodes peers.Nodes, notify Notify) *Service {
-	s := &Service{nodes: nodes, notify: notify, local: newQueue(), remote: newQueue()}
+func New(nodes peers.Nodes, notices *notices.Service, notify Notify) *Service {
+	s := &Service{nodes: nodes, notices: notices, notify: notify, local: newQueue(), remote: newQueue()}
 	nodes.Handle(topic, s.receive)
 	return s
 }
@@ -57,15 +60,17 @@ func (s *Service) RegisterMetrics(reg prometheus.Registerer) {
 // Report announces that the messages of key with the given IDs were deleted. Without IDs, any
 // messages of the key may have been deleted. Report does not block, and does not keep the slice.
 func (s *Service) Report(key string, ids ...int64) {
-	s.add(s.local, key, ids)
-	if !peers.IsSingle(s.nodes) {
-		s.add(s.remote, key, ids)
+	s.addLocal(key, ids)
+	if !peers.IsSingle(s.nodes) && !s.remote.add(key, ids) {
+		s.dropped.Add(1)
+		s.notices.ReloadRemote()
 	}
 }
 
-func (s *Service) add(q *queue, key string, ids []int64) {
-	if !q.add(key, ids) {
+func (s *Service) addLocal(key string, ids []int64) {
+	if !s.local.add(key, ids) {
 		s.dropped.Add(1)
+		s.notices.ReloadLocal()
 	}
 }
 
@@ -86,8 +91,7 @@ func (s *Service) sendToClients(ctx context.Context, batch []message.Deletion) {
 	}
 }
 
-// sendToNodes sends the batch as JSON arrays. It ignores the nodes that do not answer, such as
-// those of a version that does not know the topic.
+// sendToNodes sends the batch as JSON arrays.
 func (s *Service) sendToNodes(ctx context.Context, batch []message.Deletion) {
 	for len(batch) > 0 && ctx.Err() == nil {
 		request := []byte{'['}
@@ -96,9 +100,7 @@ func (s *Service) sendToNodes(ctx context.Context, batch []message.Deletion) {
 			request = append(append(request, text...), ',')
 		}
 		request[len(request)-1] = ']'
-		ctx, cancel := context.WithTimeout(ctx, peers.AnswerTimeout)
-		s.nodes.Ask(ctx, "", topic, string(request), func([]string) error { return nil })
-		cancel()
+		s.notices.Send(ctx, topic, string(request))
 	}
 }
 
@@ -108,7 +110,7 @@ func (s *Service) receive(_ context.Context, request string) ([]string, error) {
 		return nil, err
 	}
 	for _, d := range batch {
-		s.add(s.local, d.Key, d.IDs)
+		s.addLocal(d.Key, d.IDs)
 	}
 	return nil, nil
 }

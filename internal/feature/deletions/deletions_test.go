@@ -2,31 +2,39 @@ package deletions_test
 
 import (
 	"context"
+	"iter"
 	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"gopush/internal/feature/deletions"
+	"gopush/internal/feature/notices"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 )
 
 // collectNotices calls report before the service runs, and returns the notices that result.
-func collectNotices(t *testing.T, report func(*deletions.Service)) (got []message.Deletion) {
+func collectNotices(t *testing.T, report func(*deletions.Service)) (got []message.Deletion, reloads int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		s := deletions.New(peers.Single{}, func(_ context.Context, d message.Deletion) (int, error) {
+		pages := notices.New(peers.Single{}, func(context.Context) iter.Seq[int] {
+			reloads++
+			return slices.Values([]int{1})
+		})
+		s := deletions.New(peers.Single{}, pages, func(_ context.Context, d message.Deletion) (int, error) {
 			got = append(got, d)
 			return 1, nil
 		})
 		report(s)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+		go pages.Run(ctx)
 		s.Run(ctx)
 	})
-	return got
+	return got, reloads
 }
 
 func TestDeletionsOfAKeyAreCombined(t *testing.T) {
@@ -45,7 +53,7 @@ func TestDeletionsOfAKeyAreCombined(t *testing.T) {
 		"as many as the limit": {[][]int64{many}, many},
 		"too many":             {[][]int64{many, {101}, {102}}, nil},
 	} {
-		got := collectNotices(t, func(s *deletions.Service) {
+		got, _ := collectNotices(t, func(s *deletions.Service) {
 			for _, ids := range test.reports {
 				s.Report("k", ids...)
 			}
@@ -58,12 +66,12 @@ func TestDeletionsOfAKeyAreCombined(t *testing.T) {
 
 func TestWaitingDeletionsAreLimited(t *testing.T) {
 	t.Parallel()
-	got := collectNotices(t, func(s *deletions.Service) {
+	got, reloads := collectNotices(t, func(s *deletions.Service) {
 		for i := range 20_000 {
 			s.Report(strconv.Itoa(i))
 		}
 	})
-	if len(got) != 16_384 {
-		t.Errorf("20,000 deletions in different keys caused %d notices, want 16,384", len(got))
+	if len(got) != 16_384 || reloads != 1 {
+		t.Errorf("20,000 deletions in different keys caused %d notices and %d reloads, want 16,384 and 1", len(got), reloads)
 	}
 }

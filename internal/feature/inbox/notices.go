@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/feature/notices"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 )
@@ -14,25 +15,25 @@ import (
 const (
 	markersTopic = "read-markers"
 	// maxQueuedMarkers limits the read markers that wait to be sent to the other nodes. Further ones
-	// are saved, but the user's connections to other nodes are not notified.
+	// are saved, and the pages of the other nodes reload instead.
 	maxQueuedMarkers = 16_384
 	// maxMarkersBytes is the size above which no more markers are added to one request.
 	maxMarkersBytes = 256 << 10
-	// peerTimeout limits the wait for the other nodes.
-	peerTimeout = time.Second
+	// notifyTimeout limits the wait for this node's event loops.
+	notifyTimeout = 5 * time.Second
 )
 
 // markers notifies all nodes when a read marker has moved, that is, when a user has read messages
-// on any device. A failed notification is not repeated, because a client can ask for the marker.
+// on any device.
 type markers struct {
-	nodes   peers.Nodes
+	notices *notices.Service
 	dropped atomic.Int64
 	queue   chan *message.ReadMarker // nil on a single node
 	notify  func(context.Context, message.ReadMarker)
 }
 
-func newMarkers(nodes peers.Nodes) *markers {
-	m := &markers{nodes: nodes, notify: func(context.Context, message.ReadMarker) {}}
+func newMarkers(nodes peers.Nodes, notices *notices.Service) *markers {
+	m := &markers{notices: notices, notify: func(context.Context, message.ReadMarker) {}}
 	if !peers.IsSingle(nodes) {
 		m.queue = make(chan *message.ReadMarker, maxQueuedMarkers)
 		nodes.Handle(markersTopic, m.receive)
@@ -51,8 +52,12 @@ func (m *markers) announce(ctx context.Context, marker message.ReadMarker) {
 		case m.queue <- &marker:
 		default:
 			m.dropped.Add(1)
+			m.notices.ReloadRemote()
 		}
 	}
+	// The other connections need the notice even if the one that made the change has closed.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notifyTimeout)
+	defer cancel()
 	m.notify(ctx, marker)
 }
 
@@ -61,9 +66,7 @@ func (m *markers) run(ctx context.Context) {
 	for {
 		select {
 		case first := <-m.queue:
-			ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-			m.nodes.Ask(ctx, "", markersTopic, m.takeBatch(first), func([]string) error { return nil })
-			cancel()
+			m.notices.Send(ctx, markersTopic, m.takeBatch(first))
 		case <-ctx.Done():
 			return
 		}

@@ -35,9 +35,11 @@ func (s *Service) Acknowledge(ctx context.Context, a positions.Ack) (Receipt, er
 	defer release()
 	result, err := s.cfg.Positions.Acknowledge(ctx, a)
 	if err != nil {
+		s.announceIfInterrupted(err, a.Grant.Key(), a.Holder, nil)
 		return Receipt{}, err
 	}
 	receipt, err := s.describe(ctx, a.Grant, result.Receipt, fullCount)
+	s.announceIfInterrupted(err, a.Grant.Key(), a.Holder, result.WereUnread)
 	if err == nil && (result.HasMoved || len(result.WereUnread) > 0) {
 		s.announce(ctx, a.Grant.Key(), &receipt, notice{a.Client, "read", result.WereUnread})
 	}

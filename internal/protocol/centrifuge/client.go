@@ -17,8 +17,8 @@ type client struct {
 	readsStreams   bool // the client has asked for the parts of durable streams
 	countsInbox    bool // the client has asked for forecasts and expiries; see inboxOption
 
-	unanswered uint16      // the number of pings of any kind that the client has not answered
-	stream     *httpStream // state of the HTTP transport; nil for a WebSocket
+	unanswered uint16  // the number of pings of any kind that the client has not answered
+	extras     *extras // may be nil
 
 	// A client's position is the message ID up to which it has been sent messages. The following
 	// two positions are tracked only for a client with exactly one subscription, and are 0
@@ -26,6 +26,20 @@ type client struct {
 	// confirms that those messages have arrived.
 	pingPosition int64 // the client's position when the last ping was sent
 	confirmed    int64 // the client's position at the last ping that it answered
+}
+
+// extras holds the state that many connections do not need.
+type extras struct {
+	stream *httpStream
+	loaded loadedKeys
+}
+
+// stream returns the state of the HTTP transport, or nil for a WebSocket.
+func (c *client) stream() *httpStream {
+	if c.extras == nil {
+		return nil
+	}
+	return c.extras.stream
 }
 
 // forgetPositions is called when the client's subscriptions change.

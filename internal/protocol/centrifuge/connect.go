@@ -44,8 +44,8 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		Ping: uint32(p.cfg.Ping / time.Second), Pong: !request.NoPongs,
 	}
 	answer.Connect.Expires, answer.Connect.TTL = ttlUntil(refreshAt)
-	if c.stream != nil {
-		answer.Connect.Session, answer.Connect.Node = c.stream.session(s), p.cfg.Node
+	if c.stream() != nil {
+		answer.Connect.Session, answer.Connect.Node = c.stream().session(s), p.cfg.Node
 	}
 	return unlessJoining(answer, do), nil
 }

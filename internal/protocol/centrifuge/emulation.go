@@ -105,7 +105,7 @@ func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) boo
 	}
 	isClient := func(state any) bool {
 		c, _ := state.(*client)
-		return c != nil && c.stream != nil && subtle.ConstantTimeCompare(c.stream.secret[:], session[8:]) == 1
+		return c != nil && c.stream() != nil && subtle.ConstantTimeCompare(c.stream().secret[:], session[8:]) == 1
 	}
 	return g.Feed(ctx, binary.BigEndian.Uint64(session), isClient, commands)
 }

@@ -40,6 +40,7 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	case r.Since != nil && !isOurEpoch(r.Since.Epoch):
 		return clients.ErrGap
 	}
+	c.noteLoaded(r.Channel)
 	report := s.ReadReport()
 	answer := func(ctx context.Context, read historyReader) (*reply, error) {
 		var fits bool

@@ -69,6 +69,7 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 	if err != nil {
 		return err
 	}
+	c.noteLoaded(r.Key)
 	report, maxBytes := s.ReadReport(), s.Limits().MaxPendingBytes
 	r.WantsForecast = c.countsInbox
 	do.MaxReply = maxBytes

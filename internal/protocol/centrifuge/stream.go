@@ -56,7 +56,7 @@ func (c *client) publishesOrCalls(commands []byte) bool {
 // caller must send it to the client.
 func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		c, contentType := &client{format: lineJSON, stream: new(httpStream)}, "application/json"
+		c, contentType := &client{format: lineJSON, extras: &extras{stream: new(httpStream)}}, "application/json"
 		first, err := io.ReadAll(io.LimitReader(r.Body, maxCommandBytes+1))
 		switch {
 		case err != nil:
@@ -73,7 +73,7 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 		if headers := p.cfg.Clients.Forwarded(r); headers != "" && (r.Method != http.MethodGet || !c.publishesOrCalls(first)) {
 			c.SetHeaders(headers)
 		}
-		rand.Read(c.stream.secret[:])
+		rand.Read(c.stream().secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)
 		if refusal := (*gateway.Refusal)(nil); errors.As(err, &refusal) {
 			return refusal

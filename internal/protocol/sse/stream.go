@@ -154,6 +154,14 @@ func (p protocol) AppendDeleted(_ gateway.Session, dst, notice []byte) []byte {
 	return append(append(append(dst, "event: deleted\ndata: "...), notice...), "\n\n"...)
 }
 
+// ListedKeys implements gateway.DeletionNotifying.
+func (p protocol) ListedKeys(s gateway.Session) []string {
+	if !p.wantsDeletions {
+		return nil
+	}
+	return s.Names(gateway.Live)
+}
+
 // Name returns the name of the protocol in records and in the admin API.
 func (protocol) Name(bool) string { return "stream" }
 

@@ -1,5 +1,8 @@
 // Checks the counts that inboxes keep by themselves. The arguments are the node's public URL, its
 // admin URL, its JWT secret and a seed. The keys "small:" hold 12 messages.
+//
+// For a cluster, the public URL of a second node follows, and then a URL below which "/cut" breaks
+// the links between the nodes, and "/mend" restores them. The last argument is the package to test.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -8,11 +11,11 @@ import { createRequire } from "node:module";
 import { createConnection } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Centrifuge } from "centrifuge";
-import { connect } from "gopush";
 import { createBackend } from "./support.js";
 
 const WebSocket = createRequire(new URL("../centrifuge/", import.meta.url))("ws");
-const [url, adminURL, secret, seed] = process.argv.slice(2);
+const [url, adminURL, secret, seed, otherURL, linksURL, module] = process.argv.slice(2);
+const { connect } = await import(module ?? "gopush");
 const backend = createBackend(adminURL, secret);
 
 let draws = 0;
@@ -72,6 +75,8 @@ async function pushAndTrim(key, length) {
   socket.destroy();
 }
 
+let opened = 0;
+
 /** Opens a client with one inbox for each of the options. It records its calls, or refuses them. */
 async function openDevice(key, ...options) {
   const device = { calls: [], isRefused: false };
@@ -90,7 +95,8 @@ async function openDevice(key, ...options) {
     }
   };
   const centrifuge = { websocket, timeout: 90000, minReconnectDelay: 1, maxReconnectDelay: 20 };
-  device.client = connect({ url, centrifuge, token: () => backend.signToken("ada") });
+  const node = otherURL && opened++ % 2 ? otherURL : url;
+  device.client = connect({ url: node, centrifuge, token: () => backend.signToken("ada") });
   device.inboxes = options.map((option) => device.client.inbox(key, option));
   device.inboxes.forEach((inbox) => inbox.watch(() => {}));
   await agree(key, [device]);
@@ -164,6 +170,30 @@ function testOtherCentrifugeIsRefused() {
   Centrifuge.prototype._getPublicationContext = method;
 }
 
+/** Deletes or marks a new message while the links are broken, and waits until all pages show that. */
+async function loseNotice(key, devices, deletes) {
+  const { id } = await push(key);
+  const findAll = () =>
+    devices.map(({ inboxes }) => inboxes[0].state.messages.find((message) => message.id === id));
+  await until(() => assert.ok(findAll().every(Boolean)));
+  await agree(key, devices, passMinute);
+  const ticker = devices[1].client.lastMessage("room:ticker", {});
+  ticker.watch(() => {});
+  await until(() => assert.equal(ticker.state.status, "live"));
+  await push("room:ticker");
+  await until(() => assert.ok(ticker.state.last));
+
+  await fetch(`${linksURL}/cut`);
+  if (deletes) await backend.deleteMessages(key, [id]);
+  else await pick(devices).inboxes[0].mark([id], "archived");
+  await until(() => assert.ok(findAll().includes(undefined)));
+  await fetch(`${linksURL}/mend`);
+  // No minute passes, so that only the nodes can bring the other page up to date.
+  await until(() => assert.deepEqual(findAll(), [undefined, undefined]));
+  await agree(key, devices, passMinute);
+  assert.ok(ticker.state.last, "a plain subscription has lost its latest message");
+}
+
 async function testRandomSteps(key) {
   let devices;
   let expiry = 0;
@@ -210,14 +240,17 @@ async function testRandomSteps(key) {
       await until(() => assert.ok(Date.now() > expiry));
       await agree(key, devices, passMinute);
     }
+    if (linksURL && session % 2 === 0) await loseNotice(key, devices, session === 0);
     devices.forEach(({ client }) => client.close());
   }
 }
 
-testOtherCentrifugeIsRefused();
-await testRetriesAreSpread("room:retries");
+if (!linksURL) {
+  testOtherCentrifugeIsRefused();
+  await testRetriesAreSpread("room:retries");
+}
 for (const prefix of ["room:", "small:"]) {
-  await testCallsOfOnePage(`${prefix}calls`);
+  if (!linksURL) await testCallsOfOnePage(`${prefix}calls`);
   await testRandomSteps(`${prefix}random`);
 }
 process.exit();

@@ -1,0 +1,94 @@
+// Package notices carries the notices of marks and deletions to the other nodes, and makes pages
+// load their lists again if a notice may have been lost.
+//
+// A notice is neither stored nor repeated. Instead, each node counts the notices that each other
+// node has not confirmed, and each node asks all others for that count:
+//
+//	Send ──> other node confirms? ── no ──> count of missed notices <── asked every two seconds
+//
+// A node reloads its pages if such a count has changed, or if another node has restarted or left,
+// because that node may have had unsent notices. A link that breaks without losing a notice
+// therefore costs nothing, and a node that is merely slow to answer the question causes no load.
+package notices
+
+import (
+	"context"
+	"crypto/rand"
+	"iter"
+	"slices"
+	"strconv"
+	"sync"
+
+	"gopush/internal/peers"
+)
+
+// Pages returns a sequence that tells one connection of this node after the other to load its lists
+// again. It yields the number of lists after each connection.
+type Pages func(ctx context.Context) iter.Seq[int]
+
+// Service sends the notices of one node. It is safe for concurrent use.
+type Service struct {
+	nodes       peers.Nodes
+	pages       Pages
+	process     string        // distinguishes this process from an earlier one of the same name
+	needsReload chan struct{} // capacity 1
+
+	mu        sync.Mutex
+	total     int64            // the requests with notices that were sent or dropped
+	confirmed map[string]int64 // how many of those requests each other node has confirmed
+}
+
+// New returns a Service. Call it before the cluster runs.
+func New(nodes peers.Nodes, pages Pages) *Service {
+	s := &Service{nodes: nodes, pages: pages, process: rand.Text(), needsReload: make(chan struct{}, 1)}
+	nodes.Handle(missedTopic, s.reportMissed)
+	return s
+}
+
+// Run finds lost notices and reloads pages until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	if !peers.IsSingle(s.nodes) {
+		wg.Go(func() { s.watchPeers(ctx) })
+	}
+	s.reloadOnDemand(ctx)
+	wg.Wait()
+}
+
+// Send passes a request with notices to the handlers of topic on all other nodes. It waits for
+// their answers, but no longer than peers.AnswerTimeout.
+func (s *Service) Send(ctx context.Context, topic, request string) {
+	ctx, cancel := context.WithTimeout(ctx, peers.AnswerTimeout)
+	defer cancel()
+	others := s.nodes.Others()
+	missing := s.nodes.Ask(ctx, "", topic, request, func([]string) error { return nil })
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total++
+	// A new map omits the nodes that have left.
+	confirmed := make(map[string]int64, len(others))
+	for _, node := range others {
+		confirmed[node] = s.confirmed[node]
+		if !slices.Contains(missing, node) {
+			confirmed[node]++
+		}
+	}
+	s.confirmed = confirmed
+}
+
+// ReloadRemote records that the other nodes will not get a notice, so that their pages reload. It
+// does not block.
+func (s *Service) ReloadRemote() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total++
+}
+
+// reportMissed answers with the ID of this process, and with the number of its requests that the
+// asking node has missed.
+func (s *Service) reportMissed(_ context.Context, node string) ([]string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return []string{s.process, strconv.FormatInt(s.total-s.confirmed[node], 10)}, nil
+}
