@@ -26,7 +26,7 @@ func (s *Store) ReadHeads(ctx context.Context, queries []store.HeadQuery) []stor
 		results = append(results, r)
 		return nil
 	}
-	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_heads_v1($1, $2, $3, $4, $5, $6)",
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_heads_v1($2, $3, $4, $5, $6, $7)"+withTermCheck,
 		column(queries, func(q store.HeadQuery) []byte { return []byte(q.Key) }),
 		column(queries, func(q store.HeadQuery) int64 { return q.After }),
 		column(queries, func(q store.HeadQuery) int64 { return q.To }),
@@ -58,7 +58,7 @@ func (s *Store) GetMessages(ctx context.Context, queries []store.MessageQuery) [
 		}
 		return nil
 	}
-	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.get_messages_v1($1, $2, $3, $4)",
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.get_messages_v1($2, $3, $4, $5)"+withTermCheck,
 		column(queries, func(q store.MessageQuery) []byte { return []byte(q.Key) }),
 		column(queries, func(q store.MessageQuery) int32 { return int32(len(q.IDs)) }),
 		ids, s.now())
@@ -106,7 +106,7 @@ func (s *Store) ReadMarks(ctx context.Context, queries []store.MarkQuery) []stor
 		}
 		return nil
 	}
-	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_marks_v1($1, $2, $3, $4, $5, $6, $7, $8, $9)",
+	err := s.db.Read(ctx, scan, "SELECT * FROM gopush.read_marks_v1($2, $3, $4, $5, $6, $7, $8, $9, $10)"+withTermCheck,
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.MarkSet) }),
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.PositionSet) }),
 		column(queries, func(q store.MarkQuery) []byte { return []byte(q.Prefix) }),
