@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,7 @@ func (k *Keys) startPushes(c *pushCall, pushes []message.Push) ([]message.Receip
 	c.number, c.receipts = k.calls.Add(1), make([]message.Receipt, len(pushes))
 	v := k.topology.view.Load()
 	parts := (&ownerBatch{pushCall: c, pushes: pushes}).splitByOwner(v)
+	setDefaultPriority(parts, message.DefaultPriority(pushes))
 	c.remaining.Store(int32(len(parts)) + 1)
 	var posted channel.SinkSet
 	for _, p := range parts {
@@ -82,6 +84,20 @@ func (k *Keys) startPushes(c *pushCall, pushes []message.Push) ([]message.Receip
 		return c.receipts, posted
 	}
 	return nil, posted
+}
+
+// setDefaultPriority gives a priority to the pushes that have none, because an owner cannot tell
+// the size of the whole request from its part. The parts of a large request hold copies of the
+// caller's pushes.
+func setDefaultPriority(parts []*ownerBatch, priority message.Priority) {
+	if priority == message.Normal {
+		return
+	}
+	for _, p := range parts {
+		for i := range p.pushes {
+			p.pushes[i].Priority = cmp.Or(p.pushes[i].Priority, priority)
+		}
+	}
 }
 
 // refusalError returns an error if this node may not push, because the other nodes refuse it.

@@ -54,8 +54,10 @@ type Push struct {
 	// ByNode means that the node itself has written the message, and no backend or client. Only such
 	// a push may go to the hub's reserved key. The links between nodes do not carry this field.
 	ByNode bool
-	GID    int
-	Expire time.Duration // how long to store the message for offline clients; 0 means unstored
+	// Priority is Normal unless the backend has stated one, or a node has divided the request.
+	Priority Priority
+	GID      int
+	Expire   time.Duration // how long to store the message for offline clients; 0 means unstored
 	// IdemKey is the optional idempotency key. A repeated push with the same Key and IdemKey gets
 	// the ID of the first push.
 	IdemKey []byte

@@ -18,21 +18,11 @@ var ErrWakeAfter = errors.New("bad wake_after")
 
 // Deadline says that the users of Key are woken unless they acknowledge a message within Delay.
 type Deadline struct {
-	Key   string
-	ID    int64
-	Delay time.Duration
-	// IsBulk means that the message was pushed in a batch of at least BulkPushes. The wake-ups of
-	// other messages do not wait for such a deadline.
-	IsBulk bool
-	// BatchPushes is how many pushes of that batch this node has got.
-	BatchPushes int
+	Key      string
+	ID       int64
+	Delay    time.Duration
+	Priority Priority
 }
-
-// BulkPushes is the size from which a batch counts as bulk work.
-const BulkPushes = 64
-
-// CampaignPushes is the size from which a batch must not delay smaller bulk work.
-const CampaignPushes = 500
 
 // A WakeMark records whether a push has set its own wake_after. With it, a notification whose
 // message is gone can tell which of the following messages may take its place.

@@ -8,14 +8,15 @@
 //
 // # Lanes
 //
-// A queue is served in up to four lanes, which are ranges of its names. Each lane has its own scans
+// A queue is served in up to five lanes, which are ranges of its names. Each lane has its own scans
 // and its own limit on the jobs in progress, so no lane waits for another one, and none can starve.
 //
-//	│ bulk       │ small bulk     │ backlog        │ prompt     │ not due yet
-//	1970         1978             1987             boundary     now
+//	│ bulk       │ small bulk     │ high       │ backlog        │ prompt     │ not due yet
+//	1970         1978             1987         1996             boundary     now
 //
-// A feature puts a due job into a bulk lane by naming it with BulkTime or SmallBulkTime. These
-// functions map the job's time to the years before 1987, in which no real job is due.
+// The first three lanes have fixed ranges. The leader puts a due job there by naming it with
+// BulkTime, SmallBulkTime or HighTime. These functions map the job's time to the years before 1996,
+// in which no real job is due.
 //
 // The backlog is usually empty. When the prompt lane finds a crowd of jobs with the same time, or
 // the old jobs of a queue that is behind, it moves the boundary past them. They then belong to the
@@ -53,8 +54,9 @@ type Queue struct {
 	MaxJobs      func() int
 	HasBulk      bool // the feature uses BulkTime
 	HasSmallBulk bool // the feature also uses SmallBulkTime
-	// Recency returns a number that is higher for the jobs of a later request. The bulk lanes then
-	// give every second scan to the latest request; see lane_latest.go. The field may be nil.
+	HasHigh      bool // the feature uses HighTime, in addition to both others
+	// Recency returns a number that is higher for the jobs of a later request. The fixed lanes
+	// then give every second scan to the latest request; see lane_latest.go. The field may be nil.
 	Recency func(*store.Item) int64
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
 	RestIfUnsaved time.Duration

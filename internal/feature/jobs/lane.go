@@ -26,7 +26,7 @@ const (
 )
 
 // A lane serves the jobs of a queue whose item names lie in one range. Names begin with times, so a
-// name also serves as a position in the queue. The package comment describes the four lanes.
+// name also serves as a position in the queue. The package comment describes the lanes.
 //
 // A lane works in passes. A pass visits each job that was due when the pass began, and visits it
 // once. It consists of scans, each of which is one read from the store. A scan hands its jobs to
@@ -42,6 +42,10 @@ type lane struct {
 	pollAt time.Time
 
 	isOutOfOrder bool // scanLatest is running; only run uses it
+
+	// Only a fixed lane has these fields. They never change.
+	number   int    // see bulkLane
+	from, to string // the range of names
 
 	// queue.mu guards the following fields.
 	start      string    // the name at which the next pass begins
@@ -64,7 +68,9 @@ func (l *lane) run(ctx context.Context) {
 	l.workers.Wait()
 }
 
-func (l *lane) isBulk() bool { return l == l.queue.bulk || l == l.queue.small }
+func (l *lane) isFixed() bool { return l.to != "" }
+
+func (l *lane) isBulk() bool { return l.isFixed() && l.number != highLane }
 
 func (l *lane) locked(f func()) {
 	l.queue.mu.Lock()
@@ -83,11 +89,12 @@ func (l *lane) include(name string) {
 // must poll often, because other nodes add their jobs there. The leader itself fills the other
 // lanes, and wakes them when it does.
 func (l *lane) idlePause() time.Duration {
-	switch l {
-	case l.queue.prompt:
+	switch {
+	case l == l.queue.prompt:
 		return PollInterval
-	case l.queue.bulk, l.queue.small:
-		return 2 * rewindInterval // A former leader may still add jobs.
+	case l.isFixed():
+		// A former leader may still add jobs. More lanes must not cause more polls.
+		return time.Duration(max(len(l.queue.fixed), 2)) * rewindInterval
 	}
 	return time.Hour
 }
@@ -129,11 +136,8 @@ func (l *lane) work(ctx context.Context) time.Duration {
 
 // nameAfter returns the exclusive upper bound for the names of the lane's jobs that are due by t.
 func (l *lane) nameAfter(t time.Time) string {
-	switch l {
-	case l.queue.bulk:
-		t = BulkTime(t)
-	case l.queue.small:
-		t = SmallBulkTime(t)
+	if l.isFixed() {
+		t = timeInLane(l.number, t)
 	}
 	return l.queue.Times.after(t)
 }
@@ -144,12 +148,10 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	q := l.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// If the node has just begun to work, the bulk lanes must look for a former leader's jobs.
+	// If the node has just begun to work, the fixed lanes must look for a former leader's jobs.
 	if l == q.prompt && l.rewound.IsZero() {
-		for _, other := range q.lanes {
-			if other.isBulk() {
-				other.include("")
-			}
+		for _, other := range q.fixed {
+			other.include("")
 		}
 	}
 	if time.Since(l.rewound) > rewindInterval {
@@ -157,12 +159,10 @@ func (l *lane) beginPass(now time.Time) (from, to string) {
 	}
 	// The next pass overlaps this one, so that it finds jobs that are stored slightly late.
 	from, l.start = l.start, l.nameAfter(now.Add(-PollInterval))
-	switch l {
-	case q.bulk:
-		return from, q.bulkEnd
-	case q.small:
-		return max(from, q.bulkEnd), q.front
-	case q.backlog:
+	switch {
+	case l.isFixed():
+		return max(from, l.from), l.to
+	case l == q.backlog:
 		return max(from, q.front), q.boundary
 	}
 	return max(from, q.boundary), ""

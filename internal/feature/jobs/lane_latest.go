@@ -23,14 +23,11 @@ type arrival struct {
 	recency  int64 // see Queue.Recency
 }
 
-// noteArrival remembers those of the items that are due in the bulk lane l. The caller holds
+// noteArrival remembers those of the items that are due in the fixed lane l. The caller holds
 // queue.mu.
 func (l *lane) noteArrival(items []store.Item) {
 	q := l.queue
-	begin, end := "", l.nameAfter(q.Now())
-	if l == q.small {
-		begin = q.bulkEnd
-	}
+	begin, end := l.from, l.nameAfter(q.Now())
 	var first string
 	var last *store.Item
 	for i := range items {

@@ -20,21 +20,20 @@ const (
 	maxPromptLag = time.Second
 )
 
-// A queue is a Queue with the state that its lanes share. The item names bulkEnd, front and
-// boundary divide the queue's set among the lanes:
+// A queue is a Queue with the state that its lanes share. The item names front and boundary divide
+// the queue's set among the lanes:
 //
-//	bulk < bulkEnd <= small < front <= backlog < boundary <= prompt
+//	fixed lanes < front <= backlog < boundary <= prompt
 //
 // Only boundary changes. It equals front while there is no backlog.
 type queue struct {
 	Queue
-	runner                *Runner
-	prompt, backlog, bulk *lane // bulk is nil unless HasBulk is set
-	small                 *lane // nil unless HasSmallBulk is set
-	lanes                 []*lane
-	bulkEnd               string // the name at which the bulk lane ends, and the small one begins
-	front                 string // the name at which both bulk lanes have ended; "" without them
-	warnings              pace.Throttle
+	runner          *Runner
+	prompt, backlog *lane
+	fixed           []*lane // indexed by lane.number
+	lanes           []*lane // all of the above
+	front           string  // the name at which the last fixed lane ends; "" without such lanes
+	warnings        pace.Throttle
 
 	mu       sync.Mutex             // also guards some fields of the lanes
 	boundary string                 // the name at which the prompt lane begins
@@ -48,14 +47,13 @@ func newQueue(r *Runner, cfg Queue) *queue {
 		q.Now = time.Now
 	}
 	q.prompt, q.backlog = q.addLane(), q.addLane()
-	if q.HasBulk {
-		q.bulk = q.addLane()
-		q.front = q.Times.Prefix(time.UnixMilli(endOfBulk))
-		q.bulkEnd = q.front
-	}
-	if q.HasSmallBulk {
-		q.small = q.addLane()
-		q.bulkEnd = q.Times.Prefix(time.UnixMilli(startOfSmall))
+	for number, isUsed := range [fixedLanes]bool{q.HasBulk, q.HasSmallBulk, q.HasHigh} {
+		if isUsed {
+			l := q.addLane()
+			l.number, l.from = number, q.front
+			l.to = q.Times.Prefix(time.UnixMilli(int64(number+1) * laneMillis))
+			q.fixed, q.front = append(q.fixed, l), l.to
+		}
 	}
 	q.boundary = q.front
 	return q
@@ -83,23 +81,28 @@ func (q *queue) notice(items []store.Item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i := range items {
-		switch it := &items[i]; {
-		case it.Set != q.Set:
-		case it.Name < q.bulkEnd:
-			q.bulk.include(it.Name)
-		case it.Name < q.front:
-			q.small.include(it.Name)
-		case it.Name < q.boundary:
-			q.backlog.include(it.Name)
-		default:
-			q.prompt.include(it.Name)
+		if items[i].Set == q.Set {
+			q.laneOf(items[i].Name).include(items[i].Name)
 		}
 	}
-	for _, l := range q.lanes {
-		if l.isBulk() && q.Recency != nil {
+	if q.Recency != nil {
+		for _, l := range q.fixed {
 			l.noteArrival(items)
 		}
 	}
+}
+
+// laneOf returns the lane of the job with the given name. The caller holds q.mu.
+func (q *queue) laneOf(name string) *lane {
+	for _, l := range q.fixed {
+		if name < l.to {
+			return l
+		}
+	}
+	if name < q.boundary {
+		return q.backlog
+	}
+	return q.prompt
 }
 
 // divide decides which of the items of a scan the prompt lane handles itself, and leaves crowds and

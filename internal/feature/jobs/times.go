@@ -49,23 +49,37 @@ func (c TimeCode) Due(name string) time.Time {
 	case MessageIDs:
 		milli = message.IDTime(milli).UnixMilli()
 	}
-	if milli < endOfBulk {
-		milli = milli % startOfSmall * bulkDivisor
+	if milli < fixedLanes*laneMillis {
+		milli = milli % laneMillis * laneDivisor
 	}
 	return time.UnixMilli(milli)
 }
 
-// The times of the bulk lanes are divided by bulkDivisor. Until the year 2109, that keeps them
-// within their ranges, which end on days of 1978 and 1987 in Unix milliseconds.
+// Each fixed lane has a range of laneMillis Unix milliseconds. The times of its jobs are divided by
+// laneDivisor, which keeps them within that range until the year 2109.
 const (
-	bulkDivisor  = 16
-	startOfSmall = 1 << 38
-	endOfBulk    = 1 << 39
+	laneDivisor = 16
+	laneMillis  = 1 << 38
 )
+
+// These are the numbers of the fixed lanes, in the order of their ranges.
+const (
+	bulkLane = iota
+	smallBulkLane
+	highLane
+	fixedLanes
+)
+
+func timeInLane(number int, t time.Time) time.Time {
+	return time.UnixMilli(int64(number)*laneMillis + t.UnixMilli()/laneDivisor)
+}
 
 // BulkTime returns the time for the name of a job in the bulk lane that is due at t. The job may
 // begin a few milliseconds early.
-func BulkTime(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli() / bulkDivisor) }
+func BulkTime(t time.Time) time.Time { return timeInLane(bulkLane, t) }
 
 // SmallBulkTime is like BulkTime, but for the lane of small bulk work.
-func SmallBulkTime(t time.Time) time.Time { return BulkTime(t).Add(startOfSmall * time.Millisecond) }
+func SmallBulkTime(t time.Time) time.Time { return timeInLane(smallBulkLane, t) }
+
+// HighTime is like BulkTime, but for the lane of the jobs with a high priority.
+func HighTime(t time.Time) time.Time { return timeInLane(highLane, t) }

@@ -72,7 +72,7 @@ func TestFailingBadgeDelaysNoNotification(t *testing.T) {
 
 // campaignFor returns a bulk notification of m for the user "ann".
 func campaignFor(m message.Message) []Notification {
-	return []Notification{{Key: m.Key, Message: m.ID, Time: time.Now(), Expires: m.Expires, Users: []string{"ann"}, IsBulk: true}}
+	return []Notification{{Key: m.Key, Message: m.ID, Time: time.Now(), Expires: m.Expires, Users: []string{"ann"}, Priority: message.Low}}
 }
 
 func TestRefusedMessageDoesNotCancelOneThatItHasOvertaken(t *testing.T) {

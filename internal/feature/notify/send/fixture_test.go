@@ -250,9 +250,13 @@ func (f *fixture) push(key, text string, changes ...func(*message.Message)) mess
 // wake queues notifications for the users, which cover the messages from m up to the key's last
 // one.
 func (f *fixture) wake(m message.Message, users ...string) {
+	priority := message.Normal
+	if len(users) > 256 {
+		priority = message.Low
+	}
 	info, err := f.Info(f.t.Context(), m.Key)
 	f.must(errors.Join(err, f.Notify(f.t.Context(), []Notification{{
-		Key: m.Key, Message: m.ID, Last: info.Last, Time: time.Now(), Expires: m.Expires, Users: users, HasBrowsers: true, IsBulk: len(users) > 256,
+		Key: m.Key, Message: m.ID, Last: info.Last, Time: time.Now(), Expires: m.Expires, Users: users, HasBrowsers: true, Priority: priority,
 	}})))
 }
 

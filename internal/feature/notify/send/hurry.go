@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -37,7 +38,7 @@ func (s *Service) hurry(ctx context.Context, deliveries []delivery) error {
 		if it == nil || json.Unmarshal(it.Value, &j) != nil {
 			continue
 		}
-		j.IsBulk, j.IsSmall = false, false
+		j.setPriority(message.Normal)
 		now := time.Now()
 		moved = append(moved, j.item(queues[i], now))
 		states = append(states, j.waitingItem(now))
@@ -69,7 +70,8 @@ func (s *Service) findBulkJobs(ctx context.Context, deliveries []delivery) (foun
 		w, isWaiting := decodeWaiting(progress[i])
 		q, err := s.queueOf(d.device)
 		if isWaiting && w.IsBulk && err == nil {
-			d.span, d.IsBulk, d.IsSmall = w.Spans[0], true, w.IsSmall
+			d.span = w.Spans[0]
+			d.setPriority(w.priority())
 			names = append(names, nameOf(d.item(q, time.UnixMilli(w.Due))))
 			queues = append(queues, q)
 		}

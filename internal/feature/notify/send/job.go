@@ -48,8 +48,10 @@ type job struct {
 	// no message of its own span needs a notification any more, the job shows one from these spans.
 	Replaced []span  `json:"replaced,omitempty"`
 	Refused  []int64 `json:"refused,omitempty"` // IDs of messages that the service has refused
-	IsBulk   bool    `json:"is_bulk,omitempty"`
-	IsSmall  bool    `json:"is_small,omitempty"` // see Notification
+	// The next three fields encode the priority; see priority.go.
+	IsBulk  bool `json:"is_bulk,omitempty"`
+	IsSmall bool `json:"is_small,omitempty"`
+	IsHigh  bool `json:"is_high,omitempty"`
 	// HasMarks means that message.Meta.Wake says which messages of the span should wake a user. It
 	// is false in the stored jobs of clusters that had a node before 0.6.0.
 	HasMarks bool   `json:"has_marks,omitempty"`
@@ -63,15 +65,12 @@ const jobGrace = 7 * 24 * time.Hour
 // item returns the item that stores j in q, for an attempt at the given time.
 func (j *job) item(q *queue, due time.Time) store.Item {
 	it := store.Item{Set: q.set, Expires: j.Expires}
+	at := jobs.HexMillis.Prefix(j.timeInLane(due))
 	if j.IsBulk {
 		// These names sort by key, so that the jobs of a page read neighbouring data in the store.
-		at := jobs.BulkTime(due)
-		if j.IsSmall {
-			at = jobs.SmallBulkTime(due)
-		}
-		it.Name = fmt.Sprintf("%s %s %s %d", jobs.HexMillis.Prefix(at), j.Key, j.Device, j.First)
+		it.Name = fmt.Sprintf("%s %s %s %d", at, j.Key, j.Device, j.First)
 	} else {
-		it.Name = fmt.Sprintf("%s %s %d %s", jobs.HexMillis.Prefix(due), j.Device, j.First, j.Key)
+		it.Name = fmt.Sprintf("%s %s %d %s", at, j.Device, j.First, j.Key)
 	}
 	it.Value, _ = json.Marshal(j) // A job can always be encoded.
 	if !j.IsBadge && !j.Expires.IsZero() {

@@ -59,7 +59,8 @@ func (s *Service) newQueue(name, set string, browsers *webpush.Provider) *queue 
 // start adds q to the runner, under the given name.
 func (q *queue) start(name string) {
 	q.cfg.Jobs.Add(jobs.Queue{
-		Name: name, Set: q.set, Leader: events.Key, Times: jobs.HexMillis, HasBulk: true, HasSmallBulk: true, Recency: recencyOf,
+		Name: name, Set: q.set, Leader: events.Key, Times: jobs.HexMillis,
+		HasBulk: true, HasSmallBulk: true, HasHigh: true, Recency: recencyOf,
 		Handle: q.handlePage, PageSize: pageJobs, MaxJobs: q.maxJobs, RestIfUnsaved: restIfUnsaved, Overdue: overdueAfter,
 		IsOn:    func() bool { return q.browsers != nil || q.app() != nil },
 		Observe: func(err error) { q.noteError(context.Background(), err) },

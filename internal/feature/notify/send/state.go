@@ -56,6 +56,7 @@ type waiting struct {
 	Due     int64  `json:"d"` // of the first attempt, in Unix milliseconds
 	IsBulk  bool   `json:"b,omitempty"`
 	IsSmall bool   `json:"m,omitempty"`
+	IsHigh  bool   `json:"h,omitempty"`
 }
 
 // waitingItem returns the progress item which says that j is queued for the given time.
@@ -67,7 +68,7 @@ func (j *job) waitingItem(due time.Time) store.Item {
 		it.Expires = least
 	}
 	// The value can always be encoded.
-	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk, j.IsSmall})
+	it.Value, _ = json.Marshal(waiting{j.spans(), due.UnixMilli(), j.IsBulk, j.IsSmall, j.IsHigh})
 	return it
 }
 
@@ -90,9 +91,9 @@ func (j *job) takeOver(progress *store.Item) (due time.Time) {
 		return j.firstDue()
 	case progress.Version == 2*j.First: // The wake-up is repeated, and must overwrite its job.
 		j.replace(w.Spans[1:])
-		j.IsBulk, j.IsSmall = w.IsBulk, w.IsSmall
+		j.setPriority(w.priority())
 		return time.UnixMilli(w.Due)
-	case j.IsBulk && !w.IsBulk, j.IsBulk && !j.IsSmall && w.IsSmall:
+	case j.priority() < w.priority():
 		// j is in a slower lane, and would delay the messages of the waiting job. So both jobs
 		// stay.
 		return j.firstDue()

@@ -2,40 +2,13 @@ package wake_test
 
 import (
 	"math"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/peers"
 )
-
-type threeNodes struct{ peers.Single }
-
-func (threeNodes) Members() []string { return []string{"n1", "n2", "n3"} }
-
-// Each of three nodes gets about 333 pushes of a full batch.
-func TestClusterRecognizesACampaignByItsParts(t *testing.T) {
-	t.Parallel()
-	for _, parts := range []int{1, 4} {
-		synctest.Test(t, func(t *testing.T) {
-			r := &rooms{members: []string{"ann"}}
-			r.configure = func(cfg *wake.Config) { cfg.Nodes = threeNodes{} }
-			r.start(t)
-			const small = 70
-			keys := numbers(parts*333 + small)
-			for part := range slices.Chunk(keys, 333) {
-				r.push(t, part...)
-			}
-			r.expectUsersAfter(t, time.Minute, len(keys))
-			if r.small != small {
-				t.Errorf("beside %d parts, %d notifications are small bulk work, want %d", parts, r.small, small)
-			}
-		})
-	}
-}
 
 func TestLargeRoomDoesNotWaitForTheDeadlinesOfABatch(t *testing.T) {
 	t.Parallel()

@@ -37,22 +37,17 @@ func (s *Service) SaveDeadlines(ctx context.Context, deadlines []message.Deadlin
 func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 	now := s.cfg.Now()
 	s.Stats.Deadlines.Add(int64(len(deadlines)))
-	nodes := 1
-	if slices.ContainsFunc(deadlines, func(d message.Deadline) bool { return d.IsBulk }) {
-		nodes = max(len(s.cfg.Nodes.Members()), 1)
+	compare := func(a, b message.Deadline) int {
+		return cmp.Or(cmp.Compare(a.Delay, b.Delay), cmp.Compare(a.Priority, b.Priority))
 	}
-	slices.SortFunc(deadlines, func(a, b message.Deadline) int {
-		return cmp.Or(cmp.Compare(a.Delay, b.Delay), cmp.Compare(nameSuffix(a, nodes), nameSuffix(b, nodes)))
-	})
+	slices.SortFunc(deadlines, compare)
 	var items []store.Item
 	for len(deadlines) > 0 {
-		n, suffix := 1, nameSuffix(deadlines[0], nodes)
-		for n < min(len(deadlines), maxItemDeadlines) && deadlines[n].Delay == deadlines[0].Delay && nameSuffix(deadlines[n], nodes) == suffix {
+		n, first := 1, deadlines[0]
+		for n < min(len(deadlines), maxItemDeadlines) && compare(deadlines[n], first) == 0 {
 			n++
 		}
-		it := deadlineItem(now.Add(deadlines[0].Delay), 0, deadlines[:n])
-		it.Name += suffix
-		items = append(items, it)
+		items = append(items, deadlineItem(now.Add(first.Delay), first.Priority, 0, deadlines[:n]))
 		deadlines = deadlines[n:]
 	}
 	if !promise.WakeUps.IsKept() {
@@ -65,31 +60,35 @@ func (s *Service) ToItems(deadlines []message.Deadline) []store.Item {
 // deadlineItem returns a store item that holds the given deadlines and is due at the given time.
 // The argument "misses" says how often the leader has already looked for their messages without
 // finding them.
-func deadlineItem(due time.Time, misses int, deadlines []message.Deadline) store.Item {
+func deadlineItem(due time.Time, priority message.Priority, misses int, deadlines []message.Deadline) store.Item {
 	name := jobs.Millis.Prefix(due.Add(time.Millisecond)) + sortable(rand.Int64())
+	switch priority {
+	case message.Low:
+		name += "c"
+	case message.SmallBulk:
+		name += "b"
+	case message.High:
+		name = name[:plainNameBytes-1]
+	}
 	return store.Item{Set: DeadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 
-// The name of an item is its time and a random number. An item with bulk deadlines has one more
-// byte; see nameSuffix.
+// The name of an item is its time and a random number. One more byte marks a campaign ("c") or
+// small bulk work ("b"). A high priority is marked by one byte less, because a leader of 0.6.0
+// takes every longer name for bulk work.
 const plainNameBytes = 16
 
-// nameSuffix returns that byte for a deadline. The nodes of a cluster divide a batch among them, so
-// the size of the whole batch is estimated from this node's part and the number of nodes.
-func nameSuffix(d message.Deadline, nodes int) string {
-	switch {
-	case d.IsBulk && d.BatchPushes*nodes >= message.CampaignPushes:
-		return "c"
-	case d.IsBulk:
-		return "b"
+// priorityOf returns the priority of the deadlines in an item.
+func priorityOf(it *store.Item) message.Priority {
+	switch n := len(it.Name); {
+	case n < plainNameBytes:
+		return message.High
+	case n == plainNameBytes:
+		return message.Normal
+	case it.Name[n-1] == 'c':
+		return message.Low
 	}
-	return ""
-}
-
-func hasBulkDeadlines(it *store.Item) bool { return len(it.Name) > plainNameBytes }
-
-func isOfCampaign(it *store.Item) bool {
-	return hasBulkDeadlines(it) && it.Name[len(it.Name)-1] == 'c'
+	return message.SmallBulk
 }
 
 // deadlineFormat is the first byte of the value of a store item with deadlines. The second byte

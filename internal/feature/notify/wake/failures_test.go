@@ -84,7 +84,7 @@ func (r *rooms) Notify(_ context.Context, all []send.Notification) error {
 	defer r.mu.Unlock()
 	for _, n := range all {
 		r.notified, r.users = append(r.notified, n.Key), r.users+len(n.Users)
-		if n.IsSmall {
+		if n.Priority == message.SmallBulk {
 			r.small += len(n.Users)
 		}
 	}
@@ -93,6 +93,10 @@ func (r *rooms) Notify(_ context.Context, all []send.Notification) error {
 
 // push stores a message in each key, with deadlines that share one store item.
 func (r *rooms) push(t *testing.T, keys ...string) {
+	r.pushWith(t, message.DefaultPriority(make([]message.Push, len(keys))), keys...)
+}
+
+func (r *rooms) pushWith(t *testing.T, priority message.Priority, keys ...string) {
 	var deadlines []message.Deadline
 	for _, key := range keys {
 		info, err := r.store.Info(t.Context(), key)
@@ -100,9 +104,7 @@ func (r *rooms) push(t *testing.T, keys ...string) {
 			t.Fatal(err)
 		}
 		m := message.Message{Key: key, ID: message.NextID(time.Now(), info.Last), Prev: info.Last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour)}
-		deadlines = append(deadlines, message.Deadline{
-			Key: key, ID: m.ID, Delay: time.Second, IsBulk: len(keys) >= message.BulkPushes, BatchPushes: len(keys),
-		})
+		deadlines = append(deadlines, message.Deadline{Key: key, ID: m.ID, Delay: time.Second, Priority: priority})
 		if err := r.store.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)
 		}

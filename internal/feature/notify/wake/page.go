@@ -62,12 +62,12 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 func moveBulk(all []*jobs.Job) (others, moved []*jobs.Job) {
 	sizeOfSmall := 0
 	for _, j := range all {
-		if hasBulkDeadlines(&j.Item) && !isOfCampaign(&j.Item) {
+		if priorityOf(&j.Item) == message.SmallBulk {
 			sizeOfSmall += len(j.Value)
 		}
 	}
 	for _, j := range all {
-		if isOfCampaign(&j.Item) || hasBulkDeadlines(&j.Item) && sizeOfSmall >= maxPromptBulkBytes {
+		if p := priorityOf(&j.Item); p == message.Low || p == message.SmallBulk && sizeOfSmall >= maxPromptBulkBytes {
 			moved = append(moved, j)
 		} else {
 			others = append(others, j)
@@ -90,10 +90,9 @@ type part struct {
 // A dueKey is a key with its due deadlines, and with what has become of them.
 type dueKey struct {
 	name      string
-	deadlines []dueDeadline // sorted by message ID
-	isBulk    bool          // all deadlines are bulk work
-	// isInBulkLane distinguishes a campaign from small bulk work, whose deadlines are not moved.
-	isInBulkLane bool
+	deadlines []dueDeadline    // sorted by message ID
+	priority  message.Priority // the highest of the deadlines
+	isBulk    bool             // all deadlines are bulk work
 
 	isLarge bool          // the key has too many members to be handled together with other keys
 	missing []dueDeadline // the deadlines whose messages were not found
@@ -115,19 +114,24 @@ func (s *Service) readPart(items []*jobs.Job, isInBulkLane bool) *part {
 		if err != nil {
 			s.cfg.Log.Error("stored deadlines cannot be read, and are dropped", "err", err)
 		}
+		priority := priorityOf(&items[i].Item)
+		if isInBulkLane && priority != message.High {
+			priority = message.Low
+		}
 		for _, d := range deadlines {
 			k := p.keys[d.Key]
 			if k == nil {
-				k = &dueKey{name: d.Key, isBulk: true, isInBulkLane: isInBulkLane}
+				k = &dueKey{name: d.Key, priority: priority}
 				p.keys[d.Key] = k
 			}
 			k.deadlines = append(k.deadlines, dueDeadline{d, misses})
-			k.isBulk = k.isBulk && (isInBulkLane || hasBulkDeadlines(&items[i].Item))
+			k.priority = max(k.priority, priority)
 		}
 		p.items, total = items[:i+1], total+len(deadlines)
 	}
 	for _, k := range p.keys {
 		k.deadlines = sortDeadlines(k.deadlines)
+		k.isBulk = isInBulkLane || k.priority.IsBulk()
 	}
 	return p
 }
@@ -180,19 +184,20 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 // not wait for the deadlines of large batches.
 func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	type place struct {
-		due    time.Time
-		misses int
+		due      time.Time
+		priority message.Priority
+		misses   int
 	}
 	later := map[place][]message.Deadline{}
 	for _, k := range p.keys {
 		if k.isLarge && !p.isInBulkLane {
 			for _, d := range k.deadlines {
-				at := place{jobs.SmallBulkTime(jobs.Millis.Due(p.items[0].Name)).Add(-time.Millisecond), d.misses}
+				at := place{jobs.SmallBulkTime(jobs.Millis.Due(p.items[0].Name)).Add(-time.Millisecond), k.priority, d.misses}
 				later[at] = append(later[at], d.Deadline)
 			}
 		}
 		for _, d := range k.missing {
-			at := place{now.Add(2 * time.Second << d.misses), d.misses + 1}
+			at := place{now.Add(2 * time.Second << d.misses), k.priority, d.misses + 1}
 			if k.isBulk {
 				at.due = jobs.BulkTime(at.due)
 			}
@@ -203,7 +208,7 @@ func (p *part) laterDeadlines(now time.Time) (items []store.Item) {
 	}
 	for at, deadlines := range later {
 		for chunk := range slices.Chunk(deadlines, maxItemDeadlines) {
-			items = append(items, deadlineItem(at.due, at.misses, chunk))
+			items = append(items, deadlineItem(at.due, at.priority, at.misses, chunk))
 		}
 	}
 	return items

@@ -8,6 +8,7 @@ import (
 	"gopush/internal/access/quota"
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/notify/send"
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) saveWakeUps(ctx context.Context, decisions []*decision) error 
 	var b batch
 	for _, d := range decisions {
 		for _, w := range d.wakeUps {
-			if s.addToBatch(&b, w, d.retention()); b.bytes < maxBatchBytes {
+			if s.addToBatch(&b, d, w); b.bytes < maxBatchBytes {
 				continue
 			}
 			if err := s.saveBatch(ctx, &b); err != nil {
@@ -47,8 +48,8 @@ func (d *decision) retention() time.Duration {
 	return retentionFor(d.woken)
 }
 
-func (s *Service) addToBatch(b *batch, w *wakeUp, keep time.Duration) {
-	record := w.item(keep)
+func (s *Service) addToBatch(b *batch, d *decision, w *wakeUp) {
+	record := w.item(d.retention())
 	if b.bytes += len(record.Value); !w.isRepeat {
 		b.records = append(b.records, record)
 		if sender := w.details.Sender; sender != "" {
@@ -56,7 +57,7 @@ func (s *Service) addToBatch(b *batch, w *wakeUp, keep time.Duration) {
 		}
 	}
 	if w.EventID != "" && s.cfg.AppendEvents != nil {
-		b.events = append(b.events, w.event())
+		b.events = append(b.events, w.event(d.key.priority))
 	}
 }
 
@@ -74,14 +75,17 @@ func (s *Service) saveBatch(ctx context.Context, b *batch) error {
 	return s.cfg.AppendEvents(ctx, b.events...)
 }
 
-// If a key wakes more than maxPromptUsers users, their notifications go into a bulk lane.
+// If a key wakes more than maxPromptUsers users, their notifications are bulk work by default.
 const maxPromptUsers = 256
 
 // notify passes the wake-ups of decisions to the sender.
 func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 	var all []send.Notification
 	for _, d := range decisions {
-		isBulk := d.key.isBulk || d.woken > maxPromptUsers
+		priority := d.key.priority
+		if priority == message.Normal && d.woken > maxPromptUsers {
+			priority = message.SmallBulk
+		}
 		for _, w := range d.wakeUps {
 			users := w.Users
 			if users[0] == "" && !d.audience.HasAnonymousBrowsers {
@@ -91,7 +95,7 @@ func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 				all = append(all, send.Notification{
 					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: d.retention(),
 					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, Subject: w.Subject,
-					IsBulk: isBulk, IsSmall: isBulk && !d.key.isInBulkLane,
+					Priority: priority,
 				})
 			}
 		}
