@@ -122,6 +122,7 @@ func TestImportsFollowTheRulesOfTheGroups(t *testing.T) {
 var onlyNamedBy = map[string]string{
 	// One procedure decides.
 	"grant.New hooks.SubscribeRequest": "access/authority",
+	".ShowsHistoryToConnection":        "access/authority",
 	".Decide .DecideAnyProtocol":       "access/authority access/auth",
 	".Affect":                          "access/authority message/grant",
 	// These places hold credentials, so they describe clients.

@@ -186,6 +186,17 @@ func (a *Access) DecideAnyProtocol(r Request) Verdict {
 	return max(verdict, a.Decide(r))
 }
 
+// ShowsHistoryToConnection reports whether the client of r could read the history of its key over
+// a connection that identifies itself once. The parameter "isListed" means that the client's
+// credential tells the node to subscribe it to the key. Such a subscription counts as a token.
+func (a *Access) ShowsHistoryToConnection(r Request, isListed bool) bool {
+	r.Action, r.WithRules = History, true
+	if isListed || a.isSubscribedByServer(r) && r.Proof == message.IdentityProof {
+		r.Proof, r.IsSubscribed = message.TokenProof, true
+	}
+	return a.Decide(r) == Allowed
+}
+
 // HasOpenHistory reports whether /1/msg/get needs no token for key.
 func (a *Access) HasOpenHistory(key string) bool {
 	return a.OpenHistory && a.IsDefault(key) && !a.LacksOwner(key)

@@ -75,6 +75,9 @@ func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdic
 		r.Proof = message.IdentityProof
 	}
 	verdict := access.Decide(r)
+	if c.Rules == grant.AnyProtocol && action == auth.History && access.ShowsHistoryToConnection(r, c.IsListed) {
+		return auth.Allowed
+	}
 	if verdict == auth.AskBackend && action == auth.Publish && c.IsApproved {
 		return auth.Allowed
 	}
