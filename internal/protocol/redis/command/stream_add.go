@@ -17,6 +17,7 @@ type xaddOptions struct {
 	idempotencyOption
 	noMkStream bool          // the option NOMKSTREAM was given
 	expire     time.Duration // lifetime of the message; namespace.Forever if EXPIRE was not given
+	wakeAfter  time.Duration // message.NoWake if the option NOWAKE was given
 	ids        message.IDRange
 }
 
@@ -28,7 +29,7 @@ const textIDAhead = "ERR The ID specified in XADD is more than an hour ahead of 
 // xadd implements
 //
 //	XADD key [NOMKSTREAM] [IDMP producer id | IDMPAUTO producer]
-//	     [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds]
+//	     [MAXLEN|MINID [=|~] threshold [LIMIT count]] [EXPIRE seconds] [NOWAKE]
 //	     *|id field value [field value ...]
 func xadd(c *call) {
 	a := xaddOptions{expire: namespace.Forever}
@@ -53,6 +54,7 @@ func xadd(c *call) {
 	payload, form := encodePayload(fields)
 	p := message.Push{
 		Key: string(c.args[1]), Payload: payload, Form: form, IDs: a.ids, Trim: a.pushTrim(), IdemKey: a.idempotencyKey(fields),
+		WakeAfter: a.wakeAfter,
 	}
 	c.limits().Namespaces.SetLifetime(&p, a.expire)
 	if p.Expire == 0 && p.IDs != (message.IDRange{}) {
@@ -99,6 +101,9 @@ func (a *xaddOptions) parseOption(args [][]byte) (consumed int, problem string) 
 	switch {
 	case equalFold(args[0], "expire") && len(args) > 1:
 		return 2, a.parseExpire(args[1])
+	case equalFold(args[0], "nowake"):
+		a.wakeAfter = message.NoWake
+		return 1, ""
 	case equalFold(args[0], "nomkstream"):
 		a.noMkStream = true
 		return 1, ""
