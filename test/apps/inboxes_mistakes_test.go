@@ -24,7 +24,7 @@ func TestBurstKeepsAMoreUrgentMessage(t *testing.T) {
 
 func TestUndeclaredCategoryGetsAWarning(t *testing.T) {
 	t.Parallel()
-	n := startInboxNode(t)
+	n := startReleasedInboxNode(t)
 	for key, want := range map[string]bool{
 		"inbox:orders#42": true, "inbox:likes#42": false, "inbox:#42": false, "inbox:team#1,2": false, "news:all": false, "chat#42": false,
 	} {

@@ -3,24 +3,37 @@ package apps
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
 )
 
 // initFlags runs "gopush init", and returns the flags for a node with these settings, with the text
 // "before" and "after" around them. Only wake_after and the secrets are changed.
 func initFlags(t *testing.T, before, after string) []string {
 	t.Helper()
+	return initFlagsOf(t, testkit.BinaryPath(), before, after)
+}
+
+// releasedInitFlags is like initFlags for the settings of 0.6.0, which declare each category.
+func releasedInitFlags(t *testing.T) []string {
+	t.Helper()
+	return initFlagsOf(t, server.Release(t, "0.6.0"), "", "")
+}
+
+func initFlagsOf(t *testing.T, binary, before, after string) []string {
+	t.Helper()
 	dir := t.TempDir()
-	_, stderr, _ := testkit.RunCommand(t, "", "init", "--dir", dir)
+	testkit.RunToEnd(t, exec.Command(binary, "init", "--dir", dir))
 	file := filepath.Join(dir, "gopush.toml")
 	text, err := os.ReadFile(file)
 	if err != nil {
-		t.Fatal(err, stderr)
+		t.Fatal(err)
 	}
 	// Some tests pass the file to an earlier release, which does not know {config_dir}.
 	adapt := strings.NewReplacer(`"30s"`, `"1s"`, "api_keys_on_loopback = true", "", "{config_dir}", filepath.ToSlash(dir))
@@ -36,6 +49,12 @@ func startInboxNode(t *testing.T, flags ...string) phoneNode {
 	t.Helper()
 	s := testkit.StartPhoneServices(t)
 	return phoneNode{testkit.StartNode(t, slices.Concat(initFlags(t, "", ""), s.Flags(), flags)...), s}
+}
+
+func startReleasedInboxNode(t *testing.T, flags ...string) phoneNode {
+	t.Helper()
+	s := testkit.StartPhoneServices(t)
+	return phoneNode{testkit.StartNode(t, slices.Concat(releasedInitFlags(t), s.Flags(), flags)...), s}
 }
 
 // awaitScreen waits until a phone shows exactly the given sorted texts.

@@ -120,8 +120,8 @@ func TestReturnHidesLossesOfRedisUntilTheNextUpgrade(t *testing.T) {
 	}
 }
 
-// returnFromInit replaces a node that has the result of initFlags with a node of 0.5.0. It removes
-// the settings that 0.5.0 lacks, and adds the given line to the category "likes".
+// returnFromInit replaces a node that has the result of releasedInitFlags with a node of 0.5.0. It
+// removes the settings that 0.5.0 lacks, and adds the given line to the category "likes".
 func returnFromInit(n *testkit.Node, flags []string, line string) *testkit.Node {
 	t := n.T
 	n.Kill()
@@ -140,7 +140,7 @@ func returnFromInit(n *testkit.Node, flags []string, line string) *testkit.Node 
 func TestReturnNeedsARuleForCategories(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	flags := initFlags(t, "", "")
+	flags := releasedInitFlags(t)
 	n := testkit.StartNode(t, flags...)
 	expectAccessOfAda := func(owner string, status int) {
 		t.Helper()
@@ -163,7 +163,7 @@ func TestReturnLeavesErasuresToBeRepeated(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	const inbox, category = "inbox:%23ada", "inbox:likes%23ada"
-	flags := initFlags(t, "", "")
+	flags := releasedInitFlags(t)
 	n := testkit.StartNode(t, flags...)
 	n.Push(inbox, "1", "")
 	n.Push(category, "2", "")
