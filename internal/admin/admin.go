@@ -33,6 +33,7 @@ import (
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
+	"gopush/internal/feature/userkeys"
 	"gopush/internal/feature/users"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
@@ -64,7 +65,8 @@ type Config struct {
 	Devices   *devices.Service
 	Users     *users.Service
 	Access    func() *auth.Access // returns the current access rules
-	LastLoss  func() store.Loss   // returns the store's latest loss with a known cause; may be nil
+	UserKeys  *userkeys.Index
+	LastLoss  func() store.Loss // returns the store's latest loss with a known cause; may be nil
 
 	// WasShared reports whether another instance served clients at the given time; see why.Facts.
 	// It is nil in a cluster, and with a store that is not shared.

@@ -12,6 +12,7 @@ import (
 	"gopush/internal/admin/why"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/provider"
+	"gopush/internal/feature/userkeys"
 	"gopush/internal/message"
 	"gopush/internal/web"
 )
@@ -126,14 +127,28 @@ func (u *userReport) firstPage(rows []UserNotification, order func(a, b UserNoti
 	return orEmpty(rows[:min(len(rows), u.limit)])
 }
 
+// findKeys returns the user's own inboxes, followed by the shared inboxes that the user has used.
 func (u *userReport) findKeys(ctx context.Context) ([]string, error) {
-	access := u.cfg.Access()
-	shared, err := u.cfg.Receipts.KeysOf(ctx, u.account.user)
-	shared = slices.DeleteFunc(shared, func(key string) bool { return !access.IsSharedInbox(key) })
-	if len(shared) > maxSharedInboxes {
-		shared, u.answer.More = shared[:maxSharedInboxes], true
+	access, user := u.cfg.Access(), u.account.user
+	keys, more, err := u.cfg.UserKeys.Inboxes(ctx, user)
+	if err != nil {
+		return nil, err
 	}
-	return append(access.PersonalKeys(u.account.user), shared...), err
+	used, err := u.cfg.Receipts.KeysOf(ctx, user)
+	var shared []string
+	for _, key := range used {
+		switch owner, _ := access.OwnerOf(key); {
+		case access.IsSharedInbox(key):
+			shared = append(shared, key)
+		case owner != user || !access.IsPersonalInbox(key) || slices.Contains(keys, key):
+		case len(keys) < userkeys.MaxInboxes: // The inbox has no message, but may be muted.
+			keys = append(keys, key)
+		default:
+			more = true
+		}
+	}
+	u.answer.More = more || len(shared) > maxSharedInboxes
+	return append(keys, shared[:min(len(shared), maxSharedInboxes)]...), err
 }
 
 func (u *userReport) addSchedules(ctx context.Context, key string) error {

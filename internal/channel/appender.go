@@ -32,6 +32,7 @@ type appender struct {
 	abandoned     atomic.Int32
 	inlineBuffers sync.Pool // contains *inlineBuffers; used if Config.Instant is set
 	deadlines     Deadlines // nil if messages get no deadlines
+	index         KeyIndex  // may be nil
 }
 
 // start starts the appender goroutines.

@@ -9,7 +9,7 @@ func (n *Node) openAdmin() {
 	n.monitor.quota = n.quota
 	cfg := admin.Config{
 		Nodes: n.peers(), Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal, Schedules: n.schedules,
-		Devices: n.devices, Users: n.users, Access: n.settings.access,
+		Devices: n.devices, Users: n.users, UserKeys: n.userKeys, Access: n.settings.access,
 		Receipts: n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 		LastLoss: n.storage.losses.lastLoss, ErasedWith: n.erasedWith,

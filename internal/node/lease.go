@@ -30,6 +30,8 @@ func (n *Node) openLease(cfg *config.Config, admin []string) (self cluster.Proce
 	host, _ := os.Hostname() // Without a host name, all nodes count as being on one machine.
 	lc := serving.Config{
 		Store: leases, Self: self, Place: fmt.Sprint(host, n.sockets.addrs), Timeout: time.Duration(cfg.ClusterSessionTimeout), Log: partLogger(n.log, "cluster"),
+		Rules:        func() string { return n.userKeys.Rules() }, // n.userKeys is opened later
+		OnOtherRules: func() { n.userKeys.RequestScan() },
 		CloseClients: func(ctx context.Context) { n.gateway.CloseClients(ctx) },
 		CatchUp: func(ctx context.Context) error {
 			n.access.guard.Tokens.ForgetAll()

@@ -34,7 +34,6 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/config"
 	"gopush/internal/config/certs"
-	"gopush/internal/feature/categories"
 	"gopush/internal/feature/deletions"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/jobs"
@@ -48,6 +47,7 @@ import (
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
+	"gopush/internal/feature/userkeys"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/versions"
 	"gopush/internal/gateway"
@@ -95,7 +95,7 @@ type Node struct {
 	rosters       *roster.Service
 	positions     *positions.Service
 	inbox         *inbox.Service
-	categories    *categories.Service
+	userKeys      *userkeys.Index
 	versions      *versions.Service
 	notices       *notices.Service
 	deletions     *deletions.Service
@@ -157,6 +157,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	if err = n.openKeys(ctx, cfg); err != nil {
 		return err
 	}
+	n.openUserKeys(ctx, cfg)
 	n.quota = n.openQuota()
 	if err = n.openUsers(ctx, cfg); err != nil {
 		return err
@@ -171,7 +172,6 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openPositions(cfg)
 	n.openNotices()
 	n.openInbox()
-	n.openCategories(cfg)
 	if n.gateway, err = gateway.New(n.withUsers(n.gatewayConfig(cfg))); err != nil {
 		return fmt.Errorf("start event loops: %w", err)
 	}

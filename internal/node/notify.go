@@ -71,7 +71,7 @@ func (n *Node) openSender(cfg *config.Config) error {
 	})
 	n.sender = send.New(send.Config{
 		Settings: n.settings.sending, Access: n.settings.access, Jobs: n.jobs, Devices: n.devices,
-		Audience: shared.audience, WebPush: shared.webPush, Messages: shared.messages, Unread: n.countUnread,
+		Audience: shared.audience, WebPush: shared.webPush, Messages: shared.messages, Unread: n.countUnread, Inboxes: n.userKeys.Inboxes,
 		Items: n.storage.store, StoreTimeout: storeTimeout, Quota: n.quota, Nodes: n.peers(),
 		WasErased: n.users.WasErased, Errors: shared.errors, Log: shared.errors.Log,
 	})

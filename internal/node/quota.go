@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
+	"gopush/internal/feature/userkeys"
+	"gopush/internal/store"
 )
 
 // openQuota creates the limiter that restricts how much clients may write to the store. It needs the
@@ -13,6 +15,7 @@ func (n *Node) openQuota() *quota.Limiter {
 	cfg := quota.Config{
 		Nodes: n.peers(), Limits: n.settings.quotaLimits, Space: n.storage.store.Space, Log: partLogger(n.log, "quota"),
 		Store: n.storage.store, IsShared: n.storage.traits.Shared, StoreTimeout: time.Duration(n.settings.config().StoreTimeout),
+		IndexEntry: func(key string) (store.Item, bool) { return userkeys.EntryOf(n.settings.access(), key) },
 	}
 	limiter := quota.New(cfg)
 	limiter.Load(context.Background())

@@ -13,6 +13,7 @@ func newReaderSettings(cfg *config.Config) readers.Settings {
 		NeedsToken: cfg.Auth == "token", OpenHistory: cfg.LegacyHistory == "open", IgnoreMarkers: cfg.RulesIgnoreMarkers,
 		HasUsers: cfg.HasJWT(), PersonalPrefix: cfg.PersonalKeyPrefix, Separator: cfg.NamespaceSeparator, RequiresTokens: cfg.ClientTokens == "required",
 	}
+	s.HasIndex = newAccess(cfg, cfg.NamespaceTable()).OwnershipRules() != ""
 	for _, n := range cfg.AllNamespaces() {
 		// With a separator, even a namespace without settings makes its keys known. A prefix that
 		// ends in "#" can make its keys personal.

@@ -24,7 +24,7 @@ var (
 
 func (n *Node) redisConfig() command.Config {
 	rc := command.Config{
-		Keys: redisKeys{n.keys}, Groups: n.hub.Groups(n.storage.store), Batches: n.hub.Batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
+		Keys: redisKeys{n.keys}, Groups: n.hub.Groups(n.userKeys.Groups()), Batches: n.hub.Batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
 		Rights: n.settings.apiKey, Log: partLogger(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, NodeInfo: n.redisInfo, Now: n.faults.now(),
 		Quota: n.quota, Receipts: n.positions,
 	}

@@ -44,6 +44,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	}
 	n.access.reload(&cfg)
 	n.settings.useWithNamespaces(&cfg, namespaces)
+	n.userKeys.Reload()
 	n.events.reloaded()
 	n.requestRecheck()
 	n.settings.reloadErr.Store(nil)

@@ -10,8 +10,9 @@ import (
 
 // openSchedules creates n.schedules.
 func (n *Node) openSchedules(cfg *config.Config) {
+	items := timed.Items(n.storage.store, time.Duration(cfg.StoreTimeout))
 	n.schedules = schedule.New(schedule.Config{
-		Items: timed.Items(n.storage.store, time.Duration(cfg.StoreTimeout)), Publish: n.keys.publishNow, Check: n.hub.CheckPush,
+		Items: n.userKeys.Items(items, schedule.KeyOfJob), Publish: n.keys.publishNow, Check: n.hub.CheckPush,
 		CancelInOutbox:    n.cancelInOutbox,
 		Delete:            n.keys.Delete,
 		Jobs:              n.jobs,

@@ -43,11 +43,11 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 func (n *Node) newTokens() *auth.Tokens {
 	switch now := n.faults.now(); {
 	case n.member != nil:
-		return auth.NewSharedTokens(n.storage.store, now, n.member.cluster.Peers().Revoked)
+		return auth.NewSharedTokens(n.userKeys.Tokens(), now, n.member.cluster.Peers().Revoked)
 	case n.storage.traits.Shared:
-		return auth.NewSharedTokens(n.storage.store, now, nil)
+		return auth.NewSharedTokens(n.userKeys.Tokens(), now, nil)
 	default:
-		return auth.NewTokens(n.storage.store, now)
+		return auth.NewTokens(n.userKeys.Tokens(), now)
 	}
 }
 

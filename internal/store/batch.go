@@ -31,7 +31,8 @@ type RecordBatcher interface {
 // Implement it to save a commit for pushes with wake_after.
 type ItemAppender interface {
 	// AppendWithItems is Store.Append. If it stores any entry, it also stores all items, at least as
-	// durably. The items must be valid and new: the store need not look for earlier versions.
+	// durably. The items must be valid, and the store need not look for earlier versions. So each
+	// item must be new, or replace one that has never had an expiry time.
 	AppendWithItems(ctx context.Context, entries []Entry, items []Item) []error
 }
 

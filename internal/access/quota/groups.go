@@ -25,6 +25,7 @@ func (g ChargedGroups) CreateGroup(ctx context.Context, key, group string, last 
 	err := g.Groups.CreateGroup(ctx, key, group, last, create)
 	if mayHaveWritten(err) {
 		g.Limiter.Charge(g.Owner, groupObject(key, group), keyRecord(Groups, key))
+		g.Limiter.chargeIndexEntry(g.Owner, Groups, key)
 	}
 	return err
 }

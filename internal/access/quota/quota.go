@@ -33,6 +33,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/peers"
+	"gopush/internal/store"
 )
 
 // The errors of Admit and Check. All are temporary.
@@ -66,7 +67,7 @@ type Limits struct {
 	Namespaces *namespace.Table
 }
 
-// Config holds the dependencies of a Limiter. All fields but IsShared are required.
+// Config holds the dependencies of a Limiter. All fields but IsShared and IndexEntry are required.
 type Config struct {
 	// Limits returns the limits that are in force. It must not block.
 	Limits func() Limits
@@ -81,6 +82,9 @@ type Config struct {
 	// IsShared is store.Traits.Shared.
 	IsShared bool
 	Nodes    peers.Nodes
+
+	// IndexEntry returns the item that lists key for its user, and reports whether key has one.
+	IndexEntry func(key string) (store.Item, bool)
 
 	Log *slog.Logger
 }
@@ -170,8 +174,19 @@ func (l *Limiter) chargePublish(p *Publish, wakeAfter time.Duration) {
 		return
 	}
 	l.Charge(p.owner(), messageObject(p.Key, messageOverhead+p.Bytes, p.Expire), keyRecord(Messages, p.Key), keyStream(p.Key))
+	l.chargeIndexEntry(p.owner(), Messages, p.Key)
 	if wakeAfter > 0 {
 		l.Charge(p.owner(), Timed(Deadlines, p.Key, len(p.Key), wakeAfter), wakeUpObject(p.Key, wakeAfter))
+	}
+}
+
+// chargeIndexEntry charges the item that lists key for its user, which outlives the key's data.
+func (l *Limiter) chargeIndexEntry(owner Owner, kind Kind, key string) {
+	if l == nil || l.cfg.IndexEntry == nil {
+		return
+	}
+	if entry, ok := l.cfg.IndexEntry(key); ok {
+		l.Charge(owner, Item(kind, key, &entry))
 	}
 }
 

@@ -237,3 +237,22 @@ func FuzzDecodeSample(f *testing.F) {
 
 // loneMember is a node of a cluster whose other nodes are not known yet.
 type loneMember struct{ peers.Single }
+
+func TestEntriesOfTheIndexCountAfterTheirMessagesAreGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestStore(t)
+		l := s.startNode()
+		l.cfg.IndexEntry = func(key string) (store.Item, bool) { return store.Item{Set: "index", Name: key}, true }
+		var want int64
+		for i := range 4000 {
+			entry, _ := l.cfg.IndexEntry(strconv.Itoa(i))
+			l.chargePublish(&Publish{User: "ada", Key: entry.Name, Expire: time.Second}, 0)
+			if err := s.PutItems(t.Context(), []store.Item{entry}); err != nil {
+				t.Fatal(err)
+			}
+			want += int64(Item(Messages, entry.Name, &entry).bytes)
+		}
+		s.pass(300, l)
+		expectAbout(t, "without the messages", l, want)
+	})
+}

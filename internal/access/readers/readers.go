@@ -37,6 +37,8 @@ type Settings struct {
 	// Apps has the prefix of each Pusher app, and says whether its clients can read old events.
 	// Version 0.4.0 does not save it.
 	Apps map[string]bool `json:"apps,omitzero"`
+	// HasIndex means that the node enters keys in the index of their users; see LastNodeHadIndex.
+	HasIndex bool `json:"has_index,omitzero"`
 }
 
 // Rights holds what one namespace or rule says about reading.
@@ -56,6 +58,15 @@ type Rights struct {
 // readersSet is the set of the one item that holds the Settings of the node that has started
 // or reloaded last.
 const readersSet = "node:readers"
+
+// LastNodeHadIndex reports whether the stored settings can be read, and have HasIndex. Call it before
+// Log.Run. Version 0.6.0 drops that field when it starts, which is the only trace that it leaves in
+// every kind of store.
+func LastNodeHadIndex(ctx context.Context, items store.Items) bool {
+	var last Settings
+	found, err := items.GetItems(ctx, readersSet, []string{""})
+	return err == nil && found[0] != nil && json.Unmarshal(found[0].Value, &last) == nil && last.HasIndex
+}
 
 // NewLog creates the Log of a node that starts with the given settings.
 func NewLog(initial Settings, items store.Items, log *slog.Logger) *Log {

@@ -89,7 +89,7 @@ func (l *Lease) readRecords(ctx context.Context) error {
 			delete(records, id)
 		}
 	}
-	l.others.update(records, l.lastRead)
+	l.compareRules(l.others.update(records, l.lastRead))
 	l.lastRead = l.readAt
 	return nil
 }

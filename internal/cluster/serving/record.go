@@ -34,6 +34,7 @@ type record struct {
 	Peers   int           `json:"peers"`           // how many processes it asks during an outage
 	Counter uint64        `json:"counter"`         // changes with each write
 	Ended   bool          `json:"ended,omitempty"` // nobody has to reach the process any more
+	Rules   string        `json:"rules,omitempty"` // Config.Rules; version 0.6.0 has none
 }
 
 func (r record) lease(id string) store.Lease {

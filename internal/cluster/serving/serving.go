@@ -43,6 +43,12 @@ type Config struct {
 	// when the other processes can already find its record.
 	CatchUp func(ctx context.Context) error
 
+	// Rules returns a short text for the settings on which all processes should agree. OnOtherRules is
+	// called when a process with another text is seen to run, even briefly. Both may be nil, and must
+	// not block.
+	Rules        func() string
+	OnOtherRules func()
+
 	Log *slog.Logger
 }
 
@@ -210,7 +216,7 @@ func (l *Lease) catchUp(ctx context.Context) error {
 }
 
 func (l *Lease) ownRecord() record {
-	r := record{Process: l.cfg.Self, Place: l.cfg.Place, Timeout: l.cfg.Timeout, Peers: len(l.peers()), Counter: l.counter}
+	r := record{Process: l.cfg.Self, Place: l.cfg.Place, Timeout: l.cfg.Timeout, Peers: len(l.peers()), Counter: l.counter, Rules: l.rules()}
 	if l.cfg.Ask == nil {
 		r.Started, r.Yields = l.origin.UnixNano(), l.HasSuccessor()
 	}

@@ -41,8 +41,8 @@ type entry struct {
 func (e *entry) isActive() bool { return e.silence < e.Timeout/2 }
 
 // update applies the records that were just read from the store. The argument lastRead is when the
-// previous read began, and is zero if there was none.
-func (w *watchlist) update(records map[string]record, lastRead time.Time) {
+// previous read began, and is zero if there was none. It returns the records written since then.
+func (w *watchlist) update(records map[string]record, lastRead time.Time) (written []record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, r := range records {
@@ -56,8 +56,10 @@ func (w *watchlist) update(records map[string]record, lastRead time.Time) {
 		}
 		if hasChanged && !lastRead.IsZero() {
 			w.seen.add(time.Now())
+			written = append(written, r)
 		}
 	}
+	return written
 }
 
 // notePredecessor records that another process has been running up to now.

@@ -12,7 +12,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush /up /readyz"),
 			entries("HEAD ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /readyz"),
 			entries("Centrifuge ", "id send unsubscribe"),
-			entries("package ", "feature/acme feature/categories"),
+			entries("package ", "feature/acme"),
 			entries("Pusher ", "pusher:ping pusher:unsubscribe"),
 			entries("Redis ", "auth hello echo ping quit reset role select time info unsubscribe sunsubscribe punsubscribe"),
 			entries("Redis ", "command config|help memory|help pubsub|help xgroup|help xinfo|help"),
@@ -24,7 +24,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("POST /apps/{app}/", "events batch_events users/{user}/terminate_connections"),
 			entries("POST ", "/users/{user}/terminate_connections"),
 			entries("service ", "*httppush.Protocol"),
-			entries("package ", "protocol/httppush feature/jobs feature/outbox feature/schedule feature/simulation feature/versions feature/webhook"),
+			entries("package ", "protocol/httppush feature/jobs feature/outbox feature/schedule feature/simulation feature/userkeys feature/versions feature/webhook"),
 		),
 		"only the node sends it, as a part of the answers on a path": slices.Concat(
 			entries("Pusher pusher:", "cache_miss connection_established error gap signin_success subscription_error"),

@@ -35,10 +35,15 @@ func (s *Service) NoteRead(key, user string) {
 	}
 }
 
-// UpdateBadges updates the badges of the user whose personal key is key, if there is such a user.
-// Call it on one node. It does not block.
+// UpdateBadges updates the badges that count key, if there are any. Call it on one node. It does not
+// block.
 func (s *Service) UpdateBadges(key string) {
-	if user, _ := s.cfg.Access().OwnerOf(key); user != "" && slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
+	access := s.cfg.Access()
+	user, _ := access.OwnerOf(key)
+	if user == "" || !slices.ContainsFunc(s.cfg.Devices.Apps(), hasBadge) {
+		return
+	}
+	if access.IsPersonalInbox(key) || slices.Contains(access.PersonalKeys(user), key) {
 		s.noteStaleBadge(user)
 	}
 }
@@ -71,18 +76,36 @@ func (s *Service) runBadges(ctx context.Context) {
 func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
 	slices.Sort(users)
 	now := time.Now()
-	var orders []order
-	for _, user := range slices.Compact(users) {
-		keys := s.cfg.Access().PersonalKeys(user)
-		if len(keys) == 0 { // A reload has removed them.
-			continue
+	isBulk := len(users) >= message.BulkPushes
+	users = slices.Compact(users)
+	orders := make([]order, len(users))
+	err := parallel.Each(len(users), maxCountedKeys, func(i int) (err error) {
+		// A job needs a key. Any of the user's keys will do, so the index is read only if necessary.
+		keys := s.cfg.Access().PersonalKeys(users[i])
+		if len(keys) == 0 {
+			keys, err = s.countedKeys(ctx, users[i])
 		}
-		orders = append(orders, order{user: user, job: &job{
-			Key: keys[0], IsBadge: true, span: span{First: message.IDAt(now)},
-			Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep), IsBulk: len(users) >= message.BulkPushes,
-		}})
+		if len(keys) > 0 {
+			orders[i] = order{user: users[i], job: &job{
+				Key: keys[0], IsBadge: true, span: span{First: message.IDAt(now)},
+				Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep), IsBulk: isBulk,
+			}}
+		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	return s.enqueueOrders(ctx, orders)
+	return s.enqueueOrders(ctx, slices.DeleteFunc(orders, func(o order) bool { return o.job == nil }))
+}
+
+// countedKeys returns the keys whose unread messages the badge of user shows.
+func (s *Service) countedKeys(ctx context.Context, user string) ([]string, error) {
+	if s.cfg.Inboxes == nil {
+		return s.cfg.Access().PersonalKeys(user), nil
+	}
+	keys, _, err := s.cfg.Inboxes(ctx, user)
+	return keys, err
 }
 
 // readBadge returns the number of unread messages in the personal keys of the phone's user, or nil
@@ -91,10 +114,13 @@ func (a *attempt) readBadge(ctx context.Context) (total *int, _ error) {
 	if !hasBadge(a.queue.app()) {
 		return nil, nil
 	}
-	keys := a.queue.cfg.Access().PersonalKeys(a.device.Credential.User)
+	keys, err := a.queue.countedKeys(ctx, a.device.Credential.User)
+	if err != nil {
+		return nil, err
+	}
 	counts := make([]*int, len(keys))
 	// Concurrent counts share their round trips.
-	err := parallel.Each(len(keys), maxCountedKeys, func(i int) error {
+	err = parallel.Each(len(keys), maxCountedKeys, func(i int) error {
 		unread, err := a.countUnread(ctx, keys[i])
 		if errors.Is(err, message.ErrToken) {
 			return nil

@@ -42,6 +42,8 @@ type Settings struct {
 type Config struct {
 	Settings func() Settings
 	Access   func() *auth.Access
+	// Inboxes is userkeys.Index.Inboxes. If it is nil, a badge counts auth.Access.PersonalKeys.
+	Inboxes func(ctx context.Context, user string) (keys []string, more bool, err error)
 
 	Jobs     *jobs.Runner
 	Devices  *devices.Service

@@ -1,0 +1,96 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// KeyIndex lists keys in items of the store.
+type KeyIndex interface {
+	// BeginAppend returns the keys of entries that may not be listed yet, and the items that list
+	// them. Unless "end" is nil, the caller must call it with the results of the append.
+	// BeginAppend must not block.
+	BeginAppend(entries []store.Entry) (keys []string, items []store.Item, end func(results []error))
+}
+
+// SetKeyIndex makes the hub list keys in index. It must be called before the first push, and
+// Config.Store must implement store.Items.
+func (h *Hub) SetKeyIndex(index KeyIndex) { h.appender.index = index }
+
+// store stores the entries with their deadlines and the items of the index, and returns one result
+// per entry. The messages are stored last or in the same write, so no crash leaves a message without
+// these items. An item without a message is harmless.
+func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, deadlines []message.Deadline) (results []error) {
+	var unlisted []string
+	var items []store.Item
+	if a.index != nil {
+		var end func([]error)
+		if unlisted, items, end = a.index.BeginAppend(entries); end != nil {
+			defer func() { end(results) }()
+		}
+	}
+	s := h.cfg.Store
+	if len(deadlines) == 0 && len(items) == 0 {
+		return s.Append(ctx, entries)
+	}
+	if both, ok := s.(store.ItemAppender); ok {
+		return both.AppendWithItems(ctx, entries, a.withDeadlines(items, deadlines))
+	}
+	err := a.saveItems(ctx, s, items, deadlines)
+	if err == nil {
+		return s.Append(ctx, entries)
+	}
+	failed := map[string]bool{}
+	for _, d := range deadlines {
+		failed[d.Key] = true
+	}
+	for _, key := range unlisted {
+		failed[key] = true
+	}
+	return appendExcept(ctx, s, entries, failed, err)
+}
+
+func (a *appender) withDeadlines(items []store.Item, deadlines []message.Deadline) []store.Item {
+	if len(deadlines) == 0 {
+		return items
+	}
+	return append(a.deadlines.ToItems(deadlines), items...)
+}
+
+// saveItems stores the items of the index and the deadlines in one call. Its error wraps
+// store.ErrUnavailable, because no message has been stored.
+func (a *appender) saveItems(ctx context.Context, s store.Store, items []store.Item, deadlines []message.Deadline) error {
+	if len(items) == 0 {
+		if err := a.deadlines.SaveDeadlines(ctx, deadlines); err != nil {
+			return fmt.Errorf("%w: the deadline for wake_after was not saved: %v", store.ErrUnavailable, err)
+		}
+	} else if err := s.(store.Items).PutItems(ctx, a.withDeadlines(items, deadlines)); err != nil {
+		return fmt.Errorf("%w: the key was not entered in the index of its user: %v", store.ErrUnavailable, err)
+	}
+	return nil
+}
+
+// appendExcept appends the entries whose keys are not in the set "failed". It returns a result for
+// each entry, which is err for the entries that it has skipped.
+func appendExcept(ctx context.Context, s store.Store, entries []store.Entry, failed map[string]bool, err error) []error {
+	results := slices.Repeat([]error{err}, len(entries))
+	others := slices.DeleteFunc(slices.Clone(entries), func(e store.Entry) bool { return failed[e.Key] })
+	if len(others) == 0 {
+		return results
+	}
+	stored, next := s.Append(ctx, others), 0
+	for i := range entries {
+		if failed[entries[i].Key] {
+			continue
+		}
+		if results[i] = stored[next]; results[i] == nil {
+			entries[i] = others[next]
+		}
+		next++
+	}
+	return results
+}

@@ -1,0 +1,138 @@
+package apps
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+const personalNamespaces = `[{"prefix":"inbox:","inbox":true,"personal":true},{"prefix":"answer:","personal":true}]`
+
+// awaitIndex waits until the scan for older keys has ended.
+func (n phoneNode) awaitIndex() {
+	n.T.Helper()
+	testkit.Eventually(n.T, "an erasure ends at once", func() bool {
+		got := testkit.DoHTTP(n.T, "DELETE", n.AdminURL("/v1/users/nobody"), "")
+		return got.Status == 200 && !strings.Contains(got.Body, "pending")
+	})
+}
+
+// existingKeys returns the sorted keys that match a pattern, without using the index.
+func (n phoneNode) existingKeys(pattern string) (keys []string) {
+	client := n.RedisClient(n.T)
+	defer client.Close()
+	all := client.Scan(n.T.Context(), 0, pattern, 1000).Iterator()
+	for all.Next(n.T.Context()) {
+		keys = append(keys, all.Val())
+	}
+	if err := all.Err(); err != nil {
+		n.T.Fatal(err)
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// eraseAndExpectKeys erases ada, and waits until only the given sorted keys exist.
+func (n phoneNode) eraseAndExpectKeys(want ...string) {
+	n.T.Helper()
+	n.admin("DELETE", "/v1/users/ada", "", "")
+	var got []string
+	if !testkit.Poll(func() bool {
+		got = n.existingKeys("*#*")
+		return slices.Equal(got, want)
+	}) {
+		n.T.Fatalf("the erasure has left the keys %q, want %q", got, want)
+	}
+}
+
+func TestErasureFindsKeysFromEveryPath(t *testing.T) {
+	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+		n := phoneNode{Node: testkit.StartNode(t, deviceFlags(append(store, "--namespace", personalNamespaces)...)...)}
+		n.awaitIndex()
+		n.Push("inbox:push%23ben", "1", "")
+		for range 2 { // The second time, the node must not rely on its cache.
+			n.Push("inbox:push%23ada", "1", "")
+			n.Push("inbox:replace%23ada", "1", "?replace=a")
+			n.Push("inbox:later%23ada", "1", "?delay=3600&schedule=dentist")
+			n.AskRedis("XADD", "inbox:xadd#ada", "*", "data", "1")
+			n.AskRedis("XGROUP", "CREATE", "inbox:group#ada", "workers", "$", "MKSTREAM")
+			n.RegisterToken("inbox:token%23ada", "")
+			n.send("PUT", n.AdminURL("/v1/stream/answer:1%23ada"), "", 201, "")
+			fork := testkit.DoHTTP(t, "PUT", n.AdminURL("/v1/stream/answer:2%23ada"), "", "Stream-Forked-From", "/v1/stream/answer:1%23ada")
+			if keys := n.existingKeys("*#ada"); len(keys) != 6 {
+				t.Fatalf("the keys are %q, want 6; the fork got %d %s", keys, fork.Status, fork.Body)
+			}
+			n.eraseAndExpectKeys("inbox:push#ben")
+			n.admin("DELETE", "/v1/keys/inbox:token%23ada/tokens", "", `"revoked":0`)
+			if got := n.admin("GET", "/v1/keys/inbox:later%23ada/scheduled", "", ""); strings.Contains(got, "dentist") {
+				t.Errorf("the scheduled push has survived: %s", got)
+			}
+		}
+	})
+}
+
+func TestKeysOfTheReleasedVersionAreScanned(t *testing.T) {
+	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+		released, dir := []string{server.Release(t, "0.6.0")}, t.TempDir()
+		stop := func(n *testkit.Node) {
+			if err := n.Stop(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		useOldNode := func(dir, name string) {
+			old := testkit.StartNodeWith(t, dir, released, deviceFlags(store...)...)
+			old.Push("inbox:"+name+"%23ada", "1", "")
+			old.Push("inbox:later-"+name+"%23ada", "1", "?delay=3600")
+			stop(old)
+		}
+		expectFound := func(n phoneNode, name string) {
+			testkit.Eventually(t, "the keys of the "+name+" are listed", func() bool {
+				got := n.admin("GET", "/v1/users/ada/notifications", "", "")
+				return strings.Contains(got, "inbox:"+name) && strings.Contains(got, "inbox:later-"+name)
+			})
+		}
+		for _, name := range []string{"upgrade", "downgrade"} {
+			useOldNode(dir, name)
+			n := phoneNode{Node: testkit.StartNodeIn(t, dir, deviceFlags(append(store, "--namespace", personalNamespaces)...)...)}
+			expectFound(n, name)
+			if name == "downgrade" && !slices.Contains(store, "pebble") {
+				useOldNode(t.TempDir(), "overlap")
+				expectFound(n, "overlap")
+			}
+			stop(n.Node)
+		}
+	})
+}
+
+func TestBadgeAndReportReadTheInboxesOfAllOrganisations(t *testing.T) {
+	t.Parallel()
+	s := testkit.StartPhoneServices(t)
+	n := phoneNode{testkit.StartNode(t, deviceFlags(append(s.Flags(`"badge":true`), "--namespace", personalNamespaces)...)...), s}
+	n.awaitIndex()
+	phone := n.newPhone("ios", "ada")
+	for i := range 3 {
+		n.Push(fmt.Sprintf("inbox:org%d%%23ada", i), "1", "")
+	}
+	n.Push("answer:1%23ada", "1", "")
+	n.Push("inbox:org0%23ben", "1", "")
+	n.wake("inbox:org0#ada", "hello")
+	if got := s.Await(t, phone.token, 1)[0]; got.Badge == nil || *got.Badge != 4 {
+		t.Errorf("the notification is %+v, want the badge 4", got)
+	}
+	n.admin("DELETE", "/v1/keys/inbox:org1%23ada/messages", "", "")
+	if got := s.Await(t, phone.token, 2)[1]; got.Badge == nil || *got.Badge != 3 {
+		t.Errorf("the update is %+v, want the badge 3", got)
+	}
+	n.admin("POST", "/v1/keys/inbox:muted%23ada/inbox?user=ada", `{"mute":true}`, "")
+	n.Push("inbox:later%23ada", "1", "?delay=3600")
+	report := n.admin("GET", "/v1/users/ada/notifications", "", "")
+	for key, want := range map[string]bool{"inbox:org2#ada": true, "inbox:muted#ada": true, "inbox:later#ada": true, "answer:": false, "#ben": false} {
+		if strings.Contains(report, key) != want {
+			t.Errorf("the report names %s: %t, want %t", key, !want, want)
+		}
+	}
+}
