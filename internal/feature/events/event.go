@@ -92,7 +92,7 @@ func (e *Event) Encode() ([]byte, error) {
 }
 
 // Summary holds the members of an encoded event that its readers in the node need.
-type Summary struct{ ID, Type, Group string }
+type Summary struct{ ID, Type, Group, Key, Priority string }
 
 // Summarize reports whether payload is an encoded event, and returns its summary. The key may hold
 // other messages, which backends have pushed while events were off.

@@ -23,16 +23,25 @@ const (
 // batch is the content of one request.
 type batch struct {
 	after, last int64 // the batch covers the messages with after < ID <= last
+	lastEvent   int64 // the message ID of the last event
 	oldest      time.Time
 	events      [][]byte
-	losses      int // number of events of the type "events.lost"
+	losses      int  // number of events of the type "events.lost"
+	isPartial   bool // other requests have some events of the range
+	hasMore     bool // further events follow the batch
 }
 
 // readBatch returns the events that follow the given position, or nil if there are none. It reads
 // them again for each attempt, so that an event that was deleted meanwhile is not sent again.
 func (s *Sender) readBatch(ctx context.Context, after int64) (*batch, error) {
+	if s.ahead != nil {
+		s.ahead.dropThrough(after)
+	}
 	info, err := s.cfg.Store.Info(ctx, events.Key)
 	if err != nil || info.Last <= after {
+		return nil, err
+	}
+	if err := s.loadOvertaking(ctx); err != nil {
 		return nil, err
 	}
 	upTo, limit := info.Last, maxBatchEvents
@@ -48,32 +57,39 @@ func (s *Sender) readBatch(ctx context.Context, after int64) (*batch, error) {
 	}
 	b := &batch{after: after, last: after, oldest: time.Now()}
 	if len(found) == 0 {
-		lost, err := events.LastLost(ctx, s.cfg.Store, after, upTo)
+		lost, err := events.LastLost(ctx, s.cfg.Store, after, s.ahead.lastUnsent(upTo))
 		b.addLoss(events.Removed, lost)
 		b.last = upTo
 		return b, err
 	}
 	b.oldest = message.IDTime(found[0].ID)
 	for _, m := range found {
-		lost, err := events.LastLost(ctx, s.cfg.Store, b.last, m.Prev)
+		lost, err := events.LastLost(ctx, s.cfg.Store, b.last, s.ahead.lastUnsent(m.Prev))
 		if err != nil {
 			return nil, err
 		}
 		if b.addLoss(events.Removed, lost); len(b.events) >= limit {
 			break
 		}
-		b.add(&m)
+		b.add(&m, s.ahead)
 	}
+	b.hasMore = b.last < info.Last
 	return b, nil
 }
 
-// add extends the batch to m. It leaves out a message that is not an event for the webhook.
-func (b *batch) add(m *message.Message) {
+// add extends the batch to m. It leaves out a message that is not an event for the webhook, and
+// an event that was sent ahead.
+func (b *batch) add(m *message.Message, ahead *overtaking) {
 	b.last = m.ID
 	e, isEvent := events.Summarize(m.Payload)
 	if !isEvent || e.Group != "" {
 		return
 	}
+	if ahead.lastUnsent(m.ID) != m.ID || ahead.sent.has(m.ID, priorityOf(e, isEvent)) {
+		b.isPartial = true
+		return
+	}
+	b.lastEvent = m.ID
 	if b.events = append(b.events, m.Payload); e.Type == events.TypeLost {
 		b.losses++
 	}
@@ -85,6 +101,7 @@ func (b *batch) add(m *message.Message) {
 func (b *batch) addLoss(reason string, upTo int64) {
 	if upTo > b.last {
 		b.events, b.last, b.losses = append(b.events, events.Gap(reason, b.last, upTo)), upTo, b.losses+1
+		b.lastEvent = upTo
 	}
 }
 
@@ -92,7 +109,7 @@ func (b *batch) addLoss(reason string, upTo int64) {
 // same range has other events, so it gets another ID.
 func (b *batch) id() string {
 	id := "msg_" + strconv.FormatInt(b.after, 36) + "_" + strconv.FormatInt(b.last, 36)
-	if b.losses > 0 {
+	if b.losses > 0 || b.isPartial {
 		id += "_" + strconv.FormatUint(uint64(crc32.ChecksumIEEE(b.body())), 36)
 	}
 	return id
@@ -114,7 +131,7 @@ func (b *batch) size() (size int) {
 func (b *batch) String() string {
 	e, _ := events.Summarize(b.events[0])
 	if len(b.events) == 1 {
-		return fmt.Sprintf("the event %.64s (%.64s), which is message %s of %s", e.ID, e.Type, message.FormatID(b.last), events.Key)
+		return fmt.Sprintf("the event %.64s (%.64s), which is message %s of %s", e.ID, e.Type, message.FormatID(b.lastEvent), events.Key)
 	}
 	return fmt.Sprintf("%d events, from %.64s up to message %s of %s", len(b.events), e.ID, message.FormatID(b.last), events.Key)
 }

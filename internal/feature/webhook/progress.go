@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"gopush/internal/feature/events"
+	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/timed"
 )
 
-// The webhook keeps its progress in three items of the store. The position, which is the ID of the
+// The webhook keeps its progress in four items of the store. The position, which is the ID of the
 // last delivered message, is the Version of its item, so it only moves forward. The Version of the
 // item "loss" is the position after the latest event of the type events.lost. Its Value is that
 // event while the backend has not accepted it; see Sender.setAside.
@@ -20,6 +21,7 @@ const (
 	positionItem = "position"
 	attemptItem  = "attempt"
 	lossItem     = "loss"
+	aheadItem    = "ahead" // see sentAhead
 )
 
 // Attempt describes one request to the webhook.
@@ -38,16 +40,24 @@ type Progress struct {
 	// LostUpTo is an ID. The backend has accepted all events above it, up to Position.
 	LostUpTo int64
 	Attempt  *Attempt // the latest request of any node; nil if there was none
+
+	ahead sentAhead
+}
+
+// IsWaiting reports whether the webhook still has to get the event in m.
+func (p *Progress) IsWaiting(m *message.Message) bool {
+	return m.ID > p.Position && !p.ahead.has(m.ID, priorityOf(events.Summarize(m.Payload)))
 }
 
 // Progress reads the progress from the store. It works on any node, and is safe for concurrent use.
 func (s *Sender) Progress(ctx context.Context) (p Progress, err error) {
-	items, err := s.cfg.Store.GetItems(ctx, itemSet, []string{positionItem, attemptItem, lossItem})
+	items, err := s.cfg.Store.GetItems(ctx, itemSet, []string{positionItem, attemptItem, lossItem, aheadItem})
 	if err != nil {
 		return p, err
 	}
 	// This node may be ahead, because a full store refuses to save the position.
 	p.Position, p.LostUpTo = max(versionOf(items[0]), s.position.Load()), versionOf(items[2])
+	p.ahead = decodeSentAhead(items[3])
 	if items[1] != nil && json.Unmarshal(items[1].Value, &p.Attempt) != nil {
 		p.Attempt = nil // The next request replaces the damaged item.
 	}

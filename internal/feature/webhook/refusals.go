@@ -69,7 +69,7 @@ func (s *Sender) noteFailure(b *batch, status int, cause error) error {
 	case len(b.events) > 1 && s.retry.refusals >= maxRefusals:
 		s.singlyUpTo = b.last
 	case len(b.events) == 1 && b.losses == 0 && s.retry.refusals > 0:
-		return fmt.Errorf("%w, to %v; if it refuses only this event, skip the event with DELETE /v1/keys/%s/messages?id=%s", cause, b, events.Key, message.FormatID(b.last))
+		return fmt.Errorf("%w, to %v; if it refuses only this event, skip the event with DELETE /v1/keys/%s/messages?id=%s", cause, b, events.Key, message.FormatID(b.lastEvent))
 	}
 	return fmt.Errorf("%w; the request has %v", cause, b)
 }

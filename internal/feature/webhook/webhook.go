@@ -4,7 +4,8 @@
 // Only the leader of package events sends. It reads a batch of events after a position that is
 // saved in the store, repeats the request until the backend accepts it, and then saves the new
 // position. So events arrive in order and at least once, and any node can take over at any time.
-// The file refusals.go says what happens if the backend never accepts a certain event.
+// The file refusals.go says what happens if the backend never accepts a certain event, and
+// overtake.go how urgent events pass those of a campaign.
 package webhook
 
 import (
@@ -72,6 +73,8 @@ type Sender struct {
 	maxBytes   int       // the limit for the size of a batch
 	singlyUpTo int64     // the events up to this message ID are sent one at a time
 	asideDue   time.Time // when to try again to send an event that was set aside
+
+	ahead *overtaking // nil until the leader has found events
 }
 
 // New returns a Sender. Call Run to start it.
@@ -134,7 +137,7 @@ func (s *Sender) work(ctx context.Context) (pause time.Duration) {
 // standBy resets the sender's state, because this node is not the leader or has no webhook URL.
 func (s *Sender) standBy(context.Context) (pause time.Duration) {
 	s.failures, s.retry, s.retryAt, s.maxBytes, s.singlyUpTo = 0, retry{}, time.Time{}, maxBatchBytes, 0
-	s.emptyPolls = 0
+	s.emptyPolls, s.ahead = 0, nil
 	s.cfg.Stats.failure.Store(nil)
 	s.cfg.Stats.oldest.Store(0)
 	return pollInterval
@@ -143,6 +146,12 @@ func (s *Sender) standBy(context.Context) (pause time.Duration) {
 // sendNext makes one attempt to deliver the next batch. It reports whether there was none.
 func (s *Sender) sendNext(ctx context.Context, endpoint Endpoint) (isIdle bool, err error) {
 	b, aside, err := s.read(ctx)
+	if err == nil && b != nil && s.mayOvertake(b) {
+		if err := s.overtake(ctx, endpoint, b); err != nil {
+			return false, err
+		}
+		b, aside, err = s.read(ctx)
+	}
 	if err != nil {
 		return false, fmt.Errorf("read from the store: %w", err)
 	}
@@ -155,7 +164,7 @@ func (s *Sender) sendNext(ctx context.Context, endpoint Endpoint) (isIdle bool, 
 	}
 	s.cfg.Stats.oldest.Store(b.oldest.UnixMilli())
 	switch isHopeless := s.retry.isHopeless(b); {
-	case len(b.events) == 0: // The batch has only messages that are not events.
+	case len(b.events) == 0: // The batch has nothing that must be sent.
 		s.position.Store(b.last)
 		return false, s.save(ctx, nil)
 	case isHopeless && b.losses > 0:

@@ -18,7 +18,7 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	if r.EventID == "" || s.cfg.WebhookProgress == nil || !s.cfg.HasWebhook() {
 		return nil
 	}
-	id, err := s.findEvent(ctx, &r.Record)
+	event, err := s.findEvent(ctx, &r.Record)
 	if err != nil {
 		return err
 	}
@@ -26,19 +26,18 @@ func (s *Service) addWebhookResult(ctx context.Context, r *Report) error {
 	if err != nil {
 		return err
 	}
-	if id == 0 {
+	if event == nil {
 		// An event is removed some time after the webhook has accepted it.
 		if progress.LostUpTo < earliestEventID(&r.Record) && progress.Position >= message.IDAt(r.Time) {
 			r.Webhook = &notify.Result{Receiver: "webhook"}
 		}
 		return nil
 	}
-	r.IsEventWaiting = progress.Position < id
+	r.IsEventWaiting = progress.IsWaiting(event)
 	a := progress.Attempt
 	switch {
-	// The last request contained this event, or it failed for earlier events and so delays this
-	// event too.
-	case a != nil && (a.After < id && id <= a.Last || r.IsEventWaiting && a.Error != ""):
+	// The last request has delivered this event, or it has failed and so delays this event.
+	case a != nil && (a.Error == "" && a.After < event.ID && event.ID <= a.Last || r.IsEventWaiting && a.Error != ""):
 		r.Webhook = &notify.Result{Receiver: "webhook", Time: a.Time, Status: a.Status, Error: a.Error}
 	case !r.IsEventWaiting:
 		r.Webhook = &notify.Result{Receiver: "webhook"}
@@ -53,9 +52,8 @@ const (
 	searchPageBytes  = 1 << 20
 )
 
-// findEvent returns the message ID under which the event of r is stored in events.Key, or 0 if it
-// does not find the event.
-func (s *Service) findEvent(ctx context.Context, r *Record) (int64, error) {
+// findEvent returns the message of events.Key that holds the event of r, or nil if it finds none.
+func (s *Service) findEvent(ctx context.Context, r *Record) (*message.Message, error) {
 	ctx, cancel := s.withCallTimeout(ctx)
 	defer cancel()
 	prefix := []byte(`{"id":"` + r.EventID + `"`)
@@ -63,16 +61,16 @@ func (s *Service) findEvent(ctx context.Context, r *Record) (int64, error) {
 	for range searchPages {
 		found, err := s.cfg.Messages.Store.Range(ctx, events.Key, from, math.MaxInt64, false, searchPageEvents, searchPageBytes)
 		if err != nil || len(found) == 0 {
-			return 0, err
+			return nil, err
 		}
 		for i := range found {
 			if bytes.HasPrefix(found[i].Payload, prefix) {
-				return found[i].ID, nil
+				return &found[i], nil
 			}
 		}
 		from = found[len(found)-1].ID + 1
 	}
-	return 0, nil
+	return nil, nil
 }
 
 // earliestEventID returns the lowest message ID that the event of r can have. That is one second
