@@ -42,7 +42,9 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 	if !page.IsBulk {
 		var moved []*jobs.Job
 		pending, moved = moveBulk(pending)
-		page.Complete(ctx, moved)
+		s.order.remember(moved, s.cfg.Now())
+		// The bulk lane gets its deadlines last, because they must not overtake the others either.
+		defer page.Complete(ctx, moved)
 	}
 	for len(pending) > 0 {
 		p := s.readPart(pending, page.IsBulk)
@@ -124,6 +126,7 @@ func (s *Service) readPart(items []*jobs.Job, isInBulkLane bool) *part {
 				k = &dueKey{name: d.Key, priority: priority}
 				p.keys[d.Key] = k
 			}
+			d.Priority = priority
 			k.deadlines = append(k.deadlines, dueDeadline{d, misses})
 			k.priority = max(k.priority, priority)
 		}
@@ -140,7 +143,7 @@ func (s *Service) readPart(items []*jobs.Job, isInBulkLane bool) *part {
 // twice if it was stored again, but its old item was not removed.
 func sortDeadlines(all []dueDeadline) []dueDeadline {
 	slices.SortFunc(all, func(a, b dueDeadline) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.misses, b.misses)) })
-	return slices.CompactFunc(all, func(a, b dueDeadline) bool { return a.Deadline == b.Deadline })
+	return slices.CompactFunc(all, func(a, b dueDeadline) bool { return a.ID == b.ID && a.Delay == b.Delay })
 }
 
 var errNotLeader = errors.New("the node is no longer the leader")
@@ -156,7 +159,7 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 	}
 	keys := slices.SortedFunc(maps.Values(p.keys), func(a, b *dueKey) int { return cmp.Compare(a.name, b.name) })
 	groups := slices.Collect(slices.Chunk(keys, groupKeys))
-	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleGroup(ctx, groups[i], p.isInBulkLane) }); err != nil {
+	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleInOrder(ctx, groups[i], p.isInBulkLane) }); err != nil {
 		return err
 	}
 	var failure error

@@ -57,7 +57,7 @@ func (s *Service) addToBatch(b *batch, d *decision, w *wakeUp) {
 		}
 	}
 	if w.EventID != "" && s.cfg.AppendEvents != nil {
-		b.events = append(b.events, w.event(d.key.priority))
+		b.events = append(b.events, w.event(d.key.priorityOf(&w.Record)))
 	}
 }
 
