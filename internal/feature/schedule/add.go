@@ -22,13 +22,12 @@ func (s *Service) add(ctx context.Context, changes []change) error {
 	if err != nil {
 		return err
 	}
-	// The random part keeps concurrent requests from getting the same version. The fixed part
-	// leaves a gap, by which findReminders distinguishes this batch from the previous one.
-	version += batchJobs + rand.Int64N(1<<20)
+	version += rand.Int64N(1 << 20) // Concurrent requests should not get the same version.
 	now, jobs := s.cfg.Now(), make([]*job, len(changes))
 	err = parallel.Each(len(changes), maxCalls, func(i int) (err error) {
 		c := changes[i]
 		j := newJob(c.push, version+1+int64(i), now)
+		j.id.setPriority(c.priority)
 		if old := current[jobName(&j.Push)]; old != nil {
 			j.replaces = old.id
 		}

@@ -45,6 +45,7 @@ var errFormat = errors.New("a scheduled push has an unknown format")
 
 // A jobID is unique, and orders jobs by time and then by version. It consists of three big-endian
 // numbers: the time at which the job is due in Unix milliseconds, the version, and a random number.
+// See also priorityMark.
 type jobID [24]byte
 
 func (id jobID) due() time.Time { return time.UnixMilli(int64(binary.BigEndian.Uint64(id[:]))) }
@@ -114,7 +115,7 @@ func decodeJob(it *store.Item) (*job, error) {
 	meta, err := message.DecodeMeta(rest[:h.MetaBytes])
 	return &job{id: h.ID, Push: message.Push{
 		Key: parts[1], Payload: rest[h.MetaBytes:], Text: h.IsText, Meta: meta, Expire: h.Expire, WakeAfter: h.WakeAfter,
-		Schedule: &message.Schedule{Name: parts[2], At: time.UnixMilli(h.At)},
+		Priority: h.ID.statedPriority(), Schedule: &message.Schedule{Name: parts[2], At: time.UnixMilli(h.At)},
 	}}, err
 }
 

@@ -49,17 +49,36 @@ func TestReminderPassesACampaignWithTheSameTime(t *testing.T) {
 	})
 }
 
-func TestCampaignOfSinglePushesHasNoReminders(t *testing.T) {
+// A campaign of single pushes needs a priority, or else the reminder does.
+func TestStatedPriorityDecidesWhatIsFiredFirst(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "memory")
-	s := w.newService(w.store, 0, w.append)
-	for i := range maxReminders {
-		mustPublish(t, s, newPush(strconv.Itoa(i), "", "single"))
-	}
-	for _, want := range []int{maxReminders, 0} {
-		if got := len(must(s.findReminders(t.Context(), w.now.Add(time.Second)))); got != want {
-			t.Errorf("found %d reminders, want %d", got, want)
-		}
-		mustPublish(t, s, newPush("k", "", "one too many"))
+	for _, c := range []struct {
+		campaign, reminder message.Priority
+		isFirst            bool
+	}{{message.Low, message.Normal, true}, {message.Normal, message.High, true}, {message.Normal, message.Normal, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "memory")
+			var fired []message.Push
+			s := w.newService(w.store, 0, func(p message.Push) error {
+				fired = append(fired, p)
+				return w.append(p)
+			})
+			schedule := func(key string, priority message.Priority) {
+				p := newPush(key, "", "text")
+				p.Priority = priority
+				mustPublish(t, s, p)
+			}
+			for i := range maxReminders {
+				schedule(strconv.Itoa(i), c.campaign)
+			}
+			schedule("reminder", c.reminder)
+			w.advance(time.Second)
+			w.run(s)
+			synctest.Wait()
+			at := slices.IndexFunc(fired, func(p message.Push) bool { return p.Key == "reminder" })
+			if at < 0 || (at == 0) != c.isFirst || fired[at].Priority != c.reminder || fired[1].Priority != c.campaign {
+				t.Errorf("%+v: the reminder is push %d of %d, or a priority was lost", c, at, len(fired))
+			}
+		})
 	}
 }
