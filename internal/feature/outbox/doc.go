@@ -29,6 +29,8 @@
 //
 // Between the pages of a long pass, the relay also pushes the rows of small transactions, unless a
 // large transaction has an earlier row with the same key. So a bulk update delays only its own keys.
+// A row with the priority "low" counts as part of a large transaction. A row with the priority
+// "high" always overtakes, and takes the earlier rows of its key along.
 //
 // If a push fails with a temporary error, the relay blocks its key: it skips all rows of that key,
 // so that no later message overtakes the failed one. After a pause, the relay goes back to the last

@@ -16,12 +16,13 @@ type rowOptions struct {
 	At       *int64 // in Unix milliseconds
 	Schedule string
 	Cancel   bool
+	Priority *string // only in the second element of the array
 }
 
-// parseOptions converts the column "tags", which holds either tags or an array with rowOptions.
-// Each result is nil if the column gives nothing for it.
-func parseOptions(column []byte) (meta *message.Meta, schedule *message.Schedule, err error) {
-	var list [1]rowOptions
+// parseOptions sets the fields of r that the column "tags" gives. The column holds either tags or
+// an array with rowOptions.
+func (r *row) parseOptions(column []byte) (err error) {
+	var list [2]rowOptions
 	o, d := &list[0], json.NewDecoder(bytes.NewReader(column))
 	d.DisallowUnknownFields() // A row of a later version must not be pushed without its options.
 	if bytes.HasPrefix(column, []byte("[")) {
@@ -29,21 +30,24 @@ func parseOptions(column []byte) (meta *message.Meta, schedule *message.Schedule
 	} else {
 		err = d.Decode(&o.Tags)
 	}
-	meta = &message.Meta{Tags: o.Tags, Name: o.Replace}
+	meta := &message.Meta{Tags: o.Tags, Name: o.Replace}
 	if err == nil && o.Phone != nil {
 		meta.Phone, err = message.ParsePhone(o.Phone)
 	}
 	if err == nil && o.Schedule != "" {
 		err = message.CheckName(o.Schedule)
 	}
-	if meta.Size() == 0 {
-		meta = nil
+	if name := list[1].Priority; err == nil && name != nil {
+		r.priority, err = message.ParsePriority(*name)
+	}
+	if meta.Size() > 0 {
+		r.meta = meta
 	}
 	switch {
 	case o.Cancel:
-		schedule = &message.Schedule{Name: o.Schedule, Cancels: true}
+		r.schedule = &message.Schedule{Name: o.Schedule, Cancels: true}
 	case o.At != nil:
-		schedule = &message.Schedule{Name: o.Schedule, At: time.UnixMilli(*o.At)}
+		r.schedule = &message.Schedule{Name: o.Schedule, At: time.UnixMilli(*o.At)}
 	}
-	return meta, schedule, err
+	return err
 }

@@ -22,12 +22,18 @@ var sqlFiles embed.FS
 func Part() pg.Part {
 	part := pg.Part{
 		Name: "outbox", Format: 1, SQL: pg.JoinSQL(sqlFiles, "sql"),
-		Revision: 2, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
+		Revision: 3, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
 	}
 	for _, payload := range []string{"text", "json", "jsonb", "bytea"} {
-		part.AppFunctions = append(part.AppFunctions, "gopush.push(text, "+payload+", interval, interval, jsonb)",
-			"gopush.replace(text, "+payload+", text, interval, interval, jsonb, jsonb)",
-			"gopush.schedule(text, "+payload+", timestamptz, text, interval, interval, jsonb, jsonb, text)")
+		for _, f := range []struct{ name, options string }{
+			{"push", "interval, interval, jsonb"},
+			{"replace", "text, interval, interval, jsonb, jsonb"},
+			{"schedule", "timestamptz, text, interval, interval, jsonb, jsonb, text"},
+		} {
+			part.AppFunctions = append(part.AppFunctions,
+				"gopush."+f.name+"(text, "+payload+", "+f.options+")",
+				"gopush."+f.name+"(gopush.key, "+payload+", "+f.options+", text)") // with a priority
+		}
 	}
 	part.AppFunctions = append(part.AppFunctions, "gopush.cancel(text, text)", "gopush.cancel(text)")
 	return part

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/store/pg"
 )
 
-const missingFunctions = "the SQL functions replace, schedule and cancel are missing"
+const missingFunctions = "the SQL functions are outdated: the option priority is missing, and perhaps replace, schedule and cancel"
 
 // oldestPart returns the oldest revision of the outbox's schema with which the relay works. An
 // upgraded node can use it until a database administrator migrates the schema.

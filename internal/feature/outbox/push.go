@@ -127,7 +127,7 @@ func (r *Relay) reject(row *row, reason string) {
 }
 
 func (r *Relay) newPush(row *row) message.Push {
-	push := message.Push{Key: row.key, Payload: row.payload, Text: utf8.Valid(row.payload), IdemKey: row.idem[:]}
+	push := message.Push{Key: row.key, Payload: row.payload, Text: utf8.Valid(row.payload), IdemKey: row.idem[:], Priority: row.priority}
 	lifetime := namespace.DefaultLifetime
 	if row.expire != nil {
 		lifetime = max(time.Duration(*row.expire)*time.Millisecond, 0)

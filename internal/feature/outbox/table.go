@@ -38,7 +38,7 @@ type snapshot struct {
 type span struct {
 	snapshot
 	first, last int64
-	// onlyOvertakers narrows the span to the rows that may overtake large transactions.
+	// onlyOvertakers narrows the span to the rows that may overtake less urgent ones.
 	onlyOvertakers bool
 }
 
@@ -53,6 +53,7 @@ type row struct {
 	key               string
 	payload           []byte
 	expire, wakeAfter *int64 // in milliseconds; nil if the key's namespace decides
+	priority          message.Priority
 	meta              *message.Meta
 	schedule          *message.Schedule
 	receipt           *message.Receipt // of the latest push; nil before the first
@@ -123,8 +124,7 @@ func scanRow(rows pgx.Rows) (*row, error) {
 	}
 	r.key, r.created = string(key), time.Now().Add(-time.Duration(age)*time.Millisecond)
 	if tags != nil {
-		var err error
-		if r.meta, r.schedule, err = parseOptions(tags); err != nil {
+		if err := r.parseOptions(tags); err != nil {
 			r.problem = "bad tags: " + err.Error()
 		}
 	}

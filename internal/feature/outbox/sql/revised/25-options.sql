@@ -1,6 +1,47 @@
 -- The functions in this file queue rows with options for which the table has no columns. The column
 -- "tags" then holds an array with one object of options. The function push accepts no such tags,
--- and a node of version 0.4.0 rejects the row instead of pushing it without its options.
+-- and a node of version 0.4.0 rejects the row instead of pushing it without its options. A priority
+-- is in a second object, which a node of 0.6.0 ignores.
+--
+-- The functions with a priority are overloads, because grants name the released signatures. Their
+-- key has the following type, and PostgreSQL prefers text to it. So a call without a priority is
+-- not ambiguous, and reaches the released function.
+DO $$
+BEGIN
+    CREATE DOMAIN gopush.key AS text;
+EXCEPTION WHEN duplicate_object THEN
+END
+$$;
+
+-- outbox_options_v1 checks a priority, and returns the array for the column "tags".
+CREATE OR REPLACE FUNCTION gopush.outbox_options_v1(options jsonb, priority text)
+RETURNS jsonb LANGUAGE plpgsql AS $$
+BEGIN
+    IF priority IS NULL THEN
+        RETURN jsonb_build_array(options);
+    END IF;
+    IF priority NOT IN ('high', 'low') THEN
+        RAISE invalid_parameter_value USING MESSAGE =
+            'gopush: priority must be ''high'', ''low'' or NULL';
+    END IF;
+    RETURN jsonb_build_array(options, jsonb_build_object('priority', priority));
+END
+$$;
+
+CREATE OR REPLACE FUNCTION gopush.push(
+    key gopush.key, payload bytea,
+    expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL,
+    priority text DEFAULT NULL
+) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM gopush.outbox_check_options_v1(expire, wake_after, tags);
+    IF priority IS NOT NULL THEN
+        tags := gopush.outbox_options_v1(jsonb_build_object('tags', tags), priority);
+    END IF;
+    PERFORM gopush.outbox_insert_v1(key, payload, expire, wake_after, tags);
+END
+$$;
 
 -- outbox_check_name_v1 raises an error unless name can name a message or a scheduled push.
 CREATE OR REPLACE FUNCTION gopush.outbox_check_name_v1(name text)
@@ -36,30 +77,31 @@ BEGIN
         RAISE invalid_parameter_value USING MESSAGE = 'gopush: ' || problem;
     END IF;
     PERFORM gopush.outbox_check_options_v1(expire, wake_after, tags);
-    PERFORM gopush.outbox_insert_v1(key, payload, expire, wake_after,
-        jsonb_build_array(options || jsonb_build_object('tags', tags, 'phone', phone)));
+    PERFORM gopush.outbox_insert_v1(key, payload, expire, wake_after, gopush.outbox_options_v1(
+        (options - 'priority') || jsonb_build_object('tags', tags, 'phone', phone),
+        options ->> 'priority'));
 END
 $$;
 
 -- replace is like push, but the message replaces the key's earlier messages of the same name.
 CREATE OR REPLACE FUNCTION gopush.replace(
-    key text, payload bytea, name text,
+    key gopush.key, payload bytea, name text,
     expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL,
-    phone jsonb DEFAULT NULL
+    phone jsonb DEFAULT NULL, priority text DEFAULT NULL
 ) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     PERFORM gopush.outbox_check_name_v1(name);
     PERFORM gopush.outbox_insert_stored_v1(key, payload, expire, wake_after, tags, phone,
-        jsonb_build_object('replace', name));
+        jsonb_build_object('replace', name, 'priority', priority));
 END
 $$;
 
 -- schedule is like push, but the node keeps the push until the given time.
 CREATE OR REPLACE FUNCTION gopush.schedule(
-    key text, payload bytea, at timestamptz, name text DEFAULT NULL,
+    key gopush.key, payload bytea, at timestamptz, name text DEFAULT NULL,
     expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL,
-    phone jsonb DEFAULT NULL, replace text DEFAULT NULL
+    phone jsonb DEFAULT NULL, replace text DEFAULT NULL, priority text DEFAULT NULL
 ) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
@@ -77,11 +119,35 @@ BEGIN
     PERFORM gopush.outbox_check_name_v1(n) FROM unnest(ARRAY[name, replace]) n WHERE n IS NOT NULL;
     PERFORM gopush.outbox_insert_stored_v1(key, payload, expire, wake_after, tags, phone,
         jsonb_build_object(
-            'at', ceil(extract(epoch FROM at) * 1000)::bigint, 'schedule', name, 'replace', replace));
+            'at', ceil(extract(epoch FROM at) * 1000)::bigint, 'schedule', name, 'replace', replace,
+            'priority', priority));
 END
 $$;
 
--- Like push, both functions have overloads that convert the payload to UTF-8.
+-- These are the released signatures, which have no priority.
+CREATE OR REPLACE FUNCTION gopush.replace(
+    key text, payload bytea, name text,
+    expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL,
+    phone jsonb DEFAULT NULL
+) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM gopush.replace(key, payload, name, expire, wake_after, tags, phone, NULL);
+END
+$$;
+
+CREATE OR REPLACE FUNCTION gopush.schedule(
+    key text, payload bytea, at timestamptz, name text DEFAULT NULL,
+    expire interval DEFAULT NULL, wake_after interval DEFAULT NULL, tags jsonb DEFAULT NULL,
+    phone jsonb DEFAULT NULL, replace text DEFAULT NULL
+) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM gopush.schedule(key, payload, at, name, expire, wake_after, tags, phone, replace, NULL);
+END
+$$;
+
+-- All these functions have overloads that convert the payload to UTF-8.
 DO $$
 DECLARE
     payload_type text;
@@ -103,6 +169,31 @@ BEGIN
             ) RETURNS void LANGUAGE sql
             RETURN gopush.schedule(key, pg_catalog.convert_to(payload::text, 'UTF8'), at, name,
                 expire, wake_after, tags, phone, replace);
+
+            CREATE OR REPLACE FUNCTION gopush.push(
+                key gopush.key, payload %1$s,
+                expire interval DEFAULT NULL, wake_after interval DEFAULT NULL,
+                tags jsonb DEFAULT NULL, priority text DEFAULT NULL
+            ) RETURNS void LANGUAGE sql
+            RETURN gopush.push(key, pg_catalog.convert_to(payload::text, 'UTF8'),
+                expire, wake_after, tags, priority);
+
+            CREATE OR REPLACE FUNCTION gopush.replace(
+                key gopush.key, payload %1$s, name text,
+                expire interval DEFAULT NULL, wake_after interval DEFAULT NULL,
+                tags jsonb DEFAULT NULL, phone jsonb DEFAULT NULL, priority text DEFAULT NULL
+            ) RETURNS void LANGUAGE sql
+            RETURN gopush.replace(key, pg_catalog.convert_to(payload::text, 'UTF8'), name,
+                expire, wake_after, tags, phone, priority);
+
+            CREATE OR REPLACE FUNCTION gopush.schedule(
+                key gopush.key, payload %1$s, at timestamptz, name text DEFAULT NULL,
+                expire interval DEFAULT NULL, wake_after interval DEFAULT NULL,
+                tags jsonb DEFAULT NULL, phone jsonb DEFAULT NULL, replace text DEFAULT NULL,
+                priority text DEFAULT NULL
+            ) RETURNS void LANGUAGE sql
+            RETURN gopush.schedule(key, pg_catalog.convert_to(payload::text, 'UTF8'), at, name,
+                expire, wake_after, tags, phone, replace, priority);
         $overloads$, payload_type);
     END LOOP;
 END

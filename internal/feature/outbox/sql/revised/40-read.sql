@@ -7,7 +7,8 @@ DECLARE
     tags jsonb := o.tags;
 BEGIN
     -- The node checks the other options in such an array; see 25-options.sql.
-    IF tags -> 0 ?| ARRAY['replace', 'at', 'cancel'] AND octet_length(tags::text) < 1048576 THEN
+    IF (tags -> 0 ?| ARRAY['replace', 'at', 'cancel'] OR tags -> 1 ? 'priority')
+        AND octet_length(tags::text) < 1048576 THEN
         tags := nullif(tags -> 0 -> 'tags', 'null');
     END IF;
     PERFORM gopush.outbox_check_options_v1(o.expire, o.wake_after, tags),
@@ -26,47 +27,67 @@ EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
 END
 $$;
 
--- outbox_waiting_v1 returns the rows of a pass, except the rows whose key is in "skipped". The
+-- outbox_waiting_v2 returns the rows of a pass, except the rows whose key is in "skipped". The
 -- planner inlines it. A row was copied from another server if its transaction ID is from "future"
 -- on, or is later than that of the transaction that has written the row here.
-CREATE OR REPLACE FUNCTION gopush.outbox_waiting_v1(
+CREATE OR REPLACE FUNCTION gopush.outbox_waiting_v2(
     snapshot pg_snapshot, future xid8, first_id bigint, last_id bigint, skipped text[]
-) RETURNS TABLE (id bigint, xid xid8, key text) LANGUAGE sql STABLE AS $$
-    SELECT id, xid, key FROM gopush.outbox
+) RETURNS TABLE (id bigint, xid xid8, key text, priority text) LANGUAGE sql STABLE AS $$
+    SELECT id, xid, key, tags -> 1 ->> 'priority' FROM gopush.outbox
     WHERE id BETWEEN first_id AND last_id
         AND (pg_visible_in_snapshot(xid, snapshot) OR xid >= future OR age(xid::xid) < age(xmin))
         AND key NOT IN (SELECT unnest(skipped))
 $$;
 
--- outbox_overtakers_v1 returns the IDs of up to max_rows rows that may overtake the transactions
--- with more than 100 rows. These are the rows of smaller transactions that follow no row of a large
--- transaction with the same key. It reads all rows of the pass up to three times.
+-- outbox_overtakers_v1 returns the IDs of the rows that may overtake others. Bulk rows are those
+-- with the priority low, and those of transactions with more than 100 rows without a priority. The
+-- result has up to max_rows other rows that follow no bulk row with the same key. It also has up to
+-- max_rows rows that have the priority high, or precede such a row in their key. The function reads
+-- all rows of the pass up to five times.
 CREATE OR REPLACE FUNCTION gopush.outbox_overtakers_v1(
     snapshot pg_snapshot, future xid8, first_id bigint, last_id bigint, skipped text[],
     max_rows integer
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
-    large xid8[] := ARRAY(
-        SELECT xid FROM gopush.outbox_waiting_v1(snapshot, future, first_id, last_id, skipped)
-        GROUP BY xid HAVING count(*) > 100);
+    large xid8[];
+    has_low boolean;
+    has_high boolean;
+    last_high jsonb; -- the ID of each key's last row with the priority high
+    urgent bigint[] := '{}';
     ids bigint[];
     keys text[];
 BEGIN
-    IF large = '{}' THEN
-        RETURN '{}';
+    SELECT array_agg(xid) FILTER (WHERE plain > 100), bool_or(low), bool_or(high)
+    INTO large, has_low, has_high FROM (
+        SELECT xid, count(*) - count(priority) AS plain,
+            bool_or(priority = 'low') AS low, bool_or(priority = 'high') AS high
+        FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped) GROUP BY xid
+    ) transactions;
+    IF has_high THEN
+        SELECT jsonb_object_agg(left(key, 1000), id ORDER BY id) INTO last_high FROM (
+            SELECT id, key FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped)
+            WHERE priority = 'high' ORDER BY id LIMIT max_rows
+        ) first_high;
+        urgent := ARRAY(
+            SELECT id FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped)
+            WHERE id <= (last_high -> left(key, 1000))::bigint ORDER BY id LIMIT max_rows);
+    END IF;
+    IF large IS NULL AND has_low IS NOT TRUE THEN
+        RETURN urgent;
     END IF;
     SELECT array_agg(id), array_agg(key), max(id) INTO ids, keys, last_id FROM (
         SELECT id, left(key, 1000) AS key
-        FROM gopush.outbox_waiting_v1(snapshot, future, first_id, last_id, skipped)
-        WHERE xid NOT IN (SELECT unnest(large)) ORDER BY id LIMIT max_rows
+        FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped)
+        WHERE xid NOT IN (SELECT unnest(large)) AND priority IS DISTINCT FROM 'low'
+        ORDER BY id LIMIT max_rows
     ) small;
-    RETURN ARRAY(
+    RETURN urgent || ARRAY(
         WITH first_large AS MATERIALIZED (
             SELECT left(key, 1000) AS key, min(id) AS id
-            FROM gopush.outbox_waiting_v1(snapshot, future, first_id, last_id, skipped)
+            FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped)
             -- IS TRUE makes the planner use hash tables, instead of joins that may be quadratic.
             WHERE (left(key, 1000) IN (SELECT unnest(keys))) IS TRUE
-                AND (xid IN (SELECT unnest(large))) IS TRUE
+                AND (xid IN (SELECT unnest(large)) OR priority = 'low') IS TRUE
             GROUP BY 1
         )
         SELECT s.id FROM unnest(ids, keys) s (id, key)
@@ -101,7 +122,7 @@ BEGIN
         ids := gopush.outbox_overtakers_v1(snapshot, future, first_id, last_id, skipped, max_rows);
     ELSE
         ids := ARRAY(
-            SELECT o.id FROM gopush.outbox_waiting_v1(snapshot, future, first_id, last_id, skipped) o
+            SELECT o.id FROM gopush.outbox_waiting_v2(snapshot, future, first_id, last_id, skipped) o
             ORDER BY o.id LIMIT max_rows);
     END IF;
 
