@@ -138,7 +138,7 @@ func (b *batch) body() batchBody {
 		push := &b.pushes[i]
 		items[n] = batchItem{
 			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), IdempotencyKey: push.IdempotencyKey,
-			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter), Tags: push.Tags, Phone: push.Phone,
+			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter), Tags: push.Tags, Phone: push.Phone, Priority: push.Priority,
 			Replace: push.Replace, Edit: push.Edit, At: push.At.UTC(), Delay: wholeSeconds(push.Delay), Schedule: push.Schedule,
 		}
 	}
@@ -164,6 +164,7 @@ type batchItem struct {
 	Delay    *int64            `json:"delay,omitempty"`
 	Schedule string            `json:"schedule,omitempty"`
 	Phone    PhoneOptions      `json:"phone,omitzero"`
+	Priority Priority          `json:"priority,omitempty"`
 }
 
 type batchResult struct {

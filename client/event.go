@@ -47,6 +47,8 @@ type UnacknowledgedEvent struct {
 	Preview string            `json:"preview"` // the beginning of a longer payload
 	Version string            `json:"version"` // the ID of the edit, if the message was edited
 	Tags    map[string]string `json:"tags"`
+	// Priority is that of the push. It is also Low for large batches and large rooms.
+	Priority Priority `json:"priority,omitempty"`
 }
 
 // AbandonedEvent reports that StreamConfig.WriterTimeout has closed a stream.

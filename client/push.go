@@ -21,6 +21,16 @@ const LiveOnly time.Duration = -1
 // wake_after.
 const NoWake time.Duration = -1
 
+// Priority orders the work that follows from a push in the server's queues, such as notifications
+// and webhooks. It changes neither the order of a key's messages nor a push service's priority.
+type Priority string
+
+// These are the priorities. Without one, the server treats only large batches as bulk work.
+const (
+	High Priority = "high" // for a message that a user waits for, such as a sign-in code
+	Low  Priority = "low"  // for a campaign, which must not delay other messages
+)
+
 // Push is one message to push.
 type Push struct {
 	Key     string
@@ -57,6 +67,8 @@ type Push struct {
 	Schedule string
 	// Phone has options for the notifications that the message causes on phones.
 	Phone PhoneOptions
+	// Priority is High, Low or empty.
+	Priority Priority
 }
 
 // PhoneOptions has each push service's own options, such as a sound, of up to 2 KiB in total.
@@ -77,6 +89,9 @@ func IdempotencyKey(key string) PushOption { return func(p *Push) { p.Idempotenc
 
 // WakeAfter sets the time within which users must acknowledge a message, see Push.WakeAfter.
 func WakeAfter(d time.Duration) PushOption { return func(p *Push) { p.WakeAfter = d } }
+
+// WithPriority sets the priority of a push, see Priority.
+func WithPriority(priority Priority) PushOption { return func(p *Push) { p.Priority = priority } }
 
 // Once disables retries for a push, see Push.Once.
 func Once() PushOption { return func(p *Push) { p.Once = true } }
@@ -196,7 +211,7 @@ func formatSeconds(d time.Duration) string {
 
 // query returns the options of a push that is sent alone.
 func (push *Push) query() (url.Values, error) {
-	query := optional("expire", formatSeconds(push.Expire), "wake_after", formatSeconds(push.WakeAfter),
+	query := optional("expire", formatSeconds(push.Expire), "wake_after", formatSeconds(push.WakeAfter), "priority", string(push.Priority),
 		"replace", push.Replace, "edit", push.Edit, "delay", formatSeconds(push.Delay), "schedule", push.Schedule)
 	if !push.At.IsZero() {
 		query.Set("at", push.At.UTC().Format(time.RFC3339Nano))

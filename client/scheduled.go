@@ -17,6 +17,7 @@ type ScheduledPush struct {
 	Tags             map[string]string `json:"tags,omitempty"`
 	Replace          string            `json:"replace,omitempty"`
 	Phone            PhoneOptions      `json:"phone,omitzero"`
+	Priority         Priority          `json:"priority,omitempty"`
 }
 
 // Scheduled lists the scheduled pushes of key, in the order of their names.

@@ -15,12 +15,13 @@ import (
 	"gopush/internal/message"
 )
 
-// pushOptionFlags holds the flags of "gopush push" that replace, edit or schedule a message. They
+// pushOptionFlags holds the flags of "gopush push" that give further options of a message. They
 // are pointers, so that an empty value, as from an unset variable, is an error.
 type pushOptionFlags struct {
 	Replace  *string          `xor:"version" placeholder:"NAME" help:"Replace the key's earlier messages that were pushed with this name."`
 	Edit     *string          `xor:"version,action" placeholder:"ID" help:"Correct the message with this ID. It needs the right admin."`
 	Phone    *string          `placeholder:"JSON" help:"Options for notifications on phones: an object with the optional objects apns, fcm and expo."`
+	Priority *string          `enum:"high,low" placeholder:"high|low" help:"Priority in the node's queues: high for a message that a user waits for, or low for a campaign."`
 	At       *string          `xor:"action" placeholder:"TIME" help:"Schedule the push for a time with an offset, such as 2027-01-31T09:00:00+02:00."`
 	Delay    *config.Duration `xor:"action" placeholder:"TIME" help:"Schedule the push for this long from now, such as 90s or 2h."`
 	Schedule *string          `placeholder:"NAME" help:"Name the scheduled push. It replaces the key's scheduled push of that name."`
@@ -45,6 +46,7 @@ func (f *pushOptionFlags) applyTo(push *client.Push) (err error) {
 		return *value
 	}
 	push.Replace, push.Edit, push.Schedule = get("replace", f.Replace), get("edit", f.Edit), get("schedule", f.Schedule)
+	push.Priority = client.Priority(get("priority", f.Priority))
 	switch {
 	case err != nil:
 		return err

@@ -40,6 +40,9 @@ paths:
           in: query
           description: The seconds within which users must acknowledge the message, or be woken
           schema: {type: integer, format: int64, minimum: 0}
+        - name: priority
+          in: query
+          schema: {$ref: "#/components/schemas/Priority"}
         - name: tag
           in: query
           description: Labels that subscribers see, each as NAME:VALUE
@@ -1670,9 +1673,14 @@ components:
         base64: {type: string, format: byte}
         expire: {type: integer, format: int64}
         wake_after: {type: integer, format: int64}
+        priority: {$ref: "#/components/schemas/Priority"}
         tags: {$ref: "#/components/schemas/Tags"}
         replace: {$ref: "#/components/schemas/Name"}
         phone: {$ref: "#/components/schemas/PhoneOptions"}
+    Priority:
+      description: Orders notifications and webhooks in the node's queues. A campaign should be low.
+      type: string
+      enum: [high, low]
     Cancelled:
       type: object
       required: [cancelled]
@@ -1728,6 +1736,7 @@ components:
           type: integer
           format: int64
           minimum: 0
+        priority: {$ref: "#/components/schemas/Priority"}
         idempotency_key: {type: string}
         tags: {$ref: "#/components/schemas/Tags"}
         replace: {$ref: "#/components/schemas/Name"}
@@ -2334,6 +2343,7 @@ components:
         key: {type: string}
         message: {$ref: "#/components/schemas/MessageID"}
         last: {$ref: "#/components/schemas/MessageID"}
+        priority: {$ref: "#/components/schemas/Priority"}
         users:
           description: The users to wake. It is empty if gopush knows no user in the key.
           type: array

@@ -46,6 +46,8 @@ func (m *batchItem) setMember(name, value []byte) bool {
 		return setPlainString(&m.IdemKey, value)
 	case `"replace"`:
 		return setPlainString(&m.Replace, value)
+	case `"priority"`:
+		return setPlainString(&m.Priority, value)
 	case `"expire"`:
 		return json.Unmarshal(value, &m.Expire) == nil
 	case `"wake_after"`:

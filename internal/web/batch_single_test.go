@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-const packagePush = `{"messages":[{"key":"inbox:#42","wake_after":30,"replace":"likes",` +
+const packagePush = `{"messages":[{"key":"inbox:#42","wake_after":30,"priority":"high","replace":"likes",` +
 	`"idempotency_key":"0b9c6e0e-58f1-4a3c-9d5e-3f1f3b0c7a11","payload":{"title":"Ada, Ben and Cleo like your review"}}]}`
 
 func FuzzParseSingle(f *testing.F) {

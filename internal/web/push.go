@@ -47,7 +47,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err != nil {
 		return nil, nil, err
 	}
-	q, err := ParseQuery(r, "expire", "wake_after", "tag*", "replace", "edit", "at", "delay", "schedule", "phone")
+	q, err := ParseQuery(r, "expire", "wake_after", "tag*", "replace", "edit", "at", "delay", "schedule", "phone", "priority")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -135,8 +135,8 @@ func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.P
 	return []message.Push{push}
 }
 
-// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after" and
-// "replace" give. ok is false if the query has anything else.
+// parseOptionsInLoop sets the fields of push that the parameters "expire", "wake_after",
+// "priority" and "replace" give. ok is false if the query has anything else.
 func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 	for len(query) > 0 {
 		var pair []byte
@@ -147,6 +147,8 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 			push.Expire, err = parseExpire(string(value))
 		case string(name) == "wake_after" && push.WakeAfter == 0:
 			push.WakeAfter, err = parseWakeAfter(string(value), BadParameter)
+		case string(name) == "priority" && push.Priority == message.Normal:
+			push.Priority, err = message.ParsePriority(string(value))
 		// net/http refuses a semicolon in a query.
 		case string(name) == "replace" && push.Meta == nil && !bytes.ContainsRune(value, ';'):
 			push.Meta = new(message.Meta)

@@ -24,6 +24,7 @@ type ScheduledPush struct {
 	Base64    *[]byte           `json:"base64,omitempty"`
 	Expire    int64             `json:"expire"`               // in seconds
 	WakeAfter *int64            `json:"wake_after,omitempty"` // absent if the namespace decides
+	Priority  string            `json:"priority,omitempty"`
 	Tags      map[string]string `json:"tags,omitempty"`
 	Replace   string            `json:"replace,omitempty"`
 	Phone     json.RawMessage   `json:"phone,omitempty"`
@@ -34,7 +35,7 @@ func NewScheduledPush(p *message.Push) ScheduledPush {
 	m := NewListedMessage(&message.Message{Payload: p.Payload})
 	v := ScheduledPush{
 		Schedule: p.Schedule.Name, At: p.Schedule.At.UTC(), Expire: int64(p.Expire / time.Second),
-		Type: m.Type, Payload: m.Payload, Text: m.Text, Base64: m.Base64,
+		Type: m.Type, Payload: m.Payload, Text: m.Text, Base64: m.Base64, Priority: p.Priority.Name(),
 	}
 	if p.WakeAfter != 0 {
 		v.WakeAfter = new(int64(max(p.WakeAfter, 0) / time.Second))

@@ -22,6 +22,7 @@ const wakeNamespace = `{"prefix":"chat:","wake_after":"1s"}`
 
 type wakeEvent struct {
 	ID, Type, Key, Message, Last string
+	Priority                     string
 	Users                        []string
 	Msg                          json.RawMessage
 }

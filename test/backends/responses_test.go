@@ -96,14 +96,14 @@ func (c *checker) callMessages(token string) (id string) {
 	id = c.call("push", first)["id"].(string)
 	c.call("push", request{name: room, body: "text", header: []string{"Content-Type", "text/plain"}})
 	for _, name := range []string{"a", "b", "c"} {
-		c.call("push", request{name: room, query: "delay=3600&wake_after=5&tag=a:b&replace=r&phone=%7B%22fcm%22:%7B%7D%7D&schedule=" + name, body: "1"})
+		c.call("push", request{name: room, query: "delay=3600&wake_after=5&priority=low&tag=a:b&replace=r&phone=%7B%22fcm%22:%7B%7D%7D&schedule=" + name, body: "1"})
 	}
 	c.call("listScheduled", request{name: room, query: "limit=1&after=a"})
 	c.call("cancelScheduled", request{name: room, query: "name=a"})
-	c.call("push", request{name: "unread", query: "wake_after=1&tag=a:b", body: `"wake"`})
+	c.call("push", request{name: "unread", query: "wake_after=1&priority=high&tag=a:b", body: `"wake"`})
 	c.call("pushBatch", request{body: `{"messages":[
 		{"key":"room:a/b","payload":null,"idempotency_key":"first"}, {"keys":["room:a/b","b"],"base64":"/w==","tags":{"a":"b"}},
-		{"key":"b","text":"","expire":0,"wake_after":0}, {"key":"room:a/b","payload":null}, {"key":"","payload":1}]}`})
+		{"key":"b","text":"","expire":0,"wake_after":0,"priority":"low"}, {"key":"room:a/b","payload":null}, {"key":"","payload":1}]}`})
 	testkit.ConnectWire(c.t, c.node, fmt.Sprintf(`{"token":%q}`, token)).Ask("publish", `{"channel":%q,"data":1}`, room)
 	if page := fmt.Sprint(c.call("listMessages", request{name: room})); !strings.Contains(page, "sender") {
 		c.t.Errorf("no message has a sender: %s", page)

@@ -68,6 +68,8 @@
 //	    The sender and tags of the next PUSH, as message.Meta encodes them.
 //	WAKE NANOSECONDS
 //	    The wake_after of the next PUSH. With 0, its message gets no deadline.
+//	PRIORITY NUMBER
+//	    The message.Priority of the next PUSH. It needs the feature "0.7".
 //	FOLLOW KEY MID
 //	    Send all messages of KEY. This node has emitted those up to MID.
 //	    Answer: followed or refused.

@@ -16,6 +16,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	}
 	p.Meta = a.nextMeta.take()
 	p.WakeAfter, a.nextWake = a.nextWake, 0
+	p.Priority, a.nextPriority = a.nextPriority, message.Normal
 	if more || a.call != nil {
 		a.call = append(a.call, p)
 		if a.callBytes += p.Size() + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {

@@ -926,10 +926,16 @@ export interface components {
             expire: number;
             /** Format: int64 */
             wake_after?: number;
+            priority?: components["schemas"]["Priority"];
             tags?: components["schemas"]["Tags"];
             replace?: components["schemas"]["Name"];
             phone?: components["schemas"]["PhoneOptions"];
         };
+        /**
+         * @description Orders notifications and webhooks in the node's queues. A campaign should be low.
+         * @enum {string}
+         */
+        Priority: "high" | "low";
         Cancelled: {
             /** @description The number of pushes that will not be stored. It is 0 if it is too late. */
             cancelled: number;
@@ -974,6 +980,7 @@ export interface components {
              * @description The seconds within which users must acknowledge the message, or be woken
              */
             wake_after?: number;
+            priority?: components["schemas"]["Priority"];
             idempotency_key?: string;
             tags?: components["schemas"]["Tags"];
             replace?: components["schemas"]["Name"];
@@ -1426,6 +1433,7 @@ export interface components {
             key: string;
             message: components["schemas"]["MessageID"];
             last: components["schemas"]["MessageID"];
+            priority?: components["schemas"]["Priority"];
             /** @description The users to wake. It is empty if gopush knows no user in the key. */
             users: string[];
             /** @description The user who published the message */
@@ -1912,6 +1920,7 @@ export interface operations {
                 expire?: number;
                 /** @description The seconds within which users must acknowledge the message, or be woken */
                 wake_after?: number;
+                priority?: components["schemas"]["Priority"];
                 /** @description Labels that subscribers see, each as NAME:VALUE */
                 tag?: string[];
                 /** @description A name. The message replaces the key's earlier messages of that name. */

@@ -11,6 +11,11 @@ export interface PushOptions {
   expire?: number | undefined;
   /** The seconds within which users must acknowledge the message, or be woken. */
   wakeAfter?: number | undefined;
+  /**
+   * Orders notifications and webhooks in the node's queues: "high" for a message that a user waits
+   * for, and "low" for a campaign.
+   */
+  priority?: Schemas["Priority"] | undefined;
   /** Labels that subscribers see. */
   tags?: Record<string, string> | undefined;
   /**
@@ -100,7 +105,7 @@ export async function pushAll(
 }
 
 function toItem(message: AnyMessage): Item {
-  const { key, data, expire, wakeAfter, tags, idempotencyKey } = message;
+  const { key, data, expire, wakeAfter, priority, tags, idempotencyKey } = message;
   const { replace, edit, phone, at, delay, schedule } = message;
   // JSON would turn NaN into null, which the node takes for the default.
   if ([expire, wakeAfter, delay].some((seconds) => !Number.isInteger(seconds ?? 0))) {
@@ -112,6 +117,7 @@ function toItem(message: AnyMessage): Item {
     key: required("key", key),
     expire,
     wake_after: wakeAfter,
+    priority,
     tags,
     replace,
     edit,

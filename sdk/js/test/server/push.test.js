@@ -65,6 +65,12 @@ test("the options of a push reach the node", async () => {
   });
 });
 
+test("a priority reaches the node", async () => {
+  const key = uniqueKey();
+  assert.equal((await gopush.push(key, 1, { priority: "high" })).stored, true);
+  await assert.rejects(gopush.push(key, 2, { priority: "urgent" }), /priority must be/);
+});
+
 test("a push whose responses are lost is stored once", async (t) => {
   const key = uniqueKey();
   const plan = ["lose", new Response("<h1>Bad Gateway</h1>", { status: 502 }), "lose"];

@@ -75,6 +75,7 @@ class _UnacknowledgedEvent(TypedDict):
 
 
 class UnacknowledgedEvent(_UnacknowledgedEvent, total=False):
+    priority: Literal["high", "low"]
     sender: str
     msg: Any
     version: str
@@ -374,6 +375,7 @@ class _ScheduledPush(TypedDict):
 
 class ScheduledPush(_ScheduledPush, total=False):
     wake_after: int
+    priority: Literal["high", "low"]
     tags: dict[str, str]
     replace: str
     phone: PhoneOptions

@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict
 
 from .. import _check as check
 from .._check import Duration, Name
@@ -18,6 +18,7 @@ from ..schemas import BatchResult, PhoneOptions
 _MAX_ITEMS = 1000
 _MAX_BYTES = 6 << 20
 
+Priority = Literal["high", "low"]
 _Outcome = BatchResult | GopushError
 
 
@@ -53,6 +54,7 @@ class BatchMessage(_Content, total=False):
 
     expire: Duration | None
     wake_after: Duration | None
+    priority: Priority | None
     tags: Mapping[str, str] | None
     replace: Name | None
     edit: str | None
@@ -70,6 +72,7 @@ def push(
     *,
     expire: Duration | None = None,
     wake_after: Duration | None = None,
+    priority: Priority | None = None,
     tags: Mapping[str, str] | None = None,
     replace: Name | None = None,
     edit: str | None = None,
@@ -82,6 +85,8 @@ def push(
         expire: The time for which the message is stored. With 0, it is not stored, and is never
             sent twice.
         wake_after: The time within which users must acknowledge the message, or be woken.
+        priority: Orders notifications and webhooks in the node's queues: "high" for a message that
+            a user waits for, and "low" for a campaign.
         tags: Labels that subscribers see.
         replace: A name. The message replaces the key's earlier messages with this name.
         edit: The ID of a message that this push corrects.
@@ -94,6 +99,7 @@ def push(
         data=data,
         expire=expire,
         wake_after=wake_after,
+        priority=priority,
         tags=tags,
         replace=replace,
         edit=edit,
@@ -113,6 +119,7 @@ def schedule(
     name: Name | None = None,
     expire: Duration | None = None,
     wake_after: Duration | None = None,
+    priority: Priority | None = None,
     tags: Mapping[str, str] | None = None,
     replace: Name | None = None,
     phone: PhoneOptions | None = None,
@@ -132,6 +139,7 @@ def schedule(
         name=name,
         expire=expire,
         wake_after=wake_after,
+        priority=priority,
         tags=tags,
         replace=replace,
         phone=phone,
@@ -192,9 +200,17 @@ def _check_tags(what: str, value: object) -> object:
     return tags
 
 
+def _check_priority(what: str, value: object) -> object:
+    priority = check.text(what, check.plain(value))
+    if priority not in ("high", "low"):
+        raise ValueError(f'{what} must be "high", "low" or None, not {priority!r}')
+    return priority
+
+
 _OPTION_CHECKS: Mapping[str, Callable[[str, object], object]] = {
     "expire": check.whole_seconds,
     "wake_after": check.whole_seconds,
+    "priority": _check_priority,
     "tags": _check_tags,
     "replace": check.name,
     "edit": check.message_id,
