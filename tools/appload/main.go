@@ -31,6 +31,7 @@ import (
 
 const defaultLoads = `costs:200:10 costs:200:100 costs:100:980 costs:100:1000 singly:50:980 pushes:5000
 	versions:100000 shared:5000:980 restart:5000:10 campaign:5000 audience:5000
+	priority:50000:1 priority:50000:100 priority:50000:1000
 	table:2000:10 table:2000:100 table:300:1000`
 
 const usage = `Usage: appload [FLAGS] [LOAD...]
@@ -44,6 +45,7 @@ Loads:
   restart:PAGES:MESSAGES  the memory of a page, and its time offline during a restart
   campaign:PHONES[:LEAD]  a message for each phone, beside urgent ones; LEAD schedules it that many seconds ahead
   audience:PHONES         one message to a key with that many members, beside urgent ones
+  priority:PHONES:BATCH   a low campaign beside high notifications, on two nodes with a webhook (not with pebble)
   idle:USERS:MESSAGES     a second of an idle node
   table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
 
@@ -123,6 +125,7 @@ func parseLoads(args []string) ([]load, error) {
 	known := map[string]func(*rig, int, int){
 		"costs": runCosts, "singly": runSingly, "pushes": runPushes, "versions": runVersions, "shared": runShared,
 		"restart": runRestart, "campaign": runCampaign, "audience": runAudience, "idle": runIdle, "table": runTable,
+		"priority": runPriority,
 	}
 	if len(args) == 0 {
 		args = strings.Fields(defaultLoads)
