@@ -61,7 +61,7 @@ type App struct {
 	// ReceiptDelay is how long the caller should wait before it passes a ticket to Receipts.
 	ReceiptDelay time.Duration
 
-	client *http.Client
+	clients []*http.Client
 }
 
 // NewApp returns an App. It connects only when it is used.
@@ -69,19 +69,21 @@ func NewApp(cfg Config) (*App, error) {
 	a := &App{Name: cfg.Name, Service: cfg.Service, Badge: cfg.Badge, Fingerprint: cfg.fingerprint(), ReceiptDelay: cmp.Or(cfg.ReceiptDelay, 15*time.Minute)}
 	cfg.URL = strings.TrimRight(cfg.URL, "/")
 	network := outbound.Config{Roots: cfg.Roots, UseProxy: true, MaxIdleConns: 128}
+	newClient := func() *http.Client {
+		client := outbound.NewClient(network)
+		a.clients = append(a.clients, client)
+		return client
+	}
 	switch cfg.Service {
 	case "apns":
 		// Apple treats frequent new connections as an attack.
 		network.SingleConn, network.IdleTimeout = true, 6*time.Hour
-		a.client = outbound.NewClient(network)
-		a.Provider = newAPNs(cfg, a.client)
+		a.Provider = newAPNs(cfg, newClient())
 	case "fcm":
-		a.client = outbound.NewClient(network)
-		a.Provider = newFCM(cfg, a.client)
+		a.Provider = newFCM(cfg, newClient())
 	case "expo":
 		network.MaxConns = 6 // as in Expo's SDK
-		a.client = outbound.NewClient(network)
-		a.Provider = newExpo(cfg, a.client)
+		a.Provider = newExpo(cfg, expoClients{newClient(), newClient(), newClient()})
 	default:
 		return nil, fmt.Errorf("the service %q is unknown", cfg.Service)
 	}
@@ -89,7 +91,11 @@ func NewApp(cfg Config) (*App, error) {
 }
 
 // Close closes the unused connections. Requests in progress continue.
-func (a *App) Close() { a.client.CloseIdleConnections() }
+func (a *App) Close() {
+	for _, client := range a.clients {
+		client.CloseIdleConnections()
+	}
+}
 
 // maxTokenBytes is about ten times the length of today's longest tokens.
 const maxTokenBytes = 2048

@@ -9,14 +9,30 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"gopush/internal/message"
 )
 
 // expo is the provider for Expo's push service, which forwards to APNs and FCM. Each request has
 // one message, because a single token of another project would make Expo refuse a whole batch.
 type expo struct {
-	cfg    Config
-	client *http.Client
-	rate   rate
+	cfg     Config
+	clients expoClients
+	rate    rate
+}
+
+// expoClients has separate connections for each priority. A client has only a few, so an urgent
+// request would otherwise wait for seconds behind the requests of a campaign.
+type expoClients struct{ bulk, normal, high *http.Client }
+
+func (c expoClients) of(priority message.Priority) *http.Client {
+	switch {
+	case priority.IsBulk():
+		return c.bulk
+	case priority == message.High:
+		return c.high
+	}
+	return c.normal
 }
 
 const (
@@ -26,10 +42,10 @@ const (
 	MaxTickets = 300
 )
 
-func newExpo(cfg Config, client *http.Client) *expo {
+func newExpo(cfg Config, clients expoClients) *expo {
 	cfg.URL = cmp.Or(cfg.URL, "https://exp.host")
 	// Expo allows 600 a second. The margin is for requests that are delayed and arrive together.
-	return &expo{cfg: cfg, client: client, rate: rate{interval: time.Second / 500}}
+	return &expo{cfg: cfg, clients: clients, rate: rate{interval: time.Second / 500}}
 }
 
 func (p *expo) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
@@ -61,7 +77,7 @@ func (c *content) expoMessage(token string) object {
 }
 
 func (p *expo) Send(ctx context.Context, n *Notification, r *http.Request) Answer {
-	return Post(ctx, p.client, r, func(response *http.Response, body []byte) Answer {
+	return Post(ctx, p.clients.of(n.Priority), r, func(response *http.Response, body []byte) Answer {
 		var said struct{ Data []expoResult }
 		_ = json.Unmarshal(body, &said) // A body of another form has no ticket.
 		if response.StatusCode != http.StatusOK || len(said.Data) != 1 {
@@ -83,7 +99,7 @@ func (a *App) Receipts(ctx context.Context, tickets []string) (map[string]Answer
 		return nil, err
 	}
 	answers := map[string]Answer{}
-	return answers, Post(ctx, p.client, r, func(response *http.Response, body []byte) Answer {
+	return answers, Post(ctx, p.clients.normal, r, func(response *http.Response, body []byte) Answer {
 		var said struct{ Data map[string]expoResult }
 		_ = json.Unmarshal(body, &said) // A body of another form has no receipts.
 		if response.StatusCode != http.StatusOK || said.Data == nil {

@@ -67,7 +67,7 @@ func TestTokenIsUsedUntilItExpiresIfRenewalsFail(t *testing.T) {
 func TestExpoGetsAtMost600RequestsASecond(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, began := newExpo(Config{}, nil), time.Now()
+		p, began := newExpo(Config{}, expoClients{}), time.Now()
 		for range 601 {
 			go p.NewRequest(t.Context(), &Notification{})
 		}

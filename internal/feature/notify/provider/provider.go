@@ -41,6 +41,8 @@ type Notification struct {
 
 	TTL     time.Duration // how long the service keeps the notification; at least one second
 	Urgency string        // the setting webpush.urgency
+	// Priority only selects the connections for the request. The service does not learn it.
+	Priority message.Priority
 }
 
 // Outcome classifies the result of a request. It is also the value of a label in the metrics.

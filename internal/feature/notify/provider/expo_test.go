@@ -1,0 +1,48 @@
+package provider
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	"gopush/internal/message"
+)
+
+func TestUrgentRequestsDoNotWaitForExposBusyConnections(t *testing.T) {
+	t.Parallel()
+	const connections = 6
+	arrived := make(chan struct{}, 3*connections)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		arrived <- struct{}{}
+		<-r.Context().Done()
+	}))
+	defer server.Close()
+	app, err := NewApp(Config{Service: "expo", URL: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, priority := range []message.Priority{message.Low, message.Normal, message.High} {
+		for range connections {
+			n := &Notification{Token: "ExponentPushToken[a]", Priority: priority}
+			r, err := app.NewRequest(ctx, n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sending.Go(func() { app.Send(ctx, n, r) })
+			select {
+			case <-arrived:
+			case <-ctx.Done():
+				t.Fatalf("a request with the priority %d waits for less urgent ones", priority)
+			}
+		}
+	}
+}
