@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strconv"
@@ -23,34 +24,39 @@ const (
 // maxScanCalls is the maximum number of SCAN calls that Keys makes before it returns an empty page.
 const maxScanCalls = 64
 
-// scanCursor is the cursor of Keys: a server and its SCAN cursor. If servers leave or join during a
-// listing, keys may be missed or repeated.
+// scanCursor is the cursor of Keys: a server and its SCAN cursor.
 type scanCursor struct {
 	server string
 	cursor uint64
 }
 
-func (p scanCursor) String() string {
+// format returns p as text. The argument "masters" is a checksum of the current masters' IDs.
+func (p scanCursor) format(masters uint32) string {
 	if p == (scanCursor{}) {
 		return ""
 	}
-	return p.server + " " + strconv.FormatUint(p.cursor, 10)
+	return fmt.Sprintf("%s %d %d", p.server, p.cursor, masters)
 }
 
-func parseScanCursor(s string) (p scanCursor, err error) {
+// parseScanCursor is the inverse of format. It returns the first cursor if the masters have changed,
+// because each Redis process scans its keys in a different order.
+func parseScanCursor(s string, masters uint32) (p scanCursor, err error) {
 	if s == "" {
 		return p, nil
 	}
-	server, cursor, _ := strings.Cut(s, " ")
-	p.server = server
-	if p.cursor, err = strconv.ParseUint(cursor, 10, 64); err != nil {
+	var before uint32
+	if _, err := fmt.Sscanf(s, "%s %d %d", &p.server, &p.cursor, &before); err != nil {
 		return scanCursor{}, fmt.Errorf("cursor %q: %w", s, err)
+	}
+	if before != masters {
+		return scanCursor{}, nil
 	}
 	return p, nil
 }
 
 // Keys implements store.Store by running SCAN on one server after the other. As with SCAN, a key
-// that exists during the whole listing is returned at least once, unless the servers change.
+// that exists during the whole listing is returned at least once, unless its slot moves. The listing
+// begins again once the store has noticed a restart or a failover.
 //
 // A page is the whole result of one SCAN, so it may be empty before the end, or have somewhat more
 // keys than the limit. Returning only a part and repeating the SCAN for the rest would miss keys,
@@ -59,7 +65,8 @@ func (s *messageStore) Keys(ctx context.Context, prefix, cursor string, limit in
 	if err := s.redis.checkReady(ctx); err != nil {
 		return nil, "", err
 	}
-	p, err := parseScanCursor(cursor)
+	masters := crc32.ChecksumIEEE([]byte(s.redis.term.Load().servers.String()))
+	p, err := parseScanCursor(cursor, masters)
 	if err != nil {
 		return nil, "", err
 	}
@@ -77,7 +84,7 @@ func (s *messageStore) Keys(ctx context.Context, prefix, cursor string, limit in
 		}
 		count = min(2*count, maxScanCount)
 	}
-	return keys, p.String(), nil
+	return keys, p.format(masters), nil
 }
 
 // CountKeys implements store.Store by listing all keys. A key that SCAN returns twice is counted
