@@ -136,3 +136,20 @@ func TestBadgeAndReportReadTheInboxesOfAllOrganisations(t *testing.T) {
 		}
 	}
 }
+
+// The erasure reaches one node, and must make all nodes enter their keys again.
+func TestKeysFromTheOutboxAreErasedInACluster(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	start := func(name string) phoneNode {
+		flags := append(testkit.PostgresFlags(db), "--namespace", personalNamespaces, "--postgres.outbox", "--cluster.registry", "store", "--node", name)
+		return phoneNode{Node: testkit.StartNode(t, deviceFlags(testkit.PatientFlags(flags...)...)...)}
+	}
+	a, b := start("a"), start("b")
+	a.awaitIndex()
+	for _, n := range []phoneNode{a, b} {
+		db.Exec(fmt.Sprintf(`SELECT %q.push('inbox:' || i || '#ada', '1') FROM generate_series(1, 20) i`, db.Schema))
+		testkit.Eventually(t, "the rows are pushed", func() bool { return len(n.existingKeys("*#ada")) == 20 })
+		n.eraseAndExpectKeys()
+	}
+}

@@ -26,6 +26,7 @@ type world struct {
 	t            *testing.T
 	access       atomic.Pointer[auth.Access]
 	loss, lastID atomic.Int64
+	refusesItems bool
 	nodes        []*node
 
 	mu     sync.Mutex
@@ -73,6 +74,9 @@ func (w *world) Created() int64 { return w.loss.Load() }
 
 func (w *world) PutItems(ctx context.Context, items []store.Item) error {
 	w.call("PutItems")
+	if w.refusesItems {
+		return store.ErrUnknown
+	}
 	return w.Store.PutItems(ctx, items)
 }
 

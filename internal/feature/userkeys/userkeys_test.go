@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/feature/userkeys"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
@@ -49,12 +50,27 @@ func TestOnlyTheFirstPushWritesAnEntry(t *testing.T) {
 	})
 }
 
-func TestRefusedPushIsEnteredAgain(t *testing.T) {
+func TestNoDataIsStoredWithoutItsEntry(t *testing.T) {
 	simulate(t, func(w *world) {
-		n := w.start()
-		_, _, end := n.BeginAppend([]store.Entry{{Message: message.Message{Key: "news"}}, {Message: message.Message{Key: key}}})
-		end([]error{nil, store.ErrUnavailable})
-		n.push(key)
+		n, ctx := w.start(), w.t.Context()
+		hub, err := channel.Open(ctx, channel.Config{Store: w, Instant: true})
+		w.check(err)
+		hub.SetKeyIndex(n)
+		pushes := []message.Push{{Key: "news", Expire: time.Hour}, {Key: key, Expire: time.Hour}}
+
+		w.refusesItems = true
+		if got := hub.Publish(ctx, pushes); got[0].Err != nil || !errors.Is(got[1].Err, store.ErrUnavailable) {
+			w.t.Errorf("the receipts are %+v, want only the personal key to fail", got)
+		}
+		if err := n.Groups().CreateGroup(ctx, key, "group", 0, true); !errors.Is(err, store.ErrUnavailable) {
+			w.t.Errorf("CreateGroup() = %v, want ErrUnavailable", err)
+		}
+		if info, err := w.Info(ctx, key); info.Exists || err != nil {
+			w.t.Errorf("Info() = %+v, %v, want no key", info, err)
+		}
+
+		w.refusesItems = false
+		w.check(hub.Publish(ctx, pushes)[1].Err)
 		n.expect("ada", key)
 	})
 }
