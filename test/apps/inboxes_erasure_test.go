@@ -10,7 +10,7 @@ import (
 
 func TestErasureDeletesUndeclaredCategories(t *testing.T) {
 	t.Parallel()
-	n := startInboxNode(t)
+	n := startReleasedInboxNode(t)
 	want := map[string]int{"inbox:orders#ada": 0, "inbox:orders#ben": 1, "inbox:orders#ada,ben": 1, "news:all#ada": 1}
 	for key := range want {
 		n.admin("POST", "/v1/push/"+url.PathEscape(key), "1", "")

@@ -46,8 +46,7 @@ func TestRecipeForPreferences(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "curl")
 	const page = "docs/recipes/preferences.md"
-	s := testkit.StartPhoneServices(t)
-	n := phoneNode{testkit.StartNode(t, append(initFlags(t, "", testkit.DocsBlock(t, page, "toml gopush.toml")), s.Flags()...)...), s}
+	n := startInboxNode(t)
 	phone := n.newPhone("ios", "ada")
 	n.runRecipe(page, "sh mute", "sh push")
 	n.expect(phone, "Your order has shipped.")
@@ -78,7 +77,7 @@ func TestRecipeForADigest(t *testing.T) {
 	n.Push("inbox:likes%23ada", `{"text":"muted"}`, "")
 	n.Push("inbox:%23ada", `{"text":"read"}`, "?wake_after=0")
 	n.enrol("ada", "inbox:#ada")
-	n.admin("POST", "/v1/push", `{"messages":[{"key":"inbox:#ada","payload":{"text":"order"}},{"key":"inbox:comments#ada","payload":{"text":"comment"}}]}`, "")
+	n.admin("POST", "/v1/push", `{"messages":[{"key":"inbox:#ada","payload":{"text":"order"}},{"key":"inbox:acme:comments#ada","payload":{"text":"comment"}}]}`, "")
 	backend.AwaitSubstring("Mail to ada: order | comment (evt_")
 
 	// Both messages are still unread, but later e-mails do not repeat them. The tutorial's like has
