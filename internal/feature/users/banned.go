@@ -34,8 +34,8 @@ func (s *Service) Accept(user string, issuedAt int64) bool {
 }
 
 // Banned returns those of the given users whose tokens were revoked, and who have not returned
-// since. Call AwaitRevocations first if the result must reflect all revocations. Banned reads the
-// store only for users with a revocation.
+// since. Call AwaitNewRevocations first if the result must reflect all revocations. Banned reads
+// the store only for users with a revocation.
 func (s *Service) Banned(ctx context.Context, users []string) (banned []string, err error) {
 	var revoked []revocation
 	now := s.cfg.Now().Unix()

@@ -2,20 +2,15 @@ package users
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"gopush/internal/base/promise"
-	"gopush/internal/base/sleep"
-	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/store"
 	"gopush/internal/store/itemlog"
-	"gopush/internal/store/timed"
 )
 
 const (
@@ -24,35 +19,36 @@ const (
 	// revocations can be listed without the older ones.
 	revokedSet = "users:revoked"
 
-	// maxRevocations limits the users with a revocation, because every node keeps them all in memory.
-	// At the limit, revocations for further users are refused.
+	// maxRevocations limits the users whose tokens are refused, and so the rate at which the memory
+	// of every node grows. A revocation that only silences wake-ups does not count.
 	maxRevocations = 1_000_000
-
-	// syncOverlap is how far a read reaches back before the previous read.
-	syncOverlap = time.Minute
-	// fullSyncInterval is how often all revocations are read, in case syncOverlap was not enough.
-	fullSyncInterval = 10 * time.Minute
 
 	itemsPerCall = 1000 // the most items that one call of the store lists or writes
 )
 
 // ErrTooManyRevocations means that no further user can be revoked until some revocations expire.
-var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, which is the limit; lowering revocations_keep and positions_keep makes future revocations expire sooner", maxRevocations)
+var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, which is the limit; lowering revocations_keep makes future revocations expire sooner", maxRevocations)
 
 // revocations is this node's copy of the revocations in the store.
 type revocations struct {
 	cfg      *Config
 	failures failures
 	follower *itemlog.Follower
+	reads    readState
+	limit    int // maxRevocations, except in tests
 
 	mu     sync.RWMutex
-	byUser map[string]terms // the latest revocation of each user
-	found  []revocation     // those that sync has added since the last call of takeFound
+	byUser *table       // the latest revocation of each user
+	found  []revocation // those that sync has added since the last call of takeFound
+	// refusing is the number of users whose tokens are refused beyond the Unix second countedAt.
+	refusing  int
+	countedAt int64
 }
 
 func newRevocations(cfg *Config) *revocations {
 	return &revocations{
-		cfg: cfg, byUser: map[string]terms{}, follower: itemlog.Follow(syncOverlap, cfg.Now),
+		cfg: cfg, limit: maxRevocations, byUser: newTable(), countedAt: cfg.Now().Unix(),
+		follower: itemlog.Follow(syncOverlap, cfg.Now),
 		failures: failures{log: cfg.Log, failed: "revocations of users cannot be read from the store", recovered: "revocations of users are read again"},
 	}
 }
@@ -60,14 +56,14 @@ func newRevocations(cfg *Config) *revocations {
 func (rs *revocations) get(user string) (terms, bool) {
 	rs.mu.RLock()
 	defer rs.mu.RUnlock()
-	period, ok := rs.byUser[user]
-	return period, ok
+	return rs.byUser.get(user)
 }
 
+// count returns the number of revocations that count towards the limit.
 func (rs *revocations) count() int {
 	rs.mu.RLock()
 	defer rs.mu.RUnlock()
-	return len(rs.byUser)
+	return rs.refusing
 }
 
 // covers reports whether a token that was issued to user at the given Unix second is revoked.
@@ -87,12 +83,13 @@ func (rs *revocations) isErased(user string) bool {
 func (rs *revocations) add(r revocation) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	known := rs.byUser[r.User]
+	known, _ := rs.byUser.get(r.User)
 	if !r.isAfter(&known) {
 		return false
 	}
 	r.inherit(&known)
-	rs.byUser[r.User] = r.terms
+	rs.byUser.set(r.User, r.terms)
+	rs.refusing += rs.weigh(&r.terms) - rs.weigh(&known)
 	if rs.cfg.Removals != nil {
 		rs.cfg.Removals.Add(grant.Removal{User: r.User})
 	}
@@ -104,9 +101,9 @@ func (rs *revocations) add(r revocation) bool {
 func (rs *revocations) markReturned(user string, version int64) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if t, ok := rs.byUser[user]; ok && t.version() == version {
+	if t, ok := rs.byUser.get(user); ok && t.version() == version {
 		t.hasReturned = true
-		rs.byUser[user] = t
+		rs.byUser.set(user, t)
 	}
 }
 
@@ -114,10 +111,10 @@ func (rs *revocations) markReturned(user string, version int64) {
 // second, and stores it. It does not add the revocation to rs.byUser.
 func (rs *revocations) create(ctx context.Context, r revocation) (revocation, error) {
 	previous, hasPrevious := rs.get(r.User)
-	if !hasPrevious && rs.count() >= maxRevocations {
+	now := rs.cfg.Now()
+	if previous.Expires <= now.Unix() && rs.count() >= rs.limit {
 		return revocation{}, ErrTooManyRevocations
 	}
-	now := rs.cfg.Now()
 	r.Cutoff, r.Made = max(now.Unix()+1, previous.Cutoff), max(now.UnixMilli(), previous.version()+1)
 	r.inherit(&previous)
 	r.Expires = slices.Max(append([]int64{r.Cutoff}, r.Ahead...)) + int64(rs.cfg.RevocationsKeep()/time.Second)
@@ -133,69 +130,22 @@ func (rs *revocations) create(ctx context.Context, r revocation) (revocation, er
 	return r, nil
 }
 
-// maxAge is the age at which this node's copy counts as outdated, for example after a freeze.
-const maxAge = 3 * syncInterval
-
-// syncIfOutdated is like sync, but does nothing if the copy is recent.
-func (rs *revocations) syncIfOutdated(ctx context.Context) error {
-	if !rs.cfg.IsShared {
-		return nil
-	}
-	return rs.follower.CatchUp(ctx, maxAge, rs.cfg.StoreTimeout, rs.readNewest)
-}
-
-// load brings the copy up to date. It keeps trying while a shared store does not answer.
-func (rs *revocations) load(ctx context.Context) error {
-	for {
-		err := rs.sync(ctx)
-		isTemporary := errors.Is(err, message.ErrUnavailable) || errors.Is(err, message.ErrUnknown) || errors.Is(err, context.DeadlineExceeded)
-		if err == nil || !rs.cfg.IsShared || !isTemporary {
-			return err
-		}
-		if sleep.For(ctx, syncInterval) != nil {
-			return ctx.Err()
-		}
-	}
-}
-
-// sync makes one attempt to bring the copy up to date, and logs if it fails.
-func (rs *revocations) sync(ctx context.Context) error { return rs.follower.Sync(ctx, rs.readNewest) }
-
-// readNewest is the itemlog.Reader of the revocations.
-func (rs *revocations) readNewest(ctx context.Context, from, _ time.Time) error {
-	err := rs.readFrom(ctx, secondName(from.Unix()))
-	rs.failures.report(ctx, err)
-	return err
-}
-
-// syncAll reads all revocations, and forgets those that have ended. It does not delay sync.
-func (rs *revocations) syncAll(ctx context.Context) error {
-	rs.forgetExpired(rs.cfg.Now().Unix())
-	return rs.readFrom(ctx, "")
-}
-
-// takeFound returns the revocations that sync has added since the previous call.
-func (rs *revocations) takeFound() (found []revocation) {
+// forgetExpired removes the revocations that have ended, and returns the number of the others.
+func (rs *revocations) forgetExpired(now int64) int {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	found, rs.found = rs.found, nil
-	return found
-}
-
-// readFrom adds the revocations whose items have at least the given name.
-func (rs *revocations) readFrom(ctx context.Context, from string) error {
-	return itemlog.Scan(ctx, timed.Items(rs.cfg.Store, rs.cfg.StoreTimeout), revokedSet, from, itemsPerCall, func(it *store.Item) error {
-		if r, ok := revocationOf(it); ok && rs.add(r) {
-			rs.mu.Lock()
-			defer rs.mu.Unlock()
-			rs.found = append(rs.found, r)
-		}
-		return nil
+	rs.refusing, rs.countedAt = 0, now
+	rs.byUser.deleteFunc(func(t terms) bool {
+		rs.refusing += rs.weigh(&t)
+		return t.end() <= now
 	})
+	return rs.byUser.length
 }
 
-func (rs *revocations) forgetExpired(now int64) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	maps.DeleteFunc(rs.byUser, func(_ string, period terms) bool { return period.end() <= now })
+// weigh returns 1 if t counts towards the limit, and otherwise 0. The caller holds rs.mu.
+func (rs *revocations) weigh(t *terms) int {
+	if t.Expires > rs.countedAt {
+		return 1
+	}
+	return 0
 }

@@ -25,6 +25,12 @@ func (s *Service) Revoked(user string, issuedAt int64) bool {
 	return s.revocations.covers(user, issuedAt)
 }
 
+// CountRevoked returns the number of users whose tokens are refused, and the number at which Revoke
+// fails with ErrTooManyRevocations.
+func (s *Service) CountRevoked() (count, limit int) {
+	return s.revocations.count(), s.revocations.limit
+}
+
 // OnRevoke adds a function that deletes further data of a user whose tokens have been revoked. Only
 // the node on which Revoke was called calls f, after the connections have been closed. If f fails,
 // Revoke returns the error, and the backend is expected to repeat the revocation. Call OnRevoke
@@ -60,6 +66,10 @@ func (s *Service) revoke(ctx context.Context, r revocation) (_ Closed, err error
 	}
 	done := s.doneAt(&r.terms)
 	counts, missing, err := s.revokeCommand.Apply(ctx, r)
+	if s.cfg.IsShared && (err != nil || len(missing) > 0) {
+		err = errors.Join(err, s.revocations.remindNodes(ctx))
+		done = s.doneAt(&r.terms)
+	}
 	for _, f := range s.onRevoke {
 		err = errors.Join(err, f(ctx, r.User))
 	}
@@ -127,6 +137,12 @@ func (s *Service) closeRevoked(ctx context.Context, r revocation, closesAll bool
 // before the call. It keeps trying while the store does not answer, until ctx ends. The connections
 // that use such tokens are closed within a second.
 func (s *Service) AwaitRevocations(ctx context.Context) error {
+	s.revocations.reads.needsLong.Store(true)
+	return s.AwaitNewRevocations(ctx)
+}
+
+// AwaitNewRevocations is a cheaper form of AwaitRevocations for a node that is already serving.
+func (s *Service) AwaitNewRevocations(ctx context.Context) error {
 	if !s.cfg.IsShared {
 		return nil
 	}

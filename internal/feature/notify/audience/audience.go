@@ -29,7 +29,7 @@ import (
 
 // Users is the part of users.Service that the package uses.
 type Users interface {
-	AwaitRevocations(ctx context.Context) error
+	AwaitNewRevocations(ctx context.Context) error
 	Banned(ctx context.Context, users []string) ([]string, error)
 }
 
@@ -56,7 +56,7 @@ func New(cfg Config) *Audience { return &Audience{cfg} }
 func (a *Audience) Sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
-	if err := a.cfg.Users.AwaitRevocations(ctx); err != nil {
+	if err := a.cfg.Users.AwaitNewRevocations(ctx); err != nil {
 		return fmt.Errorf("read the revocations of users: %w", err)
 	}
 	if err := a.cfg.Positions.Sync(ctx); err != nil {

@@ -112,7 +112,7 @@ func (f *fixture) must(err error) {
 	}
 }
 
-func (*fixture) AwaitRevocations(context.Context) error             { return nil }
+func (*fixture) AwaitNewRevocations(context.Context) error          { return nil }
 func (*fixture) Banned(context.Context, []string) ([]string, error) { return nil, nil }
 func (*fixture) SignIn(context.Context, string, int64) error        { return nil }
 

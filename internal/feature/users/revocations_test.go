@@ -1,0 +1,178 @@
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime"
+	"testing"
+	"time"
+
+	"gopush/internal/store"
+)
+
+const day = 24 * time.Hour
+
+// storeRevocation stores the revocation of another node, which was made some time ago.
+func (f *fixture) storeRevocation(t *testing.T, user string, age time.Duration) {
+	t.Helper()
+	if err := f.PutItems(t.Context(), []store.Item{revocation{user, termsAt(f.now.Add(-age))}.item()}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func termsAt(made time.Time) terms {
+	return terms{Made: made.UnixMilli(), Cutoff: made.Unix() + 1, Expires: made.Add(day).Unix(), Until: made.Add(360 * day).Unix()}
+}
+
+func (f *fixture) open(t *testing.T) *Service {
+	t.Helper()
+	s, err := Open(t.Context(), f.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// poll reads the newest revocations for the given time, as a running node does.
+func (f *fixture) poll(t *testing.T, rs *revocations, d time.Duration) {
+	t.Helper()
+	for range d / syncInterval {
+		f.now = f.now.Add(syncInterval)
+		if err := rs.sync(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestOldSignOutsSilenceUsersButDoNotCountTowardsTheLimit(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, user := range []string{"a", "b", "c"} {
+		f.storeRevocation(t, user, 100*day)
+	}
+	s := f.open(t)
+	rs := s.revocations
+	rs.limit = 2
+	for _, user := range []string{"new", "a", "a"} {
+		mustRevoke(t, rs, user)
+	}
+	if _, err := rs.create(t.Context(), revocation{User: "b"}); !errors.Is(err, ErrTooManyRevocations) {
+		t.Errorf("a revocation beyond the limit returned %v", err)
+	}
+	if !s.Accept("b", 0) {
+		t.Error("an old sign-out refuses a token")
+	}
+	if banned, err := s.Banned(t.Context(), []string{"a", "b", "c", "d"}); fmt.Sprint(banned) != "[a c]" || err != nil {
+		t.Errorf("Banned = %q, %v; want a and c", banned, err)
+	}
+	f.now = f.now.Add(2 * day)
+	if err := rs.syncAll(t.Context()); err != nil || rs.count() != 0 {
+		t.Errorf("%d revocations still count, error %v", rs.count(), err)
+	}
+}
+
+// listCounter counts the items that a store has listed.
+type listCounter struct {
+	store.Items
+	listed int
+}
+
+func (c *listCounter) ListItems(ctx context.Context, set, from, to string, limit int) ([]store.Item, error) {
+	items, err := c.Items.ListItems(ctx, set, from, to, limit)
+	c.listed += len(items)
+	return items, err
+}
+
+func TestRevocationIsReadOnlyAFewTimes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	counter := &listCounter{Items: f.Items}
+	f.Items = counter
+	rs := f.open(t).revocations
+	f.storeRevocation(t, "a", 0)
+	for range 12 {
+		f.poll(t, rs, fullSyncInterval)
+		if err := rs.syncAll(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if counter.listed > 16 || !rs.covers("a", 0) {
+		t.Errorf("in two hours, the revocation was read %d times; want 1 to 16", counter.listed)
+	}
+}
+
+func TestLateRevocationsAreFound(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	s := f.open(t)
+	rs := s.revocations
+	for _, step := range []struct {
+		name string
+		age  time.Duration
+		find func() error
+	}{
+		{"on an idle node", 30 * time.Second, func() error { return nil }},
+		{"after a reminder", 30 * time.Second, func() error { return newRevocations(&f.cfg).remindNodes(t.Context()) }},
+		{"with a new lease", 30 * time.Second, func() error { return s.AwaitRevocations(t.Context()) }},
+		{"after the pause", 59 * time.Second, func() error { f.poll(t, rs, longReadPause); return nil }},
+		{"after a restore", day / 2, func() error { return rs.syncAll(t.Context()) }},
+	} {
+		f.storeRevocation(t, step.name, step.age)
+		err := step.find()
+		if f.poll(t, rs, syncInterval); err != nil || !rs.covers(step.name, 0) {
+			t.Errorf("the revocation was not found %s, error %v", step.name, err)
+		}
+	}
+}
+
+func TestTableKeepsAllTermsExactly(t *testing.T) {
+	t.Parallel()
+	changes := []func(*terms){
+		func(*terms) {},
+		func(t *terms) { t.IsErasure, t.hasReturned = true, true },
+		func(t *terms) { t.Ahead = []int64{t.Cutoff + 5} },
+		func(t *terms) { t.EarlierErasure = 7 },
+		func(t *terms) { t.Made, t.Until = 0, 0 },
+		func(t *terms) { t.Cutoff += 40_000 },
+		func(t *terms) { t.Until = store.NeverMilli / 1000 },
+	}
+	tb, want := newTable(), map[string]terms{}
+	for i := range 30_000 {
+		user, value := fmt.Sprint(i%20_000), termsAt(time.Unix(1_800_000_000+int64(i), 5e6))
+		changes[i%len(changes)](&value)
+		tb.set(user, value)
+		want[user] = value
+	}
+	if tb.length != len(want) {
+		t.Errorf("the table has %d users, want %d", tb.length, len(want))
+	}
+	hasEnded := func(t terms) bool { return t.Expires%3 == 0 }
+	tb.deleteFunc(hasEnded)
+	for user, value := range want {
+		if got, ok := tb.get(user); ok == hasEnded(value) || ok && !reflect.DeepEqual(got, value) {
+			t.Fatalf("get(%q) = %+v, %t; the terms were %+v", user, got, ok, value)
+		}
+	}
+}
+
+// This test measures the heap, so it does not run in parallel with others.
+func TestSignOutsTakeLittleMemory(t *testing.T) {
+	const count = 50_000
+	f := newFixture(t)
+	rs := newRevocations(&f.cfg)
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heap()
+	for i := range count {
+		rs.add(revocation{fmt.Sprintf("%036d", i), termsAt(f.now)})
+	}
+	if each := (heap() - before) / int64(rs.count()); each > 48 {
+		t.Errorf("a sign-out takes %d bytes, want at most 48", each)
+	}
+}
