@@ -103,14 +103,15 @@ func TestMarksLastWhileTheyAreUsed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.push("k", 10*testKeep, "")
-			f.expectChange("k", Change{Mark: "archived", IDs: []ID{1}, Mute: new(forEver)}, nil)
+			f.expectChange("k", Change{Mute: new(forEver)}, nil)
+			f.expectChange("k", Change{Mark: "archived", IDs: []ID{1}}, nil)
 			for range 4 {
 				f.advance(testKeep / 2)
 				use(f)
 			}
 			page, isKept := f.expectInbox(Query{View: "all"}, 1), name != "never"
-			if page.Messages[0].IsArchived != isKept || page.MutedUntil.IsZero() == isKept {
-				t.Errorf("the inbox is %+v; the marks should be kept: %v", page, isKept)
+			if !page.Messages[0].IsArchived || page.MutedUntil.IsZero() == isKept {
+				t.Errorf("the inbox is %+v; want an archived message, and a mute: %v", page, isKept)
 			}
 		})
 	}
@@ -153,6 +154,15 @@ func TestRenewalDoesNotUndoMarkingAllAsRead(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", 10*testKeep, "")
 	f.expectChange("k", Change{Mark: "unread", IDs: []ID{1}}, nil)
+	// Only a mark that 0.6.0 has written expires before its message, and needs a renewal.
+	marks, err := f.ListItems(t.Context(), "inbox:k", "", "", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	marks[0].Expires = f.now().Add(testKeep)
+	if err := f.PutItems(t.Context(), marks); err != nil {
+		t.Fatal(err)
+	}
 	f.advance(testKeep / 2)
 	ann := device("ann", "")
 	f.beforeWrite.Store(new(func() { f.expectAck(ann, 1, 1, 0) }))

@@ -1,6 +1,7 @@
 package positions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,6 +63,13 @@ func (s *Service) Acknowledge(ctx context.Context, a Ack) (AckResult, error) {
 		return AckResult{}, err
 	}
 	current := old.merge(position{id: id, time: s.cfg.Now().UnixMilli()})
+	if a.Holder.IsReadMarker() && id > old.id && s.cfg.LatestExpiry != nil {
+		latest, err := s.cfg.LatestExpiry(ctx, key, old.id, id)
+		if err = cmp.Or(err, s.CatchUp(ctx), a.Grant.Check(grant.Subscribe)); err != nil {
+			return AckResult{}, err
+		}
+		current.until = max(current.until, latest+1)
+	}
 	if err := s.save(ctx, at, current, owned); err != nil {
 		return AckResult{}, fmt.Errorf("save a position: %w", err)
 	}

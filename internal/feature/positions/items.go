@@ -43,10 +43,15 @@ func (s slot) owner() message.Holder {
 type position struct {
 	id   int64
 	time int64 // when the ID was acknowledged, in Unix milliseconds
+	// until is the Unix millisecond before which a read marker must not expire, because messages
+	// that it covers are stored until then. The store has it as the item's expiry.
+	until int64
 }
 
-// merge returns the higher of two positions, or p if they are equal.
+// merge returns the higher of two positions, or p if they are equal, with the longer lifetime.
 func (p position) merge(other position) position {
+	p.until = max(p.until, other.until)
+	other.until = p.until
 	if other.id > p.id {
 		return other
 	}
@@ -99,7 +104,8 @@ func parseName(name string) (h message.Holder, ok bool) {
 
 func newItem(at slot, p position, expires time.Time) store.Item {
 	return store.Item{
-		Set: keySet(at.key), Name: itemName(at.holder), Version: p.id, Value: binary.AppendVarint(nil, p.time), Expires: expires,
+		Set: keySet(at.key), Name: itemName(at.holder), Version: p.id, Value: binary.AppendVarint(nil, p.time),
+		Expires: time.UnixMilli(max(expires.UnixMilli(), p.until)),
 	}
 }
 

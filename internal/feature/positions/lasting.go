@@ -14,7 +14,11 @@ import (
 	"gopush/internal/store"
 )
 
-// In an inbox, two facts outlast Limits.Keep:
+// What a user has read stays read. So a mark lasts as long as its message, and a read marker at
+// least as long as the messages that it covers. If that is longer than the user's list of keys
+// lasts, the key is also listed in the user's mutedSet, where the erasure of the user finds it.
+//
+// In an inbox, two more facts outlast Limits.Keep:
 //
 //   - An enrolment, which is a user's read marker in a shared inbox, also lasts as long as the
 //     registration of a phone, and each registration renews it. It must expire eventually, because
@@ -31,12 +35,42 @@ func mutedSet(user string) string {
 
 func (c *Config) isInbox(key string) bool { return c.Access().Namespaces.For(key).IsInbox }
 
-// keepOf returns how long a position is kept after its last use.
+// keepOf returns how long a position is kept at least after its last use.
 func (c *Config) keepOf(at slot) time.Duration {
-	if at.holder.User != "" && at.holder.IsReadMarker() && c.Access().IsSharedInbox(at.key) {
-		return c.Limits().Keep + devices.PhoneKeep
+	switch {
+	case !at.holder.IsReadMarker():
+		return c.Limits().Keep
+	case at.holder.User != "" && c.Access().IsSharedInbox(at.key):
+		return max(c.Limits().Keep+devices.PhoneKeep, c.keepOfMarks(at.key))
+	}
+	return c.keepOfMarks(at.key)
+}
+
+// keepOfMarks returns how long the marks that concern a whole key are kept at least after their
+// last use. In an inbox, that covers the usual lifetime of a message.
+func (c *Config) keepOfMarks(key string) time.Duration {
+	if policy := c.Access().Namespaces.For(key); policy.IsInbox {
+		return max(c.Limits().Keep, policy.Expire)
 	}
 	return c.Limits().Keep
+}
+
+// lastingKeyItem returns the item that lists a key in mutedSet until the given Unix millisecond.
+// That time is also the version, so no write shortens the item's life. The version for a mute is in
+// microseconds, and thus higher. Only that item has no expiry, so that KeptUntil ignores only it.
+func lastingKeyItem(at slot, until int64) store.Item {
+	until = min(until, store.NeverMilli-1)
+	return store.Item{Set: mutedSet(at.holder.User), Name: at.key, Version: until, Expires: time.UnixMilli(until)}
+}
+
+// neededUntil returns the Unix millisecond at which all marked messages have expired.
+func (ms Marks) neededUntil() (until int64) {
+	for name, m := range ms {
+		if name.id != 0 {
+			until = max(until, m.until)
+		}
+	}
+	return until
 }
 
 // evictionRank returns 1 for an inbox, and 0 for any other key. When a user exceeds Limits.MaxKeys,
@@ -55,13 +89,13 @@ func (s *Service) RenewEnrolments(ctx context.Context, user string) error {
 	if !access.Namespaces.HasInboxes() {
 		return nil
 	}
-	index, err := s.listKeys(ctx, user)
-	index = slices.DeleteFunc(index, func(it store.Item) bool { return !access.IsSharedInbox(it.Name) })
-	if err != nil || len(index) == 0 {
+	keys, err := s.KeysOf(ctx, user)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return !access.IsSharedInbox(key) })
+	if err != nil || len(keys) == 0 {
 		return err
 	}
-	err = parallel.Each(len(index), concurrentMarkReads, func(i int) error {
-		_, err := s.Load(ctx, grant.OnBehalfOf(user, index[i].Name, s.cfg.Removals), message.Holder{User: user})
+	err = parallel.Each(len(keys), concurrentMarkReads, func(i int) error {
+		_, err := s.Load(ctx, grant.OnBehalfOf(user, keys[i], s.cfg.Removals), message.Holder{User: user})
 		return err
 	})
 	if err != nil {

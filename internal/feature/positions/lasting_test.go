@@ -1,6 +1,7 @@
 package positions
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -70,4 +71,44 @@ func TestEnrolmentOutlastsThePhone(t *testing.T) {
 	f.expectList("news", "ada/=0")
 	f.eraseAda()
 	f.expectList("news", "")
+}
+
+func TestReadMessagesStayReadUntilTheyExpire(t *testing.T) {
+	f := newFixture(t)
+	const lifetime = 10 * testKeep
+	expires, ada := f.now().Add(lifetime), device("ada", "")
+	f.service.cfg.LatestExpiry = func(_ context.Context, _ string, after, _ int64) (int64, error) {
+		if after == 0 { // Only the first message lasts long.
+			return expires.UnixMilli(), nil
+		}
+		return f.now().Add(time.Hour).UnixMilli(), nil
+	}
+	f.push("k", lifetime, "", "")
+	for _, h := range []message.Holder{ada, device("ben", "")} {
+		f.expectAck(h, 1, 1)
+		f.expectAck(h, 2, 2)
+	}
+	marks := Marks{}
+	marks.Set(ArchivedMark, 1, 1, expires)
+	if err := f.service.SetMarks(t.Context(), grant.ForBackend("other"), ada, marks, nil); err != nil {
+		t.Fatal(err)
+	}
+	expectArchived := func(want bool) {
+		t.Helper()
+		if got, err := f.service.MarksOf(t.Context(), "other", "ada"); got.IsArchived(1) != want || err != nil {
+			t.Errorf("the marks are %v, %v; want archived: %t", got, err, want)
+		}
+	}
+	f.expectPosition("k", device("ada", "tab"), 0) // This must not shorten the list of her keys.
+	if until, err := f.service.KeptUntil(t.Context(), "ada"); until.Before(expires) || err != nil {
+		t.Errorf("KeptUntil = %v, %v; want at least %v", until, err, expires)
+	}
+	f.advance(lifetime - time.Second)
+	f.expectList("k", "ada/=2 ben/=2")
+	expectArchived(true)
+	f.eraseAda()
+	f.expectList("k", "ben/=2")
+	expectArchived(false)
+	f.advance(2 * time.Second)
+	f.expectList("k", "")
 }

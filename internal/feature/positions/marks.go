@@ -28,7 +28,7 @@ import (
 // the read marker, so the user's list of keys leads to them.
 type mark struct {
 	value, version int64
-	// Both times are in Unix milliseconds. Use renews a mark, but only until its message expires.
+	// Both times are in Unix milliseconds. No mark lasts beyond "until", when its message expires.
 	expires, until int64
 }
 
@@ -192,7 +192,9 @@ func (s *Service) VisitMarks(ctx context.Context, key string, receipts []Receipt
 // saveMarks writes marks, and renews their read marker, which must be registered.
 func (r *registry) saveMarks(ctx context.Context, at slot, marker position, marks Marks) error {
 	now := r.cfg.Now()
-	items := marks.items(at, now.Add(r.cfg.Limits().Keep))
+	marker.until = max(marker.until, marks.neededUntil())
+	expires := max(now.Add(r.cfg.keepOfMarks(at.key)).UnixMilli(), marker.until)
+	items := marks.items(at, time.UnixMilli(expires))
 	if marks.IsMutedForEver() && at.holder.User != "" && r.cfg.isInbox(at.key) {
 		items = withLastingMute(items, at, now)
 	}
@@ -238,7 +240,7 @@ func (r *registry) clearMarks(ctx context.Context, at slot, all Marks, id int64)
 		m.value, m.version = 1, max(now.UnixMicro(), m.version+1)
 		all[name], wereUnread[name] = m, m
 	}
-	return wereUnread, r.cfg.Store.PutItems(ctx, wereUnread.items(at, now.Add(r.cfg.Limits().Keep)))
+	return wereUnread, r.cfg.Store.PutItems(ctx, wereUnread.items(at, now.Add(r.cfg.keepOfMarks(at.key))))
 }
 
 // dropMarks deletes the given marks from "all", and from the store unless they have changed there.

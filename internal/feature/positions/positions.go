@@ -65,6 +65,9 @@ type Config struct {
 	// HighWater returns an upper bound for the IDs of the messages of key that this node has
 	// emitted. It may be nil, and then only stored messages can be acknowledged.
 	HighWater func(key string) int64
+	// LatestExpiry returns the Unix millisecond at which all messages of key with after < ID <= to
+	// have expired. If it is nil, read markers do not wait for these messages.
+	LatestExpiry func(ctx context.Context, key string, after, to int64) (int64, error)
 	// StartOfDevice returns the first position of a temporary device in key. HasRecentLoss reports
 	// whether the store has recently lost its data. Both may be nil if there are no temporary
 	// devices.
@@ -193,7 +196,7 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 		}
 	}
 	s.renew(at, owned)
-	if marker, ok := owned[at.owner()]; ok && s.isStale(slot{at.key, at.owner()}, marker) {
+	if marker, ok := owned[at.owner()]; ok && s.mayHaveStaleMarks(slot{at.key, at.owner()}, marker) {
 		_, _ = s.Load(ctx, g, at.owner()) // This renews the marks, which can also be done later.
 	}
 	return current.id, nil
@@ -262,6 +265,12 @@ func (s *Service) renew(at slot, owned map[message.Holder]record) {
 func (s *Service) isStale(at slot, r record) bool {
 	keep := s.cfg.keepOf(at)
 	return r.expires.Before(s.cfg.Now().Add(keep - min(keep/16, time.Hour)))
+}
+
+// mayHaveStaleMarks reports whether the marks of a read marker may be due for renewal. If messages
+// have extended the marker's life, its expiry does not tell when it was last used.
+func (s *Service) mayHaveStaleMarks(at slot, marker record) bool {
+	return s.isStale(at, marker) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
 }
 
 // Sync returns when the positions that any node has accepted before the call are in the store. It

@@ -82,7 +82,11 @@ func recordsOf(items []store.Item) map[message.Holder]record {
 	owned := make(map[message.Holder]record, len(items))
 	for i := range items {
 		if h, ok := parseName(items[i].Name); ok {
-			owned[h] = recordOf(&items[i])
+			r := recordOf(&items[i])
+			if h.IsReadMarker() {
+				r.until = items[i].ExpiresMilli()
+			}
+			owned[h] = r
 		}
 	}
 	return owned
@@ -91,13 +95,16 @@ func recordsOf(items []store.Item) map[message.Holder]record {
 // appendItems appends the store item for a position to dst. If the position belongs to a user, it
 // also appends the item that lists the key among that user's keys. This second item expires
 // checkPeriod later, because the position may be renewed for that long without renewing the second
-// item. Both are charged to the position's user or token.
+// item. All are charged to the position's user or token.
 func (r *registry) appendItems(dst []store.Item, at slot, p position, now time.Time) []store.Item {
 	first := len(dst)
 	if user := at.holder.User; user != "" {
 		// No device outlasts the read marker.
-		expires := now.Add(r.cfg.keepOf(slot{at.key, at.owner()}))
-		dst = append(dst, store.Item{Set: userSet(user), Name: at.key, Version: now.UnixMicro(), Expires: expires.Add(checkPeriod)})
+		expires := now.Add(r.cfg.keepOf(slot{at.key, at.owner()}) + checkPeriod)
+		dst = append(dst, store.Item{Set: userSet(user), Name: at.key, Version: now.UnixMicro(), Expires: expires})
+		if p.until > expires.UnixMilli() {
+			dst = append(dst, lastingKeyItem(at, p.until))
+		}
 	}
 	dst = append(dst, newItem(at, p, now.Add(r.cfg.keepOf(at))))
 	for i := first; i < len(dst); i++ {

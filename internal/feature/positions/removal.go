@@ -102,9 +102,9 @@ func distinctNames(index []store.Item) []string {
 // KeptUntil returns a time at which all present positions of user have expired, unless they are
 // used again.
 func (s *Service) KeptUntil(ctx context.Context, user string) (time.Time, error) {
-	// Positions live longer than Limits.Keep if that setting has been lowered.
+	// Positions live longer than Limits.Keep if that setting has been lowered; see also lasting.go.
 	until := s.cfg.Now().Add(s.cfg.Limits().Keep + checkPeriod)
-	index, err := s.listKeys(ctx, user)
+	index, err := s.listKeysAndMutes(ctx, user)
 	for i := range index {
 		if index[i].Expires.After(until) {
 			until = index[i].Expires
