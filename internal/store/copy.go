@@ -42,6 +42,10 @@ type Target interface {
 	SetBounds(ctx context.Context, b Bounds) error
 }
 
+// CopyPatience is how long the server of a [Source] or [Target] may be silent before its connection
+// counts as broken. It is far longer than a node would wait, because a failure discards the copy.
+const CopyPatience = 10 * time.Minute
+
 // CopyMarkSet is the set of the item that marks an unfinished copy. The item's name is empty. A
 // node must not use a store that has this item.
 const CopyMarkSet = "store:copying"

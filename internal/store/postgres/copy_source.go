@@ -64,7 +64,7 @@ type source struct{ db *pg.DB }
 
 // OpenSource opens the store to be copied. Unlike Open, it neither creates nor migrates the tables.
 func OpenSource(cfg Config) (store.Source, error) {
-	db, err := pg.Open(cfg.DB)
+	db, err := pg.Open(cfg.DB.WithPatience(store.CopyPatience))
 	if err != nil {
 		return nil, err
 	}

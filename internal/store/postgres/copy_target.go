@@ -76,6 +76,7 @@ type target struct {
 // OpenTarget opens the store to receive a copy. Like Open, it creates or migrates the tables.
 func OpenTarget(cfg Config) (store.Target, error) {
 	cfg.SweepInterval = copyTimeout
+	cfg.DB = cfg.DB.WithPatience(store.CopyPatience)
 	s, err := Open(cfg)
 	if err != nil {
 		return nil, pg.AddHint(err)

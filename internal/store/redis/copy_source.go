@@ -59,6 +59,7 @@ func OpenSource(cfg Config) (store.Source, error) {
 }
 
 func openForCopy(cfg Config, check func(context.Context, *monitor) error) (*source, error) {
+	cfg.patience = store.CopyPatience
 	connected, err := dial(&cfg)
 	if err != nil {
 		return nil, err
@@ -79,6 +80,7 @@ func openForCopy(cfg Config, check func(context.Context, *monitor) error) (*sour
 
 // Close implements store.Source.
 func (s *source) Close() error {
+	s.redis.pool.conns.reset() // Otherwise an interrupted copy would wait for a silent server.
 	s.redis.pool.Close()
 	return nil
 }

@@ -48,6 +48,7 @@ func connect(cfg *Config) (p *pool, err error) {
 		ClusterOption: rueidis.ClusterOption{ShardsRefreshInterval: topologyRefreshInterval},
 	}
 	o.Dialer.Timeout = probeTimeout
+	o.ConnWriteTimeout, o.Dialer.KeepAlive = cfg.patience, cfg.patience/10
 	o.DialCtxFn = func(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (net.Conn, error) {
 		defer p.info.invalidate()
 		return p.conns.dial(ctx, addr, dialer, cfg)

@@ -57,6 +57,10 @@ type Config struct {
 
 	Now func() time.Time // default: time.Now
 	Log *slog.Logger     // default: no logging
+
+	// patience is how long a server may be silent before its connections are closed. 0 means the
+	// default of the client library.
+	patience time.Duration
 }
 
 // Store implements store.Store and all its optional interfaces. Its parts provide the methods; the

@@ -77,6 +77,10 @@ func CheckSource(ctx context.Context, from store.Source) error {
 	return err
 }
 
+// maxCopyTime is the deadline of a copy. Without a deadline, the stores would give each call the
+// few seconds that suit a node, and one slow answer would discard hours of work.
+const maxCopyTime = 7 * 24 * time.Hour
+
 // Copy copies all data, and verifies the copy. After an error, the target is either unchanged or
 // marked as unfinished.
 func Copy(ctx context.Context, from store.Source, to store.Target, cfg Config) (Result, error) {
@@ -86,6 +90,8 @@ func Copy(ctx context.Context, from store.Source, to store.Target, cfg Config) (
 	if cfg.Progress == nil {
 		cfg.Progress = func(Phase, Counts) {}
 	}
+	ctx, cancel := context.WithTimeout(ctx, maxCopyTime)
+	defer cancel()
 	c := &copier{Config: cfg, from: from, to: to}
 	var err error
 	if c.source, err = sourceStatus(ctx, from); err != nil {
