@@ -16,8 +16,8 @@ const (
 	// deadlines are read together. A key with more positions counts as large. This limits the time
 	// and the memory that a batch to many rooms takes at once.
 	maxBulkMembers = 128
-	// maxEarlierRecords limits the records that are read for a key. If it has more, a user may be
-	// woken more often than necessary.
+	// maxEarlierRecords limits the records that are read for a key with few members. If it has
+	// more, a user may be woken more often than necessary. Large keys have no such limit.
 	maxEarlierRecords = 4096
 )
 
