@@ -162,6 +162,9 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, maxExcerptMessages)}
 	e, err := l.readExcerpt(ctx, q)
 	if found = e.Messages; err == nil && !e.Complete && len(found) <= s.limit {
+		if err := ReserveMessage(ctx, AnyMessage); err != nil {
+			return nil, false, err
+		}
 		found, err = l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, s.limit+1, maxPageBytes)
 	}
 	switch {

@@ -2,7 +2,10 @@ package web
 
 import (
 	"context"
+	"math"
 	"net/http"
+
+	"gopush/internal/base/fair"
 )
 
 // Every GET request to a JSON route waits for its turn before it reads anything, and keeps the turn
@@ -19,11 +22,20 @@ import (
 // An answer can contain a payload twice: as a string and in base64.
 const answerFactor = 2
 
+// usualMessageBytes is the size of the largest message for which a request reserves memory in
+// advance. If it reserved for a high max_message_bytes, small reads would run one after the other.
+// So a route that reads messages must call ReserveMessage before it reads a larger one.
+const usualMessageBytes = 1 << 20
+
 // A reservation holds the memory, or the place among the concurrent requests, that one request has
 // been granted.
 type reservation struct {
 	listener *listener
 	release  func() // nil until the turn has begun; set by the request's goroutine
+
+	from     fair.Address
+	key      string
+	maxBytes int // the size of the answer for which memory is reserved
 }
 
 type reservationKey struct{}
@@ -45,15 +57,39 @@ func (l *listener) withReservation(r *http.Request) (_ *http.Request, release fu
 func ReserveAnswer(r *http.Request, key string) error { return awaitTurn(r, key, answerFactor) }
 
 // awaitTurn reserves memory for the given number of the largest messages, which may be 0.
-func awaitTurn(r *http.Request, key string, messages int) (err error) {
+func awaitTurn(r *http.Request, key string, messages int) error {
 	res, ok := r.Context().Value(reservationKey{}).(*reservation)
 	if !ok || r.Method != http.MethodGet || res.release != nil {
 		return nil
 	}
 	l := res.listener
-	maxBytes := messages * l.cfg.largestPage(maxPageBytes)
-	_, res.release, err = l.cfg.ReserveRead(r.Context(), l.identifyCaller(r).address(), key, maxBytes)
+	res.from, res.key = l.identifyCaller(r).address(), key
+	return res.reserve(r.Context(), messages*min(l.cfg.largestPage(maxPageBytes), usualMessageBytes))
+}
+
+func (res *reservation) reserve(ctx context.Context, maxBytes int) (err error) {
+	res.maxBytes = maxBytes
+	_, res.release, err = res.listener.cfg.ReserveRead(ctx, res.from, res.key, maxBytes)
 	return err
+}
+
+// AnyMessage is the size to pass to ReserveMessage if the size of the message is unknown.
+const AnyMessage = math.MaxInt
+
+// ReserveMessage enlarges the reservation of a request, if necessary, so that it covers a message
+// of the given size in bytes. It does nothing if ctx has no reservation. Only the request's own
+// goroutine may call it. The error wraps message.ErrUnavailable.
+func ReserveMessage(ctx context.Context, size int) error {
+	res, ok := ctx.Value(reservationKey{}).(*reservation)
+	if !ok || res.release == nil {
+		return nil
+	}
+	maxBytes := answerFactor * min(size, res.listener.cfg.largestPage(maxPageBytes))
+	if maxBytes <= res.maxBytes {
+		return nil
+	}
+	res.release() // Otherwise two requests could wait for each other's memory.
+	return res.reserve(ctx, maxBytes)
 }
 
 // largestPage returns the maximum size of a page whose limit is maxBytes. A page always includes

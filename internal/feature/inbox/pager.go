@@ -10,6 +10,7 @@ import (
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/web"
 )
 
 // maxPageAttempts limits how often a page is selected again, because some of its messages were
@@ -137,6 +138,9 @@ func (p *pager) selectFrom(o *outline) (selected []*entry, next int64) {
 // load makes p.loaded hold the selected messages, and returns the IDs of those that are gone.
 func (p *pager) load(ctx context.Context, selected []*entry) (missing []int64, err error) {
 	for _, e := range selected {
+		if err := web.ReserveMessage(ctx, e.size); err != nil {
+			return nil, err
+		}
 		missing = append(missing, e.id)
 	}
 	slices.Sort(missing)
@@ -162,6 +166,9 @@ func (p *pager) indexOf(id int64) int {
 // may have newer versions. It reads these versions together with their payloads, so that the page
 // also gets a message that is replaced all the time.
 func (p *pager) replaceMissing(ctx context.Context, missing []int64) error {
+	if err := web.ReserveMessage(ctx, web.AnyMessage); err != nil {
+		return err
+	}
 	record, err := p.service.cfg.Store.Info(ctx, p.key)
 	if err != nil {
 		return err

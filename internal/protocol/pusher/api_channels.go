@@ -101,6 +101,9 @@ func (a *API) describeChannel(c *apiCall) (web.Action, error) {
 
 // readCache returns the data of a channel's last event and its remaining seconds, or nil.
 func (a *API) readCache(ctx context.Context, key string) (any, error) {
+	if err := web.ReserveMessage(ctx, web.AnyMessage); err != nil {
+		return nil, err
+	}
 	newest, err := a.Keys.Range(ctx, key, 0, math.MaxInt64, true, 1, 0)
 	if err != nil || len(newest) == 0 {
 		return nil, err
