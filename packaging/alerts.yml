@@ -105,6 +105,16 @@ groups:
             memory, or lower max_pending_bytes.
           manual: docs/operate/run.md#slow-clients
 
+      - alert: GopushLimitNear
+        expr: gopush_limit_near == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A limit of {{ $labels.instance }} is nearly reached'
+          description: >-
+            Run "gopush top" to see the cause. Do what the cause says before the limit is reached.
+          manual: docs/operate/limits.md#early-warnings
+
       # The threshold is 1 % of the clients per minute, and at least 10. A few slow clients are normal on mobile networks.
       - alert: GopushLimitReached
         expr: gopush_limit_reached == 1

@@ -49,6 +49,8 @@ type monitor struct {
 	hooks    *hooks.Client
 	pusher   *pusher.Webhooks
 
+	checkLimits func() error
+
 	openSince atomic.Pointer[time.Time] // when the problem of proxyRisks began, or nil
 }
 
@@ -159,6 +161,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		integer(fmt.Sprintf("gopush_pushes_total{outcome=%q}", outcome), count)
 	}
 	g := m.gateway
+	metrics.AddFailure("gopush_limit_near", m.checkLimits)
 	metrics.AddFailure("gopush_limit_reached", g.CheckLimits)
 	integer("gopush_connections", func() int64 { return int64(g.Connections()) })
 	integer("gopush_connections_max", func() int64 { return int64(maxConnections(m.gateway, m.settings)) })

@@ -209,6 +209,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.pusherHooks = n.openPusherWebhooks()
 	n.openACME(ctx, cfg)
 	n.openBackends(ctx)
+	n.watchLimits()
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()

@@ -87,6 +87,9 @@ func rules() []rule {
 			"limit_reached", 0, atLevel(Warning, detectFailure("gopush_limit_reached", "New clients of {node} have reached a limit")),
 			"The log names refused addresses. If the clients are legitimate, raise the setting that the cause names, or add a node.",
 		}, {
+			"limit_near", 0, atLevel(Warning, detectFailure("gopush_limit_near", "A limit of {node} is nearly reached")),
+			"Do what the cause says before the limit is reached.",
+		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
 			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
 		}, {

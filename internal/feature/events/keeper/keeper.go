@@ -15,6 +15,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -67,6 +68,8 @@ type Keeper struct {
 	clean    peers.Procedure[[]deletion, struct{}]
 	requests chan request // from handleClean to runRounds
 	reporter reporter
+
+	backlogPercent atomic.Int64 // see BacklogPercent
 
 	// Only runRounds uses the following fields.
 	witness  witness

@@ -20,7 +20,9 @@ const (
 // trim removes the oldest events, as far as the limits require.
 func (r *round) trim(ctx context.Context) error {
 	limits, now := r.cfg.Limits(), time.Now()
-	minID := max(message.IDAt(now.Add(-limits.Keep)), r.index.firstWithin(r.maxBytes(limits)))
+	maxBytes := r.maxBytes(limits)
+	r.backlogPercent.Store(r.measureBacklog(maxBytes))
+	minID := max(message.IDAt(now.Add(-limits.Keep)), r.index.firstWithin(maxBytes))
 	if r.readers.hasWebhook {
 		minID = max(minID, min(r.readers.done+1, message.IDAt(now.Add(-limits.KeepDelivered))))
 	}

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	basemetric "gopush/internal/base/metric"
+)
+
+// nearLimitPercent is the use of a limit at which the status reports the problem limit_near.
+const nearLimitPercent = 80
+
+// A limitUse says how much of a limit is used. A limit of 0 does not apply.
+type limitUse struct {
+	used, limit int64
+	text        string // the format for the percentage, with the consequence and the remedy
+}
+
+// watchLimits makes the status and the metrics report the limits that are nearly reached.
+func (n *Node) watchLimits() {
+	n.monitor.checkLimits = n.checkLimits
+	basemetric.Failing(n.metrics, "gopush_limit_near", "1 if revocations, patterns, unread events, the data of clients or the store have reached 80 % of their limit, otherwise 0. GET /v1/status names the limit.", n.checkLimits)
+}
+
+// limitUses lists the limits that a deployment can approach slowly and unnoticed. Connections and
+// their memory have problems of their own.
+func (n *Node) limitUses() []limitUse {
+	cfg := n.settings.config()
+	revoked, maxRevoked := n.users.CountRevoked()
+	uses := []limitUse{
+		{int64(revoked), int64(maxRevoked), "revocations are at %d %% of their limit, at which bans and erasures fail, so lower revocations_keep if your tokens expire sooner"},
+		{int64(n.hub.Patterns()), int64(cfg.MaxPatterns), "subscribed patterns are at %d %% of max_patterns, at which new patterns are refused, so raise that setting"},
+	}
+	if n.events.keeper != nil {
+		uses = append(uses, limitUse{n.events.keeper.BacklogPercent(), 100, "unread events take %d %% of the space for events, beyond which the oldest are lost, so repair the webhook or the consumer group that is behind, or raise events_max_bytes"})
+	}
+	// Other problems report a store that already refuses data.
+	if space := n.quota.Report(); space.Refusal == nil && n.storage.checkHealth() == nil {
+		uses = append(uses,
+			limitUse{space.Capacity - space.Free, space.Capacity, "the store is at %d %% of its capacity, at which pushes fail, so enlarge it or keep fewer messages"},
+			limitUse{space.Clients, int64(cfg.ClientStoreBytes), "the data of clients is at %d %% of client_store_bytes, at which it is refused, so raise that setting"})
+	}
+	return uses
+}
+
+// checkLimits returns an error that names the limits that are nearly reached, or nil.
+func (n *Node) checkLimits() error {
+	var causes []string
+	for _, u := range n.limitUses() {
+		if u.limit > 0 && 100*u.used/u.limit >= nearLimitPercent {
+			causes = append(causes, fmt.Sprintf(u.text, 100*u.used/u.limit))
+		}
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(causes, ". Also, "))
+}
