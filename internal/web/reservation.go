@@ -117,6 +117,6 @@ func (rt Route) serveInTurn(_ http.ResponseWriter, r *http.Request) (_ any, err 
 
 // ReserveRead is for a Route's Serve function. It calls Config.ReserveRead for the caller.
 func (c *Caller) ReserveRead(ctx context.Context, key string, maxBytes int) (release func(), err error) {
-	_, release, err = c.listener.cfg.ReserveRead(ctx, c.caller.address(), key, c.listener.cfg.largestPage(maxBytes))
+	_, release, err = c.listener.cfg.ReserveRead(ctx, c.caller.address(), key, maxBytes)
 	return release, err
 }
