@@ -51,6 +51,7 @@ type Result struct {
 	IsPaused  bool   `json:",omitempty"` // the device gets no requests for a while
 	IsPhone   bool   `json:",omitempty"` // Receiver is the name of an app
 	Remedy    string `json:",omitempty"` // what the operator should probably do
+	Skip      Skip   `json:",omitempty"` // why the node has not sent the notification
 
 	Keep time.Duration `json:"-"` // how long the result is kept; 0 means Retention
 }

@@ -18,6 +18,7 @@ const dismissalsPerRead = 256
 type Dismissal struct {
 	IsDismissed bool  // the message is muted, seen, or marked as read or archived
 	Through     int64 // all messages up to this ID are muted or seen
+	MuteEnd     int64 // all messages up to this ID are muted
 }
 
 // Dismisses reports whether the marks prevent the wake-up for a message.
@@ -93,7 +94,7 @@ func (s *Service) readDismissals(ctx context.Context, wanted []wantedDismissal) 
 		for _, it := range found[i*kinds:][:kinds] {
 			marks.add(it)
 		}
-		*w.result = Dismissal{marks.Dismisses(w.id), max(marks.Seen(), marks.MuteEnd())}
+		*w.result = Dismissal{marks.Dismisses(w.id), max(marks.Seen(), marks.MuteEnd()), marks.MuteEnd()}
 		if s.registry.staleMarks(marks).MuteEnd() >= w.id {
 			inUse = append(inUse, w.slot)
 		}

@@ -28,6 +28,7 @@ import (
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/users"
+	"gopush/internal/feature/versions"
 	"gopush/internal/feature/webhook"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -142,7 +143,8 @@ func (p *process) openDevices(s remoteStore, client *http.Client, log *slog.Logg
 	if err != nil {
 		return err
 	}
-	table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room:", WakeAfter: new(wakeAfter)})
+	table := namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room:", WakeAfter: new(wakeAfter)},
+		namespace.Namespace{Prefix: "inbox:#", WakeAfter: new(wakeAfter), IsInbox: new(true)})
 	p.authority = &authority.Authority{
 		Access: always(&auth.Access{Namespaces: table, OpenByDefault: true}), JWT: verifier, Removals: p.removals, IsBanned: p.users.Revoked,
 	}
@@ -161,12 +163,17 @@ func (p *process) openDevices(s remoteStore, client *http.Client, log *slog.Logg
 }
 
 func (p *process) openWakeUps(s remoteStore, log *slog.Logger) {
-	messages := &notify.Messages{Store: s, Timeout: 4 * storeTimeout}
+	replacements := versions.New(versions.Config{
+		Store: s, Remove: p.hub.Delete, OnRemove: p.hub.NoteRemoved, Timeout: 2 * storeTimeout, Now: time.Now,
+		OnDelete: func(string, ...int64) {}, MaxStored: func(string) int { return 0 },
+	})
+	p.hub.SetVersions(replacements)
+	messages := &notify.Messages{Store: s, Current: replacements.Current, Timeout: 4 * storeTimeout}
 	whom := audience.New(audience.Config{
 		Devices: p.devices, Positions: p.positions, Users: p.users, Authority: p.authority, Tokens: s, Timeout: 10 * storeTimeout,
 	})
 	p.sender = send.New(send.Config{
-		Settings: always(send.Settings{Timeout: 2 * time.Second, TTL: keep}), Access: p.authority.Access,
+		Settings: always(send.Settings{Timeout: 2 * time.Second, TTL: p.w.ttl}), Access: p.authority.Access,
 		Jobs: p.jobs, Devices: p.devices, Audience: whom, WebPush: p.webPush, Messages: messages,
 		Items: s, StoreTimeout: storeTimeout, Nodes: p.nodes, Errors: &notify.ErrorLog{Log: log}, Log: log,
 	})

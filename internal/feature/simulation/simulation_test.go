@@ -107,6 +107,7 @@ type world struct {
 	began   time.Time
 	store   *memory.Store
 	browser *browser
+	ttl     time.Duration  // of notifications
 	running sync.WaitGroup // the processes, and the calls that are on their way
 
 	mu        sync.Mutex          // guards the following fields, and some of each process
@@ -120,7 +121,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, seed: seed, browser: newBrowser(t), processes: map[string]*process{}, lossRates: map[link]float64{}}
+	w := &world{t: t, seed: seed, ttl: keep, browser: newBrowser(t), processes: map[string]*process{}, lossRates: map[link]float64{}}
 	w.history.reminded = map[string][]time.Time{}
 	// The numbers of occupancy's events depend on the period of ten minutes. Begin shortly before
 	// its end.

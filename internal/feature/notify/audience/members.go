@@ -20,6 +20,8 @@ type Page struct {
 	Members map[string]int64
 	Owners  []string // the users for whom the key is reserved, who need not be members
 	Banned  []string // those of the members and owners who must not be woken
+	// InboxOwner is the owner if the key is a personal inbox, and otherwise empty.
+	InboxOwner string
 	// Phones holds the phones of the users who are members only because they have a phone. It may
 	// also hold the phones of other users.
 	Phones map[string][]*devices.Device
@@ -32,7 +34,12 @@ type Page struct {
 }
 
 func (a *Audience) newPage(key string) Page {
-	return Page{Members: map[string]int64{}, Owners: a.cfg.Authority.Access().ReservedFor(key)}
+	access := a.cfg.Authority.Access()
+	p := Page{Members: map[string]int64{}, Owners: access.ReservedFor(key)}
+	if len(p.Owners) == 1 && access.IsPersonalInbox(key) {
+		p.InboxOwner = p.Owners[0]
+	}
+	return p
 }
 
 func (p *Page) add(user string, position int64) { p.Members[user] = max(p.Members[user], position) }
@@ -112,7 +119,7 @@ func (a *Audience) addOwners(ctx context.Context, keys []string, pages []Page) e
 	var pageOfUser []int
 	for i := range pages {
 		for _, user := range pages[i].Owners {
-			if !pages[i].IsPartial && a.cfg.Authority.Access().IsPersonalInbox(keys[i]) {
+			if !pages[i].IsPartial && pages[i].InboxOwner != "" {
 				pages[i].add(user, 0)
 			}
 			if _, isMember := pages[i].Members[user]; !isMember && !pages[i].IsPartial && a.cfg.Devices.IsOn() {

@@ -61,10 +61,23 @@ func (a *attempt) handleAnswer(ctx context.Context, answer provider.Answer) {
 	case answer.Outcome == provider.Refused:
 		// If the job counted as done, it would cancel older jobs that it has overtaken.
 		a.isDropped = true
+	case a.Subject != "" && a.shownFirst > a.First:
+		a.acceptReplacement(answer)
 	default:
 		a.addTicket(answer)
 		a.markAccepted()
 	}
+}
+
+// acceptReplacement ends a job that has shown a replacement of its message. It records the answer
+// for the replacement, whose own job would otherwise make the device ring again.
+func (a *attempt) acceptReplacement(answer provider.Answer) {
+	newer := *a
+	newer.span, newer.Deadline = span{a.shownFirst, a.shownFirst}, 0
+	newer.addResult(answer)
+	newer.addTicket(answer)
+	newer.markAccepted()
+	a.notes, a.isAccepted = newer.notes, true
 }
 
 // markAccepted ends a job whose notification the push service has accepted.
@@ -99,6 +112,26 @@ func (a *attempt) drop(reason dropReason, cause error) {
 	a.isDropped = true
 	if cause != nil {
 		a.addResult(provider.Answer{Err: cause})
+	}
+}
+
+// A skipError is recorded for a job whose messages no longer deserve a notification.
+type skipError notify.Skip
+
+func (e skipError) Error() string { return "no longer needed (" + string(e) + ")" }
+
+// dropSkipped ends a job that has nothing to show, and records the reason.
+func (a *attempt) dropSkipped() {
+	cause := skipError(cmp.Or(a.skip, notify.SkipGone))
+	switch {
+	case len(a.Refused) > 0: // The refusal is the reason, and is recorded already.
+		a.drop(acknowledged, nil)
+	case a.skip == notify.SkipOutdated:
+		a.drop(outdated, cause)
+	case a.skip == notify.SkipOmitted:
+		a.drop(replaced, cause)
+	default:
+		a.drop(acknowledged, cause)
 	}
 }
 
@@ -153,8 +186,8 @@ func (a *attempt) awaitPause(until time.Time) {
 	a.lookAgainWithin(time.Until(until))
 }
 
-// lookAgainWithin plans the next attempt for a paused phone. The attempt is due before the end of a
-// long pause, because a test or a change of the app's settings can end the pause early.
+// lookAgainWithin plans the next attempt for a job that must wait. The attempt is due before the
+// end of a long pause, because a test or a change of the app's settings can end the pause early.
 func (a *attempt) lookAgainWithin(pause time.Duration) {
 	wait := min(a.backoff(), max(pause, minBackoff))
 	a.Failures++
@@ -186,7 +219,11 @@ func (s *Service) appendResult(items []store.Item, d *delivery, answer provider.
 	if answer.Err != nil {
 		r.Error = answer.Err.Error()
 	}
-	if d.Failures == 0 { // The result of a later attempt replaces this one.
+	if skip, ok := errors.AsType[skipError](answer.Err); ok {
+		r.Skip = notify.Skip(skip)
+		r.Target += notify.SkipSuffix
+	}
+	if d.Failures == 0 || r.Skip != "" { // The answer to a retry only replaces an earlier one.
 		s.cfg.Quota.Charge(payer, quota.Timed(quota.WebPush, d.Key, notify.ResultBytes+len(d.Key)+2*len(r.User)+len(r.Error)+len(r.Remedy), r.Keep))
 	}
 	return append(items, r.Item(d.Key, d.First))

@@ -32,6 +32,8 @@ type attempt struct {
 
 	grant      grant.Grant  // for the key; an update of a badge has none
 	shown      int64        // the ID of the message in the notification, or 0
+	shownFirst int64        // the first ID of that message
+	skip       notify.Skip  // why the first message that was considered is not shown
 	notes      []store.Item // results, tickets and progress, without which the job can still end
 	isDropped  bool         // the job has ended without a notification
 	isAccepted bool         // the push service has accepted the notification
@@ -57,7 +59,7 @@ func (a *attempt) run(ctx context.Context, f facts) {
 		a.drop(unknownService, err)
 	case current != a.queue: // The token has been registered for another app.
 		a.stored.Next = []store.Item{a.item(current, time.Now())}
-	case f.pause != nil && time.Now().Before(a.Expires):
+	case f.pause != nil && time.Now().Before(a.Expires) && a.timeLeft(a.Created) > 0:
 		a.awaitPause(f.pause.Expires)
 	default:
 		a.notify(ctx, f)
@@ -68,8 +70,11 @@ func (a *attempt) notify(ctx context.Context, f facts) {
 	switch n, err := a.prepare(ctx, f.position); {
 	case err != nil:
 		a.handleUnsent(ctx, err)
+	case n == nil && a.skip == notify.SkipOmitted && a.queue.health.err() != nil:
+		// The newer messages may be read or deleted before the service works again.
+		a.lookAgainWithin(maxBackoff)
 	case n == nil:
-		a.drop(acknowledged, nil)
+		a.dropSkipped()
 	case f.pause != nil:
 		a.awaitPause(f.pause.Expires)
 	default:
@@ -112,6 +117,7 @@ const maxAppPayload = 1 << 20
 
 func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider.Notification, error) {
 	if !slices.ContainsFunc(a.spans(), func(ids span) bool { return position < ids.Last }) {
+		a.skip = notify.SkipSeen
 		return nil, nil
 	}
 	g, maySeePayload, err := a.queue.cfg.Audience.Grant(ctx, a.Key, &a.device.Credential, a.Device.IsPhone())
@@ -124,8 +130,9 @@ func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider
 		return nil, err
 	}
 	m := *found
-	a.shown, a.Expires = m.ID, m.Expires
+	a.shown, a.shownFirst, a.Expires = m.ID, m.FirstID(), m.Expires
 	n := a.queue.newNotification(a.device, &m)
+	n.TTL = max(min(n.TTL, a.timeLeft(a.deadlineOf(&m))), minTTL)
 	n.IsShort = a.IsShort
 	n.IsSeparate = a.Subject != ""
 	isTooLarge := len(m.Payload) > maxAppPayload

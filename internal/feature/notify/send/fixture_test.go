@@ -57,7 +57,7 @@ func newFixture(t *testing.T, host string, client *http.Client) *fixture {
 	f := &fixture{Store: memory.New(memory.Config{}), t: t, endpoint: "https://" + host + "/1"}
 	t.Cleanup(func() { f.Close() })
 	nodes, log := peers.Single{Name: "n1"}, slog.New(slog.DiscardHandler)
-	access := &auth.Access{Namespaces: namespace.New(namespace.Defaults{}), OpenByDefault: true, PersonalPrefix: "me:"}
+	access := &auth.Access{Namespaces: namespace.New(namespace.Defaults{}), OpenByDefault: true, PersonalPrefix: "me:#"}
 	verifier, err := auth.NewJWT(auth.JWTConfig{})
 	f.must(err)
 	f.authority = &authority.Authority{

@@ -12,7 +12,7 @@ func TestHurriedJobPassesACampaignAndIsSentOnce(t *testing.T) {
 		f.addPhone("ann")
 		f.wake(f.push("room", "campaign"), f.addPhones(600)...)
 		time.Sleep(time.Second)
-		last := campaignFor(f.push("me:ann", "hurried"))
+		last := campaignFor(f.push("me:#ann", "hurried"))
 		f.must(f.Notify(ctx, last))
 		f.start(f.cfg.Jobs.Run)
 		f.must(f.Hurry(ctx, last))

@@ -56,6 +56,9 @@ type job struct {
 	// is false in the stored jobs of clusters that had a node before 0.6.0.
 	HasMarks bool   `json:"has_marks,omitempty"`
 	Subject  string `json:"subject,omitempty"` // see Notification
+	// Deadline and BurstEnd are those of the Notification. Both are 0 in the jobs of 0.6.0.
+	Deadline int64 `json:"due,omitempty"`
+	BurstEnd int64 `json:"burst,omitempty"`
 }
 
 // jobGrace is how long a job stays in the store after its message has expired. The next attempt may

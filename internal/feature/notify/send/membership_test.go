@@ -63,19 +63,19 @@ func TestRemovalCountsWhileNoAppIsConfigured(t *testing.T) {
 func TestOnlyANewPhoneUndoesTheRemovalOfAllUsers(t *testing.T) {
 	simulate(t, "", func(ctx context.Context, f *fixture) {
 		f.addPhone("ann")
-		f.step(f.cfg.Devices.Unsubscribe(ctx, "me:ann", ""))
+		f.step(f.cfg.Devices.Unsubscribe(ctx, "me:#ann", ""))
 		f.addPhone("ann")
-		f.expectVerdict(f.wakeAnn("me:ann"), audience.ErrRemovedFromKey)
+		f.expectVerdict(f.wakeAnn("me:#ann"), audience.ErrRemovedFromKey)
 		f.step(f.cfg.Devices.RemoveUser(ctx, "ann"))
 		f.addPhone("ann")
-		f.expectVerdict(f.wakeAnn("me:ann"), nil)
+		f.expectVerdict(f.wakeAnn("me:#ann"), nil)
 	})
 }
 
 func TestRemovalFromThePersonalKeyEndsTheBadge(t *testing.T) {
 	simulate(t, "", func(ctx context.Context, f *fixture) {
 		p := f.addPhone("ann")
-		f.step(f.cfg.Devices.Unsubscribe(ctx, "me:ann", "ann"))
+		f.step(f.cfg.Devices.Unsubscribe(ctx, "me:#ann", "ann"))
 		a := f.wakeAnn("room")
 		a.device = p
 		if badge, err := a.readBadge(ctx); badge != nil || err != nil {

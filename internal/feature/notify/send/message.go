@@ -1,14 +1,15 @@
 package send
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/provider"
-	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 )
@@ -25,7 +26,7 @@ const (
 func (a *attempt) findMessage(ctx context.Context, g grant.Grant, position int64) (*message.Message, error) {
 	m, err := grant.Use(g, grant.Subscribe, func(string) (*message.Message, error) {
 		for _, ids := range a.spans() {
-			s := search{attempt: a, ids: ids, through: max(position, ids.First-1)}
+			s := search{attempt: a, ids: ids, newest: math.MaxInt64, through: max(position, ids.First-1)}
 			if s.find(ctx); s.isOver() {
 				return s.found, s.err
 			}
@@ -44,6 +45,7 @@ type search struct {
 	*attempt
 	ids      span
 	through  int64 // the messages up to this ID need no notification
+	newest   int64 // the key has no message with a higher ID
 	hasHoles bool  // messages after the first one are no longer stored
 
 	found *message.Message
@@ -55,8 +57,8 @@ func (s *search) isOver() bool { return s.found != nil || s.err != nil }
 func (s *search) find(ctx context.Context) {
 	if s.through < s.ids.First {
 		var first *message.Message
-		if first, s.err = s.messages.Current(ctx, s.Key, s.ids.First); first != nil {
-			s.consider(ctx, first)
+		if first, s.err = s.readFirst(ctx); first != nil {
+			s.consider(ctx, first, s.ids.First)
 		}
 	}
 	for visited := max(s.ids.First, s.through); visited < s.ids.Last && !s.isOver(); {
@@ -66,6 +68,21 @@ func (s *search) find(ctx context.Context) {
 	if s.hasHoles {
 		s.visitEdits(ctx)
 	}
+}
+
+// readFirst returns the current version of the span's first message, or nil. In an inbox, that is
+// usually the newest message, and one read then also shows that it has no rivals.
+func (s *search) readFirst(ctx context.Context) (*message.Message, error) {
+	if s.Subject != "" {
+		found, err := s.messages.Range(ctx, message.RangeQuery{Key: s.Key, From: s.ids.First, To: math.MaxInt64, Reverse: true, Limit: 1})
+		if err != nil || len(found) == 0 {
+			return nil, err
+		}
+		if s.newest = found[0].ID; s.newest == s.ids.First {
+			return &found[0], nil
+		}
+	}
+	return s.messages.Current(ctx, s.Key, s.ids.First)
 }
 
 func (s *search) readPage(ctx context.Context, after, last int64) (page []message.Message) {
@@ -98,7 +115,7 @@ func (s *search) visitHole(ctx context.Context, id int64) {
 	s.hasHoles = true
 	var m *message.Message
 	if m, s.err = s.messages.Successor(ctx, s.Key, id); m != nil {
-		s.considerNeighbour(ctx, m)
+		s.consider(ctx, m, id)
 	}
 }
 
@@ -120,39 +137,22 @@ func (s *search) visitEdits(ctx context.Context) {
 	}
 }
 
-// considerNeighbour calls consider for a message other than the first of the span, provided that
-// this message would have woken the user on its own.
+// considerNeighbour calls consider for a message other than the first of the span.
 func (s *search) considerNeighbour(ctx context.Context, m *message.Message) {
-	user := s.device.Credential.User
-	isOwn := user != "" && m.Meta != nil && m.Meta.Sender != nil && m.Meta.Sender.User == user
-	if s.wakes(m) && !isOwn {
-		s.consider(ctx, m)
-	}
+	s.consider(ctx, m, m.FirstID())
 }
 
-// wakes reports whether m was pushed with a wake_after, as far as that is known.
-func (s *search) wakes(m *message.Message) bool {
-	if m.Meta != nil && m.Meta.Wake != message.WakesByNamespace {
-		return m.Meta.Wake == message.WakesAlways
-	}
-	return !s.HasMarks || s.queue.cfg.Access().Namespaces.For(s.Key).WakeAfter > 0
-}
-
-// consider ends the search with m, unless the owner has dealt with m or the service has refused it.
-func (s *search) consider(ctx context.Context, m *message.Message) {
+// consider ends the search with m if the device should show it; see judge.
+func (s *search) consider(ctx context.Context, m *message.Message, cause int64) {
 	if s.isOver() || m.FirstID() <= s.through || slices.Contains(s.Refused, m.ID) {
 		return
 	}
 	if s.Subject != "" && s.Subject != provider.SubjectOf(m) {
 		return // That message has its own job.
 	}
-	owners := []message.Holder{s.device.Credential.Owner()}
-	switch found, err := s.dismissals(ctx, positions.DismissalQuery{Key: s.Key, FirstID: m.FirstID(), Owners: owners}); {
-	case err != nil:
-		s.err = err
-	case found[0].IsDismissed:
-		s.through = max(s.through, found[0].Through)
-	default:
+	var skip notify.Skip
+	if skip, s.err = s.judge(ctx, m, cause); skip == "" && s.err == nil {
 		s.found = m
 	}
+	s.skip = cmp.Or(s.skip, skip)
 }

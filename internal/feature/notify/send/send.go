@@ -34,7 +34,7 @@ import (
 // Settings has the settings that a reload can change.
 type Settings struct {
 	Timeout time.Duration // for one request to a push service
-	TTL     time.Duration // how long a push service keeps a notification
+	TTL     time.Duration // how long after its deadline a notification is still wanted
 	Urgency string
 }
 

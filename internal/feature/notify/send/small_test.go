@@ -14,13 +14,13 @@ func TestSmallBulkWorkPassesACampaign(t *testing.T) {
 		f.addPhone("ann")
 		f.wake(f.push("room", "campaign"), f.addPhones(600)...)
 		time.Sleep(time.Second)
-		small := campaignFor(f.push("me:ann", "code"))
+		small := campaignFor(f.push("me:#ann", "code"))
 		small[0].Priority = message.SmallBulk
 		f.must(f.Notify(ctx, small))
 		// Neither a repeat in another lane nor a later campaign in its key holds the job back.
 		small[0].Priority = message.Low
 		f.must(f.Notify(ctx, small))
-		f.must(f.Notify(ctx, campaignFor(f.push("me:ann", "campaign"))))
+		f.must(f.Notify(ctx, campaignFor(f.push("me:#ann", "campaign"))))
 		f.start(f.cfg.Jobs.Run)
 		shown := f.shownAfter(100 * time.Millisecond)
 		if !slices.Contains(shown, "code") || len(shown) > 300 {
@@ -40,10 +40,10 @@ func TestHighPriorityPassesABacklogOfOrdinaryJobs(t *testing.T) {
 			f.wake(m, users...)
 		}
 		time.Sleep(time.Second)
-		high := campaignFor(f.push("me:ann", "code"))
+		high := campaignFor(f.push("me:#ann", "code"))
 		high[0].Priority = message.High
 		f.must(f.Notify(ctx, high))
-		f.wake(f.push("me:ann", "later"), "ann") // This job must not take the code into its lane.
+		f.wake(f.push("me:#ann", "later"), "ann") // This job must not take the code into its lane.
 		time.Sleep(5 * time.Second)
 		f.start(f.cfg.Jobs.Run)
 		shown := f.shownAfter(100 * time.Millisecond)
@@ -59,7 +59,7 @@ func TestHighPriorityPassesABacklogOfOrdinaryJobs(t *testing.T) {
 func TestSmallBulkJobCanBeHurried(t *testing.T) {
 	simulate(t, "", func(ctx context.Context, f *fixture) {
 		f.addPhone("ann")
-		small := campaignFor(f.push("me:ann", "code"))
+		small := campaignFor(f.push("me:#ann", "code"))
 		small[0].Priority = message.SmallBulk
 		f.must(f.Notify(ctx, small))
 		f.must(f.Hurry(ctx, small))

@@ -15,6 +15,7 @@ type dropReason string
 const (
 	acknowledged   dropReason = "acknowledged"
 	replaced       dropReason = "replaced"
+	outdated       dropReason = "outdated"
 	unsubscribed   dropReason = "unsubscribed"
 	forbidden      dropReason = "forbidden"
 	unknownService dropReason = "service"
@@ -33,7 +34,7 @@ func newStats() stats {
 		}, []string{"service", "outcome"}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "gopush_webpush_dropped_total",
-			Help: "Web Push notifications that were not sent, by reason: acknowledged (or deleted), replaced (by a newer one), unsubscribed, forbidden (the client has lost its access) or service (not in webpush.services).",
+			Help: "Web Push notifications that were not sent, by reason: acknowledged (or deleted), replaced (by a newer one), outdated (older than webpush.ttl), unsubscribed, forbidden (the client has lost its access) or service (not in webpush.services).",
 		}, []string{"reason"}),
 	}
 }
@@ -47,7 +48,7 @@ func newPhoneStats() stats {
 		}, []string{"app", "outcome"}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "gopush_phone_dropped_total",
-			Help: "Notifications for apps that were not sent, by reason: acknowledged (or muted or deleted), replaced (by a newer one), unsubscribed (the user no longer has the phone) or forbidden (the user has no access to the key).",
+			Help: "Notifications for apps that were not sent, by reason: acknowledged (or muted or deleted), replaced (by a newer one), outdated (older than webpush.ttl), unsubscribed (the user no longer has the phone) or forbidden (the user has no access to the key).",
 		}, []string{"reason"}),
 	}
 }
@@ -81,7 +82,7 @@ func (s *Service) RegisterMetrics(reg prometheus.Registerer) {
 	for _, service := range s.cfg.WebPush.Providers() {
 		s.stats.addService(service.Name)
 	}
-	for _, reason := range []dropReason{acknowledged, replaced, unsubscribed, forbidden} {
+	for _, reason := range []dropReason{acknowledged, replaced, outdated, unsubscribed, forbidden} {
 		s.stats.countDropped(reason, 0)
 		s.phoneStats.countDropped(reason, 0)
 	}

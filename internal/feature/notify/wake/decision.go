@@ -12,6 +12,7 @@ import (
 	"gopush/internal/feature/notify/audience"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A decision says which users to wake for the due deadlines of one key. The empty user ID stands
@@ -35,6 +36,9 @@ type decision struct {
 
 	wakeUps []*wakeUp
 	woken   int // the number of users in the key's wake-ups so far
+
+	skips        []store.Item // see noteSkip
+	ownerMuteEnd int64        // the ID up to which audience.InboxOwner is known to have muted the key
 }
 
 // A wakeUp is a Record together with the data that its event and its notifications need.
@@ -64,7 +68,8 @@ func (s *Service) newDecision(k *dueKey, p audience.Page, named []string) *decis
 	return d
 }
 
-// decide determines the wake-ups for the deadlines of the key.
+// decide determines the wake-ups for the deadlines of the key. If the owner of a personal inbox is
+// not woken, it stores the reason.
 func (d *decision) decide(ctx context.Context) error {
 	highest := d.key.deadlines[len(d.key.deadlines)-1].ID
 	behind := slices.Collect(maps.Keys(d.reached)) // users who have not reached the last message
@@ -79,7 +84,11 @@ func (d *decision) decide(ctx context.Context) error {
 			return fmt.Errorf("read a message: %w", err)
 		}
 	}
-	return nil
+	if len(d.skips) == 0 {
+		return nil
+	}
+	_, err := d.saveSkips(ctx, d.skips)
+	return err
 }
 
 // coverEarlier calls cover for the stored records that precede the deadline "due". It skips a
@@ -125,7 +134,7 @@ func (d *decision) cover(r *Record) {
 // all non-empty user IDs that may need a wake-up.
 func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []string) error {
 	repeats, users := d.recordsOf(due.ID), d.usersBefore(due.ID, behind)
-	if len(users) == 0 && len(repeats) == 0 {
+	if len(users) == 0 && len(repeats) == 0 && d.audience.InboxOwner == "" {
 		return nil
 	}
 	m, last, err := d.readMessage(ctx, due.Deadline)
@@ -139,10 +148,20 @@ func (d *decision) decideOne(ctx context.Context, due dueDeadline, behind []stri
 	}
 	if m == nil {
 		d.key.missing = append(d.key.missing, due)
+	}
+	if m == nil || m.isSilent {
+		d.noteSkip(due, m)
 		return nil
 	}
-	if users, err = d.dropDismissed(ctx, m, users); err != nil {
-		return err
+	// A replacement inherits the deadline only for the users who have missed both versions. The
+	// other users are woken at the replacement's own deadline.
+	for _, id := range slices.Compact([]int64{due.ID, m.firstID}) {
+		if users, err = d.dropDismissed(ctx, id, users); err != nil {
+			return err
+		}
+	}
+	if owner := d.audience.InboxOwner; owner == m.details.Sender || !slices.Contains(users, owner) {
+		d.noteSkip(due, m)
 	}
 	draft := Record{Key: due.Key, Message: due.ID, Last: last, IsBulk: d.key.isBulk, bound: coverBound(due.Deadline)}
 	hasOtherParts := len(repeats) > 0 || d.key.isLarge
@@ -182,8 +201,9 @@ func (d *decision) addNew(draft Record, m *summary, users []string, hasOtherPart
 	}
 }
 
-// dropDismissed returns the users without those who have muted the key, or have seen or marked m.
-func (d *decision) dropDismissed(ctx context.Context, m *summary, users []string) (rest []string, _ error) {
+// dropDismissed returns the users without those who have muted the key, or have seen or marked the
+// message with the given first ID.
+func (d *decision) dropDismissed(ctx context.Context, id int64, users []string) (rest []string, _ error) {
 	var owners []message.Holder
 	for _, user := range users {
 		if user == "" {
@@ -195,9 +215,12 @@ func (d *decision) dropDismissed(ctx context.Context, m *summary, users []string
 	if len(owners) == 0 {
 		return users, nil
 	}
-	found, err := d.dismissals(ctx, positions.DismissalQuery{Key: d.key.name, FirstID: m.firstID, Owners: owners})
+	found, err := d.dismissals(ctx, positions.DismissalQuery{Key: d.key.name, FirstID: id, Owners: owners})
 	for i, dismissal := range found {
 		user := owners[i].User
+		if user == d.audience.InboxOwner {
+			d.ownerMuteEnd = dismissal.MuteEnd
+		}
 		if d.reached[user] = max(d.reached[user], dismissal.Through); !dismissal.IsDismissed {
 			rest = append(rest, user)
 		}

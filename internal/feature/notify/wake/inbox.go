@@ -8,16 +8,18 @@ import (
 	"gopush/internal/message"
 )
 
-// In an inbox, a wake-up covers only the versions of one message. To avoid flooding devices, only
-// the newest messages of a burst are shown. A burst begins with a message that wakes a user, and
-// ends at that message's deadline, or after maxBurstTime if that is earlier. Later messages do not
-// extend the burst, so a steady flow of messages cannot postpone all notifications. A message is
-// never omitted in favour of less urgent messages, which have a longer wake_after.
+// In an inbox, a wake-up covers only the versions of one message. Package send shows only the
+// newest messages of a burst. A burst begins with a message that wakes a user, and ends at that
+// message's deadline, or after maxBurstTime if that is earlier. Later messages do not extend the
+// burst, so a steady flow of messages cannot postpone all notifications.
 const (
-	burstSize    = 5 // devices show this many of the newest messages of a burst
+	// maxQueued limits the jobs that a burst causes for a device. It is well above the number that
+	// devices show, because the newest messages may be read or deleted before they are sent. A
+	// message is never omitted in favour of messages with a longer wake_after.
+	maxQueued    = 20
 	maxBurstTime = time.Minute
 	// The search for the newest messages of a burst reads at most maxBurstPages pages of burstPage
-	// messages. If a burst is longer, devices show more than burstSize messages.
+	// messages. If it finds too few, all messages are queued.
 	burstPage, maxBurstPages = 16, 16
 )
 
@@ -27,15 +29,15 @@ type InboxRecord struct {
 	Subject   string `json:"s,omitempty"` // see provider.SubjectOf
 	Cause     int64  `json:"c,omitempty"` // the deadline's ID, if that version had been replaced
 	BurstEnd  int64  `json:"b,omitempty"` // the message ID at which the message's burst ends
-	IsOmitted bool   `json:"o,omitempty"` // devices show only newer messages of the burst
+	IsOmitted bool   `json:"o,omitempty"` // only newer messages of the burst are queued
 }
 
 // inbox is the state of a decision in an inbox.
 type inbox struct {
 	defaultDelay time.Duration // the namespace's wake_after
-	// oldestShown is the result of the latest search, which was for the burst "searched".
-	searched    burst
-	oldestShown int64
+	// oldestQueued is the result of the latest search, which was for the burst "searched".
+	searched     burst
+	oldestQueued int64
 }
 
 // A burst selects the messages that can take the place of an earlier one.
@@ -71,13 +73,13 @@ func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *s
 		return r, nil
 	}
 	if b := (burst{r.BurstEnd, due.Delay}); d.inbox.searched != b {
-		oldest, err := d.findOldestShown(ctx, due.ID, b)
+		oldest, err := d.findOldestQueued(ctx, due.ID, b)
 		if err != nil {
 			return r, err
 		}
-		d.inbox.searched, d.inbox.oldestShown = b, oldest
+		d.inbox.searched, d.inbox.oldestQueued = b, oldest
 	}
-	r.IsOmitted = current.ID < d.inbox.oldestShown
+	r.IsOmitted = current.ID < d.inbox.oldestQueued
 	return r, nil
 }
 
@@ -93,9 +95,9 @@ func (d *decision) endOfBurst(due message.Deadline) int64 {
 	return coverBound(due)
 }
 
-// findOldestShown returns the lowest ID of the newest burstSize messages of b whose IDs are
+// findOldestQueued returns the lowest ID of the newest maxQueued messages of b whose IDs are
 // above "after". It returns 0 if there are fewer.
-func (d *decision) findOldestShown(ctx context.Context, after int64, b burst) (int64, error) {
+func (d *decision) findOldestQueued(ctx context.Context, after int64, b burst) (int64, error) {
 	defer d.messages.Close()
 	count, end := 0, b.end
 	for pages := 0; pages < maxBurstPages && after < end; pages++ {
@@ -107,7 +109,7 @@ func (d *decision) findOldestShown(ctx context.Context, after int64, b burst) (i
 			if d.inbox.wakesWithin(&page[i], b.maxDelay) {
 				count++
 			}
-			if count == burstSize {
+			if count == maxQueued {
 				return page[i].ID, nil
 			}
 		}

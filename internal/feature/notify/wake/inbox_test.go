@@ -14,23 +14,23 @@ func runInbox(t *testing.T, users []string, test func(*fixture)) {
 	runIn(t, namespace.Namespace{Prefix: key, WakeAfter: new(delay), IsInbox: new(true)}, users, test)
 }
 
-func TestSteadyFlowShowsTheNewestFiveOfEachBurst(t *testing.T) {
+func TestSteadyFlowQueuesTheNewestOfEachBurst(t *testing.T) {
 	runInbox(t, []string{"ada"}, func(f *fixture) {
-		for range 24 { // Eight messages fit into the delay.
+		for range 72 { // 24 messages fit into the delay.
 			f.push("")
-			time.Sleep(4 * time.Second)
+			time.Sleep(1300 * time.Millisecond)
 		}
 		time.Sleep(2 * delay)
-		reports, err := f.ReportsFor(f.t.Context(), key, "ada", 0, f.ids[23])
+		reports, err := f.ReportsFor(f.t.Context(), key, "ada", 0, f.ids[71])
 		f.must(err)
 		for i, r := range reports {
-			if r.Message != f.ids[i] || r.IsOmitted != (i%8 < 3) {
+			if r.Message != f.ids[i] || r.IsOmitted != (i%24 < 4) {
 				f.t.Errorf("the record of message %d is %+v", i, r.Record)
 			}
 		}
 		f.locked(func() {
-			if len(reports) != 24 || len(f.events) != 24 || len(f.notified) != 15 {
-				f.t.Errorf("got %d records, %d events and %d notifications, want 24, 24 and 15", len(reports), len(f.events), len(f.notified))
+			if len(reports) != 72 || len(f.events) != 72 || len(f.notified) != 60 {
+				f.t.Errorf("got %d records, %d events and %d notifications, want 72, 72 and 60", len(reports), len(f.events), len(f.notified))
 			}
 		})
 	})

@@ -9,25 +9,28 @@ import (
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
-// reads holds the readers that a decision uses on demand. Copies of one value share their round
-// trips to the store.
+// reads holds the calls of the store that a decision makes on demand. Copies of one value share
+// their round trips.
 type reads struct {
 	messages   notify.Reader
 	dismissals func(context.Context, positions.DismissalQuery) ([]positions.Dismissal, error)
+	saveSkips  func(context.Context, []store.Item) (struct{}, error)
 }
 
 func (s *Service) newReads() reads {
-	return reads{s.cfg.Messages.NewReader(s.large), notify.Combine(s.cfg.Audience.Dismissals)}
+	return reads{s.cfg.Messages.NewReader(s.large), notify.Combine(s.cfg.Audience.Dismissals), notify.Combine(s.saveSkips)}
 }
 
 // A summary holds the facts that a wake-up needs about the current version of its message.
 type summary struct {
-	details events.Details
-	firstID int64
-	expires time.Time
-	subject string // see provider.SubjectOf
+	details  events.Details
+	firstID  int64
+	expires  time.Time
+	subject  string // see provider.SubjectOf
+	isSilent bool   // the version was pushed with wake_after=0
 }
 
 // readMessage returns the summary for a deadline, or nil if its message is not stored. It also
@@ -54,5 +57,6 @@ func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary
 	}
 	// The versions before m are deleted, but each would still cause a wake-up unless it is covered.
 	last = max(last, min(m.FirstID(), coverBound(d)))
-	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m)}, last, err
+	isSilent := m.Meta != nil && m.Meta.Wake == message.WakesNever
+	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m), isSilent}, last, err
 }

@@ -70,3 +70,18 @@ func (f *fixture) replace() {
 	f.must(f.SaveDeadlines(ctx, []message.Deadline{{Key: key, ID: m.ID, Delay: delay}}))
 	f.must(f.store.Append(ctx, []store.Entry{{Message: m, Replaces: true}})[0])
 }
+
+func TestSilentReplacementCancelsTheWakeUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixtureWithVersions(t)
+		go f.runner.Run(t.Context())
+		f.replace()
+		m := message.Message{
+			Key: key, ID: f.ids[0] + 1, Prev: f.ids[0], Expires: time.Now().Add(time.Hour),
+			Meta: &message.Meta{Name: "likes", Wake: message.WakesNever},
+		}
+		f.must(f.store.Append(t.Context(), []store.Entry{{Message: m, Replaces: true}})[0])
+		f.expectAfter(2 * delay)
+	})
+}

@@ -95,6 +95,7 @@ func (s *Service) notify(ctx context.Context, decisions []*decision) error {
 				all = append(all, send.Notification{
 					Key: w.Key, Message: w.Message, Last: w.Last, Time: w.Time, Expires: w.expires, Keep: d.retention(),
 					Users: users, Phones: d.audience.Phones, HasBrowsers: d.audience.HasBrowsers, Subject: w.Subject,
+					Deadline: w.bound, BurstEnd: w.BurstEnd,
 					Priority: priority,
 				})
 			}
