@@ -132,6 +132,8 @@ type Receipt struct {
 	// Schedule and At are the name and the time of a scheduled push, which has no ID yet.
 	Schedule string    `json:"schedule,omitempty"`
 	At       time.Time `json:"at,omitzero"`
+	// Warning says why the push seems to be a mistake. It is usually empty.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Push pushes payload, which may be any bytes, to key. It retries the push of a stored message

@@ -81,7 +81,7 @@ func (p *pushCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	}
 	if p.Message != nil && *p.Message != "-" {
 		warnIfInvalidJSON(app.Stderr, *p.Message)
-		return flag.addAdvice(ctx, p.pushOne(ctx, publisher, escapeIfTerminal(app.Stdout)))
+		return flag.addAdvice(ctx, p.pushOne(ctx, publisher, escapeIfTerminal(app.Stdout), escapeIfTerminal(app.Stderr)))
 	}
 	if isTerminal(os.Stdin) {
 		fmt.Fprintln(app.Stderr, "gopush: each line that you type is pushed; Ctrl-D ends")
@@ -94,11 +94,14 @@ func (p *pushCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 }
 
 // pushOne pushes the message of the command line.
-func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out io.Writer) error {
+func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out, warnings io.Writer) error {
 	push := p.newPush([]byte(*p.Message), p.IdempotencyKey)
 	receipt, err := publisher.Push(ctx, push.Key, push.Payload, func(to *client.Push) { *to = push })
 	if err != nil {
 		return err
+	}
+	if receipt.Warning != "" {
+		fmt.Fprintln(warnings, "gopush: warning:", receipt.Warning)
 	}
 	if receipt.Schedule != "" {
 		_, err = fmt.Fprintf(out, "%s scheduled for %s\n", receipt.Schedule, receipt.At.Local().Format(time.RFC3339))

@@ -22,6 +22,7 @@ type linePusher struct {
 	progress  *progress
 	warnings  io.Writer // where refused lines are reported
 	failed    int       // number of refused lines
+	warning   string    // the latest warning of the node
 }
 
 // push pushes lines until the input ends, ctx ends, or the node stops accepting messages.
@@ -128,6 +129,7 @@ func (l *linePusher) countResults(b lineBatch, results []client.Result) (done in
 		switch {
 		case !isServerErr:
 			l.progress.add(len(b[i].text))
+			l.reportWarning(result.Warning)
 		case serverErr.Code == client.CodeSkipped && i > 0:
 			return i, nil
 		case serverErr.Code == client.CodeTooLarge:
@@ -139,6 +141,15 @@ func (l *linePusher) countResults(b lineBatch, results []client.Result) (done in
 		}
 	}
 	return len(results), nil
+}
+
+// reportWarning prints a warning of the node, unless it is empty or repeats the previous one.
+func (l *linePusher) reportWarning(text string) {
+	if text != "" && text != l.warning {
+		l.warning = text
+		l.progress.clear()
+		fmt.Fprintln(l.warnings, "gopush: warning:", text)
+	}
 }
 
 // reportRefused counts a refused line and prints the reason, for at most maxReportedLines lines.

@@ -9,6 +9,8 @@ import (
 var (
 	errCutOffKey = errors.New("the key is a personal key without # and the user's ID, so the user does not get the message; in a URL, write # as %23")
 
+	errMissingUser = errors.New("the user's ID in the key looks like a missing value, so probably no user gets the message; check the variable from which the key is built")
+
 	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure may keep it; " +
 		"set personal = true in its namespace, or add a namespace whose prefix is the key up to and including #")
 )
@@ -19,6 +21,8 @@ func (l *listener) warnAboutKey(key string) error {
 	switch access := l.cfg.Settings().Access; {
 	case access.IsCutOff(key):
 		return errCutOffKey
+	case endsInMissingValue(key) && len(access.ReservedFor(key)) > 0:
+		return errMissingUser
 	case access.IsUndeclaredCategory(key):
 		l.categoryWarning.Do(func() {
 			prefix := key[:strings.LastIndexByte(key, '#')+1]
@@ -27,6 +31,17 @@ func (l *listener) warnAboutKey(key string) error {
 		return errUndeclaredCategory
 	}
 	return nil
+}
+
+// endsInMissingValue reports whether key ends in the text into which Python, JavaScript, Java or Go
+// turns a missing or wrong value.
+func endsInMissingValue(key string) bool {
+	start := strings.LastIndexByte(key, '#') + 1
+	switch key[start:] {
+	case "None", "AnonymousUser", "undefined", "null", "NaN", "[object Object]", "[object Promise]", "<nil>":
+		return true
+	}
+	return false
 }
 
 const cutOffPathHint = "the path seems to be cut off at a #, which a URL must have as %23"
