@@ -39,6 +39,9 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 	for _, n := range all {
 		text := strings.TrimSpace(n.Text + " " + n.Advice)
 		heading := strings.TrimSpace(n.Key + "  " + cmp.Or(n.Name, n.ID))
+		if n.State != "" {
+			heading += "  " + n.Sight + ", " + strings.ReplaceAll(n.State, "_", " ")
+		}
 		fmt.Fprintf(app.Stdout, "%s  %s\n    %s\n", formatTime(n.Time, now), escapeCell(heading), escapeCell(text))
 	}
 	if !report.More {

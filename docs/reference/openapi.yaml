@@ -2698,6 +2698,8 @@ components:
         time: {type: string, format: date-time}
         name: {type: string}
         title: {type: string}
+        sight: {type: string, description: "How far the user has got with the message, such as unseen or read."}
+        state: {type: string, description: "What has become of its notification, such as sent or muted."}
         text: {type: string}
         do: {type: string}
     AuditPage:

@@ -44,7 +44,7 @@ func convertMessages(found []message.Message, connections []records.Record) []wh
 		m := &found[i]
 		all[i] = why.Message{ID: m.ID, Prev: m.Prev, First: m.FirstID(), Expires: m.Expires}
 		if m.Meta != nil {
-			all[i].Wake = m.Meta.Wake
+			all[i].Wake, all[i].WakeAfter = m.Meta.Wake, m.Meta.WakeAfter
 		}
 		if m.Meta != nil && m.Meta.Sender != nil {
 			all[i].Sender = records.UserOf(m.Meta.Sender.User)

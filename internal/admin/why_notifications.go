@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/admin/why"
@@ -52,7 +54,8 @@ func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, user str
 	reports, err := e.cfg.Wake.Reports(ctx, f.Key, from, to)
 	for i := range reports {
 		f.Notifications = append(f.Notifications, notificationsOf(&reports[i])...)
-		if reports[i].IsOmitted {
+		isOmitted := func(r notify.Result) bool { return r.Skip == notify.SkipOmitted }
+		if reports[i].IsOmitted || slices.ContainsFunc(reports[i].Results, isOmitted) {
 			f.Omitted = append(f.Omitted, reports[i].Message)
 		}
 	}
@@ -81,32 +84,63 @@ func oldestFirstID(stored []why.Message, from, to int64) int64 {
 	return oldest
 }
 
-// notificationsOf returns the notifications that a wake-up has caused.
-func notificationsOf(r *wake.Report) (all []why.Notification) {
-	base := why.Notification{First: r.Message, Last: r.Last, State: why.Queued, Users: recordedUsers(r.Users...), Time: r.Time}
-	switch n := base; {
+// eventOf describes the backend's event for a wake-up. The State is empty if there was no event.
+func eventOf(r *wake.Report) why.Notification {
+	n := why.Notification{First: r.Message, Last: r.Last, Via: why.ViaWebhook, Users: recordedUsers(r.Users...), Time: r.Time}
+	switch {
 	case r.Webhook != nil:
-		n.Via = why.ViaWebhook
-		all = append(all, withResult(n, r.Webhook))
+		return withResult(n, r.Webhook)
 	case r.IsEventWaiting:
-		n.Via = why.ViaWebhook
-		all = append(all, n)
+		n.State = why.Queued
 	case r.EventID != "":
 		n.Via, n.State = why.ViaEvents, why.Stored
-		all = append(all, n)
 	}
-	for i := range r.Results {
-		n, result := base, &r.Results[i]
+	return n
+}
+
+// mergeSkips returns one result for each device. In the order of the store, the reason for giving
+// up a notification follows the service's last answer. Without such an answer, the result has only
+// that reason, and no time.
+func mergeSkips(results []notify.Result) (merged []notify.Result) {
+	for _, r := range results {
+		r.Target = strings.TrimSuffix(r.Target, notify.SkipSuffix)
+		switch last := len(merged) - 1; {
+		case r.Skip == "":
+			merged = append(merged, r)
+		case last >= 0 && merged[last].Target == r.Target:
+			merged[last].Skip, merged[last].IsRetried = r.Skip, false
+		default:
+			merged = append(merged, notify.Result{Receiver: r.Receiver, Target: r.Target, Skip: r.Skip})
+		}
+	}
+	return merged
+}
+
+func wasNeverTried(r *notify.Result) bool { return r.Skip != "" && r.Time.IsZero() }
+
+// notificationsOf returns the notifications that a wake-up has caused.
+func notificationsOf(r *wake.Report) (all []why.Notification) {
+	if event := eventOf(r); event.State != "" {
+		all = append(all, event)
+	}
+	for _, result := range mergeSkips(r.Results) {
+		if wasNeverTried(&result) {
+			continue
+		}
+		n := why.Notification{First: r.Message, Last: r.Last, Time: r.Time}
 		n.Via, n.Receiver, n.Users = why.ViaWebPush, result.Receiver, recordedUsers(result.User)
 		if result.IsPhone {
 			n.Via, n.Remedy = why.ViaPhone, result.Remedy
 		}
-		all = append(all, withResult(n, result))
+		all = append(all, withResult(n, &result))
 	}
 	return all
 }
 
 func withResult(n why.Notification, r *notify.Result) why.Notification {
+	if n.Skip = r.Skip; wasNeverTried(r) {
+		return n
+	}
 	if n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error; r.Error != "" {
 		n.State = why.Failed
 	}

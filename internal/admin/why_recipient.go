@@ -21,6 +21,7 @@ type account struct {
 
 func (e *explainer) readAccount(ctx context.Context, user string) (*account, error) {
 	a := &account{user, why.Account{CanNotify: e.cfg.Devices.IsOn(), RevokedAt: e.cfg.Users.RevokedAt(user)}}
+	a.HasEvents = e.cfg.Wake.HasEvents()
 	a.ErasedAt = e.cfg.Users.ErasedAt(user)
 	banned, err := e.cfg.Users.Banned(ctx, []string{user})
 	if err != nil {
@@ -43,7 +44,8 @@ func (e *explainer) readAccount(ctx context.Context, user string) (*account, err
 func (e *explainer) addRecipient(ctx context.Context, f *why.Facts, a *account, from, to int64) (err error) {
 	r := &why.Recipient{User: records.UserOf(a.user), Account: a.Account, RecordedSince: f.Now.Add(-wake.MinRetention)}
 	f.Recipient = r
-	if slices.Contains(e.cfg.Access().ReservedFor(f.Key), a.user) {
+	isOwner := slices.Contains(e.cfg.Access().ReservedFor(f.Key), a.user)
+	if isOwner {
 		r.IsMember, r.RecordedSince = true, f.Now.Add(-notify.Retention)
 	}
 	if r.Marks, err = e.cfg.Receipts.MarksOf(ctx, f.Key, a.user); err != nil {
@@ -53,6 +55,17 @@ func (e *explainer) addRecipient(ctx context.Context, f *why.Facts, a *account, 
 		return err
 	}
 	reports, err := e.cfg.Wake.ReportsFor(ctx, f.Key, a.user, from, to)
+	if err != nil {
+		return err
+	}
+	if isOwner && e.cfg.Access().IsPersonalInbox(f.Key) {
+		if r.Skips, err = e.cfg.Wake.Skips(ctx, f.Key, from, to); err != nil {
+			return err
+		}
+	}
+	if isOwner { // The events of an announcement are too large to search.
+		err = e.cfg.Wake.AddWebhookResults(ctx, reports)
+	}
 	for i := range reports {
 		r.WakeUps = append(r.WakeUps, convertWakeUp(&reports[i]))
 	}
@@ -66,6 +79,7 @@ func (e *explainer) addMembership(ctx context.Context, r *why.Recipient, key, us
 		return err
 	}
 	for _, p := range page.Receipts {
+		r.Positions = append(r.Positions, why.Position{Holder: p.Holder, ID: p.Acknowledged, Time: p.Time})
 		if p.IsReadMarker() {
 			r.ReadUpTo = p.Acknowledged
 		} else {
@@ -88,7 +102,8 @@ func (e *explainer) addMembership(ctx context.Context, r *why.Recipient, key, us
 
 func convertWakeUp(r *wake.Report) why.WakeUp {
 	w := why.WakeUp{First: r.Message, Last: r.Last, Time: r.Time, IsOmitted: r.IsOmitted, Results: map[string]why.Notification{}}
-	for _, result := range r.Results {
+	w.Event = eventOf(r)
+	for _, result := range mergeSkips(r.Results) {
 		if id := devices.ID(result.Target); id.IsValid() {
 			w.Results[string(id.InKey())] = withResult(why.Notification{Receiver: result.Receiver, Remedy: result.Remedy}, &result)
 		}

@@ -45,6 +45,8 @@ type UserNotification struct {
 	Time   time.Time `json:"time"`
 	Name   string    `json:"name,omitempty"`  // the value of replace
 	Title  string    `json:"title,omitempty"` // a part of the payload, so it needs the right admin
+	Sight  string    `json:"sight,omitempty"` // a why.Sight; absent unless it is a message
+	State  string    `json:"state,omitempty"` // a why.Fate; absent unless it is a message
 	Text   string    `json:"text"`
 	Advice string    `json:"do,omitempty"`
 }
@@ -211,7 +213,8 @@ func (u *userReport) readKey(ctx context.Context, key string) (f *why.Facts, sto
 
 func explainToUser(f *why.Facts, id int64) UserNotification {
 	n := UserNotification{Key: f.Key, ID: message.FormatID(id), Time: message.IDTime(id).UTC()}
-	n.Text, n.Advice = f.ExplainToUser(id)
+	story := f.ExplainToUser(id)
+	n.Sight, n.State, n.Text, n.Advice = string(story.Sight), string(story.Fate), story.Text, story.Advice
 	return n
 }
 

@@ -50,7 +50,7 @@ func TestRecipeForPreferences(t *testing.T) {
 	phone := n.newPhone("ios", "ada")
 	n.runRecipe(page, "sh mute", "sh push")
 	n.expect(phone, "Your order has shipped.")
-	n.awaitStory("ada", "no phone was notified, because the user has muted the key")
+	n.awaitStory("ada", "no phone was notified, because the user had muted the key")
 }
 
 func TestRecipeForADigest(t *testing.T) {

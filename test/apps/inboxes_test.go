@@ -98,9 +98,9 @@ func TestEachMessageOfAnInboxIsANotification(t *testing.T) {
 		}
 		n.awaitStory("ada", "Not seen, although a device has received it; the push service accepted it for the phone")
 		n.awaitScreen(ben, "text 3", "text 4", "text 5", "text 6", "text 7")
-		if story := n.awaitStory("ben", "burst"); strings.Count(story, "newest five") != 3 {
-			t.Errorf("want three messages that a burst has hidden: %s", story)
-		}
+		testkit.Eventually(t, "a burst has hidden three messages", func() bool {
+			return strings.Count(n.awaitStory("ben", "burst"), "newest five") == 3
+		})
 		n.admin("POST", "/v1/keys/news:all/inbox?user=ada", `{"mute":true}`, "9999")
 		n.awaitStory("ada", "9999")
 		n.admin("DELETE", "/v1/users/ada", "", "")

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,25 +21,88 @@ func (n phoneNode) awaitStory(user, want string) (got string) {
 	return got
 }
 
+// A cause is a push to a user's inbox, with the state and the text that explain it. If "later" is
+// not empty, it is the text after the user has returned.
+type cause struct{ user, query, state, want, later string }
+
+func (n phoneNode) expectCauses(cases []cause, ids map[string]string) {
+	n.T.Helper()
+	for _, c := range cases {
+		if got := n.awaitStory(c.user, c.want); !strings.Contains(got, `"state":"`+c.state+`"`) {
+			n.T.Errorf("the report is %s, want the state %s", got, c.state)
+		}
+		if got := n.Why("inbox:#"+c.user, ids[c.user]).Text; !strings.Contains(got, c.want) {
+			n.T.Errorf("why says %q about %s, want %q", got, c.user, c.want)
+		}
+	}
+}
+
+// expectCausesAfterReturn asks again after each user has signed in, unmuted and read everything.
+func (n phoneNode) expectCausesAfterReturn(cases []cause, ids map[string]string) {
+	n.T.Helper()
+	ends := map[string]string{"failing": "failed", "waiting": "seen_in_time"}
+	for _, c := range cases {
+		if n.services != nil {
+			n.newPhone("ios", c.user)
+		}
+		n.send("POST", n.PublicURL("/v1/inbox/inbox:%23"+c.user+"?token="+signUserJWT(n.T, c.user)), `{"mute":false}`, 200, "")
+		n.enrol(c.user, "inbox:#"+c.user)
+		c.state, c.want = cmp.Or(ends[c.state], c.state), cmp.Or(c.later, c.want)
+		n.expectCauses([]cause{c}, ids)
+	}
+}
+
+func TestSupportLearnsWhyNoEmailWasSent(t *testing.T) {
+	t.Parallel()
+	n := phoneNode{Node: testkit.StartNode(t, append(initFlags(t, "", ""), startWebhookReceiver(t).flags("5s")...)...)}
+	cases := []cause{
+		{"seen", "?wake_after=3", "seen_in_time", "because the user saw it in time", ""},
+		{"notified", "?wake_after=4", "backend", "; the webhook accepted the wake-up.", ""},
+		{"unwoken", "?wake_after=0", "silent", "the backend got no wake-up, because the push had no wake_after", ""},
+		{"banned", "", "signed_out", "the backend got no wake-up, because the user was banned", ""},
+		{"muted", "", "muted", "the backend got no wake-up, because the user had muted the key", ""},
+	}
+	n.admin("DELETE", "/v1/users/banned/tokens", "", "")
+	n.enrol("muted", "news:all")
+	for _, key := range []string{"inbox:%23muted", "news:all"} {
+		n.admin("POST", "/v1/keys/"+key+"/inbox?user=muted", `{"mute":true}`, "")
+	}
+	ids, news := map[string]string{}, n.PushID("news:all", "1", "")
+	for _, c := range cases {
+		if ids[c.user] = n.PushID("inbox:%23"+c.user, "1", c.query); c.user == "seen" {
+			n.admin("POST", "/v1/keys/inbox:%23seen/inbox?user=seen", `{"seen":"`+ids["seen"]+`"}`, "")
+		}
+	}
+	n.expectCauses(cases, ids)
+	if got := n.Why("inbox:#seen", ids["seen"]); got.Outcome != "delivered" {
+		t.Errorf("a message that was seen over HTTP is %s, want delivered", got.Outcome)
+	}
+	n.expectCausesAfterReturn(cases, ids)
+
+	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "had muted")
+	n.admin("POST", "/v1/keys/news:all/inbox?user=muted", `{"mute":false,"seen":"`+news+`"}`, "")
+	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "the cause is unknown")
+}
+
 func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 	t.Parallel()
 	n := startInboxNode(t)
 	phones, ids := map[string]mockPhone{}, map[string]string{}
-	cases := []struct{ user, query, want string }{
-		{"notified", "", "Not seen; the push service accepted it for the phone"},
-		{"phoneless", "", "because the user has no phone"},
-		{"unwoken", "?wake_after=0", "because the push had no wake_after"},
-		{"left", "", "because the user has signed out on the last phone"},
-		{"returned", "", "because the user was signed out everywhere"},
-		{"banned", "", "because the user was banned"},
-		{"muted", "", "because the user has muted the key."},
-		{"seen", "?wake_after=3600", "Seen; no phone was notified, because the user saw it in time"},
-		{"expired", "?expire=1", "it has expired"},
-		{"deleted", "?wake_after=3600", "it was deleted"},
-		{"dead", "", "had a dead token, and was removed"},
-		{"paused", "", "(ios) is paused"},
-		{"failing", "", "(ios) is failing, and the node tries again"},
-		{"waiting", "?wake_after=3600", "still waiting for its deadline"},
+	cases := []cause{
+		{"notified", "", "sent", "the push service accepted it for the phone", ""},
+		{"phoneless", "", "no_phone", "because the user has no phone", "because the user had no phone"},
+		{"unwoken", "?wake_after=0", "silent", "because the push had no wake_after", ""},
+		{"left", "", "no_phone", "because the user has signed out on the last phone", "because the user had no phone"},
+		{"returned", "", "no_phone", "because the user was signed out everywhere", ""},
+		{"banned", "", "signed_out", "because the user was banned", ""},
+		{"muted", "", "muted", "because the user had muted the key.", ""},
+		{"seen", "?wake_after=3600", "seen_in_time", "no phone was notified, because the user saw it in time", ""},
+		{"expired", "?expire=1", "gone", "Not known to have been seen, and it has expired", ""},
+		{"deleted", "?wake_after=3600", "gone", "Not known to have been seen, and it was deleted", ""},
+		{"dead", "", "failed", "had a dead token, and was removed", ""},
+		{"paused", "", "failing", "(ios) is paused", "BadDeviceToken"},
+		{"failing", "", "failing", "(ios) is failing, and the node tries again", "ServiceUnavailable"},
+		{"waiting", "?wake_after=3600", "waiting", "still waiting for its deadline", "saw it in time"},
 	}
 	for _, c := range cases {
 		if c.user != "phoneless" {
@@ -58,15 +122,7 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 	}
 	n.admin("POST", "/v1/keys/inbox:%23seen/inbox?user=seen", `{"seen":"`+ids["seen"]+`"}`, "")
 	n.admin("DELETE", "/v1/keys/inbox:%23deleted/messages?id="+ids["deleted"], "", "")
-	for _, c := range cases {
-		t.Run(c.user, func(t *testing.T) {
-			n := phoneNode{n.WithT(t), n.services}
-			t.Log(n.awaitStory(c.user, c.want))
-			if got := n.Why("inbox:#"+c.user, ids[c.user]).Text; !strings.Contains(got, c.want) {
-				t.Errorf("why says %q, want %q", got, c.want)
-			}
-		})
-	}
+	n.expectCauses(cases, ids)
 
 	audited := len(n.AuditActions(""))
 	n.Push("inbox:%23muted", "1", "?delay=3600&schedule=invoice")
@@ -76,11 +132,12 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 		t.Errorf("cancelling one reminder was audited: %q", got)
 	}
 	stdout, stderr, _ := testkit.RunCommand(t, "", "why", "--user", "muted", "--admin", n.Admin[0])
-	for _, want := range []string{"muted without an end", `"invoice" is scheduled`, `"dentist" was cancelled`, "moved", "because the user has muted the key."} {
+	for _, want := range []string{"muted without an end", `"invoice" is scheduled`, `"dentist" was cancelled`, "moved", "unseen, muted", "because the user had muted the key."} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("gopush why prints %s%s, want %q", stdout, stderr, want)
 		}
 	}
+	n.expectCausesAfterReturn(cases, ids)
 }
 
 func TestTitlesOfNotificationsNeedTheRightAdmin(t *testing.T) {

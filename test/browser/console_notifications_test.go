@@ -16,6 +16,7 @@ func consoleNotifications(t *testing.T, b *browser) {
 	p := b.openConsoleTab(t, n.AdminURL("/#/user/ada"))
 	p.awaitText(`[aria-label="Notifications"]`, "<b>Dentist</b>")
 	p.awaitText(`[aria-label="Notifications"]`, "Not seen; no phone was notified")
+	p.awaitText(`[aria-label="Notifications"] .state`, "No wake-up")
 	p.awaitText(`[aria-label="Scheduled and cancelled"]`, "invoice")
 	p.awaitText(`[aria-label="Inboxes and mutes"]`, "muted without an end")
 	p.awaitText(`[aria-label^="Banned"]`, "were revoked")

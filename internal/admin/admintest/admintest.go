@@ -165,7 +165,8 @@ func (s fakeCluster) notifications(r *http.Request) (any, error) {
 	return admin.UserNotifications{
 		Keys: []admin.UserKey{{Key: key}}, Scheduled: none, Cancelled: none,
 		Notifications: []admin.UserNotification{{
-			Key: key, ID: s.id(time.Hour), Time: s.ago(time.Hour), Title: MarkupKey, Text: "Read; no phone was notified, because the user saw it in time.",
+			Key: key, ID: s.id(time.Hour), Time: s.ago(time.Hour), Title: MarkupKey, Sight: "read", State: "seen_in_time",
+			Text: "Read; no phone was notified, because the user saw it in time.",
 		}},
 	}, nil
 }

@@ -14,6 +14,8 @@ type Marks interface {
 	Read(id int64) (isRead bool, set time.Time)
 	Dismisses(id int64) bool
 	MuteEnd() int64
+	Seen() int64
+	IsArchived(id int64) bool
 }
 
 // firstID returns the ID under which m has its marks.
@@ -34,6 +36,19 @@ func (d *delivery) traceMark(p *Position, m *target) {
 	} else if !set.IsZero() {
 		d.readMarker = nil
 	}
+	if d.proof == nil && p.hasMarked(m) {
+		d.proof = &Position{Holder: p.Holder, ID: m.id}
+	}
+}
+
+// hasMarked reports whether the holder has marked m as seen, read, unread or archived. That proves
+// its arrival, even if the inbox was listed by a request that leaves no record.
+func (p *Position) hasMarked(m *target) bool {
+	if p.Marks == nil {
+		return false
+	}
+	_, set := p.Marks.Read(m.id)
+	return !set.IsZero() || p.Marks.IsArchived(m.id) || m.stored != nil && m.id <= p.Marks.Seen()
 }
 
 // hasDismissed reports whether the client's marks prevent a wake-up for the message.

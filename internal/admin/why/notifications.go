@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/feature/notify"
 	"gopush/internal/message"
 )
 
@@ -49,6 +50,8 @@ type Notification struct {
 	IsPaused  bool   // the phone gets no requests for a while
 	IsRemoved bool   // the node has removed the Web Push subscription or the phone
 	Remedy    string // what the operator should probably do about a failure; may be empty
+	// Skip is why the node has given up the notification. State is empty if it made no attempt.
+	Skip notify.Skip
 }
 
 // maxNotifications is the maximum number of notifications in an answer.
@@ -187,8 +190,7 @@ func (f *Facts) addNotifications(m *target, found *deliveries, a Answer) Answer 
 	switch {
 	case !f.HasPhoneApps, m.stored == nil, slices.ContainsFunc(all, concernsPhones), slices.Contains(f.Omitted, m.firstID()):
 	case f.Recipient != nil:
-		clause, _ := f.describePhones(m)
-		a.Text += asSentence(clause)
+		a.Text += asSentence(f.describePhones(m).text)
 	default:
 		a.Text += " No phone was notified so far. Ask about one user to learn the cause."
 	}

@@ -68,6 +68,9 @@ func (f *Facts) proves(p *Position, m *target) bool {
 func (f *Facts) countsByPosition(c *client, m *target) bool {
 	isSender := c.user != "" && c.user == m.sender()
 	return slices.ContainsFunc(c.positions, func(p *Position) bool {
+		if p.hasMarked(m) {
+			return true
+		}
 		if p.ID >= m.id {
 			return f.proves(p, m)
 		}

@@ -6,67 +6,142 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	"gopush/internal/feature/notify"
 )
 
-// describeWakeUp returns a clause for each phone of a recipient who was woken.
-func (f *Facts) describeWakeUp(m *target, w *WakeUp) (text, advice string) {
-	if w.IsOmitted {
-		return noPhoneNotified + burstCause, ""
-	}
-	r, obstacle := f.Recipient, f.findObstacle(m)
-	var clauses []string
-	for _, id := range slices.Sorted(maps.Keys(w.Results)) {
-		result := w.Results[id]
-		label := fmt.Sprintf("a former device (%s)", result.Receiver)
-		i := slices.IndexFunc(r.Phones, func(p Phone) bool { return p.ID == id })
-		if i >= 0 {
-			label = r.Phones[i].Label
-		}
-		result.IsRetried = result.IsRetried && i >= 0 && obstacle == ""
-		clauses = append(clauses, result.describeFor(label))
-		advice = cmp.Or(advice, result.Remedy)
-	}
-	for _, p := range r.Phones {
-		switch _, hasResult := w.Results[p.ID]; {
-		case hasResult:
-		case p.Since.After(w.Time):
-			clauses = append(clauses, p.Label+" was registered only later")
-		case obstacle != "":
-			clauses = append(clauses, p.Label+" was not notified, because "+obstacle)
-		case p.Since.IsZero():
-			clauses = append(clauses, p.Label+" is still waiting for its turn, or was registered only later")
-		case !f.Policy.IsInbox:
-			clauses = append(clauses, p.Label+" is still waiting for its turn, or was sent a later message instead")
-		default:
-			clauses = append(clauses, p.Label+" is still waiting for its turn")
+// findWakeUp returns the recipient's wake-up for m, or nil.
+func (r *Recipient) findWakeUp(m *target) *WakeUp {
+	for i := range r.WakeUps {
+		if w := &r.WakeUps[i]; w.First <= m.firstID() && m.firstID() <= w.Last && !w.Time.Before(r.ErasedAt) {
+			return w
 		}
 	}
-	if len(clauses) == 0 {
-		return noPhoneNotified + r.explainMissingPhones(), ""
-	}
-	return strings.Join(clauses, "; "), advice
+	return nil
 }
 
-// describeFor returns a clause about the latest attempt to notify a phone.
-func (n *Notification) describeFor(phone string) string {
+// describeReceivers returns a clause about the recipient's phones and the backend.
+func (f *Facts) describeReceivers(m *target) clause {
+	w := f.Recipient.findWakeUp(m)
 	switch {
-	case n.State == Accepted:
-		return "the push service accepted it for " + phone + " on " + FormatMoment(n.Time)
-	case n.IsRemoved:
-		return fmt.Sprintf("%s had a dead token, and was removed (%s)", phone, cmp.Or(n.Reason, n.Error))
-	case n.IsRetried && n.IsPaused:
-		return fmt.Sprintf("%s is paused (%s)", phone, n.Error)
-	case n.IsRetried:
-		return fmt.Sprintf("sending to %s is failing, and the node tries again (%s)", phone, n.Error)
+	case w == nil || w.Event.State == "":
+		return f.describePhones(m)
+	case !f.Recipient.CanNotify && len(w.Results) == 0:
+		return w.Event.describeEvent()
 	}
-	return fmt.Sprintf("sending to %s has failed (%s)", phone, n.Error)
+	// The backend's event must not hide what has happened on the user's phones.
+	phones, event := f.describePhones(m), w.Event.describeEvent()
+	both := joinClauses([]clause{phones, event})
+	if phones.fate != FateNoPhone && event.fate != FateFailing {
+		both.fate = phones.fate
+	}
+	return both
+}
+
+// describeEvent returns a clause about the event message.unacknowledged.
+func (n *Notification) describeEvent() clause {
+	switch n.State {
+	case Accepted:
+		return clause{fate: FateBackend, text: "the webhook accepted the wake-up"}
+	case Queued:
+		return clause{fate: FateWaiting, text: "the wake-up waits to be sent to the webhook"}
+	case Failed:
+		return clause{FateFailing, fmt.Sprintf("the webhook is failing, and the node tries again (%s)", n.Error), "Check the backend at webhook.url."}
+	}
+	return clause{fate: FateBackend, text: "the wake-up was stored as an event for the backend"}
+}
+
+// describePhones returns a clause about the phones of the recipient.
+func (f *Facts) describePhones(m *target) clause {
+	r := f.Recipient
+	w := r.findWakeUp(m)
+	if w == nil {
+		return f.describeUnwoken(m)
+	}
+	if w.IsOmitted {
+		return describeSkip(notify.SkipOmitted).after(noPhoneNotified)
+	}
+	var clauses []clause
+	for _, id := range slices.Sorted(maps.Keys(w.Results)) {
+		clauses = append(clauses, f.describeResult(m, w, id))
+	}
+	if len(clauses) == 0 && !slices.ContainsFunc(r.Phones, func(p Phone) bool { return !p.Since.After(w.Time) }) {
+		clauses = append(clauses, clause{fate: FateNoPhone, text: noPhoneNotified + r.explainMissingPhones(w.Time)})
+	}
+	for _, p := range r.Phones {
+		if _, hasResult := w.Results[p.ID]; !hasResult {
+			clauses = append(clauses, f.describeMissingResult(m, w, p).after(p.Label))
+		}
+	}
+	return joinClauses(clauses)
+}
+
+// explainMissingPhones returns why the user had no phone at the time of a wake-up.
+func (a *Account) explainMissingPhones(woken time.Time) string {
+	switch {
+	case !a.CanNotify:
+		return "the node has neither a phone_app nor Web Push"
+	case len(a.Phones) == 0 && !a.HadPhone:
+		return "the user has no phone"
+	case !a.RevokedAt.IsZero() && a.RevokedAt.Before(woken):
+		return "the user was signed out everywhere on " + FormatMoment(a.RevokedAt) + ", and had no phone at the deadline"
+	case len(a.Phones) > 0:
+		return "the user had no phone at the deadline"
+	}
+	return "the user has signed out on the last phone, or that phone was removed or registered only later"
+}
+
+func (f *Facts) describeMissingResult(m *target, w *WakeUp, p Phone) clause {
+	switch {
+	case p.Since.After(w.Time):
+		return clause{fate: FateNoPhone, text: " was registered only later"}
+	case f.findObstacle(m) != "":
+		return clause{fate: FateUnknown, text: " has no recorded attempt"}
+	case p.Since.IsZero():
+		return clause{fate: FateUnknown, text: " is still waiting for its turn, or was registered only later"}
+	case !f.Policy.IsInbox:
+		return clause{fate: FateUnknown, text: " is still waiting for its turn, or was sent a later message instead"}
+	}
+	return clause{fate: FateWaiting, text: " is still waiting for its turn"}
+}
+
+// describeResult returns a clause about the latest attempt to notify the phone with the given ID.
+func (f *Facts) describeResult(m *target, w *WakeUp, id string) clause {
+	n, phones := w.Results[id], f.Recipient.Phones
+	phone, isRetried := fmt.Sprintf("a former device (%s)", n.Receiver), false
+	if i := slices.IndexFunc(phones, func(p Phone) bool { return p.ID == id }); i >= 0 {
+		phone = phones[i].Label
+		isRetried = n.IsRetried && !phones[i].Since.After(n.Time) && f.findObstacle(m) == ""
+	}
+	c := clause{FateFailed, fmt.Sprintf("sending to %s has failed (%s)", phone, n.Error), n.Remedy}
+	switch {
+	case n.State == "" && n.Skip == notify.SkipSeen:
+		c.fate, c.text = FateSeenInTime, phone+" was not notified, because the user had the message before its turn came"
+	case n.State == "":
+		return describeSkip(n.Skip).after(phone + " was not notified, because ")
+	case n.State == Accepted:
+		c.fate, c.text = FateSent, "the push service accepted it for "+phone+" on "+FormatMoment(n.Time)
+	case n.IsRemoved:
+		c.text = fmt.Sprintf("%s had a dead token, and was removed (%s)", phone, cmp.Or(n.Reason, n.Error))
+	case n.Skip == notify.SkipSeen:
+		c.text += ", and the user saw the message before the next attempt"
+	case n.Skip != "":
+		c.text += ", and was given up because " + describeSkip(n.Skip).text
+	case isRetried && n.IsPaused:
+		c.fate, c.text = FateFailing, fmt.Sprintf("%s is paused (%s)", phone, n.Error)
+	case isRetried:
+		c.fate, c.text = FateFailing, fmt.Sprintf("sending to %s is failing, and the node tries again (%s)", phone, n.Error)
+	}
+	return c
 }
 
 // addInboxFacts completes the answer about a message of an inbox. In an inbox, a delivery does not
 // show that the user has seen the message.
 func (f *Facts) addInboxFacts(m *target, a Answer) Answer {
 	if f.Recipient != nil && m.isStored() {
-		a.Text, a.Advice = f.ExplainToUser(m.id)
+		story := f.ExplainToUser(m.id)
+		a.Text, a.Advice = story.Text, story.Advice
 		if a.Outcome == Unknown && f.WasShared != nil && f.WasShared(m.pushed) {
 			a.Text += " Another instance may have delivered it, whose connection records are not available."
 		}
@@ -76,7 +151,7 @@ func (f *Facts) addInboxFacts(m *target, a Answer) Answer {
 		return a
 	}
 	if slices.Contains(f.Omitted, m.firstID()) {
-		a.Text += asSentence(noPhoneNotified + burstCause)
+		a.Text += asSentence("phones have left it out, because " + burstCause)
 	}
 	return a
 }

@@ -33,16 +33,47 @@ function banPanel({banned}) {
 const keyLink = (key, query) => h("a", {class: "mono", href: link("key", key, query)}, h("bdi", {}, key));
 const timeCell = text => h("td", {class: "nowrap", title: text}, when(time(text)));
 
+const sights = {
+  unseen: "Not seen", delivered: "Delivered, not seen", seen: "Seen", read: "Read", archived: "Archived", unknown: "Not known",
+};
+
+// Each state of a notification has a label and the class of its marker.
+const states = {
+  sent: ["Sent", ""],
+  backend: ["Passed to the backend", ""],
+  seen_in_time: ["Not needed", ""],
+  waiting: ["Waiting", "off"],
+  silent: ["No wake-up", "off"],
+  gone: ["Message gone", "off"],
+  omitted: ["Newer ones shown", "off"],
+  unknown: ["Not known", "off"],
+  muted: ["Muted", "warn"],
+  signed_out: ["Signed out", "warn"],
+  no_phone: ["No phone", "warn"],
+  outdated: ["Outdated", "warn"],
+  failing: ["Failing", "bad"],
+  failed: ["Failed", "bad"],
+};
+
+function stateCell(state, text, advice) {
+  const [label, marker] = states[state] ?? states.unknown;
+  return h("td", {class: "wrap"},
+    h("strong", {class: `state ${marker}`}, label),
+    h("div", {class: "muted small"}, text),
+    advice ? h("div", {class: "small"}, advice) : null);
+}
+
 function messagePanel({notifications, more}, user) {
   if (!notifications.length) {
     return panel("Notifications", null, empty("No notifications", "The keys below have no messages."));
   }
-  const rows = notifications.map(({key, id, time: pushed, title, name, text, do: advice}) => h("tr", {},
+  const rows = notifications.map(({key, id, time: pushed, title, name, sight, state, text, do: advice}) => h("tr", {},
     timeCell(pushed),
     h("td", {class: "wrap"}, h("div", {}, h("bdi", {}, title ?? name)), keyLink(key, {id, user})),
-    h("td", {class: "wrap"}, text, advice ? h("div", {class: "muted"}, advice) : null)));
+    h("td", {class: "nowrap"}, sights[sight] ?? sights.unknown),
+    stateCell(state, text, advice)));
   const note = more ? h("span", {class: "muted small"}, "the pages of the keys have more") : null;
-  return panel("Notifications", note, table([["Pushed"], ["Message"], ["What happened"]], rows)[0]);
+  return panel("Notifications", note, table([["Pushed"], ["Message"], ["In the inbox"], ["Notification"]], rows)[0]);
 }
 
 function schedulePanel({scheduled, cancelled}, user) {

@@ -1762,6 +1762,10 @@ export interface components {
             time: string;
             name?: string;
             title?: string;
+            /** @description How far the user has got with the message, such as unseen or read. */
+            sight?: string;
+            /** @description What has become of its notification, such as sent or muted. */
+            state?: string;
             text: string;
             do?: string;
         };
