@@ -165,7 +165,7 @@ func TestOtherOptionsAreListed(t *testing.T) {
 		{`{"engine": "redis", "redis_sentinel_address": "s:1", "redis_sentinel_master_name": "m", "redis_tls": true}`, "", "redis_tls", "Sentinels"},
 		{`{"engine": "redis", "redis_sentinel_address": "s:1", "redis_sentinel_master_name": "m", "redis_sentinel_tls": true}`, "", "redis_sentinel_tls", "Sentinels"},
 		{`{"engine": {"type": "redis", "redis.address": "redis+sentinel://s?sentinel_master_name=m&tls_enabled=1"}}`, "", "engine.redis.address", "Sentinels"},
-		{`{"engine": "redis", "redis_tls": true, "redis_tls_insecure_skip_verify": true}`, "", "redis_tls_insecure_skip_verify", "always verifies"},
+		{`{"engine": "redis", "redis_tls": true, "redis_tls_insecure_skip_verify": true}`, "", "redis_tls_insecure_skip_verify", "redis.tls_verify"},
 		{`{"user_subscribe_to_personal": true}`, "", "user_subscribe_to_personal", "only its user"},
 		{`{"grpc_api": true}`, "", "grpc_api", "no gRPC"},
 		{`{}`, "CENTRIFUGO_UNI_SSE_ENABLED=1", "CENTRIFUGO_UNI_SSE_ENABLED", "unidirectional"},

@@ -73,8 +73,9 @@ func (t *translation) translateRedis(b *block, section string) {
 		b.setText("redis.tls_ca", t.pemFile(section+"tls.server_ca_pem", "redis-ca.pem"))
 		b.setText("redis.tls_cert", t.pemFile(section+"tls.cert_pem", "redis-cert.pem"))
 		b.setText("redis.tls_key", t.pemFile(section+"tls.key_pem", "redis-key.pem"))
-		t.advise("gopush always verifies the certificate of Redis, for the host in its address. Use an address that the certificate names, "+
-			"and set redis.tls_ca if you have your own CA.", section+"tls.insecure_skip_verify", section+"tls.server_name")
+		t.advise("By default, gopush verifies the certificate of Redis, for the host in its address. Use an address that the certificate names, "+
+			"and set redis.tls_ca if you have your own CA. If that is impossible, set redis.tls_verify to ca or none.",
+			section+"tls.insecure_skip_verify", section+"tls.server_name")
 	}
 	if r.master != "" && r.usesTLS != r.sentinelsUseTLS {
 		t.advise("Centrifugo uses TLS for only one of Redis and its Sentinels here, but redis.tls applies to both. "+
