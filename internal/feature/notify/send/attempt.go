@@ -79,6 +79,7 @@ func (a *attempt) notify(ctx context.Context, f facts) {
 		a.awaitPause(f.pause.Expires)
 	default:
 		target := a.target()
+		n.Priority = a.priority()
 		answer := a.queue.send(ctx, n, a.grant, func() error { return a.confirm(ctx, target) })
 		if errors.Is(answer.Err, errUnconfirmed) {
 			a.handleUnsent(ctx, answer.Err)
