@@ -28,7 +28,7 @@ const (
 // The model is screen.deserving. The first part of the outage leaves only outdated messages.
 func TestPhoneShowsTheNewestMessagesThatDeserveIt(t *testing.T) {
 	first := testenv.Seed(t)
-	for i := range testenv.Seeds(max(*seeds/2, 1)) {
+	for i := range testenv.Seeds(*seeds) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { simulateScreen(t, first+i) })
@@ -104,7 +104,7 @@ func (s *screen) stored() []message.Message {
 // changeInbox pushes, replaces, deletes and reads messages. Without pauses, they form one burst.
 func (s *screen) changeInbox(r *rand.Rand, maxPause time.Duration) {
 	end := time.Now().Add(wakeAfter/2 + 12*maxPause)
-	for left := 4 + r.IntN(16); left > 0 && time.Now().Before(end); left-- {
+	for left := pick(r, []int{6, 20, 20}); left > 0 && time.Now().Before(end); left-- {
 		switch all, action := s.stored(), r.IntN(12); {
 		case len(all) == 0 || action > 2:
 			s.pushToInbox(r, maxPause > 0)
@@ -114,7 +114,7 @@ func (s *screen) changeInbox(r *rand.Rand, maxPause time.Duration) {
 				return err
 			})
 		default:
-			s.markRead(pick(r, all).ID)
+			s.markRead(pick(r, all[len(all)/2:]).ID)
 		}
 		time.Sleep(upTo(r, maxPause+1))
 	}
@@ -126,7 +126,7 @@ func (s *screen) pushToInbox(r *rand.Rand, mayExpire bool) {
 		push.Meta = &message.Meta{Name: pick(r, []string{"invitation", "likes"})}
 	}
 	switch kind := r.IntN(6); {
-	case kind == 0:
+	case kind == 0, kind == 2 && push.Meta != nil:
 		push.Payload, push.WakeAfter = []byte(silent), message.NoWake
 	case kind == 1 && mayExpire:
 		push.Payload, push.Expire = []byte(shortLived), 3*wakeAfter
