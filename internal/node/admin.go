@@ -12,7 +12,7 @@ func (n *Node) openAdmin() {
 		Devices: n.devices, Users: n.users, UserKeys: n.userKeys, Access: n.settings.access,
 		Receipts: n.positions, Wake: n.wake, Streams: n.streamService, Rosters: n.rosters, ResumeOf: n.settings.resumeOf,
 		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
-		LastLoss: n.storage.losses.lastLoss, ErasedWith: n.erasedWith,
+		LastLoss: n.storage.losses.lastLoss, ErasedWith: n.settings.ownerOf,
 	}
 	if n.member != nil {
 		cfg.Cluster = adminCluster{n.member, n.settings, n.ownStats}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"gopush/internal/config"
@@ -19,6 +20,8 @@ func (n *Node) openJobs(cfg *config.Config) {
 	n.tasks = append(n.tasks, n.jobs.Run)
 }
 
-// checkJobs returns an error if a queue is overdue. It ignores the queues whose delays the status
-// reports separately.
-func (m *monitor) checkJobs() error { return m.jobs.Err(wake.QueueName, schedule.QueueName) }
+// checkJobs returns an error if a queue or an erasure is overdue. It ignores the queues whose
+// delays the status reports separately.
+func (m *monitor) checkJobs() error {
+	return cmp.Or(m.erasure.Err(), m.jobs.Err(wake.QueueName, schedule.QueueName))
+}

@@ -14,6 +14,7 @@ import (
 	"gopush/internal/admin/health"
 	"gopush/internal/channel"
 	"gopush/internal/config/certs"
+	"gopush/internal/feature/erasure"
 	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/notify/send"
 	"gopush/internal/feature/notify/wake"
@@ -44,6 +45,7 @@ type monitor struct {
 	schedule *schedule.Stats
 	sender   *send.Service
 	jobs     *jobs.Runner
+	erasure  *erasure.Service
 	outbox   *outbox.Stats
 	quota    *quota.Limiter
 	hooks    *hooks.Client

@@ -35,6 +35,7 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/config/certs"
 	"gopush/internal/feature/deletions"
+	"gopush/internal/feature/erasure"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/notices"
@@ -52,7 +53,6 @@ import (
 	"gopush/internal/feature/versions"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
-	"gopush/internal/peers"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/centrifuge/serverapi"
 	"gopush/internal/protocol/durablestreams"
@@ -117,9 +117,8 @@ type Node struct {
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
 	serverAPI     *serverapi.API
+	erasure       *erasure.Service
 	outbox        *outbox.Relay // nil unless postgres.outbox is on
-
-	workBarrier peers.Command[struct{}, struct{}] // see awaitWork
 
 	tasks   []task
 	ready   chan struct{} // closed by Run when the node has started serving
@@ -213,7 +212,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.registerMetrics()
 	n.openAdmin()
 	n.openServerAPI()
-	n.connectErasure(groups)
+	n.openErasure(cfg, groups)
 	if err = n.listen(); err != nil {
 		return err
 	}

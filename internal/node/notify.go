@@ -56,7 +56,7 @@ func (n *Node) openDevices(cfg *config.Config) (err error) {
 	}
 	n.devices = devices.New(dc)
 	n.devices.RegisterMetrics(n.metrics)
-	n.users.OnRevoke(n.removeDevices)
+	n.users.OnRevoke(n.devices.RemoveUser)
 	n.tasks = append(n.tasks, shared.webPush.Run, n.devices.DetectPhones)
 	return nil
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"gopush/internal/config"
@@ -44,28 +43,10 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 	return nil
 }
 
-// eraseFromOutbox deletes the rows that would bring back the data of an erased user.
-func (n *Node) eraseFromOutbox(ctx context.Context, user string) error {
-	if n.outbox == nil {
-		return nil
-	}
-	isOwn := func(key string) bool {
-		return slices.Equal(slices.Compact(n.settings.access().ReservedFor(key)), []string{user})
-	}
-	keys, err := n.keysToErase(ctx, user)
-	if err != nil {
-		return err
-	}
-	if err := n.outbox.EraseUser(ctx, user, keys, isOwn); err != nil {
-		return err
-	}
-	return n.awaitWork(ctx)
-}
-
 // keyErasedAt implements outbox.Config.ErasedAt.
 func (n *Node) keyErasedAt(ctx context.Context, key string) (time.Time, error) {
-	owner, isPersonal := n.settings.access().OwnerOf(key)
-	if !isPersonal {
+	owner := n.settings.ownerOf(key)
+	if owner == "" {
 		return time.Time{}, nil
 	}
 	if err := n.users.CatchUp(ctx); err != nil {
@@ -85,7 +66,7 @@ func (n *Node) cancelInOutbox(ctx context.Context, key, name string) (int, error
 	if err != nil || deleted == 0 {
 		return 0, err
 	}
-	return deleted, n.awaitWork(ctx)
+	return deleted, n.erasure.AwaitWork(ctx)
 }
 
 func (s *settings) outboxLimits() outbox.Limits {

@@ -14,7 +14,7 @@ import (
 func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	events := n.sseConfig(ln)
 	events.Admission = web.AccessCheck
-	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser), n.presence.Routes(), n.inbox.Routes(), n.devices.Routes(), n.sender.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
+	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser, n.erasure), n.presence.Routes(), n.inbox.Routes(), n.devices.Routes(), n.sender.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
 	routes = append(routes, n.streams.AdminRoutes(ln)...)
 	routes = append(routes, n.schedules.Routes()...)
 	// A subscription reveals payloads, so it needs the admin right.

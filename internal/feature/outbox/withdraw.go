@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -18,21 +19,35 @@ import (
 // The statements read the whole table, which is usually almost empty. An index of the keys would
 // slow down every transaction of the app.
 
-// EraseUser deletes the waiting and the rejected rows of the personal keys. It also deletes the
-// rows that schedule a push to a key that has "#" and the user in its name, if isOwn accepts that
-// key. The error wraps message.ErrUnavailable.
-func (r *Relay) EraseUser(ctx context.Context, user string, personalKeys []string, isOwn func(key string) bool) error {
+// An Erasure selects the rows of one user.
+type Erasure struct {
+	Endings []string  // each of the user's keys contains one of these texts
+	Until   time.Time // rows that were created later stay
+	// All rows of a key are deleted if IsOwn accepts it. If only IsReserved does, the rows that
+	// schedule a push are deleted.
+	IsOwn, IsReserved func(key string) bool
+}
+
+// EraseUser deletes the waiting and the rejected rows that e selects. The error wraps
+// message.ErrUnavailable.
+func (r *Relay) EraseUser(ctx context.Context, e Erasure) error {
 	// The order matters, because rows move from the first table to the second.
 	for _, name := range []string{"gopush.outbox", "gopush.outbox_rejected"} {
-		var ownKeys []string
-		err := r.table.withdraw(ctx, pg.Into(&ownKeys),
-			"SELECT array_agg(DISTINCT key) FROM "+name+" WHERE strpos(key, $1) > 0 AND tags -> 0 ? 'at'", "#"+user)
+		var keys, own, reserved []string
+		err := r.table.withdraw(ctx, pg.Into(&keys),
+			"SELECT array_agg(DISTINCT key) FROM "+name+", unnest($1::text[]) AS ending WHERE strpos(key, ending) > 0", e.Endings)
 		if err != nil {
 			return err
 		}
-		ownKeys = slices.DeleteFunc(ownKeys, func(key string) bool { return !isOwn(key) })
+		for _, key := range keys {
+			if e.IsOwn(key) {
+				own = append(own, key)
+			} else if e.IsReserved(key) {
+				reserved = append(reserved, key)
+			}
+		}
 		err = r.table.withdraw(ctx, nil,
-			"DELETE FROM "+name+" WHERE key = ANY ($1) OR key = ANY ($2) AND tags -> 0 ? 'at'", personalKeys, ownKeys)
+			"DELETE FROM "+name+" WHERE created <= $3 AND (key = ANY ($1) OR key = ANY ($2) AND tags -> 0 ? 'at')", own, reserved, e.Until.UTC())
 		if err != nil {
 			return err
 		}

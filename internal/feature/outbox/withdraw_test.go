@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/feature/outbox"
 	"gopush/internal/message"
 	"gopush/internal/testkit"
 )
@@ -21,7 +22,15 @@ func TestErasureAndCancellationDeleteOnlyTheirRows(t *testing.T) {
 		gopush.schedule('all', 'gone', now()), gopush.push('all', '5')`)
 	a.exec("INSERT INTO gopush.outbox_rejected (reason, created, key, payload) VALUES ('', now(), 'inbox:#ada', '')")
 
-	if err := r.EraseUser(t.Context(), "ada", []string{"inbox:#ada"}, func(key string) bool { return key == "orders:#ada" }); err != nil {
+	until := time.Now()
+	a.exec("SELECT gopush.push('inbox:#ada', '6')")
+
+	err := r.EraseUser(t.Context(), outbox.Erasure{
+		Endings: []string{"#ada"}, Until: until,
+		IsOwn:      func(key string) bool { return key == "inbox:#ada" },
+		IsReserved: func(key string) bool { return key == "orders:#ada" },
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for key, name := range map[string]string{"k": "first", "all": ""} {
@@ -29,7 +38,7 @@ func TestErasureAndCancellationDeleteOnlyTheirRows(t *testing.T) {
 			t.Errorf("Cancel(%q, %q) = %d, %v, want 1", key, name, n, err)
 		}
 	}
-	a.waitFor("SELECT string_agg(payload, '' ORDER BY id) = '12345' FROM gopush.outbox")
+	a.waitFor("SELECT string_agg(payload, '' ORDER BY id) = '123456' FROM gopush.outbox")
 	a.waitFor("SELECT count(*) = 0 FROM gopush.outbox_rejected")
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
@@ -75,22 +76,25 @@ func (s *Service) cancelJobs(ctx context.Context, jobs []*job, reason string) (n
 	return n, unknownOutcome(s.remove(ctx, ended, entriesOf(ended)))
 }
 
-// EraseUser deletes the jobs in the user's personal keys, and in the keys that reservedFor gives to
-// that user alone. Unlike Cancel, it also stops a push that has fired and is waiting for a retry.
-func (s *Service) EraseUser(ctx context.Context, user string, personalKeys []string, reservedFor func(key string) []string) error {
-	spans := []span{prefixSpan(userPrefix(user))}
-	for _, key := range personalKeys {
-		spans = append(spans, spanOf(key, ""))
-	}
-	isOwn := func(key string) bool {
-		return slices.Contains(personalKeys, key) || slices.Equal(slices.Compact(reservedFor(key)), []string{user})
-	}
-	isShared := func(j *job) bool { return !isOwn(j.Key) }
-	for _, names := range spans {
-		if err := s.eraseCancellations(ctx, names, isOwn); err != nil {
+// LastVersion returns a number that divides the jobs that exist now from later ones; see Erase.
+func (s *Service) LastVersion(ctx context.Context) (int64, error) {
+	_, version, err := s.readCurrent(ctx, nil)
+	return version, err
+}
+
+// Erase deletes the jobs of a user's keys, up to the given version. These keys have one of the
+// endings, each of which contains "#", and isOwn accepts them. Unlike Cancel, Erase also stops a
+// push that has fired and is waiting for a retry.
+func (s *Service) Erase(ctx context.Context, endings []string, isOwn func(key string) bool, lastVersion int64) error {
+	isErased := func(key string, version int64) bool { return version <= lastVersion && isOwn(key) }
+	isKept := func(j *job) bool { return !isErased(j.Key, j.id.version()) }
+	for _, ending := range endings {
+		// A user's ID may contain "#" or ",", so the names may begin with only a part of it.
+		names := prefixSpan(strings.TrimSuffix(keyPrefix(ending), ending+"\x00"))
+		if err := s.eraseCancellations(ctx, names, isErased); err != nil {
 			return err
 		}
-		if err := s.eachPage(ctx, names, func(jobs []*job) error { return s.erase(ctx, slices.DeleteFunc(jobs, isShared)) }); err != nil {
+		if err := s.eachPage(ctx, names, func(jobs []*job) error { return s.erase(ctx, slices.DeleteFunc(jobs, isKept)) }); err != nil {
 			return err
 		}
 	}

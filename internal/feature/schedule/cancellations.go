@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/store"
+	"gopush/internal/store/itemsearch"
 )
 
 // Cancelling a scheduled push is routine, so it is recorded in an item of cancellationSet, and not
@@ -59,21 +60,13 @@ func (s *Service) Cancellations(ctx context.Context, key string, limit int) (all
 	return all[:min(len(all), limit)], err
 }
 
-// eraseCancellations deletes the recorded cancellations in a range of names, if isOwn accepts their
-// keys.
-func (s *Service) eraseCancellations(ctx context.Context, names span, isOwn func(key string) bool) error {
-	for {
-		items, err := s.cfg.Items.ListItems(ctx, cancellationSet, names.from, names.to, maxCancellations)
-		if err != nil || len(items) == 0 {
-			return err
-		}
-		names.from = store.NameAfter(items[len(items)-1].Name)
-		items = slices.DeleteFunc(items, func(it store.Item) bool {
-			parts := strings.SplitN(it.Name, "\x00", 3)
-			return len(parts) == 3 && !isOwn(parts[1])
-		})
-		if err := s.cfg.Items.DeleteItems(ctx, items); err != nil {
-			return err
-		}
-	}
+// eraseCancellations deletes the recorded cancellations in a range of names, if isErased accepts
+// the keys and versions of their jobs.
+func (s *Service) eraseCancellations(ctx context.Context, names span, isErased func(key string, version int64) bool) error {
+	all := store.Span{Set: cancellationSet, From: names.from, To: names.to}
+	_, err := itemsearch.Delete(ctx, s.cfg.Items, all, nil, func(it *store.Item) bool {
+		parts := strings.SplitN(it.Name, "\x00", 3)
+		return len(parts) < 3 || isErased(parts[1], it.Version)
+	})
+	return err
 }

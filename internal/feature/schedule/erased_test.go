@@ -28,7 +28,7 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 		}
 		wasFrozen = true
 		// The leader has read its jobs, and is frozen while another node serves two requests.
-		must(0, other.EraseUser(ctx, "ada", []string{"erased"}, func(string) []string { return nil }))
+		must(0, other.Erase(ctx, []string{"#ada"}, func(string) bool { return true }, must(other.LastVersion(ctx))))
 		mustPublish(t, other, newPush("replaced", "name", "next"))
 		w.advance(time.Minute)
 		for _, p := range pushes {
@@ -41,7 +41,7 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 		}
 		return receipts
 	}
-	want := map[string]int{"erased": 0, "replaced": 1, "untouched": 1}
+	want := map[string]int{"erased#ada": 0, "replaced": 1, "untouched": 1}
 	for key := range want {
 		mustPublish(t, other, newPush(key, "name", "reminder"))
 	}

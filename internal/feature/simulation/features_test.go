@@ -135,7 +135,6 @@ func (p *process) openEvents(s remoteStore, client *http.Client, log *slog.Logge
 		},
 	})
 	p.hub.OnRemove(p.keeper.NoteDeleted)
-	p.users.OnErase(p.keeper.Erase)
 }
 
 func (p *process) openDevices(s remoteStore, client *http.Client, log *slog.Logger) error {
@@ -183,7 +182,6 @@ func (p *process) openWakeUps(s remoteStore, log *slog.Logger) {
 		Namespaces: always(p.authority.Access().Namespaces), Nodes: p.nodes, AppendEvents: p.events.Append, Now: time.Now, Log: log,
 	})
 	p.hub.SetDeadlines(p.wake)
-	p.users.OnErase(func(ctx context.Context, user string) error { return p.wake.EraseUser(ctx, user, rooms) })
 }
 
 // register gives user a phone, and a position and a Web Push subscription in key.

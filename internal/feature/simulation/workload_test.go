@@ -185,7 +185,7 @@ func (p *process) remove(ctx context.Context, rm removal) (err error) {
 	case "ban":
 		erased.Closed, err = p.users.Revoke(ctx, rm.user)
 	default:
-		erased, err = p.users.Erase(ctx, rm.user)
+		erased.Missing, err = p.erase(ctx, rm.user)
 	}
 	if missing := slices.Concat(removed.Missing, erased.Missing); err == nil && len(missing) > 0 {
 		return message.MissingNodes(missing)

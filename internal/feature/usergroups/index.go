@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"gopush/internal/base/parallel"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemsearch"
+	"gopush/internal/store/timed"
 )
 
 // The index lists the groups of each user, for the limit and for erasing the user. It has an item
@@ -109,32 +112,40 @@ func (r *renewals) add(id uint64) {
 	r.ids[id] = struct{}{}
 }
 
-const (
-	erasePage    = 500 // groups that Erase lists at once
-	eraseWorkers = 32  // groups that Erase removes concurrently
-)
+// eraseWorkers is the number of groups that Erase removes concurrently.
+const eraseWorkers = 32
 
-// Erase removes the groups of user from all keys. Repeating it is safe.
-func (s *Service) Erase(ctx context.Context, user string) error {
-	for {
-		removed, err := s.erasePage(ctx, user)
-		if err != nil {
-			return fmt.Errorf("remove the consumer groups of the user: %w", err)
-		}
-		if removed < erasePage {
-			return nil
-		}
-	}
+// Erase removes the groups of user from all keys, except those that were created or renewed after
+// the given time. Repeating it is safe.
+func (s *Service) Erase(ctx context.Context, user string, until time.Time) error {
+	keep := s.cfg.Limits().Keep
+	return s.eachIndexPage(ctx, user, func(items []store.Item) error {
+		return s.destroyListed(ctx, user, slices.DeleteFunc(items, func(it store.Item) bool { return it.Expires.Add(-keep).After(until) }))
+	})
 }
 
-func (s *Service) erasePage(ctx context.Context, user string) (removed int, err error) {
+// Visit calls f for each group that user has or recently had, until f fails.
+func (s *Service) Visit(ctx context.Context, user string, f func(key, group string) error) error {
+	return s.eachIndexPage(ctx, user, func(items []store.Item) error {
+		for _, it := range items {
+			key, group, _ := strings.Cut(it.Name, separator)
+			if err := f(key, group); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *Service) eachIndexPage(ctx context.Context, user string, visit func([]store.Item) error) error {
+	return itemsearch.EachPage(ctx, timed.Items(s.cfg.Items, s.cfg.StoreTimeout), store.Span{Set: indexSet(user)}, nil, visit)
+}
+
+// destroyListed removes the groups that items of the index name, and then these items.
+func (s *Service) destroyListed(ctx context.Context, user string, items []store.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StoreTimeout)
 	defer cancel()
-	items, err := s.cfg.Items.ListItems(ctx, indexSet(user), "", "", erasePage)
-	if err != nil || len(items) == 0 {
-		return 0, err
-	}
-	err = parallel.Each(len(items), eraseWorkers, func(i int) error {
+	err := parallel.Each(len(items), eraseWorkers, func(i int) error {
 		key, group, _ := strings.Cut(items[i].Name, separator)
 		if _, err := s.cfg.Groups.DestroyGroup(ctx, key, StoredName(group, user)); !isMissing(err) {
 			return err
@@ -142,7 +153,7 @@ func (s *Service) erasePage(ctx context.Context, user string) (removed int, err 
 		return nil
 	})
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return len(items), s.cfg.Items.DeleteItems(ctx, items)
+	return s.cfg.Items.DeleteItems(ctx, items)
 }

@@ -2,10 +2,8 @@ package users
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/timed"
 )
@@ -14,43 +12,30 @@ import (
 type Erased struct {
 	Closed
 	Deleted int `json:"deleted"` // number of positions
+	// Pending means that the leader will finish the erasure.
+	Pending bool   `json:"pending,omitempty"`
+	Warning string `json:"warning,omitempty"` // names the namespaces whose keys remain
 }
 
-// OnErase adds a function that deletes further data of a user who is being erased. Only the node on
-// which Erase was called calls f, after the user's tokens have been revoked and the connections
-// have been closed, and before the user's positions are deleted. If f returns message.MissingNodes,
-// Erase reports these nodes. If f fails otherwise, Erase returns the error, and the backend is
-// expected to repeat the request. Call OnErase before the node serves requests.
-func (s *Service) OnErase(f func(ctx context.Context, user string) error) {
-	s.onErase = append(s.onErase, f)
+// An Eraser erases users. *erasure.Service implements the interface and documents the methods.
+type Eraser interface {
+	Erase(ctx context.Context, user string) (Erased, error)
+	IsPending(ctx context.Context, user string) (bool, error)
 }
 
-// Erase revokes the tokens of user, and deletes what the store holds about the user. Repeating it
-// is safe. It returns the same errors as Revoke.
-func (s *Service) Erase(ctx context.Context, user string) (Erased, error) {
-	closed, err := s.revoke(ctx, revocation{user, terms{IsErasure: true}})
-	if err != nil {
-		return Erased{}, err
-	}
-	err = errors.Join(s.lastSeen.erase(ctx, user), s.forgetReturn(ctx, user))
-	for _, f := range s.onErase {
-		failure := f(ctx, user)
-		if names, ok := errors.AsType[message.MissingNodes](failure); ok {
-			closed.Missing = mergeNames(closed.Missing, names)
-		} else {
-			err = errors.Join(err, failure)
-		}
-	}
-	if err != nil {
-		// Keep the positions, because they tell the functions in which keys to look.
-		return Erased{}, err
-	}
-	deleted, missing, err := s.positions.Erase(ctx, user)
-	if err == nil {
-		err = s.cfg.Quota.ForgetUser(ctx, user)
-	}
-	closed.Missing = mergeNames(closed.Missing, missing)
-	return Erased{closed, deleted}, err
+// RevokeForErasure is like Revoke, and also tells all nodes to store nothing more about user.
+func (s *Service) RevokeForErasure(ctx context.Context, user string) (Closed, error) {
+	return s.revoke(ctx, revocation{user, terms{IsErasure: true}})
+}
+
+// EraseVisits deletes what shows that user was online up to the given time.
+func (s *Service) EraseVisits(ctx context.Context, user string, until time.Time) error {
+	t, _ := s.revocations.get(user)
+	return timed.Items(s.cfg.Store, s.cfg.StoreTimeout).DeleteItems(ctx, []store.Item{
+		{Set: seenSet, Name: user, Version: until.UnixMilli()},
+		// This is the note of a return after an earlier revocation.
+		{Set: returnedSet, Name: user, Version: max(t.version()-1, 0)},
+	})
 }
 
 // WasErased reports whether user was erased after the given time, or in the same second. Work that
@@ -67,11 +52,4 @@ func (s *Service) ErasedAt(user string) time.Time {
 		return time.UnixMilli(t.lastErasure())
 	}
 	return time.Time{}
-}
-
-// forgetReturn deletes the note that user has returned after an earlier revocation.
-func (s *Service) forgetReturn(ctx context.Context, user string) error {
-	t, _ := s.revocations.get(user)
-	note := store.Item{Set: returnedSet, Name: user, Version: max(t.version()-1, 0)}
-	return timed.Items(s.cfg.Store, s.cfg.StoreTimeout).DeleteItems(ctx, []store.Item{note})
 }

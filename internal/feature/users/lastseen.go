@@ -3,7 +3,6 @@ package users
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -154,14 +153,6 @@ func (ls *lastSeen) awaitSave(ctx context.Context, user string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// erase deletes when user was last seen.
-func (ls *lastSeen) erase(ctx context.Context, user string) error {
-	if err := timed.Items(ls.cfg.Store, ls.cfg.StoreTimeout).DeleteItems(ctx, []store.Item{{Set: seenSet, Name: user, Version: store.AnyVersion}}); err != nil {
-		return fmt.Errorf("delete last_seen: %w", err)
-	}
-	return nil
 }
 
 // itemsOf returns the items for the sightings of the given users, and charges them. It drops those

@@ -22,8 +22,8 @@ const maxUsersPerRequest = 10_000
 type Describer func(context.Context, Status, Gaps) (any, error)
 
 // Routes returns the routes under /v1/users, for the admin listeners.
-func (s *Service) Routes(describe Describer) []web.Route {
-	h := handlers{s, describe}
+func (s *Service) Routes(describe Describer, eraser Eraser) []web.Route {
+	h := handlers{s, describe, eraser}
 	return []web.Route{
 		{Pattern: "POST /v1/users/online", Backend: true, Right: auth.Read, Serve: h.serveOnline},
 		// The path above takes precedence over /v1/users/{user}. The next two routes keep GET and
@@ -40,6 +40,7 @@ func (s *Service) Routes(describe Describer) []web.Route {
 type handlers struct {
 	service  *Service
 	describe Describer
+	eraser   Eraser
 }
 
 // forUser returns a handler that calls serve with the user in the path.
@@ -104,7 +105,13 @@ func (h handlers) serveDetails(r *http.Request, user string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.describe(r.Context(), statuses.Users[0], statuses.Gaps)
+	status := statuses.Users[0]
+	if !h.service.ErasedAt(user).IsZero() {
+		if status.IsErasurePending, err = h.eraser.IsPending(r.Context(), user); err != nil {
+			return nil, err
+		}
+	}
+	return h.describe(r.Context(), status, statuses.Gaps)
 }
 
 func (h handlers) serveDisconnect(r *http.Request, user string) (any, error) {
@@ -159,7 +166,7 @@ func (h handlers) serveErase(r *http.Request, user string) (any, error) {
 	if r.ContentLength != 0 {
 		return nil, web.BadBody("this path erases all data of the user, and takes no body")
 	}
-	erased, err := h.service.Erase(r.Context(), user)
+	erased, err := h.eraser.Erase(r.Context(), user)
 	if errors.Is(err, message.ErrUnavailable) && !errors.Is(err, message.ErrUnknown) {
 		// The usual text says that nothing was stored, but some steps may have succeeded.
 		return nil, &web.Error{

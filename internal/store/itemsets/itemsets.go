@@ -1,6 +1,7 @@
 // Package itemsets lists every set of items that a node writes, and says what becomes of it when a
 // user is erased. A feature that adds a set adds a row here. If the set can have the user's ID,
-// even inside the name of the personal key, the feature also adds a step to node/erase.go.
+// even inside the name of the personal key, the feature also adds a step to package erasure, and
+// considers the export in package userdata.
 //
 // The test of this package compares the table with the source code. TestErasureLeavesOnlyListedData
 // in test/contract compares it with what a node writes, and with what an erasure leaves.
@@ -40,6 +41,8 @@ func All() []Set {
 		{"api:version", "protocol/centrifuge/serverapi", "30 days", Deleted, ""},
 		{"backends:addresses", "access/backends", "2 days", Anonymous, ""},
 		{"categories:undeclared", "feature/userkeys", forever, Anonymous, ""},
+		{"erasure:jobs", "feature/erasure", untilDone, Deleted, ""},
+		{"erasure:queue", "feature/erasure", untilDone, Deleted, ""},
 		{"events:erased", "feature/events", untilDone, Deleted, ""},
 		{"events:moved", "feature/events", "as long as the event", Anonymous, ""},
 		{"events:parked", "feature/events", "until the store has room, at most events_keep", Deleted, ""},
@@ -80,6 +83,7 @@ func All() []Set {
 		{"users:seen", "feature/users", "last_seen_keep", Deleted, ""},
 		{"versions:jobs", "feature/versions", untilDone, Deleted, ""},
 		{"versions:key:*", "feature/versions", "as long as the message", Deleted, ""},
+		{"wake:bounds:*", "feature/notify", "as long as the record", Deleted, ""},
 		{"wake:deadlines", "feature/notify", untilDone, Deleted, ""},
 		{"wake:records:*", "feature/notify", "at most 24 hours", Deleted, ""},
 		{"wake:results:*", "feature/notify", "at most 24 hours", Deleted, ""},

@@ -3,7 +3,7 @@ package keeper
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,8 +17,6 @@ import (
 const erasedSet = "events:erased"
 
 const (
-	// eraseWait is how long Erase waits for the leader.
-	eraseWait = time.Second
 	// maxErased is the most users that one round handles.
 	maxErased = 1000
 	// wakeUpMargin is the time after an erasure in which a wake-up that was already in progress may
@@ -26,32 +24,42 @@ const (
 	wakeUpMargin = int64(5 * time.Second / message.IDTick)
 )
 
-// Erase makes the leader withdraw the stored events that name user. The request is durable when
-// Erase returns nil. The leader has usually carried it out by then, unless the key is large.
-func (k *Keeper) Erase(ctx context.Context, user string) error {
-	err := k.step(ctx, func(ctx context.Context) error {
-		info, err := k.cfg.Store.Info(ctx, events.Key) // IDs may be ahead of the clock.
-		if err != nil {
-			return err
-		}
-		now := time.Now()
-		return k.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{{
-			Set: erasedSet, Name: user, Version: max(message.IDAt(now), info.Last), Expires: now.Add(k.cfg.Limits().Lifetime()),
-		}})
-	})
-	if err != nil {
-		return fmt.Errorf("erase the events of the user: %w", err)
+// Erase makes the leader withdraw the events that name the given users. The map has, for each user,
+// the ID of the last event that the erasure concerns. The request is durable unless Erase fails.
+// Erase reports whether the leader has finished within the given time.
+func (k *Keeper) Erase(ctx context.Context, erased map[string]int64, wait time.Duration) (isDone bool, err error) {
+	if err := k.step(ctx, func(ctx context.Context) error { return k.noteErased(ctx, erased) }); err != nil {
+		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, eraseWait)
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_, _ = k.clean.CallLeader(ctx, events.Key, nil) // A later round finds the item, too.
-	return nil
+	_, _ = k.clean.CallLeader(waitCtx, events.Key, nil) // A later round finds the items, too.
+	err = k.step(ctx, func(ctx context.Context) error {
+		waiting, err := k.cfg.Store.GetItems(ctx, erasedSet, slices.Collect(maps.Keys(erased)))
+		isDone = err == nil && !slices.ContainsFunc(waiting, func(it *store.Item) bool { return it != nil })
+		return err
+	})
+	return isDone, err
+}
+
+func (k *Keeper) noteErased(ctx context.Context, erased erasures) error {
+	info, err := k.cfg.Store.Info(ctx, events.Key) // IDs may be ahead of the clock.
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	var items []store.Item
+	for user, last := range erased {
+		last = min(last, max(message.IDAt(now), info.Last))
+		items = append(items, store.Item{Set: erasedSet, Name: user, Version: last, Expires: now.Add(k.cfg.Limits().Lifetime())})
+	}
+	return k.cfg.Store.PutItems(store.WithReserve(ctx), items)
 }
 
 // erasures maps users to the times of their erasure, as message IDs.
 type erasures map[string]int64
 
-// withdrawErased withdraws the events that name erased users. It reads the whole key for that.
+// withdrawErased withdraws the events that name erased users.
 func (r *round) withdrawErased(ctx context.Context) error {
 	var items []store.Item
 	err := r.step(ctx, func(ctx context.Context) (err error) {
@@ -69,7 +77,7 @@ func (r *round) withdrawErased(ctx context.Context) error {
 	if err := r.eraseFromParked(ctx, erased); err != nil {
 		return err
 	}
-	err = r.eachPage(ctx, 0, max(last, message.IDAt(time.Now())), func(ctx context.Context, page []message.Message) error {
+	withdraw := func(ctx context.Context, page []message.Message) error {
 		var w withdrawal
 		for i := range page {
 			e := parseEvent(&page[i])
@@ -78,9 +86,11 @@ func (r *round) withdrawErased(ctx context.Context) error {
 			}
 		}
 		return r.apply(ctx, &w)
-	})
-	if err != nil {
-		return err
+	}
+	for _, ids := range r.index.rangesWith(erased, max(last, message.IDAt(time.Now()))) {
+		if err := r.eachPage(ctx, ids.after, ids.last, withdraw); err != nil {
+			return err
+		}
 	}
 	return r.step(ctx, func(ctx context.Context) error { return r.cfg.Store.DeleteItems(ctx, items) })
 }
@@ -96,12 +106,17 @@ func (all erasures) removeFrom(e event) (isNamed, isNeeded bool) {
 	if isNamed = isErased(e.text("sender")); isNamed {
 		e.dropText()
 	}
-	var users []string
-	_ = json.Unmarshal(e.members["users"], &users)
+	users := e.users()
 	if !slices.ContainsFunc(users, isErased) {
 		return isNamed, true
 	}
 	users = slices.DeleteFunc(users, isErased)
 	e.members["users"], _ = json.Marshal(users) // Strings can always be encoded.
 	return true, len(users) > 0
+}
+
+// users returns the users whom e wakes.
+func (e event) users() (users []string) {
+	_ = json.Unmarshal(e.members["users"], &users)
+	return users
 }

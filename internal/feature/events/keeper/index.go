@@ -11,7 +11,7 @@ import (
 )
 
 // index describes the stored events. It takes 24 bytes for each event that has the text of a
-// message, and much less for the others.
+// message, and about 3 % of the size of all events.
 type index struct {
 	last   int64   // the ID up to which the key has been read
 	bytes  int64   // the sum of the chunks
@@ -19,8 +19,11 @@ type index struct {
 	texts  []text  // in ID order
 }
 
-// chunk is the size of consecutive events. It still counts the events that were deleted one by one.
-type chunk struct{ last, bytes int64 }
+// chunk describes consecutive events. It still counts the events that were deleted one by one.
+type chunk struct {
+	last, bytes int64
+	users       userFilter
+}
 
 const (
 	// A chunk is complete when it has reached chunkBytes.
@@ -62,7 +65,9 @@ func (x *index) add(m *message.Message) {
 	}
 	c, size := &x.chunks[len(x.chunks)-1], int64(len(m.Payload)+eventOverhead)
 	c.last, c.bytes, x.last, x.bytes = m.ID, c.bytes+size, m.ID, x.bytes+size
-	if e := parseEvent(m); e.hasText() {
+	e := parseEvent(m)
+	c.users.add(e)
+	if e.hasText() {
 		x.texts = append(x.texts, text{m.ID, e.textID(), hashKey(e.text("key"))})
 	}
 }

@@ -229,6 +229,23 @@ func TestWakeUpSurvivesAFailedDeletion(t *testing.T) {
 	})
 }
 
+func (r *rig) erase(user string) {
+	r.t.Helper()
+	if isDone, err := r.keeper.Erase(r.t.Context(), map[string]int64{user: math.MaxInt64}, time.Second); !isDone {
+		r.t.Fatalf("the erasure of %s is not done: %v", user, err)
+	}
+}
+
+func TestEraseFindsEventsInAnyChunk(t *testing.T) {
+	withRig(t, func(r *rig) {
+		for _, user := range []string{"ann", "bob", "ann", "ann", "cleo", "ann"} {
+			r.add(user, fields{"user": user, "padding": strings.Repeat("x", 16<<10)})
+		}
+		r.erase("ann")
+		r.expectAfter(0, "bob cleo")
+	})
+}
+
 func TestEraseWithdrawsEventsOfTheUser(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.delivered.Store(r.add("delivered", fields{"users": []string{"ann", "bob"}}))
@@ -237,7 +254,7 @@ func TestEraseWithdrawsEventsOfTheUser(t *testing.T) {
 		r.add("alone", fields{"users": []string{"ann"}, "msg": "text"})
 		r.add("among", fields{"users": []string{"ann", "bob"}, "msg": "text"})
 		r.add("sent", fields{"users": []string{"bob"}, "sender": "ann", "msg": "text"})
-		r.check(r.keeper.Erase(r.t.Context(), "ann"))
+		r.erase("ann")
 		r.expectAfter(0, "other among:text:bob sent:bob")
 		r.add("offline", fields{"user": "ann"})
 		r.expectAfter(5*time.Second, "other among:text:bob sent:bob offline")
@@ -268,7 +285,7 @@ func TestErasureInAFullStoreKeepsTheWakeUpsOfOthers(t *testing.T) {
 		}
 		r.check(r.PutItems(ctx, filler))
 		for _, user := range []string{"ada", "bob"} {
-			r.check(r.keeper.Erase(ctx, user))
+			r.erase(user)
 			r.expectAfter(2*time.Second, "")
 		}
 		r.check(r.DeleteItems(ctx, filler))

@@ -167,17 +167,3 @@ func (r registry) removePhonesOf(ctx context.Context, user, id string) (int, err
 		return slices.DeleteFunc(phones, func(p *Device) bool { return id != "" && p.ID.Hash() != id }), err
 	})
 }
-
-// EraseUser deletes what remains about the phones of user after RemoveUser.
-func (s *Service) EraseUser(ctx context.Context, user string) error {
-	for _, kind := range []string{"i", "m", "u"} {
-		items, err := s.registry.listPhoneItems(ctx, kind+UserID(user), 0)
-		for page := range slices.Chunk(items, pageSize) {
-			err = cmp.Or(err, s.cfg.Store.DeleteItems(ctx, page))
-		}
-		if err != nil {
-			return fmt.Errorf("erase the phones of the user: %w", err)
-		}
-	}
-	return nil
-}

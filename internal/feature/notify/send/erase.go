@@ -1,27 +1,27 @@
 package send
 
 import (
-	"bytes"
 	"context"
-	"fmt"
+	"encoding/json"
 	"slices"
 	"time"
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/store"
+	"gopush/internal/store/itemsearch"
 )
 
-const (
-	// eraseTime limits the search of the queues, which are ordered by time and not by user.
-	eraseTime = 2 * time.Second
-	erasePage = 1000
-)
+// maxEraseWait limits the wait for the attempts in progress, because a push service that hangs must
+// not delay an erasure.
+const maxEraseWait = 2 * time.Second
 
-// EraseUser deletes the jobs, tickets and states of the devices of user, whose keys may contain the
-// user's ID. Call it after the devices have been removed. In very long queues, it leaves the jobs
-// that it has not reached in time, which are dropped when they are due.
-func (s *Service) EraseUser(ctx context.Context, user string) error {
+// EraseUsers deletes the jobs, tickets and states of the devices of users, whose keys may contain a
+// user's ID. The map has, for each user, the ID of the last message that the erasure concerns. Call
+// it after the devices have been removed.
+//
+// The queues are ordered by time, so it must read them all. The error may be itemsearch.ErrTooLong.
+func (s *Service) EraseUsers(ctx context.Context, erased map[string]int64, b *itemsearch.Budget) error {
 	queues := slices.Clone(s.queues)
 	var sets, ticketSets []string
 	for _, known := range s.apps.Range {
@@ -32,41 +32,42 @@ func (s *Service) EraseUser(ctx context.Context, user string) error {
 		sets = append(sets, q.set)
 	}
 	sets = append(sets, ticketSets...)
-	waitCtx, cancel := context.WithTimeout(ctx, eraseTime)
+	waitCtx, cancel := context.WithTimeout(ctx, maxEraseWait)
 	defer cancel()
-	// A push service that hangs must not fail the erasure.
 	_ = s.cfg.Jobs.AwaitPages(waitCtx, sets...)
-	owner, end := devices.UserID(user), time.Now().Add(eraseTime)
+
+	owners := erasedOwners{}
+	for user, last := range erased {
+		owners[devices.UserID(user)] = last
+	}
 	err := parallel.Each(len(sets), len(sets), func(i int) error {
-		count, err := s.deleteContaining(ctx, sets[i], []byte(`"subscription":"`+owner), end)
+		count, err := itemsearch.Delete(ctx, s.cfg.Items, store.Span{Set: sets[i]}, b, owners.include)
 		if i < len(queues) {
 			queues[i].counters.countDropped(unsubscribed, count)
 		}
 		return err
 	})
-	if err == nil {
-		_, err = s.deleteContaining(ctx, stateSetPrefix+owner, nil, time.Now().Add(eraseTime))
-	}
 	if err != nil {
-		return fmt.Errorf("erase the notifications of the user: %w", err)
+		return err
+	}
+	for owner, last := range owners {
+		isOld := func(it *store.Item) bool { return it.Version/2 <= last } // See progressItem.
+		if _, err := itemsearch.Delete(ctx, s.cfg.Items, store.Span{Set: stateSetPrefix + owner}, nil, isOld); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// deleteContaining deletes the items of a set whose values contain text, until the given time. It
-// returns their number.
-func (s *Service) deleteContaining(ctx context.Context, set string, text []byte, end time.Time) (count int, _ error) {
-	for from := ""; ; {
-		items, err := s.cfg.Items.ListItems(ctx, set, from, "", erasePage)
-		if err != nil || len(items) == 0 {
-			return count, err
-		}
-		from = store.NameAfter(items[len(items)-1].Name)
-		isLast := len(items) < erasePage || time.Now().After(end)
-		items = slices.DeleteFunc(items, func(it store.Item) bool { return !bytes.Contains(it.Value, text) })
-		count += len(items)
-		if err := s.cfg.Items.DeleteItems(ctx, items); err != nil || isLast {
-			return count, err
-		}
+// erasedOwners maps the owners of devices to the last message IDs that their erasures concern.
+type erasedOwners map[string]int64
+
+// include reports whether an item is a job or a ticket that must be erased.
+func (owners erasedOwners) include(it *store.Item) bool {
+	var value struct {
+		job
+		OfTicket *job `json:"job"`
 	}
+	value.OfTicket = &value.job
+	return json.Unmarshal(it.Value, &value) == nil && value.Device.IsValid() && value.First <= owners[value.Device.Owner()]
 }

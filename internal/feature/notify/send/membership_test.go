@@ -3,6 +3,7 @@ package send
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestOnlyARenewalKeepsWaitingJobs(t *testing.T) {
 		j := f.wakeAnn("room")
 		f.addPhone("ann")
 		f.expectVerdict(j, nil)
-		f.step(errors.Join(f.cfg.Devices.RemoveUser(ctx, "ann"), f.cfg.Devices.EraseUser(ctx, "ann")))
+		f.step(errors.Join(f.cfg.Devices.RemoveUser(ctx, "ann"), f.cfg.Devices.EraseUser(ctx, "ann", time.Now().Add(time.Second))))
 		f.addPhone("ann")
 		f.expectVerdict(j, audience.ErrUnsubscribed)
 	})
@@ -109,7 +110,7 @@ func TestErasureDeletesJobsAndStates(t *testing.T) {
 		f.addPhone("ann")
 		f.addPhone("bob")
 		f.wake(f.push("room", "1"), "ann", "bob")
-		f.must(f.EraseUser(ctx, "ann"))
+		f.must(f.EraseUsers(ctx, map[string]int64{"ann": math.MaxInt64}, nil))
 		states, err := f.CountItems(ctx, stateSetPrefix+devices.UserID("ann"))
 		if left := f.queued(f.appQueue("expo")); states != 0 || err != nil || len(left) != 1 || !strings.Contains(left[0].Name, devices.UserID("bob")) {
 			f.t.Errorf("%d states (%v) and %d jobs are left, want only the job of bob", states, err, len(left))

@@ -2,90 +2,143 @@ package wake
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"gopush/internal/base/parallel"
 	"gopush/internal/feature/notify"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/itemsearch"
 )
 
 // Many users share a record or an item of deadlines. Two erasures may both read such an item, and
 // the later write would then undo the earlier one. So each write leaves out all erased users. Every
 // node knows of an erasure before its steps begin.
 
-const (
-	// eraseTime limits the time for which EraseUser searches. The records of large and busy rooms
-	// can be too many to read within a request.
-	eraseTime = 4 * time.Second
-	// erasePage is the number of items that EraseUser reads at once, for each of eraseKeys keys.
-	erasePage, eraseKeys = 128, 32
-)
-
-// EraseUser removes user from the records and results of the wake-ups in the given keys. It stops
-// without an error after a few seconds. What it has not reached by then expires within Retention.
-func (s *Service) EraseUser(ctx context.Context, user string, keys []string) error {
-	end := time.Now().Add(eraseTime)
-	err := parallel.Each(len(keys), eraseKeys, func(i int) error {
-		found := false
-		err := s.eachPage(ctx, "records", keys[i], end, func(items []store.Item) error {
-			found = true
-			return s.eraseFromRecords(ctx, user, items)
-		})
-		if err != nil || !found { // A key without records has no results.
+// EraseKey deletes what is recorded about the wake-ups for the messages of key up to the ID "last".
+func (s *Service) EraseKey(ctx context.Context, key string, last int64) error {
+	// In the name of a record, the message's ID follows another ID.
+	for kind, offset := range map[string]int{"results": 0, "records": idBytes, "bounds": idBytes} {
+		isOld := func(it *store.Item) bool {
+			return idAt(strings.TrimPrefix(it.Name[len(key)+1:], withoutUser), offset) <= last
+		}
+		if _, err := itemsearch.Delete(ctx, s.cfg.Store, spanOfKind(kind, key), nil, isOld); err != nil {
 			return err
 		}
-		return s.eachPage(ctx, "results", keys[i], end, func(items []store.Item) error {
-			userAt := len(notify.NameOf(keys[i], 0))
-			return s.deleteAny(ctx, slices.DeleteFunc(items, func(it store.Item) bool {
-				return !strings.HasPrefix(it.Name[min(userAt, len(it.Name)):], user+"\x00")
-			}))
-		})
-	})
-	if err != nil {
-		return fmt.Errorf("remove the user from wake-ups: %w", err)
 	}
 	return nil
 }
 
-// EraseKeys deletes the records, results and deadlines of keys that have been deleted. It must read
-// all deadlines for that, and has a time limit like EraseUser. The deadlines that it has not
-// reached wake nobody, and are deleted when they are due.
-func (s *Service) EraseKeys(ctx context.Context, keys []string) error {
-	end := time.Now().Add(eraseTime / 2)
-	for _, key := range keys {
-		for _, kind := range []string{"records", "results"} {
-			if err := s.eachPage(ctx, kind, key, end, func(items []store.Item) error { return s.deleteAny(ctx, items) }); err != nil {
-				return fmt.Errorf("delete the wake-ups of a key: %w", err)
+const (
+	idBytes = 8
+	// withoutUser precedes the ID in the names of those results that name no user.
+	withoutUser = "\xff"
+)
+
+// idAt returns the message ID at an offset of an item's name, or 0 if the name is too short.
+func idAt(name string, offset int) int64 {
+	if len(name) < offset+idBytes {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64([]byte(name[offset : offset+idBytes])))
+}
+
+// EraseUsers removes users from the records and results of the wake-ups in key. The map has, for
+// each user, the ID of the last message that the erasure concerns. The error may be
+// itemsearch.ErrTooLong.
+func (s *Service) EraseUsers(ctx context.Context, key string, erased map[string]int64, b *itemsearch.Budget) error {
+	search := recordSearch{key: key, users: slices.Sorted(maps.Keys(erased)), budget: b}
+	err := s.searchRecords(ctx, search, func(items []store.Item) error { return s.eraseFromRecords(ctx, key, erased, items) })
+	if err != nil {
+		return err
+	}
+	return s.eraseResults(ctx, search, erased)
+}
+
+func (s *Service) eraseFromRecords(ctx context.Context, key string, erased map[string]int64, items []store.Item) error {
+	var changed, obsolete []store.Item
+	for _, it := range items {
+		var r Record
+		isErased := func(user string) bool { return r.Message <= erased[user] }
+		if json.Unmarshal(it.Value, &r) != nil || !slices.ContainsFunc(r.Users, isErased) {
+			continue
+		}
+		first, last := slices.Min(r.Users), slices.Max(r.Users)
+		r.Users = slices.DeleteFunc(r.Users, func(user string) bool {
+			return isErased(user) || s.cfg.WasErased != nil && s.cfg.WasErased(user, r.Time)
+		})
+		if !slices.Contains(r.Users, first) || !slices.Contains(r.Users, last) {
+			obsolete = append(obsolete, store.Item{Set: notify.SetOf("bounds", key), Name: it.Name})
+		}
+		if len(r.Users) == 0 {
+			obsolete = append(obsolete, it)
+			continue
+		}
+		it.Value, _ = json.Marshal(r) // A Record can always be encoded.
+		changed = append(changed, it)
+	}
+	// The bounds go first, because only the unchanged record leads a repeated erasure to them.
+	if err := s.deleteAny(ctx, obsolete); err != nil || len(changed) == 0 {
+		return err
+	}
+	return s.cfg.Store.PutItems(store.WithReserve(ctx), changed)
+}
+
+// eraseResults deletes the results of the erased users. Results are ordered by message and then by
+// user, so after each short page it skips to the next name that may belong to such a user.
+func (s *Service) eraseResults(ctx context.Context, q recordSearch, erased map[string]int64) error {
+	const pageItems = 32
+	span := spanOfKind("results", q.key)
+	span.To = span.From + withoutUser
+	parse := func(name string) (id int64, user string) {
+		user = name[min(len(name), len(q.key)+1+idBytes):]
+		return idAt(name, len(q.key)+1), user[:max(strings.LastIndexByte(user, 0), 0)]
+	}
+	for {
+		items, err := s.cfg.Store.ListItems(ctx, span.Set, span.From, span.To, pageItems)
+		if err != nil || len(items) == 0 {
+			return err
+		}
+		left := q.budget.Spend(items)
+		lastName := items[len(items)-1].Name
+		err = s.deleteAny(ctx, slices.DeleteFunc(items, func(it store.Item) bool {
+			id, user := parse(it.Name)
+			return id > erased[user]
+		}))
+		if err != nil || len(items) < pageItems {
+			return err
+		}
+		if left <= 0 {
+			return itemsearch.ErrTooLong
+		}
+		id, user := parse(lastName)
+		next := notify.NameOf(q.key, id+1)
+		if at, _ := slices.BinarySearch(q.users, user); at < len(q.users) {
+			next = notify.NameOf(q.key, id) + q.users[at]
+		}
+		span.From = max(next, store.NameAfter(lastName))
+	}
+}
+
+// EraseDeadlines deletes the deadlines for which isErased is true. They are ordered by time, so it
+// must read them all. The error may be itemsearch.ErrTooLong.
+func (s *Service) EraseDeadlines(ctx context.Context, isErased func(message.Deadline) bool, b *itemsearch.Budget) error {
+	return itemsearch.EachPage(ctx, s.cfg.Store, store.Span{Set: DeadlineSet}, b, func(items []store.Item) error {
+		for _, it := range items {
+			if err := s.eraseFromItem(ctx, it, isErased); err != nil {
+				return err
 			}
 		}
-	}
-	// Deadlines with a higher ID may belong to pushes after the deletion.
-	last := message.IDAt(s.cfg.Now())
-	isErased := func(d message.Deadline) bool { return d.ID <= last && slices.Contains(keys, d.Key) }
-	for from := ""; len(keys) > 0 && time.Now().Before(end); {
-		items, err := s.cfg.Store.ListItems(ctx, DeadlineSet, from, "", erasePage)
-		for i := 0; i < len(items) && err == nil; i++ {
-			err = s.eraseDeadlines(ctx, items[i], isErased)
-		}
-		if err != nil {
-			return fmt.Errorf("delete the deadlines of a key: %w", err)
-		}
-		if len(items) < erasePage {
-			break
-		}
-		from = store.NameAfter(items[len(items)-1].Name)
-	}
-	return nil
+		return nil
+	})
 }
 
-// eraseDeadlines removes deadlines from an item. If the leader has just deleted the item, it
-// handles the other deadlines again, which wakes nobody twice.
-func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased func(message.Deadline) bool) error {
+// eraseFromItem removes deadlines from an item. If the leader has just deleted the item, it handles
+// the other deadlines again, which wakes nobody twice.
+func (s *Service) eraseFromItem(ctx context.Context, it store.Item, isErased func(message.Deadline) bool) error {
 	misses, deadlines, _ := decodeDeadlines(it.Value) // The leader reports a malformed item.
 	if !slices.ContainsFunc(deadlines, isErased) {
 		return nil
@@ -98,46 +151,6 @@ func (s *Service) eraseDeadlines(ctx context.Context, it store.Item, isErased fu
 	}
 	it.Value = encodeDeadlines(misses, deadlines)
 	return s.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{it})
-}
-
-// eachPage calls visit with the items of the given kind that belong to key, until the time "end".
-func (s *Service) eachPage(ctx context.Context, kind, key string, end time.Time, visit func([]store.Item) error) error {
-	for from := key + "\x00"; time.Now().Before(end); {
-		items, err := s.cfg.Store.ListItems(ctx, notify.SetOf(kind, key), from, key+"\x01", erasePage)
-		if err != nil || len(items) == 0 {
-			return err
-		}
-		from = store.NameAfter(items[len(items)-1].Name)
-		if err := visit(items); err != nil || len(items) < erasePage {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Service) eraseFromRecords(ctx context.Context, user string, items []store.Item) error {
-	var changed, emptied []store.Item
-	for _, it := range items {
-		var r Record
-		if json.Unmarshal(it.Value, &r) != nil || !slices.Contains(r.Users, user) {
-			continue
-		}
-		r.Users = slices.DeleteFunc(r.Users, func(other string) bool {
-			return other == user || s.cfg.WasErased != nil && s.cfg.WasErased(other, r.Time)
-		})
-		if len(r.Users) == 0 {
-			emptied = append(emptied, it)
-			continue
-		}
-		it.Value, _ = json.Marshal(r) // A Record can always be encoded.
-		changed = append(changed, it)
-	}
-	if len(changed) > 0 {
-		if err := s.cfg.Store.PutItems(store.WithReserve(ctx), changed); err != nil {
-			return err
-		}
-	}
-	return s.deleteAny(ctx, emptied)
 }
 
 func (s *Service) deleteAny(ctx context.Context, items []store.Item) error {

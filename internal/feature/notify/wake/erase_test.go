@@ -3,6 +3,7 @@ package wake_test
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/wake"
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -43,7 +45,8 @@ func TestConcurrentErasuresDoNotUndoEachOther(t *testing.T) {
 		var erasing sync.WaitGroup
 		for _, user := range erased {
 			erasing.Go(func() {
-				if err := errors.Join(r.EraseKeys(ctx, []string{user}), r.EraseUser(ctx, user, []string{"news"})); err != nil {
+				deadlinesErr := r.EraseDeadlines(ctx, func(d message.Deadline) bool { return d.Key == user }, nil)
+				if err := errors.Join(deadlinesErr, r.EraseUsers(ctx, "news", map[string]int64{user: math.MaxInt64}, nil)); err != nil {
 					t.Error(err)
 				}
 			})

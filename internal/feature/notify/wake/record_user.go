@@ -3,35 +3,33 @@ package wake
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"gopush/internal/feature/notify"
 	"gopush/internal/store"
+	"gopush/internal/store/itemsearch"
 )
 
-// userReportPage is the number of records that ReportsFor reads at once.
-const userReportPage = 128
+// maxUserReportBytes limits the records that ReportsFor reads, in a room that is very busy.
+const maxUserReportBytes = 16 << 20
 
 // ReportsFor is like Reports for the wake-ups of one user, whom it also finds in a large audience.
 // The reports lack the users and the answer of the webhook.
 func (s *Service) ReportsFor(ctx context.Context, key, user string, from, to int64) (reports []Report, _ error) {
-	span := recordSpan(key, max(from, 0), userReportPage)
-	for range maxEarlierRecords / userReportPage {
-		items, err := s.cfg.Store.ListItems(ctx, span.Set, span.From, span.To, span.Limit)
-		if err != nil {
-			return nil, fmt.Errorf("read the wake-ups of %q: %w", key, err)
-		}
+	search := recordSearch{key: key, from: max(from, 0), users: []string{user}, budget: itemsearch.NewBudget(maxUserReportBytes)}
+	err := s.searchRecords(ctx, search, func(items []store.Item) error {
 		for _, r := range decodeRecords(key, items) {
 			if r.Message <= to && from <= r.Last && slices.Contains(r.Users, user) {
 				r.Users = nil
 				reports = append(reports, Report{Record: r})
 			}
 		}
-		if len(items) < span.Limit {
-			break
-		}
-		span.From = store.NameAfter(items[len(items)-1].Name)
+		return nil
+	})
+	if err != nil && !errors.Is(err, itemsearch.ErrTooLong) {
+		return nil, fmt.Errorf("read the wake-ups of %q: %w", key, err)
 	}
 	return reports, s.addResultsFor(ctx, user, reports)
 }

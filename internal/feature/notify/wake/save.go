@@ -18,6 +18,7 @@ const maxBatchBytes = 512 << 10
 // A batch holds records and their events, which are stored together.
 type batch struct {
 	records []store.Item
+	bounds  []store.Item
 	events  []events.Event
 	bytes   int
 }
@@ -52,6 +53,7 @@ func (s *Service) addToBatch(b *batch, d *decision, w *wakeUp) {
 	record := w.item(d.retention())
 	if b.bytes += len(record.Value); !w.isRepeat {
 		b.records = append(b.records, record)
+		b.bounds = w.appendBounds(b.bounds, &record)
 		if sender := w.details.Sender; sender != "" {
 			s.cfg.Quota.Charge(quota.Owner{User: sender}, quota.Item(quota.Deadlines, w.Key, &record))
 		}
@@ -63,7 +65,7 @@ func (s *Service) addToBatch(b *batch, d *decision, w *wakeUp) {
 
 // saveBatch stores the records of b, and then their events.
 func (s *Service) saveBatch(ctx context.Context, b *batch) error {
-	if err := s.cfg.Store.PutItems(ctx, b.records); err != nil {
+	if err := s.cfg.Store.PutItems(ctx, append(b.records, b.bounds...)); err != nil {
 		return fmt.Errorf("record wake-ups: %w", err)
 	}
 	s.Stats.WakeUps.Add(int64(len(b.records)))

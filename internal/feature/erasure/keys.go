@@ -1,0 +1,143 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/message"
+)
+
+const (
+	keysStep     = "keys"
+	keysPerPage  = 256
+	parallelKeys = 32
+	// kickTimeout keeps a node that hangs from delaying an erasure.
+	kickTimeout = 2 * time.Second
+
+	errManyKeys delayError = "the user has very many"
+	errNoIndex  delayError = "the index of keys is incomplete until all nodes run this version with the same namespaces, and the leader has scanned the store"
+)
+
+// eraseKeys deletes the keys that the user owns, as far as the index knows them.
+func (s *Service) eraseKeys(ctx context.Context, j *job) error {
+	isComplete, err := s.cfg.Index.IsComplete(ctx)
+	j.AwaitsIndex = j.AwaitsIndex || !isComplete
+	return cmp.Or(s.walkKeys(ctx, j), err)
+}
+
+// eraseUnindexedKeys repeats eraseKeys when the index has become complete.
+func (s *Service) eraseUnindexedKeys(ctx context.Context, j *job) error {
+	if !slices.Contains(j.Done, keysStep) {
+		return errManyKeys
+	}
+	if !j.AwaitsIndex {
+		return nil
+	}
+	if isComplete, err := s.cfg.Index.IsComplete(ctx); !isComplete {
+		j.After = ""
+		return cmp.Or[error](err, errNoIndex)
+	}
+	return s.walkKeys(ctx, j)
+}
+
+// walkKeys erases the keys after j.After, page by page, until j.pauseAt.
+func (s *Service) walkKeys(ctx context.Context, j *job) error {
+	for {
+		keys, next, err := s.cfg.Index.Page(ctx, j.user, "", j.After, keysPerPage)
+		if err != nil {
+			return err
+		}
+		if err := s.erasePage(ctx, j, keys); err != nil {
+			return err
+		}
+		if err := s.forgetKeys(ctx, j, keys); err != nil {
+			return err
+		}
+		if j.After = next; next == "" {
+			return nil
+		}
+		if time.Now().After(j.pauseAt) {
+			return errManyKeys
+		}
+	}
+}
+
+// erasePage goes on after a failure, because a full disk may still allow deleting the messages.
+func (s *Service) erasePage(ctx context.Context, j *job, keys []string) (failure error) {
+	errs := make([]error, len(keys))
+	_ = parallel.Each(len(keys), parallelKeys, func(i int) error {
+		err := s.eraseKey(ctx, j, keys[i])
+		errs[i] = cmp.Or(s.cfg.Wake.EraseKey(ctx, keys[i], j.Cutoff.ID), err)
+		return nil
+	})
+	for _, err := range errs {
+		failure = cmp.Or(failure, j.noteMissing(err))
+	}
+	return failure
+}
+
+// forgetKeys removes the keys that are now empty from the index. That needs a complete index and
+// the answers of all nodes. If the first walk lacks either, it leaves the entries to the second.
+func (s *Service) forgetKeys(ctx context.Context, j *job, keys []string) error {
+	isFirstWalk := !slices.Contains(j.Done, keysStep)
+	if len(keys) == 0 || isFirstWalk && j.AwaitsIndex {
+		return nil
+	}
+	err := s.cfg.Index.Forget(ctx, j.user, keys)
+	if _, isMissing := errors.AsType[message.MissingNodes](err); !isMissing {
+		return err
+	}
+	if j.AwaitsIndex = true; isFirstWalk {
+		return nil
+	}
+	return delayError(err.Error())
+}
+
+// eraseKey deletes the data that key has got up to the cutoff.
+func (s *Service) eraseKey(ctx context.Context, j *job, key string) error {
+	if j.isInRequest {
+		return s.deleteKey(ctx, key)
+	}
+	infos, err := s.cfg.Keys.Infos(ctx, []string{key})
+	if err != nil {
+		return err
+	}
+	info := infos[0]
+	hasOldMessages := info.First != 0 && info.First <= j.Cutoff.ID
+	isInUse := j.hasReturned || info.Last > j.Cutoff.ID
+	switch {
+	case hasOldMessages && isInUse && !info.IsStream:
+		_, err = s.cfg.Keys.Trim(ctx, key, -1, j.Cutoff.ID+1)
+		return err
+	case hasOldMessages: // A stream that began before the cutoff can only be deleted as a whole.
+		return s.deleteKey(ctx, key)
+	case isInUse || slices.Contains(j.Done, keysStep):
+		// The first walk has deleted an empty key, so any tokens and marks in it are new.
+		return nil
+	}
+	return s.deleteKey(ctx, key)
+}
+
+// deleteKey deletes a key, with everything that gives access to it. The error is a
+// message.MissingNodes if only some nodes did not answer.
+func (s *Service) deleteKey(ctx context.Context, key string) error {
+	_, _, tokensErr := s.cfg.Tokens.Revoke(ctx, key)
+	kickCtx, cancel := context.WithTimeout(ctx, kickTimeout)
+	defer cancel()
+	_, kickErr := s.cfg.Keys.Kick(kickCtx, key)
+	removed, positionsErr := s.cfg.Positions.Remove(ctx, key, "")
+	_, messagesErr := s.cfg.Keys.Delete(ctx, key)
+	temporaryErr := s.cfg.Positions.EraseTemporary(ctx, key)
+	versionErr := s.cfg.ServerAPI.ForgetKey(ctx, key)
+	if err := cmp.Or(tokensErr, positionsErr, messagesErr, temporaryErr, versionErr); err != nil {
+		return err
+	}
+	if len(removed.Missing) > 0 { // Kick fails because of these nodes, too.
+		return message.MissingNodes(removed.Missing)
+	}
+	return kickErr
+}

@@ -1,0 +1,139 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/access/auditlog"
+	"gopush/internal/feature/events"
+	"gopush/internal/feature/jobs"
+)
+
+const (
+	// takeOverAfter is the time after which the leader assumes that a request was interrupted.
+	takeOverAfter = 10 * time.Second
+	// Open jobs are due at multiples of passInterval, so that they share their searches.
+	passInterval = 10 * time.Second
+	jobsPerPass  = 1000
+	// overdueAfter is the age at which the status reports an open job that has not failed.
+	overdueAfter = 5 * time.Minute
+)
+
+// nextPass returns the time of the first pass that is at least half an interval away.
+func (s *Service) nextPass() time.Time { return s.cfg.Now().Add(passInterval).Round(passInterval) }
+
+// resume continues the jobs whose timers are in p.
+func (s *Service) resume(ctx context.Context, p *jobs.Page) error {
+	if err := s.cfg.Users.CatchUp(ctx); err != nil {
+		return err
+	}
+	users := make([]string, len(p.Jobs))
+	for i, timer := range p.Jobs {
+		users[i] = userOfTimer(timer.Name)
+	}
+	found, err := s.load(ctx, users...)
+	if err != nil {
+		return err
+	}
+	var due []*job
+	timers := map[*job]*jobs.Job{}
+	for i, j := range found {
+		switch {
+		case j != nil && j.err != nil:
+			p.Jobs[i].Result = jobs.Result{Keep: true, Err: j.err}
+		case j != nil && j.timer().Name == p.Jobs[i].Name: // Any other timer is outdated.
+			due = append(due, j)
+			timers[j] = p.Jobs[i]
+		}
+	}
+	forEach(due, func(j *job) { j.err = s.prepare(ctx, j) })
+	s.runSteps(ctx, slices.DeleteFunc(slices.Clone(due), func(j *job) bool { return j.err != nil }))
+	forEach(due, func(j *job) {
+		err := s.conclude(ctx, j)
+		timers[j].Result = jobs.Result{Keep: err != nil, Err: err}
+	})
+	return nil
+}
+
+// prepare finds out whether the user has returned, and takes over from an interrupted request.
+func (s *Service) prepare(ctx context.Context, j *job) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	began := time.UnixMicro(j.Began).Truncate(time.Millisecond)
+	if !j.IsHandedOver && s.cfg.Users.ErasedAt(j.user).Before(began) {
+		if _, err := s.ban(ctx, j); err != nil {
+			return err
+		}
+	}
+	banned, err := s.cfg.Users.Banned(ctx, []string{j.user})
+	if err != nil {
+		return err
+	}
+	// A later sign-out hides a return.
+	j.hasReturned = len(banned) == 0 || s.cfg.Users.RevokedAt(j.user).After(s.cfg.Users.ErasedAt(j.user))
+	if !j.IsHandedOver && !j.hasReturned {
+		// The user's scheduled pushes may have fired since the request. The backend has not been
+		// told that the user is erased, so the ID cannot belong to a new account yet.
+		now, err := s.newCutoff(ctx)
+		if err != nil {
+			return err
+		}
+		j.Cutoff = now
+	}
+	j.IsHandedOver = true
+	return nil
+}
+
+// conclude deletes a job that is finished, and otherwise stores its progress.
+func (s *Service) conclude(ctx context.Context, j *job) error {
+	s.noteIfOverdue(j)
+	switch {
+	case j.err == nil && errors.Is(j.delay, errManyKeys):
+		return s.save(ctx, j, s.cfg.Now().Add(time.Second))
+	case j.isOpen():
+		return s.save(ctx, j, s.nextPass())
+	}
+	s.cfg.Audit(auditlog.Action{
+		By: "gopush", Name: "finish an erasure", User: j.user,
+		Result: map[string]time.Time{"requested": time.UnixMicro(j.Began).UTC()},
+	})
+	return s.remove(ctx, j)
+}
+
+// An overdueJob is the job that the status reports.
+type overdueJob struct {
+	user  string
+	err   error
+	noted time.Time
+}
+
+func (s *Service) noteIfOverdue(j *job) {
+	age := s.cfg.Now().Sub(time.UnixMicro(j.Began))
+	if j.err == nil && (j.delay == nil || age < overdueAfter) {
+		s.clearOverdue(j.user)
+		return
+	}
+	err := fmt.Errorf("the erasure of the user %.64q has been open for %v: %w", j.user, age.Round(time.Second), cmp.Or(j.err, j.delay))
+	s.overdue.Store(&overdueJob{j.user, err, time.Now()})
+}
+
+func (s *Service) clearOverdue(user string) {
+	if known := s.overdue.Load(); known != nil && known.user == user {
+		s.overdue.CompareAndSwap(known, nil)
+	}
+}
+
+// Err describes an erasure that is failing or overdue. It returns nil if there is none, and on all
+// nodes but the leader.
+func (s *Service) Err() error {
+	// Each pass renews the note, unless a repeated request has finished the erasure.
+	known := s.overdue.Load()
+	if known == nil || time.Since(known.noted) > 6*passInterval || !s.cfg.Nodes.Leads(events.Key) {
+		return nil
+	}
+	return known.err
+}
