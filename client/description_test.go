@@ -56,7 +56,7 @@ func TestJavaScriptCallsEveryRouteForBackends(t *testing.T) {
 	t.Parallel()
 	// The package sends a single push as a batch.
 	called := map[string]bool{"POST /v1/push/{key}": true}
-	call := regexp.MustCompile(`(?:\.call\(\s*|method: )"(\w+)",\s*(?:path: )?(?:"(/v1/.+?)"|streamPath|this\.#path)`)
+	call := regexp.MustCompile(`(?:\.call\(\s*|method: )"(\w+)",\s*(?:path: )?(?:fillPath\()?(?:"(/v1/.+?)"|streamPath|this\.#path)`)
 	for _, file := range must(filepath.Glob("../sdk/js/src/server/*.ts")) {
 		for _, m := range call.FindAllStringSubmatch(string(must(os.ReadFile(file))), -1) {
 			called[strings.ToUpper(m[1])+" "+cmp.Or(m[2], "/v1/stream/{key}")] = true

@@ -26,7 +26,7 @@ import (
 func TestPublisherCallsEveryRouteForBackends(t *testing.T) {
 	t.Parallel()
 	n := start(t, startExpo(t), `auth = "token"`, `webpush.contact = "mailto:test@example.com"`,
-		`namespace = [{prefix = "room:", subscribe = "users", presence = "users"}]`)
+		`namespace = [{prefix = "room:", subscribe = "users", presence = "users"}, {prefix = "own:", personal = true}]`)
 	routes, mux := backendRoutes(t), http.NewServeMux()
 	for _, route := range routes {
 		mux.Handle(strings.Replace(route, " ", " /backend", 1), http.NotFoundHandler())
@@ -137,6 +137,11 @@ func (c calls) users() {
 	one := client.DisconnectOptions{Client: connection.Client, Code: 4000, Text: "bye"}
 	equal(t, "DisconnectUserWith", must(c.DisconnectUserWith(ctx, "ada", one)).Closed, 1)
 	equal(t, "DisconnectKey closes connections", must(c.DisconnectKey(ctx, "room:1")).Closed > 0, true)
+	must(c.Push(ctx, "own:1#ada", []byte(`"private"`)))
+	equal(t, "UserKeys", all(c.UserKeys(ctx, "ada", "own:")), []string{"own:1#ada"})
+	var export strings.Builder
+	must(c.ExportUser(ctx, "ada", &export))
+	equal(t, "the export has the message", strings.Contains(export.String(), `"private"`), true)
 	must(c.RevokeUser(ctx, "ada"))
 	must(c.EraseUser(ctx, "ada"))
 }

@@ -45,6 +45,8 @@ type UserDetails struct {
 	Connections   []Connection `json:"connections"` // the newest connections of the user
 	Missing       []string     `json:"missing"`
 	LastSeenError string       `json:"last_seen_error"`
+	// ErasurePending means that the servers have not finished an erasure of the user yet.
+	ErasurePending bool `json:"erasure_pending"`
 }
 
 // Connection is an open connection of a client.
@@ -105,10 +107,13 @@ type Erasure struct {
 	// Missing lists the servers that did not answer, or whose version cannot erase users. They may
 	// store data of the user again, so call EraseUser again when they are back or upgraded.
 	Missing []string `json:"missing"`
+	// Pending means that the servers finish the erasure later; see UserDetails.ErasurePending.
+	Pending bool   `json:"pending"`
+	Warning string `json:"warning"` // names the namespaces whose keys remain
 }
 
 // EraseUser does what RevokeUser does, and deletes the user's positions in all keys, the time at
-// which the user was last seen, and the user's personal key. The messages that the user has sent to
+// which the user was last seen, and the user's own keys. The messages that the user has sent to
 // other keys remain. Calling it again is safe.
 func (p *Publisher) EraseUser(ctx context.Context, user string) (Erasure, error) {
 	return do[Erasure](ctx, p, newOperation("erase user", "DELETE /v1/users/{user}", user))

@@ -20,7 +20,8 @@ type userCmd struct {
 	Status     userStatusCmd     `cmd:"" help:"Show whether a user is online, and list the user's connections."`
 	Disconnect userDisconnectCmd `cmd:"" help:"Close a user's connections on all nodes. The user's tokens stay valid."`
 	Revoke     userRevokeCmd     `cmd:"" help:"Revoke all tokens that a user has now, including JWTs, and close the user's connections."`
-	Erase      userEraseCmd      `cmd:"" help:"Revoke a user's tokens, and delete the user's positions, Web Push subscriptions, last_seen and personal key."`
+	Erase      userEraseCmd      `cmd:"" help:"Revoke a user's tokens, and delete the user's keys, positions, phones and other data."`
+	Export     userExportCmd     `cmd:"" help:"Write a user's data to a file, as JSON lines without secrets."`
 }
 
 // Help returns the text that is printed after the command's description.
@@ -30,6 +31,7 @@ func (*userCmd) Help() string {
     gopush user status 42
     gopush user disconnect 42
     gopush user revoke 42
+    gopush user export 42 user-42.jsonl
     gopush user erase 42
 
 Tokens that are issued after a revocation are valid. To ban a user, first make your backend stop issuing tokens to the user, and then revoke.
@@ -73,13 +75,16 @@ func printUser(out io.Writer, d *admin.UserDetails, now time.Time) error {
 	case d.LastSeenError != "":
 		state = "offline; when the user was last seen is unknown: " + escapeCell(d.LastSeenError)
 	}
+	if d.IsErasurePending {
+		state += "; the user's erasure is pending"
+	}
 	if _, err := fmt.Fprintf(out, "user %q is %s\n", d.User, state); err != nil || len(d.Connections) == 0 {
 		return err
 	}
 	return printConnections(out, d.Connections, now)
 }
 
-// userAction holds the argument and the flags of the commands that close a user's connections.
+// userAction holds the argument and the flags of the commands that use callForUser.
 type userAction struct {
 	userArg    `embed:""`
 	adminFlags `embed:""`
@@ -145,8 +150,18 @@ func (c *userEraseCmd) Run(ctx context.Context, app *kong.Kong, line commandLine
 		return err
 	}
 	_, err = fmt.Fprintf(app.Stdout, "erased user %q, closed %s, deleted %s\n", c.User, formatCount(done.Closed, "connection"), formatCount(done.Deleted, "position"))
+	if err == nil && done.Pending {
+		_, err = fmt.Fprintln(app.Stdout, `pending: the nodes delete the remaining data by themselves, and "gopush user status" shows whether they have finished`)
+	}
+	printUserWarning(app.Stderr, done.Warning)
 	if err == nil && len(done.Missing) > 0 {
 		err = errors.New("repeat the command when these nodes answer: " + strings.Join(done.Missing, ", "))
 	}
 	return err
+}
+
+func printUserWarning(stderr io.Writer, warning string) {
+	if warning != "" {
+		fmt.Fprintln(stderr, "gopush: warning:", escapeCell(warning))
+	}
 }

@@ -489,6 +489,45 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/users/{user}/keys:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    get:
+      operationId: listUserKeys
+      tags: [users]
+      summary: List the keys that belong to a user and have data, in byte order
+      parameters:
+        - name: prefix
+          in: query
+          description: Only keys that begin with this text are listed.
+          schema: {type: string}
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/after"
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/UserKeyPage"}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
+  /v1/users/{user}/export:
+    parameters:
+      - $ref: "#/components/parameters/user"
+    get:
+      operationId: exportUser
+      tags: [users]
+      summary: Export the data of a user, without secrets
+      responses:
+        "200":
+          description: Each line is an ExportLine. The response was cut off unless its last line has the type end.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/users/{user}/unread:
     parameters:
       - $ref: "#/components/parameters/user"
@@ -2275,6 +2314,28 @@ components:
         last_seen_error:
           description: The store did not answer, so offline users may lack last_seen.
           type: string
+        erasure_pending:
+          description: An erasure of the user has not finished yet.
+          type: boolean
+    UserKeyPage:
+      type: object
+      required: [keys]
+      properties:
+        keys: {type: array, items: {type: string}}
+        next: {$ref: "#/components/schemas/Next"}
+        incomplete:
+          description: Old keys may be missing, because the nodes are still entering them into their index.
+          type: boolean
+    ExportLine:
+      type: object
+      required: [type, data]
+      properties:
+        type:
+          description: The kind of data, such as user, message, position or end
+          type: string
+        key: {type: string}
+        data:
+          description: An object whose members depend on the type
     Erased:
       type: object
       required: [closed, deleted]
@@ -2286,6 +2347,12 @@ components:
           description: The number of deleted positions
           type: integer
         missing: {$ref: "#/components/schemas/Missing"}
+        pending:
+          description: Some data remains, and the nodes delete it by themselves.
+          type: boolean
+        warning:
+          description: Names the namespaces in which keys of the user remain
+          type: string
 
     # The body of a webhook. Each event is also a message of the key $gopush:events.
     Events:

@@ -48,6 +48,7 @@ import (
 	"gopush/internal/feature/roster"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
+	"gopush/internal/feature/userdata"
 	"gopush/internal/feature/userkeys"
 	"gopush/internal/feature/users"
 	"gopush/internal/feature/versions"
@@ -117,6 +118,7 @@ type Node struct {
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
 	serverAPI     *serverapi.API
+	userData      *userdata.Service
 	erasure       *erasure.Service
 	outbox        *outbox.Relay // nil unless postgres.outbox is on
 
@@ -213,6 +215,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.openAdmin()
 	n.openServerAPI()
 	n.openErasure(cfg, groups)
+	n.openUserData(groups)
 	if err = n.listen(); err != nil {
 		return err
 	}

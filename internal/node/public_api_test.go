@@ -17,6 +17,7 @@ const backendPaths = `
 /v1/keys/{key} /v1/keys/{key}/connections /v1/keys/{key}/inbox /v1/keys/{key}/messages /v1/keys/{key}/presence
 /v1/keys/{key}/receipts /v1/keys/{key}/scheduled /v1/keys/{key}/tokens /v1/keys/{key}/webpush
 /v1/users/online /v1/users/{user} /v1/users/{user}/connections /v1/users/{user}/phones
+/v1/users/{user}/export /v1/users/{user}/keys
 /v1/users/{user}/phones/test /v1/users/{user}/tokens /v1/users/{user}/unread /v1/phones/import
 `
 

@@ -17,6 +17,7 @@ func (n *Node) adminRoutes(ln *gateway.Listener) []web.Route {
 	routes := slices.Concat(n.admin.Routes(), n.users.Routes(n.admin.DescribeUser, n.erasure), n.presence.Routes(), n.inbox.Routes(), n.devices.Routes(), n.sender.Routes(), n.serverAPI.Routes(), n.pusherRoutes())
 	routes = append(routes, n.streams.AdminRoutes(ln)...)
 	routes = append(routes, n.schedules.Routes()...)
+	routes = append(routes, n.userData.Routes()...)
 	// A subscription reveals payloads, so it needs the admin right.
 	return append(routes, web.Route{Pattern: "GET /v1/sub/{key}", Serve: events.Subscribe})
 }

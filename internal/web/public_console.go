@@ -42,6 +42,7 @@ var publicConsoleRoutes = map[string]string{
 	"/v1/sub/{key}":                  "GET",
 	"/v1/users/{user}":               "GET",
 	"/v1/users/{user}/connections":   "DELETE",
+	"/v1/users/{user}/keys":          "GET",
 	"/v1/users/{user}/notifications": "GET",
 	"/v1/users/{user}/phones":        "GET",
 	"/v1/users/{user}/phones/test":   "POST",

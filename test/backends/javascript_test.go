@@ -26,6 +26,7 @@ const (
 
 	namespaces = `[
 		{"prefix": "room:", "subscribe": "users", "publish": "users", "presence": "users", "key_events": true},
+		{"prefix": "own:", "personal": true},
 		{"prefix": "secret:", "subscribe": "token"},
 		{"prefix": "answer:", "stream_stop": true},
 		{"prefix": "live:", "expire": "0s"},

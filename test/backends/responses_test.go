@@ -184,6 +184,8 @@ func (c *checker) callRemovals(id string) {
 	c.call("removeReceipts", request{name: room, query: "user=bob"})
 	c.call("disconnectUser", request{name: "ada", query: "code=4501&text=moved"})
 	c.call("disconnectKey", request{name: room})
+	c.call("listUserKeys", request{name: "ada", query: "prefix=inbox:&limit=1"})
+	c.call("exportUser", request{name: "ada"})
 	c.call("revokeUser", request{name: "ada"})
 	c.call("eraseUser", request{name: "bob"})
 	c.call("listKeyConnections", request{name: room})

@@ -35,7 +35,7 @@ func (p *tab) search(text string) {
 
 // The lists show the names of users, and the search finds users by their names.
 func consoleNames(t *testing.T, b *browser) {
-	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `[{"prefix":"room","subscribe":"users","publish":"users","presence":"users"}]`)
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `[{"prefix":"room","subscribe":"users","publish":"users","presence":"users"},{"prefix":"inbox:","personal":true,"inbox":true}]`)
 	joinWithName(t, n, "user-81f30eef", "Zoë Smith")
 	joinWithName(t, n, "user-1c2d3e4f", "Bob Smith & Sons")
 	p := b.openConsoleTab(t, n.AdminURL("/#/key/room"))
@@ -52,6 +52,9 @@ func consoleNames(t *testing.T, b *browser) {
 	p.search("zoë")
 	p.awaitText("h1", "Zoë Smith")
 	p.awaitText("h1", "user-81f30eef")
+	n.Push("inbox:acme%23ada", `{"title":"Welcome"}`, "")
+	p.search("ada") // This user has never connected.
+	p.awaitText("h1", "User ada")
 	p.search("Smith")
 	p.awaitText("#foot", "gopush connections --name Smith")
 	p.awaitText("tbody", "Zoë Smith")

@@ -103,7 +103,7 @@ func checkExport(r *room, cred contract.Credential) {
 }
 
 // findUnlistedTraces exports the store, and describes the data with the ID of user, except
-// for the data that docs/features/users.md lists.
+// for the data that the manual lists.
 func (w *site) findUnlistedTraces(t *testing.T, user string) (traces []string) {
 	t.Helper()
 	source, err := redisstore.OpenSource(redisstore.Config{Addresses: []string{w.redis.Options().Addr}})

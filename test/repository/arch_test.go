@@ -158,7 +158,7 @@ const (
 	// withoutClients is the code that uses keys only for backends, or for the node itself.
 	withoutClients = `feature/events feature/streams feature/versions feature/notify/wake feature/webhook web/messages.go
 		protocol/centrifuge/serverapi protocol/gopushcluster/legacyrpc protocol/pusher/api_channels.go
-		protocol/durablestreams/write.go`
+		protocol/durablestreams/write.go feature/erasure feature/userdata`
 	// belowAGrant is the code whose callers use a grant. For Redis commands, see requireGrants.
 	// A live reader of a stream has a subscription.
 	belowAGrant = `feature/notify/messages.go feature/notify/send/message.go

@@ -39,6 +39,7 @@ func TroubledCluster() http.Handler {
 			{Pattern: "GET /v1/stats/live", Serve: streamActivity},
 			{Pattern: "GET /v1/connections", JSON: s.connections},
 			{Pattern: "GET /v1/users/{user}", JSON: s.user},
+			{Pattern: "GET /v1/users/{user}/keys", JSON: func(*http.Request) (any, error) { return map[string][]string{"keys": {}}, nil }},
 			{Pattern: "GET /v1/users/{user}/phones", JSON: s.phones},
 			{Pattern: "GET /v1/users/{user}/notifications", JSON: s.notifications},
 			{Pattern: "GET /v1/keys/{key}/presence", JSON: s.presence},

@@ -2,6 +2,7 @@ package admintest
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,7 +28,10 @@ func (s fakeCluster) webPush(*http.Request) (any, error) {
 	}}, nil
 }
 
-func (s fakeCluster) phones(*http.Request) (any, error) {
+func (s fakeCluster) phones(r *http.Request) (any, error) {
+	if !slices.Contains(fakeUsers(), r.PathValue("user")) {
+		return row{"phones": []row{}}, nil
+	}
 	return row{"phones": []row{
 		{"id": "1", "app": "ios", "service": "apns", "token": "…b07d52", "renewed": s.ago(time.Hour), "expires": s.ago(-269 * 24 * time.Hour)},
 	}}, nil

@@ -2,7 +2,7 @@ package why
 
 import "time"
 
-const unfinishedErasureAdvice = `Unless the erasure is still in progress, repeat it with "gopush user erase". ` +
+const unfinishedErasureAdvice = `Unless "gopush user status" says that the erasure is pending, repeat it with "gopush user erase". ` +
 	"That also bans the user and deletes newer data, so if the user has returned, delete only this message."
 
 // precedesErasure reports whether m was pushed before an erasure that began at the given time, or

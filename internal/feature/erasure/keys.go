@@ -100,7 +100,7 @@ func (s *Service) forgetKeys(ctx context.Context, j *job, keys []string) error {
 // eraseKey deletes the data that key has got up to the cutoff.
 func (s *Service) eraseKey(ctx context.Context, j *job, key string) error {
 	if j.isInRequest {
-		return s.deleteKey(ctx, key)
+		return s.deleteKey(ctx, j, key)
 	}
 	infos, err := s.cfg.Keys.Infos(ctx, []string{key})
 	if err != nil {
@@ -111,26 +111,25 @@ func (s *Service) eraseKey(ctx context.Context, j *job, key string) error {
 	isInUse := j.hasReturned || info.Last > j.Cutoff.ID
 	switch {
 	case hasOldMessages && isInUse && !info.IsStream:
-		_, err = s.cfg.Keys.Trim(ctx, key, -1, j.Cutoff.ID+1)
-		return err
+		return s.trimToCutoff(ctx, j, key)
 	case hasOldMessages: // A stream that began before the cutoff can only be deleted as a whole.
-		return s.deleteKey(ctx, key)
+		return s.deleteKey(ctx, j, key)
 	case isInUse || slices.Contains(j.Done, keysStep):
 		// The first walk has deleted an empty key, so any tokens and marks in it are new.
 		return nil
 	}
-	return s.deleteKey(ctx, key)
+	return s.deleteKey(ctx, j, key)
 }
 
 // deleteKey deletes a key, with everything that gives access to it. The error is a
 // message.MissingNodes if only some nodes did not answer.
-func (s *Service) deleteKey(ctx context.Context, key string) error {
+func (s *Service) deleteKey(ctx context.Context, j *job, key string) error {
 	_, _, tokensErr := s.cfg.Tokens.Revoke(ctx, key)
 	kickCtx, cancel := context.WithTimeout(ctx, kickTimeout)
 	defer cancel()
 	_, kickErr := s.cfg.Keys.Kick(kickCtx, key)
 	removed, positionsErr := s.cfg.Positions.Remove(ctx, key, "")
-	_, messagesErr := s.cfg.Keys.Delete(ctx, key)
+	messagesErr := s.deleteMessages(ctx, j, key)
 	temporaryErr := s.cfg.Positions.EraseTemporary(ctx, key)
 	versionErr := s.cfg.ServerAPI.ForgetKey(ctx, key)
 	if err := cmp.Or(tokensErr, positionsErr, messagesErr, temporaryErr, versionErr); err != nil {
@@ -140,4 +139,25 @@ func (s *Service) deleteKey(ctx context.Context, key string) error {
 		return message.MissingNodes(removed.Missing)
 	}
 	return kickErr
+}
+
+// deleteMessages deletes the messages and groups of key. The leader first reads the key again,
+// because a push may have arrived while it waited for the other nodes.
+func (s *Service) deleteMessages(ctx context.Context, j *job, key string) error {
+	if !j.isInRequest {
+		infos, err := s.cfg.Keys.Infos(ctx, []string{key})
+		if err != nil || !infos[0].Exists || infos[0].First > j.Cutoff.ID {
+			return err
+		}
+		if infos[0].Last > j.Cutoff.ID && !infos[0].IsStream {
+			return s.trimToCutoff(ctx, j, key)
+		}
+	}
+	_, err := s.cfg.Keys.Delete(ctx, key)
+	return err
+}
+
+func (s *Service) trimToCutoff(ctx context.Context, j *job, key string) error {
+	_, err := s.cfg.Keys.Trim(ctx, key, -1, j.Cutoff.ID+1)
+	return err
 }

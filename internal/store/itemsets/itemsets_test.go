@@ -50,7 +50,7 @@ func TestEverySetInTheSourceIsListed(t *testing.T) {
 
 func TestManualNamesWhatAnErasureKeeps(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../docs/features/users.md")
+	manual, err := os.ReadFile("../../../docs/reference/users.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,8 +87,12 @@ export const keyPath = (key, more = "") => `/v1/keys/${encodeURIComponent(key)}$
 // userPath returns the path of a user, whatever characters the user's ID has.
 export const userPath = (user, more = "") => `/v1/users/${encodeURIComponent(user)}${more}`;
 
-// isKnownUser reports whether a user with this ID is online or has been seen. It never fails.
-export const isKnownUser = (user, signal) => get(userPath(user), {}, signal).then(found => Boolean(found.online || time(found.last_seen)), () => false);
+// isKnownUser reports whether a user with this ID has been online, or has a key or a phone. It never fails.
+export async function isKnownUser(user, signal) {
+  const ask = (path, query) => get(userPath(user, path), query, signal).catch(() => ({}));
+  const [state, {keys}, {phones}] = await Promise.all([ask("", {}), ask("/keys", {limit: 1}), ask("/phones", {})]);
+  return Boolean(state.online || time(state.last_seen) || keys?.length || phones?.length);
+}
 
 // findUsersByName returns the IDs of the users whose names match text. It never fails.
 export const findUsersByName = text => get("/v1/connections", {name: text, limit: 100}).catch(() => {}).then(() => usersNamed(text));

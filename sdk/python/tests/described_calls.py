@@ -82,6 +82,14 @@ def test_registered_tokens(gopush, user):
     assert gopush.revoke_all_tokens(key)["revoked"] == 1
 
 
+def test_user_data(gopush, user):
+    keys = [f"own:{n:03}#{user}" for n in range(101)]
+    gopush.push_batch({"key": key, "data": "private", "expire": HOUR} for key in keys)
+    assert list(gopush.iter_user_keys(user)) == keys
+    assert gopush.user_keys(user, prefix="own:1") == {"keys": keys[100:]}
+    assert [line["key"] for line in gopush.export_user(user) if line["type"] == "message"] == keys
+
+
 @pytest.mark.parametrize("end", ["disconnect_key", "disconnect_user", "revoke_user", "erase_user"])
 def test_users(gopush, user, end):
     key = f"room:{user}"

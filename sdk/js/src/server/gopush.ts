@@ -1,5 +1,6 @@
 import { type WithData, required, toJSON, toTime, withData } from "./encoding.js";
 import { type GopushError, isTemporary } from "./errors.js";
+import { readExport } from "./export.js";
 import { type TokenOptions, signToken } from "./jwt.js";
 import { BatchError, type BatchMessage, type PushOptions, type Pushed, pushAll } from "./push.js";
 import type { ScheduleOptions, Scheduled, ScheduledMessage } from "./push.js";
@@ -267,6 +268,24 @@ export class Gopush {
    */
   async revokeUser(user: string, options: AuditOptions = {}): Promise<Schemas["Closed"]> {
     return this.#transport.call("delete", "/v1/users/{user}/tokens", audited({ user }, options));
+  }
+
+  /** Returns a page of the keys that belong to a user and have data, in byte order. */
+  async userKeys(
+    user: string,
+    { prefix, after, limit, signal }: PageOptions & { prefix?: string | undefined } = {},
+  ): Promise<Schemas["UserKeyPage"]> {
+    const request = { path: { user }, query: { prefix, after, limit }, signal };
+    return this.#transport.call("get", "/v1/users/{user}/keys", request);
+  }
+
+  /** Yields the data of a user line by line, without secrets. It throws if lines are missing. */
+  async *exportUser(
+    user: string,
+    { signal }: CallOptions = {},
+  ): AsyncGenerator<Schemas["ExportLine"]> {
+    const call = { method: "GET", path: fillPath("/v1/users/{user}/export", { user }), signal };
+    yield* readExport(await this.#transport.send({ ...call, isStreamed: true }), signal);
   }
 
   /** Bans a user and erases the user's data. Repeat it if the result has the member missing. */

@@ -273,6 +273,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/users/{user}/keys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        /** List the keys that belong to a user and have data, in byte order */
+        get: operations["listUserKeys"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/users/{user}/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        /** Export the data of a user, without secrets */
+        get: operations["exportUser"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/users/{user}/unread": {
         parameters: {
             query?: never;
@@ -1383,6 +1423,21 @@ export interface components {
             missing?: components["schemas"]["Missing"];
             /** @description The store did not answer, so offline users may lack last_seen. */
             last_seen_error?: string;
+            /** @description An erasure of the user has not finished yet. */
+            erasure_pending?: boolean;
+        };
+        UserKeyPage: {
+            keys: string[];
+            next?: components["schemas"]["Next"];
+            /** @description Old keys may be missing, because the nodes are still entering them into their index. */
+            incomplete?: boolean;
+        };
+        ExportLine: {
+            /** @description The kind of data, such as user, message, position or end */
+            type: string;
+            key?: string;
+            /** @description An object whose members depend on the type */
+            data: unknown;
         };
         Erased: {
             /** @description The number of closed connections */
@@ -1390,6 +1445,10 @@ export interface components {
             /** @description The number of deleted positions */
             deleted: number;
             missing?: components["schemas"]["Missing"];
+            /** @description Some data remains, and the nodes delete it by themselves. */
+            pending?: boolean;
+            /** @description Names the namespaces in which keys of the user remain */
+            warning?: string;
         };
         Events: {
             events: components["schemas"]["Event"][];
@@ -2592,6 +2651,63 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Erased"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    listUserKeys: {
+        parameters: {
+            query?: {
+                /** @description Only keys that begin with this text are listed. */
+                prefix?: string;
+                /** @description The size of a page. The default is 100. */
+                limit?: components["parameters"]["limit"];
+                /** @description The value of next in the previous page */
+                after?: components["parameters"]["after"];
+            };
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserKeyPage"];
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    exportUser: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The ID of the user */
+                user: components["parameters"]["user"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Each line is an ExportLine. The response was cut off unless its last line has the type end. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-ndjson": string;
                 };
             };
             "4XX": components["responses"]["Refused"];

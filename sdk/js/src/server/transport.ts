@@ -30,13 +30,16 @@ export interface Call extends CallOptions {
   path: string;
   headers?: RequestInit["headers"];
   body?: RequestInit["body"];
+  /** Leaves the body of a successful response unread, and so outside the timeout. */
+  isStreamed?: boolean;
 }
 
-/** A successful response, whose body has been read. */
+/** A successful response, whose body has been read unless the call is streamed. */
 export interface Answer {
   status: number;
   headers: Headers;
   text: string;
+  body?: ReadableStream<Uint8Array> | null;
 }
 
 type Method = "get" | "post" | "delete";
@@ -140,7 +143,8 @@ export class Transport {
     if (this.#current === index) this.#current = (index + 1) % this.#urls.length;
   }
 
-  async #exchange(url: string, { method, body, signal }: Call, headers: Headers): Promise<Answer> {
+  async #exchange(url: string, call: Call, headers: Headers): Promise<Answer> {
+    const { method, body, signal } = call;
     const request = new AbortController();
     const abort = () => request.abort(signal?.reason);
     const expire = () => request.abort(new Error(`no response within ${this.#timeout} s`));
@@ -150,7 +154,9 @@ export class Transport {
       // A redirect would turn a POST into a GET, or send the message to another host.
       const init = { method, headers, body, redirect: "manual", signal: request.signal } as const;
       const response = await this.#fetch(url, { ...init, ...this.#uncached });
-      return { status: response.status, headers: response.headers, text: await response.text() };
+      const answer = { status: response.status, headers: response.headers };
+      if (call.isStreamed && response.ok) return { ...answer, text: "", body: response.body };
+      return { ...answer, text: await response.text() };
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener("abort", abort);

@@ -86,3 +86,27 @@ test("the backend counts unread messages, marks them as read and removes receipt
   assert.deepEqual(await gopush.eraseUser(user), { closed: 0, deleted: 1 });
   assert.deepEqual((await gopush.receipts(key)).receipts, []);
 });
+
+async function exportedLines(client, user) {
+  const lines = [];
+  for await (const line of client.exportUser(user)) lines.push(line);
+  return lines;
+}
+
+test("a user's keys are listed and exported", async () => {
+  const user = uniqueKey("zoë/");
+  const keys = [`own:a#${user}`, `own:b#${user}`];
+  const text = "€".repeat(50_000); // A line spans several chunks of the response.
+  for (const key of keys) await gopush.push(key, text, { expire: 600 });
+  assert.deepEqual(await gopush.userKeys(user, { prefix: "own:b" }), { keys: [keys[1]] });
+  const messages = (await exportedLines(gopush, user)).filter(({ type }) => type === "message");
+  assert.deepEqual(
+    messages.map(({ key, data }) => [key, data.payload]),
+    keys.map((key) => [key, text]),
+  );
+});
+
+test("an export without its last line fails", async () => {
+  const client = connect({ fetch: async () => new Response('{"type":"user","data":{}}\n') });
+  await assert.rejects(exportedLines(client, "ada"), /cut off/);
+});

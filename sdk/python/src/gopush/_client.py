@@ -102,6 +102,9 @@ class Gopush(BaseClient[Transport]):
     users_online = _method(users.users_online)
     disconnect_user = _method(users.disconnect_user)
     revoke_user = _method(users.revoke_user)
+    user_keys = _method(users.user_keys)
+    iter_user_keys = _iterator(users.iter_user_keys)
+    export_user = _method(users.export_user)
     erase_user = _method(users.erase_user)
 
     inbox = _method(inboxes.inbox)

@@ -47,6 +47,8 @@ class _Erased(TypedDict):
 
 class Erased(_Erased, total=False):
     missing: list[str]
+    pending: bool
+    warning: str
 
 
 class UserEvent(TypedDict):
@@ -399,6 +401,15 @@ class UnreadCount(_UnreadCount, total=False):
     more_unread: bool
 
 
+class _ExportLine(TypedDict):
+    type: str
+    data: Any
+
+
+class ExportLine(_ExportLine, total=False):
+    key: str
+
+
 class _Connection(TypedDict):
     id: str
     node: str
@@ -430,6 +441,16 @@ class UserDetails(_UserDetails, total=False):
     next: str
     missing: list[str]
     last_seen_error: str
+    erasure_pending: bool
+
+
+class _UserKeyPage(TypedDict):
+    keys: list[str]
+
+
+class UserKeyPage(_UserKeyPage, total=False):
+    next: str
+    incomplete: bool
 
 
 class UserStatus(TypedDict):

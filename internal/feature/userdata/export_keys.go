@@ -1,0 +1,139 @@
+package userdata
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"gopush/internal/feature/notify/wake"
+	"gopush/internal/feature/schedule"
+	"gopush/internal/feature/streams"
+	"gopush/internal/message"
+	"gopush/internal/web"
+)
+
+// A page of messages has at most pageMessages messages, and about pageBytes bytes.
+const (
+	pageMessages = 512
+	pageBytes    = 256 << 10
+)
+
+// writeOwnKeys writes the contents of the keys that the user owns.
+func (e *export) writeOwnKeys(ctx context.Context) error {
+	for after := ""; ; {
+		keys, next, err := e.Index.Page(ctx, e.user, "", after, keysPerRead)
+		if err != nil {
+			return err
+		}
+		infos, err := e.Keys.Infos(ctx, keys)
+		for i := 0; i < len(keys) && err == nil; i++ {
+			err = e.writeKey(ctx, keys[i], &infos[i])
+		}
+		if after = next; err != nil || next == "" {
+			return err
+		}
+	}
+}
+
+func (e *export) writeKey(ctx context.Context, key string, info *message.KeyInfo) error {
+	if info.IsStream {
+		return e.writeStream(ctx, key)
+	}
+	// The scheduled pushes come first, so that a push that becomes due meanwhile is not missed.
+	parts := []func(context.Context, string) error{e.writeScheduled, e.writeCancelled, e.writeMessages}
+	if _, isRoom := slices.BinarySearch(e.rooms, key); !isRoom {
+		parts = append(parts, e.writeWakeUps)
+	}
+	for _, part := range parts {
+		if err := part(ctx, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *export) writeMessages(ctx context.Context, key string) error {
+	for from := int64(0); ; {
+		page, err := e.Keys.Range(ctx, key, from, math.MaxInt64, false, pageMessages, pageBytes)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		if err := writeEach(e, "message", key, page, describeMessage); err != nil {
+			return err
+		}
+		from = page[len(page)-1].ID + 1
+	}
+}
+
+func describeMessage(m *message.Message) any {
+	listed := web.NewListedMessage(m)
+	if listed.Text != nil {
+		listed.Base64 = nil
+	}
+	return struct {
+		web.ListedMessage
+		Time time.Time `json:"time"`
+	}{listed, message.IDTime(m.ID).UTC()}
+}
+
+// writeStream also writes the data that a fork has inherited, because its source may be deleted.
+func (e *export) writeStream(ctx context.Context, key string) error {
+	for offset := int64(0); ; {
+		page, err := e.Streams.Peek(ctx, key, offset, pageBytes)
+		if errors.Is(err, streams.ErrNotFound) || errors.Is(err, streams.ErrDeleted) {
+			return nil
+		}
+		if err == nil && offset == 0 {
+			err = e.write(line{"stream", key, object{"content_type": page.ContentType, "state": page.Ending.String()}})
+		}
+		if err != nil {
+			return err
+		}
+		err = writeEach(e, "message", key, page.Chunks, func(c *streams.Chunk) any {
+			return describeMessage(&message.Message{ID: c.Offset, Payload: c.Payload, Expires: message.Never})
+		})
+		if offset = page.Next; err != nil || offset == page.Tail {
+			return err
+		}
+	}
+}
+
+func (e *export) writeScheduled(ctx context.Context, key string) error {
+	for after := ""; ; {
+		pushes, hasMore, err := e.Schedules.List(ctx, key, after, pageMessages)
+		if err == nil {
+			err = writeEach(e, "scheduled", key, pushes, func(p *message.Push) any { return web.NewScheduledPush(p) })
+		}
+		if err != nil || !hasMore {
+			return err
+		}
+		after = pushes[len(pushes)-1].Schedule.Name
+	}
+}
+
+func (e *export) writeCancelled(ctx context.Context, key string) error {
+	all, err := e.Schedules.Cancellations(ctx, key, math.MaxInt)
+	if err != nil {
+		return err
+	}
+	return writeEach(e, "cancelled", key, all, func(c *schedule.Cancellation) any {
+		return object{"schedule": c.Name, "at": c.Due.UTC(), "time": c.Time.UTC(), "reason": c.Reason}
+	})
+}
+
+func (e *export) writeWakeUps(ctx context.Context, key string) error {
+	reports, err := e.Wake.ReportsFor(ctx, key, e.user, 0, math.MaxInt64)
+	if err != nil {
+		return err
+	}
+	return writeEach(e, "wake_up", key, reports, func(r *wake.Report) any {
+		// The texts of errors are left out, because a push service may quote a token in them.
+		results := []object{}
+		for _, result := range r.Results {
+			results = append(results, object{"receiver": result.Receiver, "time": result.Time.UTC(), "status": result.Status})
+		}
+		return object{"id": message.FormatID(r.Message), "time": r.Time.UTC(), "results": results}
+	})
+}
