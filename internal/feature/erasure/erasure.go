@@ -31,6 +31,7 @@ import (
 	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/schedule"
+	"gopush/internal/feature/streams"
 	"gopush/internal/feature/usergroups"
 	"gopush/internal/feature/userkeys"
 	"gopush/internal/feature/users"
@@ -54,6 +55,7 @@ type Config struct {
 	Schedules *schedule.Service
 	Index     *userkeys.Index
 	Keys      Keys
+	Streams   *streams.Service
 	Tokens    *auth.Tokens
 	ServerAPI ServerAPI
 	Groups    *usergroups.Service

@@ -106,7 +106,16 @@ func (s *Service) eraseKey(ctx context.Context, j *job, key string) error {
 	if err != nil {
 		return err
 	}
-	info := infos[0]
+	err = s.eraseOldData(ctx, j, key, &infos[0])
+	if !infos[0].IsStream {
+		return err
+	}
+	isOwn := func(fork string) bool { return s.ownerOf(fork) == j.user }
+	return cmp.Or(s.cfg.Streams.ForgetErasedForks(ctx, key, isOwn), err)
+}
+
+// eraseOldData deletes as much of key as the leader can without touching data after the cutoff.
+func (s *Service) eraseOldData(ctx context.Context, j *job, key string, info *message.KeyInfo) error {
 	hasOldMessages := info.First != 0 && info.First <= j.Cutoff.ID
 	isInUse := j.hasReturned || info.Last > j.Cutoff.ID
 	switch {
@@ -144,16 +153,18 @@ func (s *Service) deleteKey(ctx context.Context, j *job, key string) error {
 // deleteMessages deletes the messages and groups of key. The leader first reads the key again,
 // because a push may have arrived while it waited for the other nodes.
 func (s *Service) deleteMessages(ctx context.Context, j *job, key string) error {
-	if !j.isInRequest {
-		infos, err := s.cfg.Keys.Infos(ctx, []string{key})
-		if err != nil || !infos[0].Exists || infos[0].First > j.Cutoff.ID {
-			return err
-		}
-		if infos[0].Last > j.Cutoff.ID && !infos[0].IsStream {
-			return s.trimToCutoff(ctx, j, key)
-		}
+	if j.isInRequest {
+		_, err := s.cfg.Keys.Delete(ctx, key)
+		return err
 	}
-	_, err := s.cfg.Keys.Delete(ctx, key)
+	infos, err := s.cfg.Keys.Infos(ctx, []string{key})
+	if err != nil || !infos[0].Exists || infos[0].First > j.Cutoff.ID {
+		return err
+	}
+	if infos[0].Last > j.Cutoff.ID && !infos[0].IsStream {
+		return s.trimToCutoff(ctx, j, key)
+	}
+	_, err = s.cfg.Keys.Delete(ctx, key)
 	return err
 }
 

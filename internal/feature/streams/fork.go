@@ -197,11 +197,17 @@ func (s *Service) cleanUp(ctx context.Context, key string, a *answer) {
 // pruneForks removes the entries without a fork from the list of a source. The argument "r" is the
 // record in the source's message with the given ID.
 func (s *Service) pruneForks(ctx context.Context, key string, r *record, id int64) error {
+	return s.removeAbsentForks(ctx, key, r, id, func(f forkRef) bool {
+		return s.cfg.Now().Sub(time.UnixMilli(f.nonce>>nonceRandomBits)) >= maxCreationTime
+	})
+}
+
+func (s *Service) removeAbsentForks(ctx context.Context, key string, r *record, id int64, mayRemove func(forkRef) bool) error {
 	if err := s.loadTables(ctx, key, r, id); err != nil {
 		return err
 	}
 	for _, f := range r.forks {
-		if s.cfg.Now().Sub(time.UnixMilli(f.nonce>>nonceRandomBits)) < maxCreationTime {
+		if !mayRemove(f) {
 			continue
 		}
 		switch exists, err := s.forkExists(ctx, f); {
