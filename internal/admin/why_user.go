@@ -203,7 +203,7 @@ func (u *userReport) readKey(ctx context.Context, key string) (f *why.Facts, sto
 	var from int64
 	if len(stored) > 0 {
 		from = oldestFirstID(f.Stored, stored[0].ID, math.MaxInt64)
-		if f.Deadlines, err = u.cfg.Wake.Due(ctx, key, from, math.MaxInt64); err != nil {
+		if f.Deadlines, err = u.cfg.Wake.DueFirst(ctx, key, from); err != nil {
 			return nil, nil, err
 		}
 		from = min(from, cmp.Or(stored[0].Prev, from))
