@@ -69,7 +69,7 @@ func TestWhyPointsOutAnUnfinishedErasure(t *testing.T) {
 
 func TestWhyDoesNotGuessAfterAnErasure(t *testing.T) {
 	t.Parallel()
-	n := startInboxNode(t)
+	n := startReleasedInboxNode(t) // The report lists an erased key only if the settings name it.
 	phone := n.newPhone("ios", "ada", "news:all")
 	ids := map[string]string{"inbox:likes#ada": n.wake("inbox:likes#ada", "like"), "news:all": n.wake("news:all", "news")}
 	n.awaitScreen(phone, "like", "news")

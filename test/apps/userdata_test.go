@@ -42,6 +42,9 @@ func TestExportHasTheDataOfOneUserAndNoSecrets(t *testing.T) {
 	t.Parallel()
 	a := startPersonalApp(t)
 	phone := a.addData("old")
+	a.admin("POST", "/v1/keys/inbox:old%23zelda/inbox?user=zelda", `{"mute":true}`, "")
+	a.wake("inbox:old#zelda", "muted")
+	testkit.Eventually(t, "the reason is exported", func() bool { return strings.Contains(a.export("zelda"), `"not_woken"`) })
 	file := filepath.Join(t.TempDir(), "zelda.jsonl")
 	for _, want := range []string{"wrote the data", "exists"} {
 		if out, errs, _ := testkit.RunCommand(t, "", "user", "export", "zelda", file, "--admin", a.Admin[0]); !strings.Contains(out+errs, want) {
@@ -60,7 +63,7 @@ func TestExportHasTheDataOfOneUserAndNoSecrets(t *testing.T) {
 		}
 		got[line.Type]++
 	}
-	want := map[string]int{"user": 1, "phone": 1, "position": 2, "marks": 1, "wake_up": 2, "scheduled": 1, "stream": 2, "message": 4, "end": 1}
+	want := map[string]int{"user": 1, "phone": 1, "position": 2, "marks": 1, "wake_up": 2, "scheduled": 1, "stream": 2, "message": 5, "not_woken": 1, "end": 1}
 	if !maps.Equal(got, want) {
 		t.Errorf("the export has the lines %v, want %v:\n%s", got, want, data)
 	}

@@ -3,6 +3,7 @@ package userdata
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -42,7 +43,7 @@ func (e *export) writeKey(ctx context.Context, key string, info *message.KeyInfo
 		return e.writeStream(ctx, key)
 	}
 	// The scheduled pushes come first, so that a push that becomes due meanwhile is not missed.
-	parts := []func(context.Context, string) error{e.writeScheduled, e.writeCancelled, e.writeMessages}
+	parts := []func(context.Context, string) error{e.writeScheduled, e.writeCancelled, e.writeMessages, e.writeSkips}
 	if _, isRoom := slices.BinarySearch(e.rooms, key); !isRoom {
 		parts = append(parts, e.writeWakeUps)
 	}
@@ -132,8 +133,27 @@ func (e *export) writeWakeUps(ctx context.Context, key string) error {
 		// The texts of errors are left out, because a push service may quote a token in them.
 		results := []object{}
 		for _, result := range r.Results {
-			results = append(results, object{"receiver": result.Receiver, "time": result.Time.UTC(), "status": result.Status})
+			data := object{"receiver": result.Receiver, "time": result.Time.UTC(), "status": result.Status}
+			if result.Skip != "" {
+				data["reason"] = result.Skip
+			}
+			results = append(results, data)
 		}
 		return object{"id": message.FormatID(r.Message), "time": r.Time.UTC(), "results": results}
 	})
+}
+
+func (e *export) writeSkips(ctx context.Context, key string) error {
+	for from := int64(0); ; {
+		skips, err := e.Wake.Skips(ctx, key, from, math.MaxInt64)
+		if err != nil || len(skips) == 0 {
+			return err
+		}
+		for _, id := range slices.Sorted(maps.Keys(skips)) {
+			if err := e.write(line{"not_woken", key, object{"id": message.FormatID(id), "reason": skips[id]}}); err != nil {
+				return err
+			}
+			from = id + 1
+		}
+	}
 }

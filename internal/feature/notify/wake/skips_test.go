@@ -37,7 +37,7 @@ func TestOnlyAPersonalInboxStoresWhyNobodyWasWoken(t *testing.T) {
 			f.push("")
 			time.Sleep(2 * delay)
 			expect(c.want)
-			f.must(f.EraseKeys(t.Context(), []string{key}))
+			f.must(f.EraseKey(t.Context(), key, f.ids[0]))
 			expect("")
 		})
 	}
