@@ -69,6 +69,7 @@
 // No reader gets an expired message. The limit per key removes expired messages first. To find
 // them, a sorted set lists the messages that expire earlier than some older message. Redis removes
 // a stream soon after its last message has expired or, if it has groups, together with the record.
+// Until then, the appends to a key free its expired messages (lua/reclaim.lua).
 //
 // Pending entries are kept in Redis's own consumer groups, through XCLAIM with an explicit time and
 // count. The position and counters of a group are stored separately, because Redis returns them

@@ -108,8 +108,9 @@ local function trim(keep, min)
   return keep ~= 0 or min ~= ''
 end
 
--- finish saves the record after entries were stored. kind is that of the last of them.
-local function finish(stored, trimmed, kind)
+-- finish saves the record after entries were stored. kind and expires are those of the last one.
+local function finish(stored, trimmed, kind, expires)
+  if kind == 0 and reclaim(stored, expires) then trimmed = true end
   rec.exists, rec.whole, rec.used = true, kind > 0, now
   if kind == END then
     deleteKey()
@@ -163,7 +164,7 @@ local function append(owner, from, to, k, refused)
       refused = true
     end
   end
-  if stored > 0 then finish(stored, trimmed, lastKind) end
+  if stored > 0 then finish(stored, trimmed, lastKind, ARGV[from + (stored - 1) * ENTRY + 2]) end
   if not refused and not reply then return before end
   reply = reply or { 0, before }
   reply[1] = stored

@@ -1,27 +1,27 @@
--- dropExpired removes all expired messages. Messages that are not in X expire in stream order. So
--- once the expired messages in X are removed, all other expired messages are at the start of the
--- stream.
-local function dropExpired()
-  if rec.early then
-    for _, m in ipairs(call('ZRANGEBYSCORE', X, '-inf', now)) do call('XDEL', S, id(m)) end
+-- dropExpired removes expired messages, and reports whether it has found any. Messages that are not
+-- in X expire in stream order. So once the expired messages in X are removed, all other expired
+-- messages are at the start of the stream. If a limit is given, each of these two steps ends after
+-- about that many messages.
+local function dropExpired(limit)
+  local early = rec.early and call('ZRANGEBYSCORE', X, '-inf', now, 'LIMIT', 0, limit or -1) or {}
+  for _, m in ipairs(early) do call('XDEL', S, id(m)) end
+  if #early == limit then
+    call('ZREM', X, unpack(early))
+  elseif #early > 0 then
     call('ZREMRANGEBYSCORE', X, '-inf', now)
   end
-  local from, dropped = '-', false
-  while true do
-    local page = call('XRANGE', S, from, '+', 'COUNT', 16)
-    for _, e in ipairs(page) do
-      if living(e) then
-        if dropped then call('XTRIM', S, 'MINID', '=', e[1]) end
-        return
-      end
-      dropped = true
+  -- Redis copies each payload into Lua, so the pages begin small.
+  local from, count = '-', 0
+  repeat
+    local size = math.min(count + 1, 16)
+    local pageEnd = count + size
+    for _, e in ipairs(call('XRANGE', S, from, '+', 'COUNT', size)) do
+      if living(e) then break end
+      from, count = '(' .. e[1], count + 1
     end
-    if #page < 16 then
-      if dropped then call('XTRIM', S, 'MAXLEN', '=', 0) end
-      return
-    end
-    from = '(' .. page[16][1]
-  end
+  until count < pageEnd or limit and count >= limit
+  if count > 0 then call('XTRIM', S, 'MAXLEN', '=', call('XLEN', S) - count) end
+  return #early + count > 0
 end
 
 -- cap removes the oldest messages until at most n remain. It removes expired messages before any

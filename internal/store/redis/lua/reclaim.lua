@@ -1,0 +1,43 @@
+-- The TTL of a stream removes only the messages of a key that is no longer used. This file lets an
+-- append free the expired and replaced messages of its key. It follows remove.lua and compact.lua.
+
+-- isWorthRewriting reports whether S is short, and at least a fifth of its entries were removed.
+local function isWorthRewriting()
+  local MAX_MESSAGES, MAX_BLOCKS, MAX_PAYLOAD = 64, 4, 2048
+  local length = call('XLEN', S)
+  if length == 0 or length == rec.added or length > MAX_MESSAGES then return false end
+  local reply, info = redis.pcall('XINFO', 'STREAM', S), {}
+  for i = 1, #reply, 2 do info[reply[i]] = reply[i + 1] end
+  local added, blocks = info['entries-added'], info['radix-tree-keys']
+  return added and blocks and 5 * (added - length) >= added and blocks <= MAX_BLOCKS
+    and max(bytes(info['first-entry']), bytes(info['last-entry'])) <= MAX_PAYLOAD
+end
+
+-- rewrite replaces a short stream by a copy without its removed entries. Redis frees those only in
+-- whole blocks of 4 kB, so an old inbox would take several times the memory of a new one. The copy
+-- would lack the groups, so the key must have none. The name G is then free for a temporary stream.
+local function rewrite()
+  if rec.groups > 0 or not isWorthRewriting() or not isCopyAllowed(G, S) then return end
+  call('DEL', G)
+  pcall(function() -- After a failure, S is unchanged.
+    for _, e in ipairs(call('XRANGE', S, '-', '+')) do call('XADD', G, e[1], unpack(e[2])) end
+    call('COPY', G, S, 'REPLACE')
+  end)
+  call('DEL', G)
+  rec.sd = 0 -- The copy has no TTL, so save must set one.
+end
+
+-- reclaim frees memory after "stored" messages were appended, the last of which expires at the
+-- given time. It must run before rec.used is updated. It reports whether it has removed messages.
+--
+-- Most appends to a busy key skip the work. It is done after every 32 messages, and in the first
+-- append of each period, which is a minute or a sixteenth of the message's lifetime.
+local function reclaim(stored, expires)
+  local period = (expires - now) / 16
+  if period > MINUTE then period = MINUTE elseif period < 100 then period = 100 end
+  local isNewPeriod = rec.used < now - now % period
+  if not isNewPeriod and rec.added % 32 >= stored then return false end
+  local dropped = dropExpired(128 + stored)
+  if isNewPeriod then rewrite() end
+  return dropped
+end

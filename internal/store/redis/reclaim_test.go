@@ -1,0 +1,78 @@
+package redis_test
+
+import (
+	"math"
+	"reflect"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
+)
+
+// The key gets a message every hour, and each lives for five hours.
+func TestKeyInUseFreesExpiredMessages(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, right        string
+		isPinned, hasGroup bool // a pinned first message outlives all others
+		maxBytes           int64
+	}{
+		{name: "in order", right: "+copy", maxBytes: 2500},
+		{name: "behind a pinned message", right: "+copy", isPinned: true, maxBytes: 2500},
+		{name: "with a group", right: "+copy", hasGroup: true, maxBytes: 12_000},
+		{name: "without COPY", right: "-copy", maxBytes: 12_000},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			t.Parallel()
+			srv, ctx := server.StartRedis(t, userFile), t.Context()
+			c := rawClient(t, srv.Addr)
+			send(t, c, "ACL", "SETUSER", "gopush", row.right)
+			var hours atomic.Int64
+			start := time.Now()
+			now := func() time.Time { return start.Add(time.Duration(hours.Load()) * time.Hour) }
+			s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Now: now}))
+			read := func() []message.Message {
+				found, err := s.Range(ctx, "k", 0, math.MaxInt64, false, 0, 0)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return found
+			}
+			if row.hasGroup {
+				if err := s.CreateGroup(ctx, "k", "g", 0, true); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for hours.Add(1) <= 100 {
+				before, e := read(), entry("k", message.IDAt(now()), store.AnyPrev)
+				e.Payload, e.Expires = make([]byte, 128), now().Add(5*time.Hour)
+				if row.isPinned && len(before) == 0 {
+					e.Expires = now().Add(1000 * time.Hour)
+				}
+				if err := appendTo(s, e); err != nil {
+					t.Fatal(err)
+				}
+				// Gap notices follow from the field Prev, which this comparison includes.
+				after := read()
+				if len(before) > 0 && !reflect.DeepEqual(after[:len(after)-1], before) {
+					t.Fatalf("an append has changed the messages from %v to %v", before, after)
+				}
+				if info, err := s.Info(ctx, "k"); err != nil || int(info.Length) != len(after) {
+					t.Fatalf("Info = %+v, %v, want %d messages", info, err, len(after))
+				}
+				if size, err := c.Do(ctx, c.B().MemoryUsage().Key("gopush:s{k}").Build()).AsInt64(); err != nil || size > row.maxBytes {
+					t.Fatalf("after %d hours, the stream takes %d bytes (%v), want at most %d", hours.Load(), size, err, row.maxBytes)
+				}
+				wantTTLs(t, c)
+			}
+			if row.hasGroup {
+				send(t, c, "XPENDING", "gopush:s{k}", "g")
+			}
+			wantNoDenial(t, srv)
+		})
+	}
+}
