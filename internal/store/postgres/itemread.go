@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -63,21 +64,18 @@ func unpackItem(set string, packed []byte) store.Item {
 // ListItems implements store.Items.
 func (s *itemStore) ListItems(ctx context.Context, set, from, to string, limit int) (found []store.Item, err error) {
 	const sql = "SELECT " + packedItemSQL + " i FROM gopush.list_items_v1($2, $3, nullif($4, ''::bytea), nullif($5::bigint, 0), $6) i" + withTermCheck
-	// A row that begins with a null contains no item. listFromFront returns one for an empty result.
-	scan := func(row pgx.Rows, more ...any) error {
+	if span := (store.Span{Set: set, From: from, To: to, Limit: limit}); isPoll(span) {
+		lists, err := s.pollItems(ctx, []store.Span{span})
+		return slices.Concat(lists...), err
+	}
+	err = s.owner.db.Read(ctx, func(row pgx.Rows) error {
 		var packed []byte
-		err := row.Scan(append([]any{&packed}, more...)...)
-		if packed != nil {
-			found = append(found, unpackItem(set, packed))
+		if err := row.Scan(&packed); err != nil {
+			return err
 		}
-		return err
-	}
-	if from == "" && limit > 0 {
-		err = s.listFromFront(ctx, set, to, limit, scan)
-	} else {
-		err = s.owner.db.Read(ctx, func(row pgx.Rows) error { return scan(row) },
-			sql, []byte(set), []byte(from), []byte(to), max(limit, 0), s.owner.now())
-	}
+		found = append(found, unpackItem(set, packed))
+		return nil
+	}, sql, []byte(set), []byte(from), []byte(to), max(limit, 0), s.owner.now())
 	if err != nil {
 		return nil, fmt.Errorf("list items: %w", err)
 	}
@@ -89,6 +87,22 @@ func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]stor
 	if len(spans) == 0 {
 		return nil, nil
 	}
+	if !slices.ContainsFunc(spans, func(span store.Span) bool { return !isPoll(span) }) {
+		return s.pollItems(ctx, spans)
+	}
+	found := make([][]store.Item, len(spans))
+	const sql = "SELECT " + numberedItemSQL + " i FROM gopush.read_items_v1($2, $3, $4, $5, $6) i" + withTermCheck
+	err := s.owner.db.Read(ctx, scanNumbered(func(index int, packed []byte) {
+		found[index] = append(found[index], unpackItem(spans[index].Set, packed))
+	}), sql, s.spanArgs(spans)...)
+	if err != nil {
+		return nil, fmt.Errorf("read items: %w", err)
+	}
+	return found, nil
+}
+
+// spanArgs returns the arguments of read_items_v1.
+func (s *itemStore) spanArgs(spans []store.Span) []any {
 	var sets, starts, ends [][]byte
 	var limits []int64
 	for _, span := range spans {
@@ -97,15 +111,7 @@ func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]stor
 		ends = append(ends, []byte(span.To))
 		limits = append(limits, int64(max(span.Limit, 0)))
 	}
-	found := make([][]store.Item, len(spans))
-	const sql = "SELECT " + numberedItemSQL + " i FROM gopush.read_items_v1($2, $3, $4, $5, $6) i" + withTermCheck
-	err := s.owner.db.Read(ctx, scanNumbered(func(index int, packed []byte) {
-		found[index] = append(found[index], unpackItem(spans[index].Set, packed))
-	}), sql, sets, starts, ends, limits, s.owner.now())
-	if err != nil {
-		return nil, fmt.Errorf("read items: %w", err)
-	}
-	return found, nil
+	return []any{sets, starts, ends, limits, s.owner.now()}
 }
 
 // CountItems implements store.Items.

@@ -83,7 +83,7 @@ func TestPollSkipsDeletedItemsDuringLongTransaction(t *testing.T) {
 	// The statistics of a transaction count the index entries that it has read so far.
 	poll := pg.Schema(n.db.Schema).Expand(`SELECT front, snapshot::text, server,
 		pg_stat_get_xact_tuples_returned('gopush.items_pkey'::regclass) +
-			pg_stat_get_xact_tuples_returned('gopush.items_creator'::regclass)
+			pg_stat_get_xact_tuples_returned('gopush.items_queued'::regclass)
 		FROM gopush.find_front_v1('q', $1, $2::text::pg_snapshot, $3)`)
 	var front []byte
 	var snapshot, server *string

@@ -115,7 +115,7 @@ func Open(cfg Config) (*Store, error) {
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
 	s.sweeper.finished.Store(s.now())
 	s.background(s.sweepRegularly)
-	s.background(s.buildKeyIndex)
+	s.background(s.changeIndexes)
 	return s, nil
 }
 

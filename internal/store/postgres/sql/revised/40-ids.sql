@@ -55,7 +55,7 @@ END $$;
 SELECT gopush.repair_ids();
 
 -- Building an index blocks pushes, so it is done here only for a small table. Otherwise, or if a
--- lock is not free, a node builds the index concurrently; see keyindex.go.
+-- lock is not free, a node builds the index concurrently; see indexes.go.
 DO $$
 BEGIN
     IF to_regclass('gopush.keys_id') IS NULL AND pg_relation_size('gopush.keys') < 4000000 THEN
