@@ -20,8 +20,9 @@ measure: build bin/floor ## Run the main loads of "gopush bench" on a single nod
 	bin/gopush bench connect --subject floor,gopush --protocol tcp,ws
 	bin/gopush bench idle --protocol tcp,ws
 
-grow: build ## Measure whether a node slows down as its embedded store grows (about 10 minutes, 8 GiB of disk)
-	bin/gopush bench grow
+USERS ?= 10000
+grow: build bin/appload ## Measure the app of "gopush init" on each store, with USERS users (default 10000; about 3 minutes) and with a tenth of them
+	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
 bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 45 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run

@@ -47,6 +47,8 @@ Loads:
   audience:PHONES         one message to a key with that many members, beside urgent ones
   priority:PHONES:BATCH   a low campaign beside high notifications, on two nodes with a webhook (not with pebble)
   idle:USERS:MESSAGES     a second of an idle node
+  grow:USERS              the size of the store with a tenth of the users and with all, and the time of a copy
+  lifetimes:USERS:SECONDS the size of the store during ten lifetimes of its messages
   table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
 
 The default is ` + defaultLoads + `
@@ -123,6 +125,7 @@ func run() error {
 
 func parseLoads(args []string) ([]load, error) {
 	known := map[string]func(*rig, int, int){
+		"grow": runGrow, "lifetimes": runLifetimes,
 		"costs": runCosts, "singly": runSingly, "pushes": runPushes, "versions": runVersions, "shared": runShared,
 		"restart": runRestart, "campaign": runCampaign, "audience": runAudience, "idle": runIdle, "table": runTable,
 		"priority": runPriority,
