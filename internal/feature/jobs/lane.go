@@ -211,9 +211,7 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 func (l *lane) listFirst(ctx context.Context, from, to string) ([]store.Item, error) {
 	isPoll := !l.pollAt.IsZero() && !time.Now().Before(l.pollAt)
 	l.pollAt = time.Time{}
-	// A lane that had jobs may have many deleted items at the start of its set. It then avoids the
-	// shared read, because only ListItems skips such items quickly.
-	if isPoll && (from != "" || !l.hadJobs) {
+	if isPoll {
 		// If the shared read fails, the lane repeats the read on its own, because the error may
 		// come from a shard that only another lane needs.
 		if first, err := l.queue.runner.poller.read(ctx, store.Span{Set: l.queue.Set, From: from, To: to, Limit: 1}); err == nil {
