@@ -38,9 +38,9 @@ func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
 	}
 	switch {
 	case size == 0:
+	case st.matchRequest(l, c, b):
 	case c.kind() == Public && mentionsWebSocket(b[:size]):
 		return st.serveWebSocketHandshake(l, c, b, size)
-	case st.matchRequest(l, c, b):
 	default:
 		st.HandOver(l, c, b)
 	}

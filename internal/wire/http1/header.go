@@ -1,75 +1,109 @@
 package http1
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+
+	"gopush/internal/wire/proxy"
+)
 
 // headerParser holds the state of a request while its headers are parsed.
 type headerParser struct {
 	*Request
 	length        int  // the Content-Length, or noLength
 	hasConnection bool // a Connection header was seen
+
+	hasForwarded, hasXForwardedFor bool
 }
 
 // noLength is the value of headerParser.length until a Content-Length header is seen.
 const noLength = -1
 
-// maxName is an upper bound on the length of the header names that parseHeader knows.
-const maxName = 20
+// maxName is greater than the length of every header name that has a meaning for the server.
+const maxName = 32
 
 // parseHeader parses one header line and reports whether it is in the strict subset of HTTP that
-// this package accepts. That requires a known name, and a value of only visible ASCII, spaces and
-// tabs. The line must not repeat a header that may occur only once.
+// this package accepts. The line must be well-formed, and must not repeat a header that may occur
+// only once.
 func (h *headerParser) parseHeader(line []byte) bool {
-	name, value, found := bytes.Cut(line, []byte{':'})
+	sent, value, found := bytes.Cut(line, []byte{':'})
 	value = bytes.Trim(value, " \t")
-	if !found || len(name) > maxName || !isText(value) {
+	var buffer [maxName]byte
+	name := canonicalize(&buffer, sent)
+	if !found || len(name) == 0 || hasControl(value) {
 		return false
 	}
-	var lower [maxName]byte
-	for i, c := range name {
-		if lower[i] = c; c >= 'A' && c <= 'Z' {
-			lower[i] = c | 0x20
-		}
-	}
-	switch string(lower[:len(name)]) {
-	case "host":
+	switch string(name) {
+	case "Host":
 		return isHost(value) && setOnce(&h.Host, value)
-	case "content-length":
+	case "Content-Length":
 		return h.parseContentLength(value)
-	case "connection":
+	case "Connection":
 		duplicate := h.hasConnection
 		h.hasConnection = true
-		return !duplicate && bytes.EqualFold(value, []byte("keep-alive"))
-	case "authorization":
+		// The usual configuration of nginx for WebSockets sends "upgrade" with every request. That
+		// option has no effect without the header Upgrade.
+		return !duplicate && (bytes.EqualFold(value, []byte("keep-alive")) || bytes.EqualFold(value, []byte("upgrade")))
+	case "Authorization":
 		return setOnce(&h.Authorization, value)
-	case "x-api-key":
+	case "X-Api-Key":
 		return setOnce(&h.APIKey, value)
-	case "idempotency-key":
+	case "Idempotency-Key":
 		return setOnce(&h.IdemKey, value)
-	case "content-type":
+	case "Content-Type":
 		return setOnce(&h.ContentType, value)
-	case "stream-seq":
+	case "Stream-Seq":
 		return setOnce(&h.Stream.Seq, value)
-	case "stream-closed":
+	case "Stream-Closed":
 		return setOnce(&h.Stream.Closed, value)
-	case "producer-id":
+	case "Producer-Id":
 		return setOnce(&h.Stream.ProducerID, value)
-	case "producer-epoch":
+	case "Producer-Epoch":
 		return setOnce(&h.Stream.ProducerEpoch, value)
-	case "producer-seq":
+	case "Producer-Seq":
 		return setOnce(&h.Stream.ProducerSeq, value)
-	case "accept", "accept-encoding", "accept-language", "user-agent", "sec-fetch-mode",
-		"traceparent", "tracestate", "baggage", "x-request-id", "x-pusher-library":
-		return true // These headers are allowed but ignored.
-	case "x-forwarded-for", "x-forwarded-proto", "x-real-ip":
-		h.Forwarded = true
-		return true
+	case "Transfer-Encoding", "Content-Encoding", "Trailer", "Expect", "Upgrade":
+		return false // These headers change how the body or the connection is read.
+	case "Origin", "Sec-Fetch-Site", "Sec-Fetch-Dest", "Service-Worker":
+		return false // The requests of browsers need further checks.
+	case "Stream-Stop":
+		return false // The request is not an append.
+	case "Forwarded":
+		h.hasForwarded = true
+	case "X-Forwarded-For":
+		h.hasXForwardedFor = true
 	}
-	return false
+	h.Forwarded = h.Forwarded || proxy.IsForwarding(string(name))
+	// A request with both headers may have to be refused; see proxy.ErrDisagree.
+	return !h.hasForwarded || !h.hasXForwardedFor
 }
 
-// setOnce sets *part to value. It returns false if *part is already set or value is empty.
+// canonicalize returns the first maxName bytes of a header's name, as http.CanonicalHeaderKey would
+// write them. The result is empty unless the name is a token (RFC 9110, section 5.6.2).
+func canonicalize(buffer *[maxName]byte, name []byte) []byte {
+	const caseBit = 'a' - 'A'
+	beginsWord := true
+	for i, c := range name {
+		switch lower := c | caseBit; {
+		case lower >= 'a' && lower <= 'z':
+			if c = lower; beginsWord {
+				c -= caseBit
+			}
+		case c != '-' && strings.IndexByte("0123456789!#$%&'*+.^_`|~", c) < 0:
+			return nil
+		}
+		if i < maxName {
+			buffer[i] = c
+		}
+		beginsWord = c == '-'
+	}
+	return buffer[:min(len(name), maxName)]
+}
+
+// setOnce sets *part to value. It returns false if *part is already set, or if value is empty or
+// not ASCII.
 func setOnce(part *[]byte, value []byte) bool {
-	if len(*part) > 0 || len(value) == 0 {
+	if len(*part) > 0 || len(value) == 0 || !isASCII(value) {
 		return false
 	}
 	*part = value
@@ -93,9 +127,19 @@ func (h *headerParser) parseContentLength(value []byte) bool {
 	return true
 }
 
-func isText(b []byte) bool {
+// hasControl reports whether b contains a control character other than a tab.
+func hasControl(b []byte) bool {
 	for _, c := range b {
-		if (c < ' ' || c > '~') && c != '\t' {
+		if c < ' ' && c != '\t' || c == 0x7f {
+			return true
+		}
+	}
+	return false
+}
+
+func isASCII(b []byte) bool {
+	for _, c := range b {
+		if c > 0x7f {
 			return false
 		}
 	}

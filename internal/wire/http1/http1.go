@@ -8,6 +8,9 @@
 // If Parse accepts a request, net/http would read it in exactly the same way and end at the same
 // byte. A request is not strict if it is ambiguous, or if it requires more of the server than
 // reading a body. The package does not interpret paths, keeps no state and does not allocate.
+//
+// Unknown headers, such as those of tracing libraries, are ignored. So a header that changes what a
+// handler does with a push must be added to headerParser.parseHeader.
 package http1
 
 import "bytes"

@@ -12,6 +12,7 @@ import (
 
 	"gopush/internal/testkit/testenv"
 	"gopush/internal/wire/http1"
+	"gopush/internal/wire/proxy"
 )
 
 var limits = http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 256}
@@ -32,6 +33,9 @@ func TestStrictRequests(t *testing.T) {
 		"the shortest":           request("", "POST / HTTP/1.1", "Host:h", "Content-Length:0"),
 		"as Go sends it":         push("User-Agent: Go-http-client/1.1", "Accept-Encoding: gzip", "Content-Type: application/json"),
 		"as fetch sends it":      push("connection: keep-alive", "accept: */*", "accept-language: *", "sec-fetch-mode: cors", "user-agent: node"),
+		"as nginx sends it":      push("Connection: upgrade", "X-Forwarded-For: 192.0.2.1"),
+		"unknown fields":         push("sentry-trace: 1-2", "X-B3-Flags:", "Content_Length: 6", "X-City: Zürich"),
+		"a proxy's long name":    push("x-forwarded-" + strings.Repeat("a", 40) + ": 1"),
 		"with a key":             push("Authorization: Bearer s3cret"),
 		"with an API key":        push("X-API-Key: s3cret"),
 		"with a key of its own":  push(`Idempotency-Key: "8e03978e-40d5"`),
@@ -103,8 +107,9 @@ func TestNonStrictRequests(t *testing.T) {
 		"a trailer":                push("Trailer: X-Sum"),
 		"an origin":                push("Origin: https://a.example"),
 		"a page":                   push("Sec-Fetch-Site: cross-site"),
-		"a proxy's field":          push("Proxy-Authorization: x"),
-		"an unknown field":         push("X-Anything: 1"),
+		"a request to stop":        push("Stream-Stop: true"),
+		"two lists of clients":     push("Forwarded: for=192.0.2.1", "X-Forwarded-For: 192.0.2.2"),
+		"a long name with a space": push(strings.Repeat("a", 40) + " : 1"),
 		"a space before the colon": push("Accept : a"),
 		"a space before a name":    push(" Accept: a"),
 		"a folded line":            push("Accept: a", "\tb"),
@@ -117,8 +122,7 @@ func TestNonStrictRequests(t *testing.T) {
 		"two credentials":          push("Authorization: a", "Authorization: b"),
 		"an empty credential":      push("Authorization:"),
 		"NUL in a value":           push("Accept: a\x00"),
-		"raw bytes in a value":     push("Accept: \xc3\xa9"),
-		"an underscore for a dash": push("Content_Length: 5"),
+		"raw bytes in an API key":  push("X-API-Key: \xc3\xa9"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -177,8 +181,11 @@ func compare(t *testing.T, b []byte) int {
 	if fmt.Sprint(got) != fmt.Sprint(read) || want.Close || want.TransferEncoding != nil || want.URL.Host != "" || want.URL.Fragment != "" {
 		t.Fatalf("%q\nis read as %q\nnet/http  : %q, close %v", b, got, read, want.Close)
 	}
+	if r.Forwarded != proxy.Forwarded(want.Header) {
+		t.Fatalf("%q: Forwarded is %v, unlike with net/http", b, r.Forwarded)
+	}
 	for name := range want.Header {
-		if strings.HasPrefix(name, "Content-E") || name == "Origin" || name == "Expect" || name == "Upgrade" || name == "Trailer" || name == "Sec-Fetch-Site" {
+		if name == "Content-Encoding" || name == "Origin" || name == "Expect" || name == "Upgrade" || name == "Trailer" || name == "Sec-Fetch-Site" {
 			t.Fatalf("%q is strict with %s", b, name)
 		}
 	}
@@ -201,6 +208,7 @@ func FuzzParse(f *testing.F) {
 func seeds() []string {
 	return []string{
 		push(), push() + push("Connection: keep-alive"), push("Authorization: Bearer a", "X-API-Key: b"), push("Idempotency-Key: a"), push("Content-Type: text/plain; charset=gbk"),
+		push("Via: 1.1 a"), push("x-forwarded-port: 1"), push("CF-Connecting-IP: ::1", "sentry-trace: 1"),
 		push("Transfer-Encoding: chunked"), push("Content-Length: 5"), push("Host: b"), push("Connection: close", "Expect: 100-continue"),
 		request("", "POST /%2F%00?a=%2f&b=?;c HTTP/1.1", "Host: [::1]:1", "Content-Length: 0"),
 	}
@@ -238,7 +246,7 @@ func TestMutatedRequestsAreReadAsNetHTTPDoes(t *testing.T) {
 }
 
 func TestParseAllocatesNothing(t *testing.T) {
-	b := []byte(push("Authorization: Bearer s3cret", "User-Agent: Go-http-client/1.1"))
+	b := []byte(push("Authorization: Bearer s3cret", "User-Agent: Go-http-client/1.1", strings.Repeat("x", 40)+": 1"))
 	var r http1.Request
 	if n := testing.AllocsPerRun(100, func() { http1.Parse(&r, b, limits) }); n != 0 {
 		t.Errorf("%v allocations, want none", n)

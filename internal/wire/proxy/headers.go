@@ -9,16 +9,16 @@ import (
 // of the header does not matter.
 func Forwarded(h http.Header) bool {
 	for name := range h {
-		if strings.HasPrefix(name, "X-Forwarded-") || isForwarding(name) {
+		if IsForwarding(name) {
 			return true
 		}
 	}
 	return false
 }
 
-// isForwarding reports whether name is the canonical name of a header that proxies and content
+// IsForwarding reports whether name is the canonical name of a header that proxies and content
 // delivery networks add.
-func isForwarding(name string) bool {
+func IsForwarding(name string) bool {
 	switch name {
 	case "Forwarded", "Via", // RFC 7239; RFC 9110, section 7.6.3
 		"X-Real-Ip", "X-Client-Ip", "X-Cluster-Client-Ip", "X-Original-Forwarded-For", "X-Envoy-External-Address",
@@ -26,5 +26,5 @@ func isForwarding(name string) bool {
 		"Cdn-Loop", "Cf-Connecting-Ip", "True-Client-Ip", "Fastly-Client-Ip", "X-Azure-Clientip", "X-Varnish":
 		return true
 	}
-	return false
+	return strings.HasPrefix(name, "X-Forwarded-")
 }
