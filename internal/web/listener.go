@@ -27,8 +27,7 @@ type listener struct {
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
 
-	prefix   string           // BackendPrefix, consolePrefix or ""; the routes are below this path
-	takeBack http.HandlerFunc // see NewPublicAPI; may be nil
+	prefix string // BackendPrefix, consolePrefix or ""; the routes are below this path
 
 	signedRoutes []*signedRoute
 	dates        dateCache // for the responses that event loops send

@@ -42,6 +42,7 @@ type requestState struct {
 	// These fields count the consecutive simple pushes on the connection; see returnToLoop.
 	// simplePushes includes this request, and earlierSimplePushes ends with the previous one.
 	simplePushes, earlierSimplePushes int
+	earlierRequests                   int // since net/http got the connection
 }
 
 type requestStateKey struct{}
@@ -68,7 +69,7 @@ func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		if x, ok := h.conns.Load(c); ok {
 			request := x.(*requestState)
-			*request = requestState{conn: c, written: bytesWritten(c), earlierSimplePushes: request.simplePushes}
+			*request = requestState{conn: c, written: bytesWritten(c), earlierSimplePushes: request.simplePushes, earlierRequests: request.earlierRequests + 1}
 		}
 	case http.StateClosed, http.StateHijacked:
 		if x, ok := h.conns.LoadAndDelete(c); ok && x.(*requestState).wasRefused(c) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"gopush/internal/base/trust"
@@ -32,11 +31,10 @@ type PublicAPI struct {
 	next http.Handler
 }
 
-// NewPublicAPI returns a PublicAPI that passes all other requests to next. The function takeBack is
-// gateway.Listener.TakeBack.
-func NewPublicAPI(cfg Config, next http.Handler, takeBack http.HandlerFunc) *PublicAPI {
+// NewPublicAPI returns a PublicAPI that passes all other requests to next.
+func NewPublicAPI(cfg Config, next http.Handler) *PublicAPI {
 	api := &AdminHandler{listener: newListener(cfg, publicAPIHint)}
-	api.prefix, api.takeBack = BackendPrefix, takeBack
+	api.prefix = BackendPrefix
 	api.handleV1()
 	return &PublicAPI{api, next}
 }
@@ -61,31 +59,6 @@ func (p *PublicAPI) PushesWith(rt LoopRoute) func(from trust.Caller, peer string
 			r.Path = r.Path[len(BackendPrefix):]
 			return push(r)
 		}
-	}
-}
-
-const (
-	// pushesBeforeTakeBack is the number of simple pushes in a row after which a connection returns
-	// from net/http to an event loop. Moving the connection after every push would cost more than
-	// it saves.
-	pushesBeforeTakeBack = 8
-	maxSimplePushBytes   = 16 << 10
-)
-
-// returnToLoop is called when net/http has answered a push. The client libraries send all kinds of
-// requests on the same connections, and one request that needs net/http must not slow down all
-// later pushes.
-func (l *listener) returnToLoop(w http.ResponseWriter, r *http.Request, pushes []message.Push) {
-	state, ok := r.Context().Value(requestStateKey{}).(*requestState)
-	if !ok || l.takeBack == nil || r.ProtoMajor != 1 {
-		return
-	}
-	if r.ContentLength < 0 || r.ContentLength > maxSimplePushBytes || slices.ContainsFunc(pushes, l.needsHandler) {
-		return
-	}
-	state.simplePushes = state.earlierSimplePushes + 1
-	if state.simplePushes >= pushesBeforeTakeBack {
-		l.takeBack(w, r)
 	}
 }
 

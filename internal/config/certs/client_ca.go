@@ -77,3 +77,16 @@ func (c *Certificate) RequireTrusted(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	})
 }
+
+// WhileTrusted returns a function that calls next unless the client's certificate is no longer
+// trusted. Unlike RequireTrusted, it sends no response, so it suits the end of a request.
+func (c *Certificate) WhileTrusted(next http.HandlerFunc) http.HandlerFunc {
+	if !c.ChecksClients() {
+		return next
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		if chain, _ := r.Context().Value(chainKey{}).([]*x509.Certificate); c.Current().Trusts(chain) {
+			next(w, r)
+		}
+	}
+}
