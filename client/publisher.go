@@ -149,13 +149,14 @@ func newHTTPClient(tlsConfig *tls.Config, pingTimeout time.Duration) *http.Clien
 		transport.HTTP2.SendPingTimeout = pingTimeout
 		transport.HTTP2.PingTimeout = pingTimeout
 	}
+	split := newSplitTransport(transport)
 	client := &http.Client{
-		Transport:     transport,
+		Transport:     split,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	// Without this cleanup, a program that creates a Publisher for each request would run out of
 	// file descriptors.
-	runtime.AddCleanup(client, (*http.Transport).CloseIdleConnections, transport)
+	runtime.AddCleanup(client, (*splitTransport).CloseIdleConnections, split)
 	return client
 }
 

@@ -30,7 +30,7 @@ func (c *Certificate) issued(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 // configFor returns the configuration for the handshake of a client or of the CA.
 func (c *Certificate) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if c.options.Source == nil || !slices.Equal(hello.SupportedProtos, []string{challengeProtocol}) {
-		return c.clientConfig(), nil
+		return c.clientConfig(hello), nil
 	}
 	if conn, ok := hello.Conn.(interface{ Yield() (resume func()) }); ok {
 		defer conn.Yield()() // Other handshakes must not wait for the store.
@@ -43,9 +43,12 @@ func (c *Certificate) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error)
 }
 
 // clientConfig returns the configuration for the handshake of a client.
-func (c *Certificate) clientConfig() *tls.Config {
+func (c *Certificate) clientConfig(hello *tls.ClientHelloInfo) *tls.Config {
 	config := c.current.Load().config
-	if o := &c.options; o.HTTP2 && o.PrefersHTTP1 != nil && o.PrefersHTTP1() {
+	// A client lists its protocols in the order of its preference (RFC 7301, section 3.1), which
+	// crypto/tls ignores. Browsers put HTTP/2 first, and the Go package puts it last for pushes.
+	asksForHTTP1 := len(hello.SupportedProtos) > 1 && hello.SupportedProtos[0] == "http/1.1"
+	if o := &c.options; o.HTTP2 && (asksForHTTP1 || o.PrefersHTTP1 != nil && o.PrefersHTTP1()) {
 		config = config.Clone()
 		config.NextProtos = []string{"http/1.1", "h2"}
 	}
