@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn/ctxwatch"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"gopush/internal/base/quietconn"
 	"gopush/internal/store"
 )
 
@@ -84,7 +85,10 @@ func (db *DB) poolConfig() (*pgxpool.Config, error) {
 		KeepAlive:       -1, // applies only if KeepAliveConfig is not enabled
 		Control:         url.socket.limitRetransmission,
 	}
-	conn.DialFunc = dialer.DialContext
+	conn.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		socket, err := dialer.DialContext(ctx, network, addr)
+		return quietconn.Wrap(socket), err
+	}
 	conn.OnNotice = db.handleNotice
 	staysOpen := conn.OnPgError
 	conn.OnPgError = func(c *pgconn.PgConn, err *pgconn.PgError) bool {

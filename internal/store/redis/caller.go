@@ -136,7 +136,12 @@ func (c *caller) runPipeline(ctx context.Context, t *termScripts, calls []script
 	if needsReplicas {
 		send = c.replicas.runAndWait
 	}
-	results := send(ctx, calls, func(call *scriptCall) rueidis.Completed {
+	// The text of a script never takes the direct connection, whose server the guard has not seen.
+	sendDigests := send
+	if !needsReplicas && len(calls) > 0 && calls[0].script == appendScript {
+		sendDigests = c.pool.direct.doScripts
+	}
+	results := sendDigests(ctx, calls, func(call *scriptCall) rueidis.Completed {
 		bound := t.bind(*call)
 		return c.pool.buildEvalSHA(&bound)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/base/pace"
+	"gopush/internal/base/quietconn"
 )
 
 // connTracker tracks the open connections to Redis, so that the store can close them all. After a
@@ -42,16 +43,11 @@ func (c *trackedConn) Close() error {
 }
 
 // dial opens and tracks a connection for the client library.
-func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (c net.Conn, err error) {
-	if cfg == nil {
-		c, err = dialer.DialContext(ctx, "tcp", addr)
-	} else {
-		c, err = (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext(ctx, "tcp", addr)
-	}
+func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (net.Conn, error) {
+	c, err := openConn(ctx, addr, dialer, cfg)
 	if err != nil {
 		return nil, err
 	}
-	discardOnClose(c)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open == nil {
@@ -65,13 +61,36 @@ func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer,
 	return tracked, nil
 }
 
+// openConn connects to addr, with TLS unless cfg is nil. The dialer's timeout includes the
+// handshake.
+func openConn(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialer.Timeout)
+	defer cancel()
+	c, err := dialer.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	discardOnClose(c)
+	c = quietconn.Wrap(c)
+	if cfg == nil {
+		return c, nil
+	}
+	if cfg.ServerName == "" {
+		cfg = cfg.Clone()
+		cfg.ServerName, _, _ = net.SplitHostPort(addr)
+	}
+	encrypted := tls.Client(c, cfg)
+	if err := encrypted.HandshakeContext(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return encrypted, nil
+}
+
 // discardOnClose makes Close drop the data that the server has not received. Otherwise the system
 // keeps sending the commands that the node has given up, and they can arrive long after a network
 // fault has ended, for example after a removal that they would undo.
 func discardOnClose(c net.Conn) {
-	if encrypted, ok := c.(*tls.Conn); ok {
-		c = encrypted.NetConn()
-	}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // The connection works without this option, too.
 	}

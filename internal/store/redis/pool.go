@@ -29,8 +29,9 @@ const (
 // are, and knows nothing about health checks, replicas or gopush's data.
 type pool struct {
 	rueidis.Client
-	conns connTracker
-	info  infoCache
+	conns  connTracker
+	info   infoCache
+	direct directConn
 
 	mu     sync.Mutex // prevents startGoroutine from starting a goroutine after Close
 	closed atomic.Bool
@@ -51,6 +52,7 @@ func connect(cfg *Config) (p *pool, err error) {
 	o.ConnWriteTimeout, o.Dialer.KeepAlive = cfg.patience, cfg.patience/10
 	o.DialCtxFn = func(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (net.Conn, error) {
 		defer p.info.invalidate()
+		defer p.direct.isStale.Store(true)
 		return p.conns.dial(ctx, addr, dialer, cfg)
 	}
 	if cfg.SentinelMaster != "" {
@@ -64,6 +66,7 @@ func connect(cfg *Config) (p *pool, err error) {
 			o.Sentinel.Password = cfg.Password
 		}
 	}
+	p.direct.pool, p.direct.options = p, o
 	if p.Client, err = rueidis.NewClient(o); err != nil {
 		return nil, describeOpenError(cfg, err)
 	}
@@ -77,7 +80,9 @@ func (p *pool) Close() {
 	p.mu.Unlock()
 	if !wasClosed {
 		p.Client.Close()
+		p.direct.closeSocket()
 		p.running.Wait()
+		p.direct.close()
 	}
 }
 
@@ -100,11 +105,15 @@ func (p *pool) buildEval(c *scriptCall) rueidis.Completed {
 
 // doScripts sends the script calls as the commands that build returns, and returns their results.
 func (p *pool) doScripts(ctx context.Context, calls []scriptCall, build func(*scriptCall) rueidis.Completed) []rueidis.RedisResult {
+	return p.do(ctx, buildAll(calls, build)...)
+}
+
+func buildAll(calls []scriptCall, build func(*scriptCall) rueidis.Completed) []rueidis.Completed {
 	commands := make([]rueidis.Completed, len(calls))
 	for i := range calls {
 		commands[i] = build(&calls[i])
 	}
-	return p.do(ctx, commands...)
+	return commands
 }
 
 // do sends commands, and returns their results.
