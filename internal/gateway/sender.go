@@ -139,6 +139,7 @@ func (sn *sender) FlushConn(l *loop, c *conn) {
 // batch referred to.
 func (sn *sender) Flush(l *loop) {
 	if len(sn.batch) > 0 {
+		sn.putMessagesFirst(l)
 		l.poll.sendAll(sn.batch)
 		for i := range sn.batch {
 			sn.handleResult(l, &sn.batch[i])
@@ -149,6 +150,30 @@ func (sn *sender) Flush(l *loop) {
 	l.requests.RecycleAnswers()
 	sn.ciphertext.reset(maxSpareCiphertext)
 	l.fanout.Recycle(l)
+}
+
+// maxReordered is the size of the largest batch that putMessagesFirst changes. In a larger batch,
+// the loop is busy, and publishers need their answers to prepare their next pushes.
+const maxReordered = 8
+
+// putMessagesFirst moves the sends that contain messages to the front of a small batch. Each send
+// takes several microseconds, and a subscriber should not wait for the answer to the publisher.
+func (sn *sender) putMessagesFirst(l *loop) {
+	if len(sn.batch) > maxReordered {
+		return
+	}
+	front := 0
+	for i := range sn.batch {
+		if sn.batch[i].Meta.messages == 0 {
+			continue
+		}
+		if i != front {
+			sn.batch[front], sn.batch[i] = sn.batch[i], sn.batch[front]
+			l.conns.At(sn.batch[front].Meta.conn).batchIndex = uint16(front)
+			l.conns.At(sn.batch[i].Meta.conn).batchIndex = uint16(i)
+		}
+		front++
+	}
 }
 
 // handleResult handles the result of s. It queues any bytes that the socket did not accept.
