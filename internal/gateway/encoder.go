@@ -116,11 +116,16 @@ func (en *encoder) AppendNotices(l *loop, dst []byte, v variant, key string, not
 	return en.appendPayload(dst, v)
 }
 
+// minCompressedBytes is the size of the smallest payload that is compressed. Each message has its
+// own Huffman codes. For a shorter one, they save few bytes, and building them takes longer than
+// sending the message.
+const minCompressedBytes = 512
+
 // appendPayload appends en.payload to dst as a WebSocket frame. It compresses the payload if v
-// allows that and the result is shorter.
+// allows that, the payload is long enough, and the result is shorter.
 func (en *encoder) appendPayload(dst []byte, v variant) []byte {
 	payload, compressed := en.payload, false
-	if flags(v)&deflates != 0 {
+	if flags(v)&deflates != 0 && len(payload) >= minCompressedBytes {
 		if en.compressed = en.deflater.Append(en.compressed[:0], en.payload); len(en.compressed) < len(en.payload) {
 			payload, compressed = en.compressed, true
 		}

@@ -21,7 +21,8 @@ func TestWebSocketMessageIsOneFrame(t *testing.T) {
 		compressed bool
 	}{
 		{isWebSocket, strings.Repeat("hello ", 50), false},
-		{isWebSocket | deflates, strings.Repeat("hello ", 50), true},
+		{isWebSocket | deflates, strings.Repeat("hello ", 90), true},
+		{isWebSocket | deflates, strings.Repeat("hello ", 50), false},
 		{isWebSocket | deflates, "q", false},
 	} {
 		m := &message.Message{ID: 4, Payload: []byte(tt.payload)}
