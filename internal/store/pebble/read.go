@@ -14,6 +14,11 @@ import (
 
 // Range implements store.Store.
 func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (found []message.Message, err error) {
+	if from == to || reverse && limit == 1 {
+		if found, err = s.lookUpNewest(ctx, key, from, to); found != nil || err != nil {
+			return found, err
+		}
+	}
 	err = s.readMessages(ctx, key, from, to, func(iter *pebbledb.Iterator, count int) error {
 		found, err = s.collect(ctx, iter, key, reverse, count, limit, maxBytes)
 		return err
@@ -22,6 +27,30 @@ func (s *messageStore) Range(ctx context.Context, key string, from, to int64, re
 		return nil, err
 	}
 	return found, nil
+}
+
+// lookUpNewest returns the newest message of a range if its ID is "to" or the key's last ID, and
+// otherwise nil. A lookup is cheaper than an iterator, which must seek in every level of the store.
+func (s *messageStore) lookUpNewest(ctx context.Context, key string, from, to int64) ([]message.Message, error) {
+	in, err := s.db.acquireInstance(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer in.inUse.RUnlock()
+	r, found, err := in.record(key)
+	if err != nil || !found || r.count == 0 || min(to, r.last) < max(from, r.first) {
+		return nil, err
+	}
+	m, err := in.message(ctx, key, min(to, r.last), s.cfg.Now().UnixMilli())
+	switch {
+	case err != nil:
+		return nil, unavailable(err)
+	case m == nil:
+		return nil, nil
+	case len(m.Payload) == 0:
+		m.Payload = nil // as in the result of collect
+	}
+	return []message.Message{*m}, nil
 }
 
 // readMessages calls read with an iterator over the key's messages with from <= ID <= to, and with
