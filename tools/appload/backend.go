@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,10 +21,23 @@ const payload = `{"title":"3 people like your review","body":"Ada, Ben and Cleo 
 const (
 	replacing = `,"replace":"likes"`
 	waking    = `,"wake_after":1`
+	silent    = `,"wake_after":0` // no deadline falls into a later row
 	delayed   = `,"delay":1`
 )
 
 const pushPath = "/backend/v1/push"
+
+// usualHeaders returns the headers that OpenTelemetry, Sentry and a load balancer add to the
+// requests of a backend, as names and values in turn.
+func usualHeaders() []string {
+	const trace, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+	return []string{
+		"Traceparent", "00-" + trace + "-" + span + "-01",
+		"Sentry-Trace", trace + "-" + span + "-1",
+		"Baggage", "sentry-environment=production,sentry-release=1.4.2,sentry-trace_id=" + trace,
+		"X-Forwarded-For", "192.0.2.1", "X-Forwarded-Proto", "https", "X-Forwarded-Port", "443",
+	}
+}
 
 // message returns a message of a batch, as the packages encode it.
 func message(key, options string) string {
@@ -36,16 +50,16 @@ func batch(messages ...string) string { return `{"messages":[` + strings.Join(me
 
 // push sends messages to the URL that "gopush init" prints.
 func (r *rig) push(messages ...string) {
-	r.post("https://"+r.cluster[0].public+pushPath, batch(messages...))
+	r.post("https://"+r.cluster[0].public+pushPath, batch(messages...), usualHeaders()...)
 }
 
 func (r *rig) postAdmin(path, body string) { r.post("http://"+r.cluster[0].admin+path, body) }
 
 // post repeats a request until it succeeds, and counts the failures.
-func (r *rig) post(url, body string) {
+func (r *rig) post(url, body string, headers ...string) {
 	var err error
 	for range 20 {
-		if _, err = r.request("POST", url, body); err == nil {
+		if _, err = r.request("POST", url, body, headers...); err == nil {
 			return
 		}
 		r.failures.Add(1)
@@ -54,13 +68,16 @@ func (r *rig) post(url, body string) {
 	r.fail(err)
 }
 
-func (r *rig) request(method, url, body string) (string, error) {
+func (r *rig) request(method, url, body string, headers ...string) (string, error) {
 	request, err := http.NewRequestWithContext(r.ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return "", err
 	}
 	request.Header.Set("Authorization", "Bearer "+r.apiKey)
 	request.Header.Set("Content-Type", "application/json")
+	for header := range slices.Chunk(headers, 2) {
+		request.Header.Set(header[0], header[1])
+	}
 	response, err := r.backend.Do(request)
 	if err != nil {
 		return "", err
@@ -88,11 +105,16 @@ func inBatches(n, size int, send func(...string), value func(i int) string) {
 // fill stores "size" messages in each of n keys, interleaved, and waits for the store to rest.
 func (r *rig) fill(n, size int, key func(i int) string) {
 	inBatches(n*size, 1000, r.push, func(i int) string {
-		return fmt.Sprintf(`{"key":%q,"payload":%s}`, key(i%n), payload)
+		return fmt.Sprintf(`{"key":%q%s,"payload":%s}`, key(i%n), silent, payload)
 	})
 	if r.store.name == "postgres" {
 		r.runSQL("VACUUM ANALYZE")
 	}
+	r.awaitRest()
+}
+
+// awaitRest waits for up to 10 seconds until the first node is nearly idle.
+func (r *rig) awaitRest() {
 	r.poll(10*time.Second, func() bool {
 		before := cpuTime(r.cluster[0].pid)
 		time.Sleep(200 * time.Millisecond)

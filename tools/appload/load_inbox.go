@@ -19,16 +19,17 @@ func runSingly(r *rig, users, size int) {
 }
 
 func measureInboxes(r *rig, users int) {
-	const rounds = 4 // A single notification for each user is too short to measure.
+	rounds := min(max(2000/users, 1), 4) // A few notifications are too short to measure.
 	pages := r.newPages(users, r.inbox)
 	defer closePages(pages)
+	notifyAll := func(times int, options string) {
+		for range times {
+			r.each(users, func(i int) { pages[i].notify(options) })
+		}
+	}
 	notify := func(name, options string) {
-		r.each(users, func(i int) { pages[i].notify(options) })
-		r.measure(name, rounds*users, func() {
-			for range rounds {
-				r.each(users, func(i int) { pages[i].notify(options) })
-			}
-		})
+		notifyAll(1, options+silent)
+		r.measure(name, rounds*users, func() { notifyAll(rounds, options+silent) })
 	}
 	r.measure("open a page", users, func() { r.each(users, func(i int) { pages[i].open() }) })
 	r.measureEach("open it again", users, func(i int) {
@@ -36,7 +37,8 @@ func measureInboxes(r *rig, users int) {
 		pages[i] = r.newPage(r.user(i), r.inbox(i))
 		pages[i].open()
 	})
-	notify("notification", "")
+	notify("notification without a deadline", "")
+	r.measureWithDeadlines("notification", rounds*users, func() { notifyAll(rounds, "") })
 	// This is the first write of a user, which also creates the position.
 	r.measure("open the bell", users, func() { r.each(users, func(i int) { pages[i].openBell() }) })
 	r.measureEach("click", users, func(i int) { pages[i].click() })
@@ -77,7 +79,7 @@ func announce(crowd []*page, other *page, name, options string) (isCurrent bool)
 	var slowest time.Duration
 	failed := 0
 	r.measure(name, len(crowd), func() {
-		r.push(message(crowd[0].key, options))
+		r.push(message(crowd[0].key, options+silent))
 		isCurrent = r.poll(time.Minute, func() bool {
 			time.Sleep(100 * time.Millisecond)
 			began := time.Now()
@@ -126,5 +128,5 @@ func measureRestart(r *rig, pages []*page) {
 		p.isPassive.Store(true)
 	}
 	r.note("a page was offline for %.1f s on average, and for up to %.1f s", total.Seconds()/float64(len(pages)), longest.Seconds())
-	r.each(len(pages), func(i int) { pages[i].notify("") })
+	r.each(len(pages), func(i int) { pages[i].notify(silent) })
 }

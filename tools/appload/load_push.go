@@ -11,21 +11,24 @@ import (
 // the cost of each property has its own row.
 func runPushes(r *rig, count, _ int) {
 	const keys = 500
-	r.each(keys, func(i int) { r.push(message(r.inbox(i), replacing)) })
-	r.measureEach("plain push to an inbox", count, func(i int) { r.postAdmin("/v1/push/inbox:%23"+r.user(i%keys), payload) })
+	r.each(keys, func(i int) { r.push(message(r.inbox(i), replacing+silent)) })
+	r.measureEach("plain push to an inbox", count, func(i int) { r.postAdmin("/v1/push/inbox:%23"+r.user(i%keys)+"?wake_after=0", payload) })
 	r.measureEach("batch of one", count, func(i int) {
-		r.postAdmin("/v1/push", batch(fmt.Sprintf(`{"key":%q,"payload":%s}`, r.inbox(i%keys), payload)))
+		r.postAdmin("/v1/push", batch(fmt.Sprintf(`{"key":%q%s,"payload":%s}`, r.inbox(i%keys), silent, payload)))
 	})
-	r.measureEach("batch with an idempotency key", count, func(i int) { r.postAdmin("/v1/push", batch(message(r.inbox(i%keys), ""))) })
-	r.measureEach("package's push", count, func(i int) { r.push(message(r.inbox(i%keys), "")) })
-	r.measureEach("package's push with replace", count, func(i int) { r.push(message(r.inbox(i%keys), replacing)) })
+	r.measureEach("batch with an idempotency key", count, func(i int) { r.postAdmin("/v1/push", batch(message(r.inbox(i%keys), silent))) })
+	r.measureEach("package's push without tracing", count, func(i int) {
+		r.post("https://"+r.cluster[0].public+pushPath, batch(message(r.inbox(i%keys), silent)))
+	})
+	r.measureEach("package's push", count, func(i int) { r.push(message(r.inbox(i%keys), silent)) })
+	r.measureEach("package's push with replace", count, func(i int) { r.push(message(r.inbox(i%keys), replacing+silent)) })
 	r.measureEach("package's push with wake_after", count, func(i int) { r.push(message(r.inbox(i%keys), `,"wake_after":86400`)) })
 }
 
 // runVersions replaces one message again and again, one push at a time.
 func runVersions(r *rig, count, _ int) {
 	const measured = 200
-	replacement := func(int) string { return message(r.inbox(0), replacing) }
+	replacement := func(int) string { return message(r.inbox(0), replacing+silent) }
 	inBatches(100, 1, r.push, replacement)
 	r.measure("replacement after 100", measured, func() { inBatches(measured, 1, r.push, replacement) })
 	inBatches(count, 500, r.push, replacement)

@@ -30,6 +30,14 @@ func (r *rig) sample() sample {
 	return s
 }
 
+// skip advances s by the costs between two later samples, so that a row from s on leaves them out.
+func (s *sample) skip(from, to sample) {
+	s.nodes += to.nodes - from.nodes
+	s.store += to.store - from.store
+	s.trips += to.trips - from.trips
+	s.bytes += to.bytes - from.bytes
+}
+
 // measureUnit prints the headings, and measures a push without TLS and options to an admin
 // listener.
 func (r *rig) measureUnit() {
@@ -48,15 +56,20 @@ func (r *rig) measure(name string, n int, do func()) {
 		do()
 		return
 	}
+	defer r.startProfile(name)()
+	before := r.sample()
+	do()
+	r.printRow(name, n, before)
+}
+
+// startProfile begins a CPU profile if the flag -profiles is set. The result waits for its end.
+func (r *rig) startProfile(name string) (wait func()) {
 	var profile sync.WaitGroup
 	if r.profiles != "" {
 		file := filepath.Join(r.profiles, r.store.name+"-"+r.prefix+strings.ReplaceAll(name, " ", "-")+".pprof")
 		profile.Go(func() { r.check(os.WriteFile(file, []byte(r.getOps("/debug/pprof/profile?seconds=4")), 0o644)) })
 	}
-	before := r.sample()
-	do()
-	r.printRow(name, n, before)
-	profile.Wait()
+	return profile.Wait
 }
 
 // measureEach is like measure, but calls do for each of the n operations, and only if the row is

@@ -43,9 +43,8 @@ subscribe = "users"
 // configure runs "gopush init", and adds the store, a phone app and a shared namespace.
 func (r *rig) configure() {
 	r.output(r.command(r.binary, "init", "--domain", "push.example.com", "--dns", "off", "--acme-directory", r.apns.URL))
-	// The namespaces' wake_after is removed, so that each load sets its own deadlines, whichever
-	// version of gopush is measured.
-	replaced := regexp.MustCompile(`(?m)^(public|acme_directory|advertise_tcp|data|wake_after) .*$`)
+	// Only the addresses and the data directory are replaced, by the flags of startNode.
+	replaced := regexp.MustCompile(`(?m)^(public|acme_directory|advertise_tcp|data) .*$`)
 	settings, tables, hasTables := strings.Cut(replaced.ReplaceAllString(r.readFile("gopush.toml"), ""), "\n[")
 	settings += fmt.Sprintf("\nstore = %q\n%s\n", r.store.name, r.store.setting)
 	if r.store.setting == "" {
