@@ -127,7 +127,7 @@ func plainPushes() []string {
 // otherRequests returns requests that go to net/http and leave the connection open.
 func otherRequests() []string {
 	return []string{
-		post("/v1/push/k?expire=0", "10", "X-Unknown: 1"),
+		post("/v1/push/k?expire=0", "10", "Content-Encoding: identity"),
 		post("/v1/push/k?expire=no", "11"),
 		post("/v1/keys/k/nothing", "12"),
 		post("/v1/push/k?expire=0", strings.Repeat("13", 20<<10)),

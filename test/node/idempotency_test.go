@@ -29,7 +29,7 @@ func idempotentRequests() map[string]func(key, payload, name string) string {
 	return map[string]func(key, payload, name string) string{
 		"v1": func(key, payload, name string) string { return post("/v1/push/"+key, payload, named(name)) },
 		"v1, net/http": func(key, payload, name string) string {
-			return post("/v1/push/"+key, payload, named(name)+"X-Unknown: 1\r\n")
+			return post("/v1/push/"+key, payload, named(name)+"Content-Encoding: identity\r\n")
 		},
 		"batch": func(key, payload, name string) string {
 			return post("/v1/push", fmt.Sprintf(`{"messages":[{"key":%q,"payload":%s,"idempotency_key":%q}]}`, key, payload, name), "")
