@@ -33,10 +33,22 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	if a.Apps != nil {
 		user = a.Apps.UserOfKey(key)
 	}
-	if user == "" && a.IsUndeclaredCategory(key) && a.IsBesideCategories(key) {
-		user = key[strings.LastIndexByte(key, usersMarker)+1:]
+	if user == "" && a.IsUndeclaredCategory(key) && a.isBesideCategories(key) {
+		user = a.ownerInCategory(key)
 	}
 	return user, false
+}
+
+// ownerInCategory returns the user who would own key if its category were declared. The category
+// ends at the first "#" after the namespace's prefix, so "inbox:orders#ada#42" is not a key of 42.
+func (a *Access) ownerInCategory(key string) string {
+	policy := a.Namespaces.For(key)
+	for at := range len(key) {
+		if key[at] == usersMarker && a.Namespaces.For(key[:at]) == policy {
+			return key[at+1:]
+		}
+	}
+	return ""
 }
 
 // personalOwner is the part of OwnerOf that concerns personal keys. It never allocates.
@@ -188,9 +200,9 @@ func (a *Access) IsUndeclaredCategory(key string) bool {
 	return a.IsSharedInbox(key) && a.hasUsersMarker(key)
 }
 
-// IsBesideCategories reports whether key has the namespace from which personal keys inherit their
+// isBesideCategories reports whether key has the namespace from which personal keys inherit their
 // settings, as "inbox:orders#42" does if "inbox:likes#" is a category. It does not allocate.
-func (a *Access) IsBesideCategories(key string) bool {
+func (a *Access) isBesideCategories(key string) bool {
 	policy := a.Namespaces.For(key)
 	inherits := func(prefix string) bool {
 		return prefix != "" && a.Namespaces.For(prefix[:len(prefix)-1]) == policy
