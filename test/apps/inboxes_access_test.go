@@ -57,6 +57,17 @@ func TestInboxOfAnyOrganisationIsPersonal(t *testing.T) {
 		}
 	}
 	n.send("POST", n.AdminURL("/v1/push/inbox:acme:tasks"), "1", http.StatusBadRequest, "has no owner")
+
+	for i, erased := range users {
+		n.admin("DELETE", "/v1/users/"+url.PathEscape(erased), "", "")
+		for j, user := range users {
+			hasMessage := len(n.StoredMessages(keyOf(user))) > 0
+			hasSchedule := strings.Contains(n.admin("GET", "/v1/keys/"+url.PathEscape(keyOf(user))+"/scheduled", "", ""), "later")
+			if want := j > i; hasMessage != want || hasSchedule != want {
+				t.Errorf("after the erasure of %s, %s has a message: %v, and a schedule: %v", erased, user, hasMessage, hasSchedule)
+			}
+		}
+	}
 }
 
 func TestCheckConfigNamesTheKeysThatAnErasureKeeps(t *testing.T) {
