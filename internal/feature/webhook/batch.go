@@ -24,11 +24,11 @@ const (
 type batch struct {
 	after, last int64 // the batch covers the messages with after < ID <= last
 	lastEvent   int64 // the message ID of the last event
+	newest      int64 // the ID of the last message of events.Key when the batch was read
 	oldest      time.Time
 	events      [][]byte
 	losses      int  // number of events of the type "events.lost"
 	isPartial   bool // other requests have some events of the range
-	hasMore     bool // further events follow the batch
 }
 
 // readBatch returns the events that follow the given position, or nil if there are none. It reads
@@ -73,7 +73,7 @@ func (s *Sender) readBatch(ctx context.Context, after int64) (*batch, error) {
 		}
 		b.add(&m, s.ahead)
 	}
-	b.hasMore = b.last < info.Last
+	b.newest = info.Last
 	return b, nil
 }
 

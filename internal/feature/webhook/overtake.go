@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
-	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -19,9 +18,9 @@ import (
 
 // A sign-in code must not wait until the backend has handled the events of a campaign. So a sender
 // that is behind looks ahead, and sends more urgent events between its ordinary requests. Such an
-// event takes the earlier events of its key along. The position does not move, and the ordinary
-// requests later leave out what was sent ahead. If the sender forgets that, for example in a crash,
-// it only sends an event twice.
+// event takes the earlier events of its key and of its user along. The position does not move, and
+// the ordinary requests later leave out what was sent ahead. If the sender forgets that, for example
+// in a crash, it only sends an event twice.
 
 const (
 	// overtakeInterval is how far the sender must be behind, and how often it then looks ahead. More
@@ -75,12 +74,12 @@ func (s *Sender) loadOvertaking(ctx context.Context) error {
 // mayOvertake reports whether to look for events that should be sent before the batch "next". A
 // request that has failed is repeated first, so that it keeps its body.
 func (s *Sender) mayOvertake(next *batch) bool {
-	return next.hasMore && s.failures == 0 && time.Since(next.oldest) >= overtakeInterval && !time.Now().Before(s.ahead.due)
+	return next.last < next.newest && s.failures == 0 && time.Since(next.oldest) >= overtakeInterval && !time.Now().Before(s.ahead.due)
 }
 
 // overtake makes up to one request for each priority that waits behind a lower one.
 func (s *Sender) overtake(ctx context.Context, endpoint Endpoint, next *batch) error {
-	hasMore, err := s.lookAhead(ctx)
+	hasMore, err := s.lookAhead(ctx, next.newest)
 	for _, priority := range []message.Priority{message.High, message.Normal} {
 		found := s.ahead.overtakers(priority)
 		if err == nil && len(found) > 0 && found[len(found)-1].id > next.last {
@@ -101,14 +100,18 @@ func (s *Sender) overtake(ctx context.Context, endpoint Endpoint, next *batch) e
 	return nil
 }
 
-// lookAhead adds new events to the backlog, and reports whether there may be more.
-func (s *Sender) lookAhead(ctx context.Context) (hasMore bool, _ error) {
+// lookAhead adds the events up to the given ID to the backlog, and reports whether some may remain.
+// It leaves newer events for the next time, because a campaign adds some during every read.
+func (s *Sender) lookAhead(ctx context.Context, upTo int64) (hasMore bool, _ error) {
 	for range scanPages {
 		after := s.position.Load()
 		if known := s.ahead.events; len(known) > 0 {
 			after = known[len(known)-1].id
 		}
-		found, err := s.readEvents(ctx, after+1, math.MaxInt64)
+		if after >= upTo {
+			return false, nil
+		}
+		found, err := s.readEvents(ctx, after+1, upTo)
 		if err != nil || len(found) == 0 {
 			return false, err
 		}
@@ -151,7 +154,7 @@ func (s *Sender) sendAhead(ctx context.Context, endpoint Endpoint, some []*waiti
 	var included []*waitingEvent
 	for i, e := range some {
 		if len(found[i]) == 0 {
-			e.priority, e.key = message.Low, 0 // An ordinary request reports the loss.
+			e.priority, e.subjects = message.Low, [2]uint64{} // An ordinary request reports the loss.
 		} else {
 			b.events, included = append(b.events, found[i][0].Payload), append(included, e)
 		}

@@ -1,9 +1,11 @@
 package webhook
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/feature/events"
@@ -13,8 +15,13 @@ import (
 
 // addEvent stores an event of a key.
 func (r *rig) addEvent(kind, key, priority string) *message.Message {
+	return r.addWith(kind, fmt.Sprintf(`"key":%q,"priority":%q`, key, priority))
+}
+
+// addWith stores an event with the given further members.
+func (r *rig) addWith(kind, members string) *message.Message {
 	m := message.Message{Key: events.Key, ID: message.NextID(time.Now(), r.last), Prev: r.last, Expires: time.Now().Add(time.Hour)}
-	m.Payload = fmt.Appendf(nil, `{"id":"%d","type":%q,"key":%q,"priority":%q}`, m.ID, kind, key, priority)
+	m.Payload = fmt.Appendf(nil, `{"id":"%d","type":%q,%s}`, m.ID, kind, members)
 	if err := r.store.Append(r.t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 		r.t.Fatal(err)
 	}
@@ -61,6 +68,62 @@ func TestHighEventOvertakesOrdinaryOnes(t *testing.T) {
 		r.expect("code", 200, nil)
 		r.expect(ordinary, 200, nil)
 		r.expect("online", 200, nil)
+	})
+}
+
+func TestEventsOfAUserKeepTheirOrder(t *testing.T) {
+	withRig(t, func(r *rig) {
+		campaign := r.addCampaign("low")
+		r.addWith("digest", `"key":"inbox:#eve","users":["eve"],"priority":"low"`)
+		r.addWith("online", `"user":"eve"`)
+		r.addWith("moved", `"previous_user":"cy","user":"ben"`)
+		r.addWith("moved-again", `"previous_user":"ben","user":"ada"`)
+		r.addWith("announcement", `"key":"news","users":["ada","eve"],"priority":"low"`)
+		r.addWith("offline", `"user":"ada"`)
+		r.addWith("code", `"key":"codes:#ada","users":["ada"],"priority":"high"`)
+		r.expect("moved moved-again offline code", 200, nil)
+		r.expect("digest online", 200, nil)
+		r.expect(campaign, 200, nil)
+		r.expect("announcement", 200, nil)
+	})
+}
+
+func TestNoEventOvertakesTheNoticeOfALoss(t *testing.T) {
+	withRig(t, func(r *rig) {
+		campaign := r.addCampaign("low")
+		r.addWith(events.TypeLost, `"group":"another reader"`)
+		r.add("before", events.TypeLost, "after")
+		r.expect("before", 200, nil)
+		r.expect(campaign, 200, nil)
+		r.expect("events.lost after", 200, nil)
+	})
+}
+
+// growingStore adds an event of a campaign during each read of events.
+type growingStore struct {
+	Store
+	rig   *rig
+	reads int
+}
+
+func (s *growingStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	s.reads++
+	s.rig.addEvent("sale", "ben", "low")
+	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func TestUrgentEventDoesNotWaitUntilACampaignStopsGrowing(t *testing.T) {
+	withRig(t, func(r *rig) {
+		growing := &growingStore{Store: r.store, rig: r}
+		r.sender.cfg.Store = growing
+		r.sender.Reload() // The sender's goroutine must see the new store.
+		synctest.Wait()
+		r.addCampaign("low")
+		r.addEvent("code", "ada", "high")
+		r.expect("code", 0, nil)
+		if growing.reads > 3 {
+			t.Errorf("the code was sent after %d reads of events, want at most 3", growing.reads)
+		}
 	})
 }
 
