@@ -58,6 +58,9 @@ type Queue struct {
 	// Recency returns a number that is higher for the jobs of a later request. The fixed lanes
 	// then give every second scan to the latest request; see lane_latest.go. The field may be nil.
 	Recency func(*store.Item) int64
+	// FindUrgent gets the jobs of the backlog in order, and returns those that must not wait for
+	// their turn; see lane_urgent.go. It may get a job more than once. The field may be nil.
+	FindUrgent func([]store.Item) []store.Item
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
 	RestIfUnsaved time.Duration
 	// Overdue is the lag at which Status reports a problem.

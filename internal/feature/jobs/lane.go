@@ -41,7 +41,7 @@ type lane struct {
 	// of the method run uses it.
 	pollAt time.Time
 
-	isOutOfOrder bool // scanLatest is running; only run uses it
+	isOutOfOrder bool // scanLatest or serveUrgent is running; only run uses it
 
 	// Only a fixed lane has these fields. They never change.
 	number   int    // see bulkLane
@@ -197,7 +197,10 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	if from >= to { // The first job is not due yet.
 		return min(max(q.Times.Due(from).Sub(now), minPause), PollInterval), nil
 	}
-	for from < to && err == nil && q.mayWork(ctx) {
+	for searched := from; from < to && err == nil && q.mayWork(ctx); {
+		if searched, err = l.serveUrgent(ctx, searched); err != nil {
+			break
+		}
 		from, err = l.scan(ctx, from, to)
 		if err == nil && from < to {
 			err = l.scanLatest(ctx, from)
@@ -258,6 +261,9 @@ func (l *lane) scan(ctx context.Context, from, to string) (next string, err erro
 		var rest string
 		items, rest = q.divide(items, len(items) == limit)
 		next = cmp.Or(rest, next)
+	}
+	if l == q.backlog && l.isOutOfOrder {
+		items = q.FindUrgent(items)
 	}
 	for len(items) > 0 && err == nil {
 		p := l.takePage(ctx, items)

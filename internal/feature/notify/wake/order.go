@@ -9,14 +9,15 @@ import (
 	"sync"
 	"time"
 
-	"gopush/internal/feature/jobs"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // A deadline may overtake a campaign, but the wake-ups of one key should keep their order. So the
-// leader remembers the deadlines that it has moved to the bulk lane. If another deadline of such a
-// key becomes due, the leader handles them together. The bulk lane later finds their records, and
-// wakes nobody twice. A deadline that the leader does not remember is simply overtaken.
+// leader remembers the deadlines that have moved to the bulk lane or to the backlog. If another
+// deadline of such a key overtakes them, the leader handles them together. Their own lane later
+// finds their records, and wakes nobody twice. A deadline that the leader does not remember is
+// simply overtaken.
 
 const (
 	// These limits bound the memory, and the work that one key adds to a page.
@@ -38,33 +39,34 @@ type keyOrder struct {
 }
 
 type movedDeadline struct {
-	id    int64
-	delay time.Duration
-	until int64 // when it is forgotten, in Unix seconds
+	id       int64
+	delay    time.Duration
+	priority message.Priority
+	until    int64 // when it is forgotten, in Unix seconds
 }
 
 func newKeyOrder() *keyOrder {
 	return &keyOrder{seed: maphash.MakeSeed(), turns: map[string]chan struct{}{}}
 }
 
-// remember notes the deadlines of items that move to the bulk lane.
-func (o *keyOrder) remember(items []*jobs.Job, now time.Time) {
+// remember notes the deadlines of an item that may be overtaken.
+func (o *keyOrder) remember(it *store.Item, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if now.Sub(o.swept) > rememberMoved {
 		maps.DeleteFunc(o.moved, func(_ uint64, all []movedDeadline) bool { return all[len(all)-1].until < now.Unix() })
 		o.swept = now
 	}
-	if o.moved == nil && len(items) > 0 {
+	if o.moved == nil {
 		o.moved = map[uint64][]movedDeadline{}
 	}
-	for _, it := range items {
-		_, deadlines, _ := decodeDeadlines(it.Value) // The bulk lane reports a malformed item.
-		for _, d := range deadlines {
-			hash := maphash.String(o.seed, d.Key)
-			if len(o.moved) < maxMovedKeys && len(o.moved[hash]) < maxMovedOfKey {
-				o.moved[hash] = append(o.moved[hash], movedDeadline{d.ID, d.Delay, now.Add(rememberMoved).Unix()})
-			}
+	_, deadlines, _ := decodeDeadlines(it.Value) // readPart reports a malformed item.
+	for _, d := range deadlines {
+		hash := maphash.String(o.seed, d.Key)
+		known := o.moved[hash]
+		isKnown := slices.ContainsFunc(known, func(m movedDeadline) bool { return m.id == d.ID })
+		if !isKnown && len(o.moved) < maxMovedKeys && len(known) < maxMovedOfKey {
+			o.moved[hash] = append(known, movedDeadline{d.ID, d.Delay, priorityOf(it), now.Add(rememberMoved).Unix()})
 		}
 	}
 }
@@ -74,9 +76,11 @@ func (o *keyOrder) overtakenBy(k *dueKey, now time.Time) (found []dueDeadline) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, m := range o.moved[maphash.String(o.seed, k.name)] {
-		if m.id < k.deadlines[len(k.deadlines)-1].ID && m.until >= now.Unix() {
-			// The bulk lane looks for a missing message again, so this copy need not.
-			d := message.Deadline{Key: k.name, ID: m.id, Delay: m.delay, Priority: message.Low}
+		// Ordinary deadlines do not take each other along, which would double the work of a backlog.
+		isLessUrgent := m.priority.IsBulk() || k.priority == message.High
+		if isLessUrgent && m.id < k.deadlines[len(k.deadlines)-1].ID && m.until >= now.Unix() {
+			// Its own lane looks for a missing message again, so this copy need not.
+			d := message.Deadline{Key: k.name, ID: m.id, Delay: m.delay, Priority: m.priority}
 			found = append(found, dueDeadline{Deadline: d, misses: maxMisses})
 		}
 	}

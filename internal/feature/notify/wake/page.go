@@ -26,6 +26,9 @@ const (
 	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
+	// bulkGroupKeys replaces groupKeys in the bulk lanes. A sign-in code needs about 20 round trips,
+	// and in a busy store each of them waits behind the calls of all groups in progress.
+	bulkGroupKeys = 128
 	// If the deadlines of the small batches in a page together take maxPromptBulkBytes, which is
 	// about 500 pushes, they move to the bulk lane. Fewer deadlines cause little delay, so they
 	// stay in order with the other deadlines.
@@ -42,7 +45,9 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 	if !page.IsBulk {
 		var moved []*jobs.Job
 		pending, moved = moveBulk(pending)
-		s.order.remember(moved, s.cfg.Now())
+		for _, j := range moved {
+			s.order.remember(&j.Item, s.cfg.Now())
+		}
 		// The bulk lane gets its deadlines last, because they must not overtake the others either.
 		defer page.Complete(ctx, moved)
 	}
@@ -56,6 +61,18 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 		pending = pending[len(p.items):]
 	}
 	return nil
+}
+
+// findHigh returns the items with a high priority, and remembers the deadlines that they may pass.
+func (s *Service) findHigh(backlog []store.Item) (high []store.Item) {
+	for _, it := range backlog {
+		if priorityOf(&it) == message.High {
+			high = append(high, it)
+		} else {
+			s.order.remember(&it, s.cfg.Now())
+		}
+	}
+	return high
 }
 
 // moveBulk divides the jobs of a page. The jobs in "moved" get a result that stores them again in
@@ -158,7 +175,11 @@ func (s *Service) handlePart(ctx context.Context, p *part) error {
 		return err
 	}
 	keys := slices.SortedFunc(maps.Values(p.keys), func(a, b *dueKey) int { return cmp.Compare(a.name, b.name) })
-	groups := slices.Collect(slices.Chunk(keys, groupKeys))
+	size := groupKeys
+	if p.isInBulkLane {
+		size = bulkGroupKeys
+	}
+	groups := slices.Collect(slices.Chunk(keys, size))
 	if err := parallel.Each(len(groups), maxGroups, func(i int) error { return s.handleInOrder(ctx, groups[i], p.isInBulkLane) }); err != nil {
 		return err
 	}
