@@ -110,7 +110,7 @@ func mergeSkips(results []notify.Result) (merged []notify.Result) {
 		case last >= 0 && merged[last].Target == r.Target:
 			merged[last].Skip, merged[last].IsRetried = r.Skip, false
 		default:
-			merged = append(merged, notify.Result{Receiver: r.Receiver, Target: r.Target, Skip: r.Skip})
+			merged = append(merged, notify.Result{Receiver: r.Receiver, Label: r.Label, Target: r.Target, Skip: r.Skip})
 		}
 	}
 	return merged

@@ -93,7 +93,7 @@ func (e *explainer) addMembership(ctx context.Context, r *why.Recipient, key, us
 	r.Phones = slices.Clone(r.Phones) // The other keys share the account.
 	for _, d := range browsers[0].Devices {
 		if !slices.ContainsFunc(r.Phones, func(p why.Phone) bool { return p.ID == string(d.ID) }) {
-			r.Phones = append(r.Phones, why.Phone{ID: string(d.ID), Label: d.Label()})
+			r.Phones = append(r.Phones, why.Phone{ID: string(d.ID), Label: d.Label(), Renewed: time.UnixMilli(d.Renewed)})
 		}
 	}
 	r.IsMember = r.IsMember || len(page.Receipts) > 0 || len(browsers[0].Devices) > 0
@@ -105,7 +105,7 @@ func convertWakeUp(r *wake.Report) why.WakeUp {
 	w.Event = eventOf(r)
 	for _, result := range mergeSkips(r.Results) {
 		if id := devices.ID(result.Target); id.IsValid() {
-			w.Results[string(id.InKey())] = withResult(why.Notification{Receiver: result.Receiver, Remedy: result.Remedy}, &result)
+			w.Results[string(id.InKey())] = withResult(why.Notification{Receiver: result.Receiver, Label: result.Label, Remedy: result.Remedy}, &result)
 		}
 	}
 	return w

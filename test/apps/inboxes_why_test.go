@@ -3,6 +3,7 @@ package apps
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,6 +79,8 @@ func TestSupportLearnsWhyNoEmailWasSent(t *testing.T) {
 		t.Errorf("a message that was seen over HTTP is %s, want delivered", got.Outcome)
 	}
 	n.expectCausesAfterReturn(cases, ids)
+	n.admin("DELETE", "/v1/keys/inbox:%23seen/messages?id="+ids["seen"], "", "")
+	n.awaitStory("seen", "because the user saw it in time")
 
 	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "had muted")
 	n.admin("POST", "/v1/keys/news:all/inbox?user=muted", `{"mute":false,"seen":"`+news+`"}`, "")
@@ -90,9 +93,9 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 	phones, ids := map[string]mockPhone{}, map[string]string{}
 	cases := []cause{
 		{"notified", "", "sent", "the push service accepted it for the phone", ""},
-		{"phoneless", "", "no_phone", "because the user has no phone", "because the user had no phone"},
+		{"phoneless", "", "no_phone", "because the user had no phone", ""},
 		{"unwoken", "?wake_after=0", "silent", "because the push had no wake_after", ""},
-		{"left", "", "no_phone", "because the user has signed out on the last phone", "because the user had no phone"},
+		{"left", "", "no_phone", "because the user had no phone", ""},
 		{"returned", "", "no_phone", "because the user was signed out everywhere", ""},
 		{"banned", "", "signed_out", "because the user was banned", ""},
 		{"muted", "", "muted", "because the user had muted the key.", ""},
@@ -123,6 +126,8 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 	n.admin("POST", "/v1/keys/inbox:%23seen/inbox?user=seen", `{"seen":"`+ids["seen"]+`"}`, "")
 	n.admin("DELETE", "/v1/keys/inbox:%23deleted/messages?id="+ids["deleted"], "", "")
 	n.expectCauses(cases, ids)
+	n.awaitStory("phoneless", "has not registered a phone")
+	n.awaitStory("left", "has signed out on the last phone")
 
 	audited := len(n.AuditActions(""))
 	n.Push("inbox:%23muted", "1", "?delay=3600&schedule=invoice")
@@ -138,6 +143,32 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 		}
 	}
 	n.expectCausesAfterReturn(cases, ids)
+}
+
+func TestWhyKeepsItsAnswerWhenPhonesComeAndGo(t *testing.T) {
+	t.Parallel()
+	s := testkit.StartPhoneServices(t)
+	browsers := testkit.StartPushService(t, s.CA)
+	n := phoneNode{testkit.StartNode(t, slices.Concat(initFlags(t, "", ""), s.Flags(), browsers.Flags())...), s}
+	n.newPhone("ios", "ada")
+	ids := map[string]string{"ada": n.PushID("inbox:%23ada", "1", ""), "ben": n.PushID("inbox:%23ben", "1", "")}
+	for user, state := range map[string]string{"ada": `"state":"sent"`, "ben": `"state":"no_phone"`} {
+		key := "inbox:#" + user
+		n.awaitStory(user, state)
+		want := n.Why(key, ids[user]).Text
+		expectSame := func(after string) {
+			if got := n.Why(key, ids[user]).Text; got != want {
+				t.Errorf("after %s, why says %q, want %q", after, got, want)
+			}
+			n.admin("GET", "/v1/users/"+user+"/notifications", "", state)
+		}
+		n.newPhone("expo", user)
+		expectSame("a new phone")
+		n.admin("DELETE", "/v1/users/"+user+"/phones", "", "")
+		expectSame("the removal of all phones")
+		subscribeWebPush(n.Node, browsers, signUserJWT(t, user), key)
+		expectSame("a new browser")
+	}
 }
 
 func TestTitlesOfNotificationsNeedTheRightAdmin(t *testing.T) {

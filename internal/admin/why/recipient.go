@@ -45,6 +45,7 @@ type Account struct {
 type Phone struct {
 	ID, Label string
 	Since     time.Time // zero if it is not known
+	Renewed   time.Time // the latest registration; set only if Since is not known
 }
 
 // A WakeUp says that the user was woken for the messages from First to Last.

@@ -66,39 +66,50 @@ func (f *Facts) describePhones(m *target) clause {
 	for _, id := range slices.Sorted(maps.Keys(w.Results)) {
 		clauses = append(clauses, f.describeResult(m, w, id))
 	}
-	if len(clauses) == 0 && !slices.ContainsFunc(r.Phones, func(p Phone) bool { return !p.Since.After(w.Time) }) {
-		clauses = append(clauses, clause{fate: FateNoPhone, text: noPhoneNotified + r.explainMissingPhones(w.Time)})
-	}
 	for _, p := range r.Phones {
-		if _, hasResult := w.Results[p.ID]; !hasResult {
+		if _, hasResult := w.Results[p.ID]; !hasResult && !f.wasRegisteredAfter(p, w) {
 			clauses = append(clauses, f.describeMissingResult(m, w, p).after(p.Label))
 		}
+	}
+	if len(clauses) == 0 {
+		return r.describeNoPhone(w.Time).after(noPhoneNotified)
 	}
 	return joinClauses(clauses)
 }
 
-// explainMissingPhones returns why the user had no phone at the time of a wake-up.
-func (a *Account) explainMissingPhones(woken time.Time) string {
-	switch {
-	case !a.CanNotify:
-		return "the node has neither a phone_app nor Web Push"
-	case len(a.Phones) == 0 && !a.HadPhone:
-		return "the user has no phone"
-	case !a.RevokedAt.IsZero() && a.RevokedAt.Before(woken):
-		return "the user was signed out everywhere on " + FormatMoment(a.RevokedAt) + ", and had no phone at the deadline"
-	case len(a.Phones) > 0:
-		return "the user had no phone at the deadline"
+// wasRegisteredAfter reports whether a phone without a result was registered after w. Of a browser,
+// only the latest renewal may be known. In an inbox that is enough, because a browser that existed
+// before would have got a result as soon as its turn came.
+func (f *Facts) wasRegisteredAfter(p Phone, w *WakeUp) bool {
+	return p.Since.After(w.Time) || f.Policy.IsInbox && p.Renewed.After(w.Time)
+}
+
+// describeNoPhone explains a wake-up that has found no phone. Only the advice depends on the phones
+// that the user has now.
+func (a *Account) describeNoPhone(woken time.Time) clause {
+	if !a.CanNotify {
+		return clause{fate: FateNoPhone, text: "the node has neither a phone_app nor Web Push"}
 	}
-	return "the user has signed out on the last phone, or that phone was removed or registered only later"
+	c := clause{fate: FateNoPhone, text: "the user had no phone at that time"}
+	if !a.RevokedAt.IsZero() && a.RevokedAt.Before(woken) {
+		c.text = "the user was signed out everywhere on " + FormatMoment(a.RevokedAt) + ", and had no phone at the deadline"
+	}
+	switch {
+	case len(a.Phones) > 0:
+		c.advice = "The user has registered a phone since."
+	case a.HadPhone:
+		c.advice = "The user has signed out on the last phone, or that phone was removed."
+	default:
+		c.advice = "The user has not registered a phone yet."
+	}
+	return c
 }
 
 func (f *Facts) describeMissingResult(m *target, w *WakeUp, p Phone) clause {
 	switch {
-	case p.Since.After(w.Time):
-		return clause{fate: FateNoPhone, text: " was registered only later"}
 	case f.findObstacle(m) != "":
 		return clause{fate: FateUnknown, text: " has no recorded attempt"}
-	case p.Since.IsZero():
+	case p.Renewed.After(w.Time):
 		return clause{fate: FateUnknown, text: " is still waiting for its turn, or was registered only later"}
 	case !f.Policy.IsInbox:
 		return clause{fate: FateUnknown, text: " is still waiting for its turn, or was sent a later message instead"}
@@ -109,7 +120,7 @@ func (f *Facts) describeMissingResult(m *target, w *WakeUp, p Phone) clause {
 // describeResult returns a clause about the latest attempt to notify the phone with the given ID.
 func (f *Facts) describeResult(m *target, w *WakeUp, id string) clause {
 	n, phones := w.Results[id], f.Recipient.Phones
-	phone, isRetried := fmt.Sprintf("a former device (%s)", n.Receiver), false
+	phone, isRetried := cmp.Or(n.Label, "a former device ("+n.Receiver+")"), false
 	if i := slices.IndexFunc(phones, func(p Phone) bool { return p.ID == id }); i >= 0 {
 		phone = phones[i].Label
 		isRetried = n.IsRetried && !phones[i].Since.After(n.Time) && f.findObstacle(m) == ""

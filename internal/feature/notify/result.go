@@ -15,8 +15,8 @@ const (
 	// Retention is how long the records and results of a wake-up are kept, unless it wakes many
 	// users.
 	Retention = 24 * time.Hour
-	// ResultBytes is about the size of a stored result without its key, user and error.
-	ResultBytes = 250
+	// ResultBytes is about the size of a stored result without its key, user, error and remedy.
+	ResultBytes = 290
 )
 
 // The records of all keys are spread over a fixed number of sets. A set for each key would take
@@ -50,6 +50,7 @@ type Result struct {
 	IsRemoved bool   `json:",omitempty"` // the node has removed the subscription
 	IsPaused  bool   `json:",omitempty"` // the device gets no requests for a while
 	IsPhone   bool   `json:",omitempty"` // Receiver is the name of an app
+	Label     string `json:",omitempty"` // describes the device, which may be removed later
 	Remedy    string `json:",omitempty"` // what the operator should probably do
 	Skip      Skip   `json:",omitempty"` // why the node has not sent the notification
 

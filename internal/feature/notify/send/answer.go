@@ -209,7 +209,7 @@ func (s *Service) appendResult(items []store.Item, d *delivery, answer provider.
 	r := notify.Result{
 		User: d.device.Credential.User, Target: string(d.Device), Time: time.Now(), Keep: cmp.Or(d.Keep, notify.Retention),
 		Status: answer.Status, Reason: answer.Reason, IsRetried: answer.Outcome == provider.Failed, IsRemoved: isRemoved,
-		IsPhone: d.device.App != "", IsPaused: answer.RetryAfter > 0 && !answer.IsForThisOnly,
+		IsPhone: d.device.App != "", IsPaused: answer.RetryAfter > 0 && !answer.IsForThisOnly, Label: d.device.Label(),
 	}
 	if r.IsPhone {
 		r.Receiver, r.Remedy = d.device.App, answer.Remedy

@@ -13,6 +13,11 @@ import (
 // If the owner of a personal inbox is not woken, the reason is stored for "gopush why". It cannot
 // be derived later, because by then the user has usually signed in and read the message. Other keys
 // store no reasons, because they would need an item for each member.
+//
+// The most common reason, notify.SkipSeen, is stored too. A missing item cannot stand for it,
+// because the item is also missing if the leader ran 0.6.0, if the store was full, or if a message
+// that has been deleted since had no deadline. The item is smaller than the Record that an unseen
+// message costs instead.
 
 // skipName returns the name of the item with the reason for a message. These items follow the
 // results of their key, and are erased with them.
