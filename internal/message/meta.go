@@ -35,6 +35,8 @@ type Meta struct {
 	Wake WakeMark // set by the hub
 	// WakeAfter is the push's own wake_after, or 0. The hub sets it together with Wake.
 	WakeAfter time.Duration
+	// IsHigh means that the push had a deadline and the priority High. The hub sets it.
+	IsHigh bool
 	// Trims means that the push has also trimmed its key, as XADD with MAXLEN does. The hub sets it
 	// only in the message that it emits, so it is never stored.
 	Trims bool
@@ -73,6 +75,7 @@ const (
 	metaKeepsTags   = 15 // empty
 	metaTrims       = 16 // empty
 	metaWakeAfter   = 17 // nanoseconds in 8 bytes, big-endian
+	metaIsHigh      = 18 // empty
 )
 
 // ErrMeta means that bytes are not the encoding of a Meta.
@@ -117,6 +120,9 @@ func (m *Meta) Encode(dst []byte) []byte {
 	}
 	if m.WakeAfter != 0 {
 		dst = binary.BigEndian.AppendUint64(append(dst, metaWakeAfter, 8), uint64(m.WakeAfter))
+	}
+	if m.IsHigh {
+		dst = append(dst, metaIsHigh, 0)
 	}
 	if m.KeepsTags {
 		dst = append(dst, metaKeepsTags, 0)
@@ -172,6 +178,8 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 				return nil, ErrMeta
 			}
 			m.Wake = WakeMark(encoded[at-1])
+		case metaIsHigh:
+			m.IsHigh = true
 		case metaKeepsTags:
 			m.KeepsTags = true
 		case metaTrims:

@@ -17,6 +17,7 @@ func TestMetaSurvivesEncoding(t *testing.T) {
 		"only key info":    {Sender: &message.Sender{KeyInfo: "1"}},
 		"tags":             {Tags: map[string]string{"": "no name", "no value": "", "a": "b"}},
 		"both":             {Sender: &message.Sender{User: "42"}, Tags: map[string]string{"a": "b"}},
+		"high priority":    {IsHigh: true},
 		"wake_after":       {Wake: message.WakesAlways, WakeAfter: message.MaxWakeAfter},
 		"trims":            {Trims: true},
 		"except":           {Except: 1<<63 + 5},

@@ -51,3 +51,16 @@ func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
 	}
 	return marked
 }
+
+// WithHighPriority returns a Meta that is like m, but has IsHigh set. m may be nil.
+func (m *Meta) WithHighPriority() *Meta {
+	marked := new(Meta)
+	if m != nil {
+		*marked = *m
+	}
+	marked.IsHigh = true
+	return marked
+}
+
+// IsHigh reports whether m was pushed with a deadline and the priority High.
+func (m *Message) IsHigh() bool { return m.Meta != nil && m.Meta.IsHigh }

@@ -18,9 +18,10 @@ const (
 	maxRivals = 256
 	// lateAfter is the delay from which a notification counts as held up by an outage.
 	lateAfter = 10 * time.Second
-	// minQueueTime is how long a notification may wait for its first attempt even if the TTL is
-	// shorter. Otherwise a short TTL would cut off a large campaign.
-	minQueueTime = time.Hour
+	// A notification may wait this long for its first attempt even if the TTL is shorter. Bulk work
+	// may wait longer, because a short TTL would otherwise cut off a large campaign.
+	minQueueTime     = time.Minute
+	minBulkQueueTime = time.Hour
 )
 
 // judge decides whether the device shows m, which is the current version of a message that is still
@@ -124,7 +125,7 @@ func (s *search) isRival(other, m *message.Message) bool {
 	switch {
 	case other.FirstID() <= m.FirstID(), s.checkMessage(other, false) != "":
 		return false
-	case delay == 0, delay.Milliseconds() > s.delayOf(m).Milliseconds():
+	case delay == 0, delay.Milliseconds() > s.delayOf(m).Milliseconds(), m.IsHigh() && !other.IsHigh():
 		return false
 	case deadline.After(time.Now()):
 		return other.FirstID() <= s.BurstEnd && other.Expires.After(deadline)
@@ -157,6 +158,9 @@ func (a *attempt) timeLeft(deadline time.Time) time.Duration {
 	lifetime := a.queue.cfg.Settings().TTL
 	if a.Failures == 0 || lifetime == 0 {
 		lifetime = max(lifetime, minQueueTime)
+		if a.IsBulk {
+			lifetime = max(lifetime, minBulkQueueTime)
+		}
 	}
 	return lifetime - time.Since(deadline)
 }

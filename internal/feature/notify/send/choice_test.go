@@ -28,18 +28,32 @@ func TestTTLBeginsAtTheDeadline(t *testing.T) {
 	})
 }
 
-func TestFirstAttemptMayBeAnHourLate(t *testing.T) {
-	simulate(t, "", func(_ context.Context, f *fixture) {
-		f.cfg.Settings = func() Settings { return Settings{Timeout: time.Minute, TTL: time.Minute} }
-		after := func(delay time.Duration) func(*message.Message) {
-			return func(m *message.Message) { m.Meta.WakeAfter, m.Expires = delay, time.Now().Add(24*time.Hour) }
-		}
-		outdated, late := f.push("a", "outdated", after(time.Second)), f.push("b", "late", after(time.Hour))
-		time.Sleep(90 * time.Minute)
+func TestHowLateAFirstAttemptMayBe(t *testing.T) {
+	simulate(t, "", func(ctx context.Context, f *fixture) {
+		f.cfg.Settings = func() Settings { return Settings{Timeout: time.Minute, TTL: time.Second} }
 		f.addPhone("ann")
 		f.start(f.cfg.Jobs.Run)
-		f.wake(outdated, "ann")
-		f.wake(late, "ann")
-		f.expectAfter(time.Second, "late")
+		for _, c := range []struct {
+			priority message.Priority
+			late     time.Duration
+			isShown  bool
+		}{
+			{message.High, 30 * time.Second, true},
+			{message.High, 2 * time.Minute, false},
+			{message.Normal, 2 * time.Minute, false},
+			{message.Low, 30 * time.Minute, true},
+			{message.Low, 90 * time.Minute, false},
+		} {
+			m := f.push("room", "text", func(m *message.Message) {
+				m.Meta.WakeAfter, m.Expires = time.Second, time.Now().Add(24*time.Hour)
+			})
+			time.Sleep(c.late)
+			f.must(f.Notify(ctx, []Notification{{
+				Key: m.Key, Message: m.ID, Time: time.Now(), Expires: m.Expires, Users: []string{"ann"}, Priority: c.priority,
+			}}))
+			if got := f.shownAfter(time.Second); (len(got) > 0) != c.isShown {
+				f.t.Errorf("%+v: the phone shows %q", c, got)
+			}
+		}
 	})
 }

@@ -79,7 +79,7 @@ func newFixture(t *testing.T, host string, client *http.Client) *fixture {
 		Limits: func() positions.Limits { return positions.Limits{Keep: time.Hour, MaxDevices: 10, MaxKeys: 10} },
 	})
 	f.Service = New(Config{
-		Settings: func() Settings { return Settings{Timeout: time.Minute} }, Access: f.authority.Access,
+		Settings: func() Settings { return Settings{Timeout: time.Minute, TTL: time.Hour} }, Access: f.authority.Access,
 		Jobs: jobs.New(jobs.Config{Items: f, Nodes: nodes, Log: log}), Devices: registry, WebPush: protocol,
 		Audience: audience.New(audience.Config{Devices: registry, Positions: f.positions, Users: f, Authority: f.authority, Tokens: f, Timeout: time.Minute}),
 		Messages: &notify.Messages{Store: f, Timeout: time.Minute}, Items: f, StoreTimeout: time.Minute, Nodes: nodes, Errors: f.devices.Errors, Log: log,

@@ -101,7 +101,7 @@ func (s *search) visitPage(ctx context.Context, visited int64) int64 {
 		if page[i].Prev > visited {
 			s.visitHole(ctx, page[i].Prev)
 		}
-		s.considerNeighbour(ctx, &page[i])
+		s.consider(ctx, &page[i], page[i].FirstID())
 		visited = page[i].ID
 	}
 	return visited
@@ -130,16 +130,11 @@ func (s *search) visitEdits(ctx context.Context) {
 		}
 		for i := range page {
 			if page[i].FirstID() <= s.ids.Last {
-				s.considerNeighbour(ctx, &page[i])
+				s.consider(ctx, &page[i], page[i].FirstID())
 			}
 		}
 		visited, count = page[len(page)-1].ID, count+len(page)
 	}
-}
-
-// considerNeighbour calls consider for a message other than the first of the span.
-func (s *search) considerNeighbour(ctx context.Context, m *message.Message) {
-	s.consider(ctx, m, m.FirstID())
 }
 
 // consider ends the search with m if the device should show it; see judge.

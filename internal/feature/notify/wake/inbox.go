@@ -15,7 +15,7 @@ import (
 const (
 	// maxQueued limits the jobs that a burst causes for a device. It is well above the number that
 	// devices show, because the newest messages may be read or deleted before they are sent. A
-	// message is never omitted in favour of messages with a longer wake_after.
+	// message is never omitted in favour of messages that are less urgent.
 	maxQueued    = 20
 	maxBurstTime = time.Minute
 	// The search for the newest messages of a burst reads at most maxBurstPages pages of burstPage
@@ -44,6 +44,7 @@ type inbox struct {
 type burst struct {
 	end      int64         // the highest message ID
 	maxDelay time.Duration // the longest wake_after
+	isHigh   bool          // only messages with a high priority
 }
 
 // dropWoken returns the users without those who were woken for the given version of a message, or
@@ -72,7 +73,7 @@ func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *s
 	if newest <= current.ID {
 		return r, nil
 	}
-	if b := (burst{r.BurstEnd, due.Delay}); d.inbox.searched != b {
+	if b := (burst{r.BurstEnd, due.Delay, m.isHigh}); d.inbox.searched != b {
 		oldest, err := d.findOldestQueued(ctx, due.ID, b)
 		if err != nil {
 			return r, err
@@ -106,7 +107,7 @@ func (d *decision) findOldestQueued(ctx context.Context, after int64, b burst) (
 			return 0, err
 		}
 		for i := range page {
-			if d.inbox.wakesWithin(&page[i], b.maxDelay) {
+			if d.inbox.wakesWithin(&page[i], b.maxDelay) && (page[i].IsHigh() || !b.isHigh) {
 				count++
 			}
 			if count == maxQueued {

@@ -31,6 +31,7 @@ type summary struct {
 	expires  time.Time
 	subject  string // see provider.SubjectOf
 	isSilent bool   // the version was pushed with wake_after=0
+	isHigh   bool   // the version has a high priority
 }
 
 // readMessage returns the summary for a deadline, or nil if its message is not stored. It also
@@ -58,5 +59,5 @@ func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary
 	// The versions before m are deleted, but each would still cause a wake-up unless it is covered.
 	last = max(last, min(m.FirstID(), coverBound(d)))
 	isSilent := m.Meta != nil && m.Meta.Wake == message.WakesNever
-	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m), isSilent}, last, err
+	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m), isSilent, m.IsHigh()}, last, err
 }
