@@ -172,7 +172,11 @@ func TestWebPushServiceThatHangsDelaysNothingElse(t *testing.T) {
 		t.Errorf("the slow service has got %d requests and the lag is %v, want %d and a lag", got, lag, maxActive)
 	}
 	close(release)
-	awaitWebPushMetric(n, webPushRequests(slow, "accepted"), users)
+	// On a busy machine, the encryption for all users can take longer than one wait may last.
+	const step = users / 12
+	for accepted := step; accepted <= users; accepted += step {
+		awaitWebPushMetric(n, webPushRequests(slow, "accepted"), float64(accepted))
+	}
 	if got := slow.RequestCount(); got != users {
 		t.Errorf("the slow service has got %d requests, want %d", got, users)
 	}
