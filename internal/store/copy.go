@@ -35,7 +35,8 @@ type Target interface {
 
 	// Clear removes all keys, idempotency keys, tokens and items, except for the mark.
 	Clear(ctx context.Context) error
-	// Import stores a batch. The store has none of its objects, and gets the batches in order.
+	// Import stores a batch. The store gets the batches in order, and has none of the objects
+	// unless b.IsRepeated is set.
 	Import(ctx context.Context, b *Batch) error
 	// SetBounds sets Bounds.Since, and raises the ID limit to Bounds.IDLimit. When it returns, all
 	// imported data is durable.
@@ -43,7 +44,7 @@ type Target interface {
 }
 
 // CopyPatience is how long the server of a [Source] or [Target] may be silent before its connection
-// counts as broken. It is far longer than a node would wait, because a failure discards the copy.
+// counts as broken. It is far longer than a node would wait, because no client waits for a copy.
 const CopyPatience = 10 * time.Minute
 
 // CopyMarkSet is the set of the item that marks an unfinished copy. The item's name is empty. A
@@ -73,6 +74,9 @@ type Batch struct {
 	IdemKeys []IdemRecord
 	Tokens   []TokenRecord
 	Items    []Item
+	// IsRepeated means that the last import of this batch has failed, and may have stored some or all
+	// of its objects.
+	IsRepeated bool
 }
 
 // KeyPart holds data of one key. A key that does not fit into a batch is continued by the first

@@ -116,6 +116,7 @@ func (t *target) SetBounds(ctx context.Context, b store.Bounds) error {
 
 // Import implements store.Target. A batch is one transaction.
 func (t *target) Import(ctx context.Context, b *store.Batch) error {
+	latest := t.latest
 	all := append(t.keyStatements(b.Keys), groupStatements(b.Keys)...)
 	all = append(all, t.seriesStatements(b.Keys)...)
 	if idem := b.IdemKeys; len(idem) > 0 {
@@ -136,7 +137,13 @@ func (t *target) Import(ctx context.Context, b *store.Batch) error {
 	if len(b.Items) > 0 {
 		all = append(all, pg.Statement{SQL: importItemsSQL, Args: itemArgs(b.Items)})
 	}
-	if err := t.write(ctx, all...); err != nil {
+	const uniqueViolation = "23505"
+	err := t.write(ctx, all...)
+	if b.IsRepeated && pg.Code(err) == uniqueViolation {
+		return nil // The earlier attempt has committed.
+	}
+	if err != nil {
+		t.latest = latest
 		return fmt.Errorf("import: %w", err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,12 +90,48 @@ func (t *target) Import(ctx context.Context, b *store.Batch) error {
 		args := []string{t.now.millis(), string(token.Hash[:]), formatInt(int64(token.Lifetime)), formatTime(token.Expires)}
 		tokens[i] = scriptCall{putTokenScript, []string{t.keyspace.name(tokenKind, token.Key)}, args}
 	}
+	parts, err := t.missingParts(ctx, b)
+	if err != nil {
+		return err
+	}
+	if err := firstError(runMultiKey(ctx, t.redis, parts, countFittingKeyParts, t.importCall)); err != nil {
+		return err
+	}
 	return cmp.Or(
-		firstError(runMultiKey(ctx, t.redis, b.Keys, countFittingKeyParts, t.importCall)),
 		t.importSeries(ctx, b.Keys),
 		t.putIdemKeys(ctx, b.IdemKeys),
 		firstError(t.redis.runBatch(ctx, tokens)),
 		t.store.PutItems(ctx, b.Items))
+}
+
+// missingParts returns the parts of b that no earlier attempt has stored. A script stores a part
+// atomically. All other objects can safely be written twice.
+func (t *target) missingParts(ctx context.Context, b *store.Batch) (missing []store.KeyPart, _ error) {
+	if !b.IsRepeated {
+		return b.Keys, nil
+	}
+	for i := range b.Keys {
+		isStored, err := t.hasPart(ctx, &b.Keys[i])
+		if err != nil {
+			return nil, err
+		}
+		if !isStored {
+			missing = append(missing, b.Keys[i])
+		}
+	}
+	return missing, nil
+}
+
+func (t *target) hasPart(ctx context.Context, p *store.KeyPart) (bool, error) {
+	if !p.IsContinued {
+		exists := t.redis.B().Exists().Key(t.keyspace.name(recordKind, p.Key)).Build()
+		return t.redis.pool.do(ctx, exists)[0].AsBool()
+	}
+	if len(p.Messages) == 0 {
+		return false, nil
+	}
+	found, err := t.store.Range(ctx, p.Key, p.Messages[0].ID, math.MaxInt64, false, 1, 0)
+	return len(found) > 0, err
 }
 
 // countFittingKeyParts ignores the bytes, because those of a batch are limited.

@@ -7,6 +7,9 @@
 // Nodes refuse a store with the mark. A run that finds the mark begins anew, because a node may
 // have changed the source since the interrupted run.
 //
+// If a connection to the target breaks, the current batch or the comparison is repeated. An export
+// has no order and cannot be continued, so the copy begins anew if the export of the source breaks.
+//
 // A copy bypasses Append, which would apply limits, and which cannot restore the record of a key
 // without messages, Since, pending entries or hashed idempotency keys. Opening a source neither
 // migrates nor sweeps it.
@@ -131,7 +134,11 @@ func sourceStatus(ctx context.Context, from store.Source) (store.Status, error) 
 
 // idleStatus returns the status of a store, or an error if nodes use it.
 func idleStatus(ctx context.Context, name string, s store.Source) (store.Status, error) {
-	status, err := s.Status(ctx)
+	var status store.Status
+	err := repeatIfBroken(ctx, s, func() (err error) {
+		status, err = s.Status(ctx)
+		return err
+	})
 	if err != nil {
 		return status, fmt.Errorf("read %s: %w", name, err)
 	}
@@ -172,7 +179,15 @@ func (c *copier) copy(ctx context.Context) (Result, error) {
 	if err := c.to.PutMark(ctx, mark); err != nil {
 		return Result{}, fmt.Errorf("write to the target: %w", err)
 	}
-	result, err := c.copyMarked(ctx, bounds)
+	var result Result
+	err := repeatIfBroken(ctx, c.from, func() (err error) {
+		// During an outage, another run may have completed a copy, which must not be cleared.
+		if _, err := c.markedStatus(ctx, mark); err != nil {
+			return err
+		}
+		result, err = c.copyMarked(ctx, bounds)
+		return err
+	})
 	if err == nil {
 		err = c.removeMark(ctx, mark, bounds)
 	}
@@ -190,7 +205,7 @@ func (c *copier) copyMarked(ctx context.Context, bounds store.Bounds) (Result, e
 	lengths := lengthCounter{limit: c.Limit}
 	c.Progress(Copying, Counts{})
 	err := c.exportAhead(ctx, func(b *store.Batch) error {
-		if err := c.to.Import(ctx, b); err != nil {
+		if err := c.importBatch(ctx, b); err != nil {
 			return fmt.Errorf("write to the target: %w", err)
 		}
 		copied.add(b)
@@ -201,10 +216,19 @@ func (c *copier) copyMarked(ctx context.Context, bounds store.Bounds) (Result, e
 	if err != nil {
 		return Result{}, err
 	}
-	if err := c.to.SetBounds(ctx, bounds); err != nil {
+	if err := repeatIfBroken(ctx, c.to, func() error { return c.to.SetBounds(ctx, bounds) }); err != nil {
 		return Result{}, fmt.Errorf("write to the target: %w", err)
 	}
 	return Result{Counts: copied.counts, OverLimit: lengths.overLimit}, c.compare(ctx, copied)
+}
+
+// markedStatus returns the status of the target, or an error unless it is idle and has this mark.
+func (c *copier) markedStatus(ctx context.Context, mark store.Item) (store.Status, error) {
+	target, err := idleStatus(ctx, "the target", c.to)
+	if err == nil && (target.Mark == nil || target.Mark.Version != mark.Version) {
+		err = errors.New("the target has lost data, or another gopush copy-store has written to it meanwhile")
+	}
+	return target, err
 }
 
 // removeMark declares the copy complete, unless a node or another copy has interfered.
@@ -216,15 +240,12 @@ func (c *copier) removeMark(ctx context.Context, mark store.Item, bounds store.B
 	if source.Bounds != c.source.Bounds {
 		return errors.New("the source has changed meanwhile: a node has used it, or it has lost data")
 	}
-	target, err := idleStatus(ctx, "the target", c.to)
+	target, err := c.markedStatus(ctx, mark)
 	if err != nil {
 		return err
 	}
 	if target.Bounds != bounds {
 		return errors.New("the target has changed meanwhile: a node has used it, or it has lost data")
-	}
-	if target.Mark == nil || target.Mark.Version != mark.Version {
-		return errors.New("another gopush copy-store has written to the target meanwhile")
 	}
 	if err := c.to.DeleteMark(ctx, mark); err != nil {
 		return fmt.Errorf("write to the target: %w", err)
@@ -251,8 +272,12 @@ func (c *copier) confirmEarlierCopy(ctx context.Context) (Result, error) {
 
 // compare reads the whole target, and checks that it has the given checksum.
 func (c *copier) compare(ctx context.Context, want *checksum) error {
-	got := want.emptyCopy()
-	if err := c.sum(ctx, c.to, got); err != nil {
+	var got *checksum
+	err := repeatIfBroken(ctx, c.to, func() error {
+		got = want.emptyCopy()
+		return c.sum(ctx, c.to, got)
+	})
+	if err != nil {
 		return fmt.Errorf("read the target: %w", err)
 	}
 	return got.compare(want, c.Now())

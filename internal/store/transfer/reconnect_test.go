@@ -1,0 +1,112 @@
+package transfer_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"testing"
+
+	"gopush/internal/store"
+	"gopush/internal/store/pg"
+	"gopush/internal/store/postgres"
+	"gopush/internal/store/redis"
+	"gopush/internal/store/storetest"
+	"gopush/internal/store/transfer"
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// lossyTarget fails the first import of each batch, in two of three cases after storing it.
+type lossyTarget struct {
+	store.Target
+	batches int
+}
+
+func (l *lossyTarget) Import(ctx context.Context, b *store.Batch) error {
+	if b.IsRepeated {
+		return l.Target.Import(ctx, b)
+	}
+	if l.batches++; l.batches%3 != 0 {
+		if err := l.Target.Import(ctx, b); err != nil {
+			return err
+		}
+	}
+	return io.ErrUnexpectedEOF
+}
+
+func withLostAnswers(kind storetest.Copyable) storetest.Copyable {
+	open := kind.OpenTarget
+	kind.OpenTarget = func(cfg storetest.Config) (store.Target, error) {
+		target, err := open(cfg)
+		return &lossyTarget{Target: target}, err
+	}
+	return kind
+}
+
+func TestRepeatedBatchesAreStoredOnce(t *testing.T) {
+	t.Parallel()
+	storetest.RunCopy(t, withLostAnswers(inPostgres(t)), withLostAnswers(inRedis(t)))
+}
+
+func TestCopySurvivesBrokenConnectionsToRedis(t *testing.T) {
+	t.Parallel()
+	copyWithDrops(t, server.StartRedis(t).Addr, func(addr string) storetest.Copyable {
+		return inRedisAt(redis.Config{Addresses: []string{addr}})
+	})
+}
+
+func TestCopySurvivesBrokenConnectionsToPostgres(t *testing.T) {
+	t.Parallel()
+	direct, err := url.Parse(server.SharedPostgres(t).URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	copyWithDrops(t, direct.Host, func(addr string) storetest.Copyable {
+		proxied := *direct
+		proxied.Host = addr
+		configure := func(cfg storetest.Config) postgres.Config {
+			return postgres.Config{DB: pg.Config{URL: proxied.String(), Schema: pg.Schema(nameOf(cfg)), MaxConnections: 2}}
+		}
+		return copyable(configure, postgres.Open, postgres.OpenSource, postgres.OpenTarget)
+	})
+}
+
+// copyWithDrops breaks the connections to the source and the target in each phase of a copy.
+func copyWithDrops(t *testing.T, addr string, kindAt func(addr string) storetest.Copyable) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const count = 100
+	cfg := storetest.Config{Dir: t.TempDir()}
+	original := kindAt(addr).Open(t, cfg)
+	for i := range count {
+		check(original.PutItems(t.Context(), []store.Item{{Set: fmt.Sprint("test:", i), Value: make([]byte, 100<<10)}}))
+	}
+	check(original.Close())
+	sourceProxy, targetProxy := testkit.NewFaultProxy(t, addr), testkit.NewFaultProxy(t, addr)
+	from, err := kindAt(sourceProxy.Addr()).OpenSource(cfg)
+	check(err)
+	defer from.Close()
+	to, err := kindAt(targetProxy.Addr()).OpenTarget(storetest.Config{Dir: t.TempDir()})
+	check(err)
+	defer to.Close()
+
+	starts := map[transfer.Phase]int{}
+	result, err := transfer.Copy(t.Context(), from, to, transfer.Config{Progress: func(phase transfer.Phase, done transfer.Counts) {
+		if done == (transfer.Counts{}) {
+			if starts[phase]++; starts[phase] == 1 {
+				sourceProxy.Drop()
+				targetProxy.Drop()
+			}
+		} else if phase == transfer.Copying {
+			targetProxy.Drop()
+		}
+	}})
+	if err != nil || result.Counts[transfer.Items] != count {
+		t.Errorf("Copy = %+v, %v; want %d items", result, err, count)
+	}
+}
