@@ -46,6 +46,11 @@ func (c *Config) keepOf(at slot) time.Duration {
 	return c.keepOfMarks(at.key)
 }
 
+// LongestKeep returns how long an unused position can last, unless messages extend its life.
+func (s *Service) LongestKeep() time.Duration {
+	return s.cfg.Limits().Keep + devices.PhoneKeep + checkPeriod
+}
+
 // keepOfMarks returns how long the marks that concern a whole key are kept at least after their
 // last use. In an inbox, that covers the usual lifetime of a message.
 func (c *Config) keepOfMarks(key string) time.Duration {

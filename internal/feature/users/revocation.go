@@ -57,8 +57,9 @@ func (t *terms) isAfter(other *terms) bool {
 // inherit extends t by what the user's previous revocation covers.
 func (t *terms) inherit(previous *terms) {
 	ahead := slices.DeleteFunc(slices.Concat(t.Ahead, previous.Ahead), func(second int64) bool { return second < t.Cutoff })
-	t.Ahead, t.Until = slices.Compact(slices.Sorted(slices.Values(ahead))), max(t.Until, previous.Until)
+	t.Ahead = slices.Compact(slices.Sorted(slices.Values(ahead)))
 	if !t.IsErasure {
+		t.Until = max(t.Until, previous.Until)
 		t.EarlierErasure = max(t.EarlierErasure, previous.lastErasure())
 	}
 }

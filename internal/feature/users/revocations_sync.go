@@ -21,6 +21,7 @@ import (
 //
 //   - while long reads find nothing, and so cost nothing, and otherwise after longReadPause;
 //   - when another node could not notify all nodes of a revocation, and has stored a reminder;
+//   - while a node of version 0.6.0 runs, because that version stores no reminders;
 //   - before it begins to serve clients, because nobody had to notify it until then.
 const (
 	shortOverlap  = time.Second // how far a short read reaches back
@@ -86,16 +87,23 @@ func (rs *revocations) readNewest(ctx context.Context, from, next time.Time) (er
 	defer func() { rs.failures.report(ctx, err) }()
 	state := &rs.reads
 	isPaused := state.last.hasRevocations && next.Sub(state.longFrom).Abs() < longReadPause
-	if needsLong := state.needsLong.Swap(false); isPaused && !needsLong {
+	needsLong := state.needsLong.Swap(false) || rs.cfg.HasOldNodes != nil && rs.cfg.HasOldNodes()
+	reminder := state.last.reminder
+	if isPaused && !needsLong {
 		result, err := rs.readFrom(ctx, from.Add(syncOverlap-shortOverlap))
-		if err != nil || result.reminder == state.last.reminder {
+		if err != nil || result.reminder == reminder {
 			return err
 		}
+		reminder = result.reminder
 	}
 	result, err := rs.readFrom(ctx, state.longFrom)
 	if err != nil {
 		state.needsLong.Store(true)
 		return err
+	}
+	if result.reminder != reminder {
+		// The reminder may concern a page that was read before the revocation was stored.
+		state.needsLong.Store(true)
 	}
 	state.last, state.longFrom = result, next
 	state.isLoaded.Store(true)

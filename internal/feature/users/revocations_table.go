@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"hash/maphash"
 	"maps"
+	"math"
 	"slices"
+
+	"gopush/internal/store"
 )
 
 // tableBuckets keeps a bucket of a table so short that an insertion is cheap, even with tens of
@@ -24,6 +27,10 @@ type table struct {
 	length  int
 }
 
+// neverSecond is terms.Until for a user who has read a message that never expires. A row stores it
+// as math.MaxUint32.
+const neverSecond = store.NeverMilli / 1000
+
 // A row holds the terms of one user.
 type row struct {
 	made                   int64
@@ -37,6 +44,9 @@ type row struct {
 func (r *row) pack(t *terms) bool {
 	r.made, r.cutoff = t.Made, int16(t.Cutoff-t.Made/1000)
 	r.expires, r.until = uint32(t.Expires-t.Cutoff), uint32(t.Until-t.Cutoff)
+	if t.Until == neverSecond {
+		r.until = math.MaxUint32
+	}
 	r.isErasure, r.hasReturned = t.IsErasure, t.hasReturned
 	got := r.unpack()
 	hasSameTimes := got.Cutoff == t.Cutoff && got.Expires == t.Expires && got.Until == t.Until
@@ -45,8 +55,12 @@ func (r *row) pack(t *terms) bool {
 
 func (r *row) unpack() terms {
 	cutoff := r.made/1000 + int64(r.cutoff)
+	until := cutoff + int64(r.until)
+	if r.until == math.MaxUint32 {
+		until = neverSecond
+	}
 	return terms{
-		Made: r.made, Cutoff: cutoff, Expires: cutoff + int64(r.expires), Until: cutoff + int64(r.until),
+		Made: r.made, Cutoff: cutoff, Expires: cutoff + int64(r.expires), Until: until,
 		IsErasure: r.isErasure, hasReturned: r.hasReturned,
 	}
 }

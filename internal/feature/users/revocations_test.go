@@ -7,8 +7,10 @@ import (
 	"reflect"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"gopush/internal/gateway"
 	"gopush/internal/store"
 )
 
@@ -117,6 +119,7 @@ func TestLateRevocationsAreFound(t *testing.T) {
 		{"after a reminder", 30 * time.Second, func() error { return newRevocations(&f.cfg).remindNodes(t.Context()) }},
 		{"with a new lease", 30 * time.Second, func() error { return s.AwaitRevocations(t.Context()) }},
 		{"after the pause", 59 * time.Second, func() error { f.poll(t, rs, longReadPause); return nil }},
+		{"beside 0.6.0", 30 * time.Second, func() error { rs.cfg.HasOldNodes = func() bool { return true }; return nil }},
 		{"after a restore", day / 2, func() error { return rs.syncAll(t.Context()) }},
 	} {
 		f.storeRevocation(t, step.name, step.age)
@@ -125,6 +128,74 @@ func TestLateRevocationsAreFound(t *testing.T) {
 			t.Errorf("the revocation was not found %s, error %v", step.name, err)
 		}
 	}
+}
+
+func TestReminderBetweenTwoPagesIsNotMissed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	rs := f.open(t).revocations
+	for i := range itemsPerCall {
+		f.storeRevocation(t, fmt.Sprint(i), 0)
+	}
+	f.afterList = func() {
+		f.storeRevocation(t, "late", 10*time.Second)
+		if err := rs.remindNodes(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+	if f.poll(t, rs, time.Second); !rs.covers("late", 0) {
+		t.Error("the revocation was not found within a second")
+	}
+}
+
+// lastingPositions has read markers that never expire.
+type lastingPositions struct{}
+
+func (lastingPositions) LongestKeep() time.Duration { return 360 * day }
+
+func (lastingPositions) KeptUntil(context.Context, string) (time.Time, error) {
+	return time.Unix(neverSecond, 0), nil
+}
+
+type emptyGateway struct{ Gateway }
+
+func (emptyGateway) VisitUser(context.Context, string, func(gateway.Session)) error { return nil }
+
+func (emptyGateway) VisitUserOrMember(context.Context, string, func(gateway.Session)) error {
+	return nil
+}
+
+func TestRevocationOfAnErasedUserEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		s := f.open(t)
+		s.SetGateway(emptyGateway{})
+		s.SetPositions(lastingPositions{})
+		check := func(_ Closed, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.now = f.now.Add(time.Minute)
+		}
+		check(s.Revoke(t.Context(), "banned"))
+		check(s.Revoke(t.Context(), "both"))
+		check(s.RevokeForErasure(t.Context(), "both"))
+		check(s.RevokeForErasure(t.Context(), "erased"))
+		for _, want := range []string{"[banned both erased]", "[banned]"} {
+			f.now = f.now.Add(359 * day)
+			for name, node := range map[string]*Service{"running": s, "new": f.open(t)} {
+				got, err := node.Banned(t.Context(), []string{"banned", "both", "erased"})
+				if fmt.Sprint(got) != want || err != nil {
+					t.Errorf("on a %s node, Banned = %v, %v; want %s", name, got, err, want)
+				}
+			}
+		}
+		if items, err := f.ListItems(t.Context(), revokedSet, "", "", 0); len(items) != 1 || err != nil {
+			t.Errorf("the store has %d revocations, error %v; want only the ban", len(items), err)
+		}
+	})
 }
 
 func TestTableKeepsAllTermsExactly(t *testing.T) {
@@ -170,7 +241,11 @@ func TestSignOutsTakeLittleMemory(t *testing.T) {
 	}
 	before := heap()
 	for i := range count {
-		rs.add(revocation{fmt.Sprintf("%036d", i), termsAt(f.now)})
+		r := revocation{fmt.Sprintf("%036d", i), termsAt(f.now)}
+		if i%2 == 0 {
+			r.Until = neverSecond
+		}
+		rs.add(r)
 	}
 	if each := (heap() - before) / int64(rs.count()); each > 48 {
 		t.Errorf("a sign-out takes %d bytes, want at most 48", each)

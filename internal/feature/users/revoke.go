@@ -56,11 +56,9 @@ func (s *Service) revoke(ctx context.Context, r revocation) (_ Closed, err error
 	if r.Ahead, unasked, err = s.findAhead(ctx, r.User); err != nil {
 		return Closed{}, err
 	}
-	until, err := s.positions.KeptUntil(ctx, r.User)
-	if err != nil {
+	if r.Until, err = s.silentUntil(ctx, &r); err != nil {
 		return Closed{}, err
 	}
-	r.Until = until.Unix()
 	if r, err = s.revocations.create(ctx, r); err != nil {
 		return Closed{}, err
 	}
@@ -77,6 +75,19 @@ func (s *Service) revoke(ctx context.Context, r revocation) (_ Closed, err error
 		err = ctx.Err()
 	}
 	return newClosed(counts, mergeNames(unasked, missing)), err
+}
+
+// silentUntil returns the value of terms.Until for a new revocation.
+func (s *Service) silentUntil(ctx context.Context, r *revocation) (int64, error) {
+	kept, err := s.positions.KeptUntil(ctx, r.User)
+	if err != nil || !r.IsErasure {
+		return kept.Unix(), err
+	}
+	// A read marker lasts as long as its messages, which may be for ever. An erasure deletes the
+	// marker, and must not keep the user's ID for that long.
+	previous, _ := s.revocations.get(r.User)
+	limit := s.cfg.Now().Add(s.positions.LongestKeep())
+	return min(max(kept.Unix(), previous.Until), limit.Unix()), nil
 }
 
 // maxRevokeWait is the longest time for which Revoke waits after it has stored the revocation.

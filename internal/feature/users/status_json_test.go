@@ -11,7 +11,7 @@ func TestEncodedStatusesDecodeToTheSameValue(t *testing.T) {
 	t.Parallel()
 	for _, want := range []Statuses{
 		{Users: []Status{}},
-		{Users: []Status{{"a\"\\\n\x00<ü\u2028", true, new(time.UnixMilli(1_800_000_000_120).UTC())}, {User: "b"}}},
+		{Users: []Status{{"a\"\\\n\x00<ü\u2028", true, new(time.UnixMilli(1_800_000_000_120).UTC()), false}, {User: "b"}}},
 		{Users: []Status{{User: "a"}}, Gaps: Gaps{[]string{"n2"}, "no store"}},
 	} {
 		var got Statuses
