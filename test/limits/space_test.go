@@ -164,8 +164,9 @@ func expectOthersServed(t *testing.T, n *testkit.Node) {
 
 // spaceStatus is the member "space" of the status.
 type spaceStatus struct {
-	ClientBytes int64 `json:"client_bytes"`
-	Clients     []struct {
+	CapacityBytes int   `json:"capacity_bytes"`
+	ClientBytes   int64 `json:"client_bytes"`
+	Clients       []struct {
 		User, Address string
 		Bytes         int64
 		Kinds         map[quota.Kind]int64
