@@ -162,8 +162,10 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, maxExcerptMessages)}
 	e, err := l.readExcerpt(ctx, q)
 	if found = e.Messages; err == nil && !e.Complete && len(found) <= s.limit {
-		if err := ReserveMessage(ctx, AnyMessage); err != nil {
-			return nil, false, err
+		if len(found) == 0 { // Only the first message can exceed the size of a page.
+			if err := ReserveMessage(ctx, AnyMessage); err != nil {
+				return nil, false, err
+			}
 		}
 		found, err = l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, s.limit+1, maxPageBytes)
 	}
@@ -182,8 +184,21 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	} else {
 		s.from = last + 1
 	}
+	more, err = l.hasMessage(ctx, key, s)
+	return found, more, err
+}
+
+// hasMessage reports whether the query s selects any message.
+func (l *listener) hasMessage(ctx context.Context, key string, s listQuery) (bool, error) {
+	e, err := l.readExcerpt(ctx, message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: 1})
+	if err != nil || e.Complete || len(e.Messages) > 0 {
+		return len(e.Messages) > 0, err
+	}
+	if err := ReserveMessage(ctx, AnyMessage); err != nil {
+		return false, err
+	}
 	next, err := l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, 1, 1)
-	return found, len(next) > 0, err
+	return len(next) > 0, err
 }
 
 // maxExcerptMessages is the maximum number of messages that callers of readExcerpt ask for.

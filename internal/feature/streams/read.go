@@ -71,7 +71,30 @@ func (s *Service) live(ctx context.Context, key string) (record, error) {
 // has about maxBytes bytes at most, but always a chunk if there is one. Read fails like State, or
 // with ErrOffset: it never skips data.
 func (s *Service) Read(ctx context.Context, key string, offset int64, maxBytes int) (Page, error) {
+	return s.read(ctx, key, offset, maxBytes, false)
+}
+
+// ErrMayBeLarge means that ReadSmall has read nothing, and that the caller must use Read.
+var ErrMayBeLarge = errors.New("the stream may have a large chunk")
+
+// ReadSmall is like Read, but returns ErrMayBeLarge if the first chunk might exceed maxBytes.
+func (s *Service) ReadSmall(ctx context.Context, key string, offset int64, maxBytes int) (Page, error) {
+	return s.read(ctx, key, offset, maxBytes, true)
+}
+
+// mayExceed reports whether a chunk after the offset might have more than maxBytes bytes.
+func (s *State) mayExceed(offset int64, maxBytes int) bool {
+	if offset == AtTail || offset >= s.Tail {
+		return false
+	}
+	return s.Size > int64(maxBytes) || offset < s.Origin.Offset
+}
+
+func (s *Service) read(ctx context.Context, key string, offset int64, maxBytes int, isSmall bool) (Page, error) {
 	r, err := s.live(ctx, key)
+	if err == nil && isSmall && r.mayExceed(offset, maxBytes) {
+		err = ErrMayBeLarge
+	}
 	if err == nil {
 		err = s.renew(ctx, key, &r.State)
 	}

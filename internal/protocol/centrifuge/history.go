@@ -78,6 +78,19 @@ func (p *Protocol) History(ctx context.Context, r *HistoryRequest, maxBytes int)
 	return result, ToError(p.historyError(r, fits, err))
 }
 
+// ShortHistory is like History, but never reads a large message. It returns nil if the caller must
+// use History, which also reports all errors.
+func (p *Protocol) ShortHistory(ctx context.Context, r *HistoryRequest, maxBytes int) *HistoryResult {
+	if p.cfg.Backlog == nil || r.Since != nil && !isOurEpoch(r.Since.Epoch) {
+		return nil
+	}
+	result, fits, err := p.readShortHistory(ctx, r, frameJSON, maxBytes)
+	if err != nil || !fits {
+		return nil
+	}
+	return result
+}
+
 // historyError returns the error for the sender of r, or nil. The parameters fits and err are
 // results of readHistory or readShortHistory.
 func (p *Protocol) historyError(r *HistoryRequest, fits bool, err error) error {

@@ -1,6 +1,8 @@
 package durablestreams
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -53,13 +55,26 @@ func (s *Server) read(r *request) error {
 		return errScript
 	}
 	largest := max(pageBytes, message.MaxStreamBatchBytes(s.cfg.Settings().MaxMessageBytes))
+	// If every read reserved memory for a high max_message_bytes, reads would run one at a time.
+	if largest > message.MaxStreamBatchBytes(pageBytes) {
+		if err := s.readWith(r, q, s.cfg.Streams.ReadSmall, pageBytes); !errors.Is(err, streams.ErrMayBeLarge) {
+			return err
+		}
+	}
+	return s.readWith(r, q, s.cfg.Streams.Read, largest)
+}
+
+type readFunc func(ctx context.Context, key string, offset int64, maxBytes int) (streams.Page, error)
+
+// readWith serves GET with a function that reads at most "largest" bytes.
+func (s *Server) readWith(r *request, q query, read readFunc, largest int) error {
 	ctx, release, err := s.cfg.Gateway.ReserveRead(r.ctx, fair.AddressOf(s.cfg.Gateway.ClientOf(r.Request).Addr()), r.key, largest)
 	if err != nil {
 		return errBusy
 	}
 	defer release()
 	page, err := grant.Use(r.grant, grant.Resume, func(key string) (streams.Page, error) {
-		return s.cfg.Streams.Read(ctx, key, q.offset, pageBytes)
+		return read(ctx, key, q.offset, pageBytes)
 	})
 	if err != nil {
 		return toResponse(err)
