@@ -54,6 +54,11 @@ func (e *explainer) addRecipient(ctx context.Context, f *why.Facts, a *account, 
 	if err := e.addMembership(ctx, r, f.Key, a.user); err != nil {
 		return err
 	}
+	if f.IsReplaced { // The question is then about one message.
+		if r.Successor, err = e.cfg.Wake.Successor(ctx, f.Key, to); err != nil {
+			return err
+		}
+	}
 	reports, err := e.cfg.Wake.ReportsFor(ctx, f.Key, a.user, from, to)
 	if err != nil {
 		return err

@@ -84,7 +84,7 @@ func TestSupportLearnsWhyNoEmailWasSent(t *testing.T) {
 
 	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "had muted")
 	n.admin("POST", "/v1/keys/news:all/inbox?user=muted", `{"mute":false,"seen":"`+news+`"}`, "")
-	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "the cause is unknown")
+	n.admin("GET", "/v1/why?key=news:all&user=muted&id="+news, "", "no wake-up, and the cause is unknown")
 }
 
 func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
@@ -168,6 +168,16 @@ func TestWhyKeepsItsAnswerWhenPhonesComeAndGo(t *testing.T) {
 		expectSame("the removal of all phones")
 		subscribeWebPush(n.Node, browsers, signUserJWT(t, user), key)
 		expectSame("a new browser")
+	}
+}
+
+func TestWhyNamesTheVersionThatHasReplacedAMessage(t *testing.T) {
+	t.Parallel()
+	n := startInboxNode(t)
+	first := n.PushID("inbox:%23ada", "1", "?replace=likes&wake_after=0")
+	second := n.PushID("inbox:%23ada", "2", "?replace=likes")
+	if got := n.Why("inbox:#ada", first).Text; !strings.Contains(got, "left to the version "+second) {
+		t.Errorf("why says %q, want the ID %s", got, second)
 	}
 }
 

@@ -22,6 +22,8 @@ type Recipient struct {
 	Skips   map[int64]notify.Skip // why the user was not woken, by first ID; nil outside personal inboxes
 	// RecordedSince is the time of the oldest push whose wake-up is certain to be still recorded.
 	RecordedSince time.Time
+	// Successor is the ID of the current version if the explained message was replaced, or 0.
+	Successor int64
 }
 
 // InboxMarks extends Marks with the methods of positions.Marks that describe mutes.

@@ -31,6 +31,11 @@ func (f *Facts) describeUnwoken(m *target) clause {
 		c = clause{fate: FateWaiting, text: "the notification is still waiting, although it was due on " + FormatMoment(deadline)}
 	case deadline.Before(r.RecordedSince):
 		c = clause{fate: FateUnknown, text: "it is not known whether the user was notified, because the message is older than such records"}
+	case r.Successor != 0:
+		later := message.FormatID(r.Successor)
+		return clause{FateGone, "any notification is left to the version " + later, "Ask about " + later + " instead."}
+	case r.sightOf(m).isSeen(): // No notification can follow.
+		c = clause{fate: FateUnknown, text: nothing + ", and the cause is unknown"}
 	default:
 		c = clause{fate: FateUnknown, text: nothing + " so far, and the cause is unknown"}
 	}

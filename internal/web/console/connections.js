@@ -83,7 +83,7 @@ export async function user({name, signal, show}) {
   const draw = () => refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, show, signal)));
   draw();
   const seen = time(state.last_seen), missing = [...new Set([...page.missing, ...state.missing ?? []])];
-  return {title: `User ${name}`, command: `gopush connections --user ${quoted(name)}`, body: [
+  return {title: `User ${name}`, command: `gopush why --user ${quoted(name)}`, body: [
     h("div", {class: "title"}, h("h1", {}, h("span", {class: "muted"}, "User "), h("bdi", {}, nameOf(name) ?? name), nameOf(name) ? [" ", h("bdi", {class: "muted"}, name)] : null), h("div", {class: "end"}, userActions(name, show)),
       h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : "Offline"), " · ",
         state.online ? `${page.next ? "more than " : ""}${many(page.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently")),

@@ -61,3 +61,15 @@ func (r *reads) readMessage(ctx context.Context, d message.Deadline) (_ *summary
 	isSilent := m.Meta != nil && m.Meta.Wake == message.WakesNever
 	return &summary{events.Describe(m), m.FirstID(), m.Expires, provider.SubjectOf(m), isSilent, m.IsHigh()}, last, err
 }
+
+// Successor returns the ID of the current version of a message that was replaced or edited, or 0.
+// That version has taken over the message's deadline.
+func (s *Service) Successor(ctx context.Context, key string, id int64) (int64, error) {
+	messages := s.cfg.Messages.NewReader(s.large)
+	defer messages.Close()
+	m, err := messages.Successor(ctx, key, id)
+	if m == nil {
+		return 0, err
+	}
+	return m.ID, err
+}
