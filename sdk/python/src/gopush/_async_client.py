@@ -1,7 +1,7 @@
 """The asynchronous client. Its methods are the functions in _calls."""
 
 import signal
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
 from functools import wraps
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -9,10 +9,12 @@ from . import _check as check
 from ._async_writer import AsyncStreamWriter, finish_answers
 from ._base_client import BaseClient
 from ._calls import devices, inboxes, keys, pushes, streams, users
+from ._export import read_export_async
 from ._producer import GRACE_SECONDS, Producer
 from ._session import Session
 from ._steps import Pages, Steps
 from ._transport import AsyncTransport
+from .schemas import ExportLine
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -94,6 +96,10 @@ class AsyncGopush(BaseClient[AsyncTransport]):
             await finish_answers(self._transport, check.seconds("grace", grace))
         await self._transport.close()
 
+    def export_user(self, user: check.Name) -> AsyncGenerator[ExportLine, None]:
+        """Iterate over the lines of a user's export. If it is cut off, raise a GopushError."""
+        return read_export_async(self._session, self._transport, user)
+
     push = _method(pushes.push)
     schedule = _method(pushes.schedule)
     push_batch = _method(pushes.push_batch)
@@ -120,7 +126,6 @@ class AsyncGopush(BaseClient[AsyncTransport]):
     revoke_user = _method(users.revoke_user)
     user_keys = _method(users.user_keys)
     iter_user_keys = _iterator(users.iter_user_keys)
-    export_user = _method(users.export_user)
     erase_user = _method(users.erase_user)
 
     inbox = _method(inboxes.inbox)

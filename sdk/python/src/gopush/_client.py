@@ -1,17 +1,19 @@
 """The blocking client. Its methods are the functions in _calls."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from functools import wraps
 from typing import Concatenate, ParamSpec, TypeVar
 
 from . import _check as check
 from ._base_client import BaseClient
 from ._calls import devices, inboxes, keys, pushes, streams, users
+from ._export import read_export
 from ._producer import Producer
 from ._session import Session
 from ._steps import Pages, Steps
 from ._transport import Transport
 from ._writer import StreamWriter, finish_answers
+from .schemas import ExportLine
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -78,6 +80,10 @@ class Gopush(BaseClient[Transport]):
             finish_answers(self._transport, check.seconds("grace", grace))
         self._transport.close()
 
+    def export_user(self, user: check.Name) -> Generator[ExportLine, None, None]:
+        """Iterate over the lines of a user's export. If it is cut off, raise a GopushError."""
+        return read_export(self._session, self._transport, user)
+
     push = _method(pushes.push)
     schedule = _method(pushes.schedule)
     push_batch = _method(pushes.push_batch)
@@ -104,7 +110,6 @@ class Gopush(BaseClient[Transport]):
     revoke_user = _method(users.revoke_user)
     user_keys = _method(users.user_keys)
     iter_user_keys = _iterator(users.iter_user_keys)
-    export_user = _method(users.export_user)
     erase_user = _method(users.erase_user)
 
     inbox = _method(inboxes.inbox)

@@ -10,8 +10,8 @@ import os
 import ssl
 import sys
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import closing
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, closing, contextmanager
 from typing import TypeVar, cast
 from weakref import WeakValueDictionary
 
@@ -51,12 +51,18 @@ class Transport:
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self._network,)  # A copy opens its own connections.
 
-    def run(self, steps: Steps[T], wait: Callable[[Wait], object] = _sleep) -> T:
+    def run(
+        self,
+        steps: Steps[T],
+        wait: Callable[[Wait], object] = _sleep,
+        exchange: Callable[[httpx2.Request], httpx2.Response] | None = None,
+    ) -> T:
+        exchange = exchange or self._exchange
         try:
             step = next(steps)
             while True:
                 try:
-                    result = wait(step) if isinstance(step, Wait) else self._exchange(step)
+                    result = wait(step) if isinstance(step, Wait) else exchange(step)
                 except httpx2.RequestError as error:
                     step = steps.throw(error)
                 else:
@@ -65,6 +71,19 @@ class Transport:
             return cast(T, end.value)
         finally:
             steps.close()
+
+    @contextmanager
+    def stream(self, steps: Steps[httpx2.Response]) -> Iterator[httpx2.Response]:
+        """Perform steps on a connection of their own, and leave the successful response unread."""
+
+        def exchange(request: httpx2.Request) -> httpx2.Response:
+            response = pool.handle_request(request)
+            if not response.is_success:
+                response.read()
+            return response
+
+        with self._new_pool() as pool:
+            yield self.run(steps, exchange=exchange)
 
     def close(self) -> None:
         if pool := self._pools.pop(_current_process(), None):
@@ -108,13 +127,17 @@ class AsyncTransport:
         return type(self), (self._network,)  # A copy opens its own connections.
 
     async def run(
-        self, steps: Steps[T], wait: Callable[[Wait], Awaitable[None]] = _sleep_async
+        self,
+        steps: Steps[T],
+        wait: Callable[[Wait], Awaitable[None]] = _sleep_async,
+        exchange: Callable[[httpx2.Request], Awaitable[httpx2.Response]] | None = None,
     ) -> T:
+        exchange = exchange or self._exchange
         try:
             step = next(steps)
             while True:
                 try:
-                    result = await (wait(step) if isinstance(step, Wait) else self._exchange(step))
+                    result = await (wait(step) if isinstance(step, Wait) else exchange(step))
                 except httpx2.RequestError as error:
                     step = steps.throw(error)
                 else:
@@ -123,6 +146,19 @@ class AsyncTransport:
             return cast(T, end.value)
         finally:
             steps.close()
+
+    @asynccontextmanager
+    async def stream(self, steps: Steps[httpx2.Response]) -> AsyncIterator[httpx2.Response]:
+        """Perform steps on a connection of their own, and leave the successful response unread."""
+
+        async def exchange(request: httpx2.Request) -> httpx2.Response:
+            response = await pool.handle_async_request(request)
+            if not response.is_success:
+                await response.aread()
+            return response
+
+        async with httpx2.AsyncHTTPTransport(**self._network.pool_options()) as pool:
+            yield await self.run(steps, exchange=exchange)
 
     async def close(self) -> None:
         """Close the connections of the running event loop."""

@@ -1,13 +1,11 @@
 """The state of users, and the end of their access."""
 
-import json
 from collections.abc import Iterable
 
 from .. import _check as check
 from .. import schemas
 from .._check import Name
-from .._errors import GopushError
-from .._session import Request, Session, user_path
+from .._session import Session, user_path
 from .._steps import Pages, Steps, paginate
 
 
@@ -63,13 +61,3 @@ def user_keys(
 def iter_user_keys(session: Session, user: Name, *, prefix: str = "") -> Pages[str]:
     """Iterate over the keys of a user. Only user_keys says whether old keys may be missing."""
     return paginate("keys", lambda after: user_keys(session, user, prefix=prefix, after=after))
-
-
-def export_user(session: Session, user: Name) -> Steps[list[schemas.ExportLine]]:
-    """Return the data of a user as a list of lines, without secrets."""
-    response = yield from session.send(Request("GET", user_path(user, "/export")))
-    lines = response.content.split(b"\n")[:-1]
-    # A proxy may hide that a response was cut off.
-    if not lines or not lines[-1].startswith(b'{"type":"end"'):
-        raise GopushError("unavailable", "the response was cut off, so repeat the export")
-    return [json.loads(line) for line in lines]
