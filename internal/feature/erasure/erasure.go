@@ -57,7 +57,9 @@ type Config struct {
 	Keys      Keys
 	Streams   *streams.Service
 	Tokens    *auth.Tokens
-	ServerAPI ServerAPI
+	ServerAPI KeyForgetter
+	Versions  KeyForgetter
+	KeyGroups store.Groups
 	Groups    *usergroups.Service
 	Positions *positions.Service
 	Wake      *wake.Service
@@ -77,8 +79,8 @@ type Keys interface {
 	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 }
 
-// ServerAPI is the part of *serverapi.API that an erasure uses.
-type ServerAPI interface {
+// A KeyForgetter deletes what a feature has stored about the deleted messages of a key.
+type KeyForgetter interface {
 	ForgetKey(ctx context.Context, key string) error
 }
 

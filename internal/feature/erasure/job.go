@@ -33,7 +33,8 @@ type job struct {
 	Began  int64  `json:"began"` // in Unix microseconds
 	Due    int64  `json:"due"`   // the time of its timer, in Unix milliseconds
 	Cutoff cutoff `json:"cutoff"`
-	// IsHandedOver is false while a request works on the job, and after that request has failed.
+	// IsHandedOver means that the cutoff is final. It is false while a request works on the job.
+	// After a failed request, it stays false until the leader has stopped the waiting pushes.
 	IsHandedOver bool     `json:"handed_over,omitempty"`
 	Done         []string `json:"done,omitempty"`  // the names of the finished steps
 	After        string   `json:"after,omitempty"` // where the walk through the keys continues

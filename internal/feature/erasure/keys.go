@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	keysStep     = "keys"
 	keysPerPage  = 256
 	parallelKeys = 32
 	// kickTimeout keeps a node that hangs from delaying an erasure.
@@ -150,25 +149,36 @@ func (s *Service) deleteKey(ctx context.Context, j *job, key string) error {
 	return kickErr
 }
 
-// deleteMessages deletes the messages and groups of key. The leader first reads the key again,
-// because a push may have arrived while it waited for the other nodes.
+// deleteMessages deletes the messages and groups of key. The leader only empties a key that is no
+// stream, because a push for a new account may arrive at any moment.
 func (s *Service) deleteMessages(ctx context.Context, j *job, key string) error {
-	if j.isInRequest {
-		_, err := s.cfg.Keys.Delete(ctx, key)
-		return err
+	if !j.isInRequest {
+		infos, err := s.cfg.Keys.Infos(ctx, []string{key})
+		if err != nil || infos[0].First > j.Cutoff.ID {
+			return err
+		}
+		if !infos[0].IsStream {
+			return cmp.Or(s.destroyGroups(ctx, key), s.trimToCutoff(ctx, j, key))
+		}
 	}
-	infos, err := s.cfg.Keys.Infos(ctx, []string{key})
-	if err != nil || !infos[0].Exists || infos[0].First > j.Cutoff.ID {
-		return err
+	_, err := s.cfg.Keys.Delete(ctx, key)
+	return err
+}
+
+func (s *Service) destroyGroups(ctx context.Context, key string) error {
+	groups, err := s.cfg.KeyGroups.GroupsOf(ctx, key)
+	for i := 0; i < len(groups) && err == nil; i++ {
+		_, err = s.cfg.KeyGroups.DestroyGroup(ctx, key, groups[i].Name)
 	}
-	if infos[0].Last > j.Cutoff.ID && !infos[0].IsStream {
-		return s.trimToCutoff(ctx, j, key)
+	if errors.Is(err, message.ErrNoKey) {
+		return nil
 	}
-	_, err = s.cfg.Keys.Delete(ctx, key)
 	return err
 }
 
 func (s *Service) trimToCutoff(ctx context.Context, j *job, key string) error {
-	_, err := s.cfg.Keys.Trim(ctx, key, -1, j.Cutoff.ID+1)
-	return err
+	if _, err := s.cfg.Keys.Trim(ctx, key, -1, j.Cutoff.ID+1); err != nil {
+		return err
+	}
+	return s.cfg.Versions.ForgetKey(ctx, key)
 }

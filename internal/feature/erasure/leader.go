@@ -69,28 +69,55 @@ func (s *Service) prepare(ctx context.Context, j *job) error {
 			return err
 		}
 	}
+	return s.advanceCutoff(ctx, j)
+}
+
+// advanceCutoff sets j.hasReturned. If the request of j has failed, it also moves the cutoff to the
+// present, because the outbox and the schedules push to the user's keys until they are erased. The
+// cutoff stays once the ID may be in use again: after a response, or after a sign-in.
+func (s *Service) advanceCutoff(ctx context.Context, j *job) error {
+	// The cutoff is taken first, so that it precedes any response or sign-in that the reads miss.
+	now, err := s.newCutoff(ctx)
+	if err != nil {
+		return err
+	}
 	banned, err := s.cfg.Users.Banned(ctx, []string{j.user})
 	if err != nil {
 		return err
 	}
 	// A later sign-out hides a return.
 	j.hasReturned = len(banned) == 0 || s.cfg.Users.RevokedAt(j.user).After(s.cfg.Users.ErasedAt(j.user))
-	if !j.IsHandedOver && !j.hasReturned {
-		// The user's scheduled pushes may have fired since the request. The backend has not been
-		// told that the user is erased, so the ID cannot belong to a new account yet.
-		now, err := s.newCutoff(ctx)
-		if err != nil {
-			return err
-		}
+	if j.IsHandedOver {
+		return nil
+	}
+	isAnswered, err := s.isAnswered(ctx, j)
+	if err != nil {
+		return err
+	}
+	if j.IsHandedOver = isAnswered || j.hasReturned; !j.IsHandedOver {
 		j.Cutoff = now
 	}
-	j.IsHandedOver = true
 	return nil
+}
+
+// isAnswered reports whether the request of j was only slow, and has succeeded meanwhile.
+func (s *Service) isAnswered(ctx context.Context, j *job) (bool, error) {
+	stored, err := s.load(ctx, j.user)
+	return err == nil && (stored[0] == nil || stored[0].IsHandedOver), err
 }
 
 // conclude deletes a job that is finished, and otherwise stores its progress.
 func (s *Service) conclude(ctx context.Context, j *job) error {
 	s.noteIfOverdue(j)
+	if slices.Contains(j.Done, outboxStep) && slices.Contains(j.Done, schedulesStep) {
+		j.IsHandedOver = true
+	}
+	if !j.IsHandedOver { // Pushes can still arrive, so the next attempt repeats all steps.
+		j.Done, j.After = nil, ""
+		if isAnswered, err := s.isAnswered(ctx, j); isAnswered || err != nil {
+			return err
+		}
+	}
 	switch {
 	case j.err == nil && errors.Is(j.delay, errManyKeys):
 		return s.save(ctx, j, s.cfg.Now().Add(time.Second))

@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
-	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/outbox"
-	"gopush/internal/feature/schedule"
 	"gopush/internal/message"
-	"gopush/internal/peers"
 	"gopush/internal/store/itemsearch"
+)
+
+// These are the steps whose outcomes affect other steps.
+const (
+	outboxStep    = "rows of the outbox"
+	schedulesStep = "scheduled pushes"
+	keysStep      = "keys"
 )
 
 // steps returns the steps that follow the ban. Work that could write data is stopped before that
@@ -21,8 +24,8 @@ import (
 // results in keys. Open jobs store the names.
 func (s *Service) steps() []step {
 	return []step{
-		{name: "rows of the outbox", forUser: s.eraseOutbox},
-		{name: "scheduled pushes", forUser: s.eraseSchedules},
+		{name: outboxStep, forUser: s.eraseOutbox},
+		{name: schedulesStep, forUser: s.eraseSchedules},
 		{name: "devices", forUser: s.eraseDevices},
 		{name: "notifications", search: s.eraseNotifications},
 		{name: keysStep, forUser: s.eraseKeys},
@@ -36,31 +39,6 @@ func (s *Service) steps() []step {
 		{name: "events", search: s.eraseEvents},
 		{name: "share of the store", forUser: s.eraseShare},
 	}
-}
-
-func (s *Service) eraseOutbox(ctx context.Context, j *job) error {
-	relay := s.cfg.Outbox()
-	if relay == nil {
-		return nil
-	}
-	err := relay.EraseUser(ctx, outbox.Erasure{
-		Endings:    s.keyEndings(j.user),
-		Until:      j.Cutoff.Time,
-		IsOwn:      func(key string) bool { return s.ownerOf(key) == j.user },
-		IsReserved: func(key string) bool { return s.isReserved(key, j.user) },
-	})
-	if err != nil {
-		return err
-	}
-	return s.AwaitWork(ctx)
-}
-
-func (s *Service) eraseSchedules(ctx context.Context, j *job) error {
-	isReserved := func(key string) bool { return s.isReserved(key, j.user) }
-	if err := s.cfg.Schedules.Erase(ctx, s.keyEndings(j.user), isReserved, j.Cutoff.Schedule); err != nil {
-		return err
-	}
-	return s.AwaitWork(ctx)
 }
 
 func (s *Service) eraseDevices(ctx context.Context, j *job) error {
@@ -152,44 +130,4 @@ func lastIDs(all []*job) map[string]int64 {
 func (s *Service) ownerOf(key string) string {
 	user, _ := s.cfg.Access().OwnerOf(key)
 	return user
-}
-
-// isReserved reports whether key is for user alone. Unless the user also owns such a key, it keeps
-// its messages, and loses only its scheduled pushes.
-func (s *Service) isReserved(key, user string) bool {
-	return s.ownerOf(key) == user || slices.Equal(slices.Compact(s.cfg.Access().ReservedFor(key)), []string{user})
-}
-
-// keyEndings returns the texts with which the keys that are reserved for user can end.
-func (s *Service) keyEndings(user string) []string {
-	if key := s.cfg.Pusher.UserKey(user); key != "" {
-		return []string{"#" + user, key}
-	}
-	return []string{"#" + user}
-}
-
-// AwaitWork returns when all nodes have finished the rows of the outbox and the jobs that they have
-// already read. Deleting such work from its queue does not stop it. The error may be a
-// message.MissingNodes.
-func (s *Service) AwaitWork(ctx context.Context) error {
-	_, missing, err := s.barrier.Apply(ctx, struct{}{})
-	if err == nil && len(missing) > 0 {
-		return message.MissingNodes(missing)
-	}
-	return err
-}
-
-func (s *Service) awaitLocalWork(ctx context.Context, _ struct{}) ([]struct{}, error) {
-	// The wake-up of a large room may take longer than a node has to answer. It notifies no erased
-	// user, and leaves at most a record, so it must not make the erasure fail.
-	brief, cancel := context.WithTimeout(ctx, peers.AnswerTimeout/2)
-	defer cancel()
-	if relay := s.cfg.Outbox(); relay != nil {
-		if err := relay.AwaitRows(ctx); err != nil {
-			return nil, err
-		}
-	}
-	err := s.cfg.Jobs.AwaitPages(ctx, schedule.EntrySet)
-	_ = s.cfg.Jobs.AwaitPages(brief, wake.DeadlineSet)
-	return nil, err
 }
