@@ -75,6 +75,20 @@ func TestExportHasTheDataOfOneUserAndNoSecrets(t *testing.T) {
 	testkit.Eventually(t, "the export is audited", func() bool { return strings.Contains(a.admin("GET", "/v1/audit", "", ""), "export a user") })
 }
 
+// An erasure deletes these pushes, although it keeps the messages of their key.
+func TestExportHasTheSchedulesOfAKeyThatIsOnlyReserved(t *testing.T) {
+	t.Parallel()
+	a := &personalApp{phoneNode: phoneNode{Node: testkit.StartNode(t, "--namespace", `[{"prefix":"orders:","subscribe":"users"}]`)}}
+	for _, key := range []string{"orders:%23ada", "orders:%23ada,ben"} {
+		a.admin("POST", "/v1/push/"+key+"?delay=3600&schedule=reminder", "1", "")
+	}
+	if got := a.export("ada"); !strings.Contains(got, `"scheduled","key":"orders:#ada"`) || strings.Contains(got, "ben") {
+		t.Errorf("the export is not that of only the user's push:\n%s", got)
+	}
+	a.admin("DELETE", "/v1/keys/orders:%23ada/scheduled", "", "")
+	a.admin("GET", "/v1/users/ada/export", "", `"cancelled","key":"orders:#ada"`)
+}
+
 // The test limits the bytes that a shared store sends. With -v, it also prints the times.
 func TestCostOfOneUserDoesNotGrowWithOtherUsers(t *testing.T) {
 	testenv.Repetition(t)

@@ -99,7 +99,7 @@ func (t table) withdraw(ctx context.Context, scan func(pgx.Rows) error, sql stri
 	if err == nil || slices.Contains([]string{noTable, notInEncoding, notUTF8}, pg.Code(err)) {
 		return nil
 	}
-	return fmt.Errorf("%w: delete rows of the outbox: %w", message.ErrUnavailable, describe(err))
+	return fmt.Errorf("%w: access the rows of the outbox: %w", message.ErrUnavailable, describe(err))
 }
 
 // advanceCancellations applies the cancellations that wait behind failed pushes. In a full store,

@@ -89,8 +89,7 @@ func (s *Service) Erase(ctx context.Context, endings []string, isOwn func(key st
 	isErased := func(key string, version int64) bool { return version <= lastVersion && isOwn(key) }
 	isKept := func(j *job) bool { return !isErased(j.Key, j.id.version()) }
 	for _, ending := range endings {
-		// A user's ID may contain "#" or ",", so the names may begin with only a part of it.
-		names := prefixSpan(strings.TrimSuffix(keyPrefix(ending), ending+"\x00"))
+		names := spanOfEnding(ending)
 		if err := s.eraseCancellations(ctx, names, isErased); err != nil {
 			return err
 		}
@@ -99,6 +98,12 @@ func (s *Service) Erase(ctx context.Context, endings []string, isOwn func(key st
 		}
 	}
 	return nil
+}
+
+// spanOfEnding returns the names of the jobs of all keys with the given ending, and of some others.
+// A user's ID may contain "#" or ",", so the names may begin with only a part of it.
+func spanOfEnding(ending string) span {
+	return prefixSpan(strings.TrimSuffix(keyPrefix(ending), ending+"\x00"))
 }
 
 func (s *Service) erase(ctx context.Context, jobs []*job) error {

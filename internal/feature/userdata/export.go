@@ -37,7 +37,7 @@ func (e *export) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, part := range []func(context.Context) error{e.writeUser, e.writePhones, e.writeRooms, e.writeGroups, e.writeOwnKeys} {
+	for _, part := range []func(context.Context) error{e.writeUser, e.writePhones, e.writeRooms, e.writeGroups, e.writeWaiting, e.writeOwnKeys} {
 		if err := part(ctx); err != nil {
 			return err
 		}

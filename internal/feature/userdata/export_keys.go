@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"gopush/internal/feature/notify/wake"
-	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
 	"gopush/internal/message"
 	"gopush/internal/web"
@@ -42,8 +41,7 @@ func (e *export) writeKey(ctx context.Context, key string, info *message.KeyInfo
 	if info.IsStream {
 		return e.writeStream(ctx, key)
 	}
-	// The scheduled pushes come first, so that a push that becomes due meanwhile is not missed.
-	parts := []func(context.Context, string) error{e.writeScheduled, e.writeCancelled, e.writeMessages, e.writeSkips}
+	parts := []func(context.Context, string) error{e.writeMessages, e.writeSkips}
 	if _, isRoom := slices.BinarySearch(e.rooms, key); !isRoom {
 		parts = append(parts, e.writeWakeUps)
 	}
@@ -101,31 +99,8 @@ func (e *export) writeStream(ctx context.Context, key string) error {
 	}
 }
 
-func (e *export) writeScheduled(ctx context.Context, key string) error {
-	for after := ""; ; {
-		pushes, hasMore, err := e.Schedules.List(ctx, key, after, pageMessages)
-		if err == nil {
-			err = writeEach(e, "scheduled", key, pushes, func(p *message.Push) any { return web.NewScheduledPush(p) })
-		}
-		if err != nil || !hasMore {
-			return err
-		}
-		after = pushes[len(pushes)-1].Schedule.Name
-	}
-}
-
-func (e *export) writeCancelled(ctx context.Context, key string) error {
-	all, err := e.Schedules.Cancellations(ctx, key, math.MaxInt)
-	if err != nil {
-		return err
-	}
-	return writeEach(e, "cancelled", key, all, func(c *schedule.Cancellation) any {
-		return object{"schedule": c.Name, "at": c.Due.UTC(), "time": c.Time.UTC(), "reason": c.Reason}
-	})
-}
-
 func (e *export) writeWakeUps(ctx context.Context, key string) error {
-	reports, err := e.Wake.ReportsFor(ctx, key, e.user, 0, math.MaxInt64)
+	reports, err := e.Wake.AllReportsFor(ctx, key, e.user)
 	if err != nil {
 		return err
 	}

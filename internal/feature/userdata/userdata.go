@@ -11,8 +11,10 @@ import (
 	"unicode/utf8"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/feature/erasure"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/wake"
+	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
@@ -35,6 +37,8 @@ type Config struct {
 	Groups    *usergroups.Service
 	Devices   *devices.Service
 	Wake      *wake.Service
+	Erasure   *erasure.Service
+	Outbox    func() *outbox.Relay // returns nil if the outbox is off
 	Log       *slog.Logger
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"gopush/internal/feature/notify"
@@ -17,11 +18,22 @@ const maxUserReportBytes = 16 << 20
 
 // ReportsFor is like Reports for the wake-ups of one user, whom it also finds in a large audience.
 // The reports lack the users and the answer of the webhook.
-func (s *Service) ReportsFor(ctx context.Context, key, user string, from, to int64) (reports []Report, _ error) {
+func (s *Service) ReportsFor(ctx context.Context, key, user string, from, to int64) ([]Report, error) {
 	search := recordSearch{key: key, from: max(from, 0), users: []string{user}, budget: itemsearch.NewBudget(maxUserReportBytes)}
+	return s.findReports(ctx, search, to)
+}
+
+// AllReportsFor is like ReportsFor for all messages, but does not stop early in a busy room.
+func (s *Service) AllReportsFor(ctx context.Context, key, user string) ([]Report, error) {
+	return s.findReports(ctx, recordSearch{key: key, users: []string{user}}, math.MaxInt64)
+}
+
+// findReports returns the reports for the only user of search, up to the message ID "to".
+func (s *Service) findReports(ctx context.Context, search recordSearch, to int64) (reports []Report, _ error) {
+	key, user := search.key, search.users[0]
 	err := s.searchRecords(ctx, search, func(items []store.Item) error {
 		for _, r := range decodeRecords(key, items) {
-			if r.Message <= to && from <= r.Last && slices.Contains(r.Users, user) {
+			if r.Message <= to && search.from <= r.Last && slices.Contains(r.Users, user) {
 				r.Users = nil
 				reports = append(reports, Report{Record: r})
 			}
