@@ -40,12 +40,12 @@ func startPersonalApp(t *testing.T, flags ...string) *personalApp {
 	return &personalApp{phoneNode: phoneNode{testkit.StartNode(t, flags...), s}, flags: flags}
 }
 
-func startPersonalAppOnRedis(t *testing.T) *personalApp {
+func startPersonalAppOnRedis(t *testing.T, flags ...string) *personalApp {
 	t.Helper()
 	testenv.Slow(t)
 	redis := server.StartRedis(t).Addr
 	proxy := testkit.NewFaultProxy(t, redis)
-	a := startPersonalApp(t, "--store", "redis", "--redis.address", proxy.Addr())
+	a := startPersonalApp(t, append(flags, "--store", "redis", "--redis.address", proxy.Addr())...)
 	a.redis, a.proxy = redis, proxy
 	return a
 }
@@ -83,10 +83,28 @@ func (a *personalApp) export(user string) string {
 func (a *personalApp) crashDuringErasure(marker string) {
 	a.T.Helper()
 	a.proxy.HoldRequests(marker)
-	testkit.Dial(a.T, a.Admin[0]).Send("DELETE /v1/users/zelda HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	testkit.Eventually(a.T, "the erasure reaches the step", func() bool { return a.proxy.HeldRequests.Load() > 0 })
+	beginErasure(a.Node, "zelda")
+	a.crashWhenHeld(a.proxy)
+}
+
+// beginErasure sends the request of an erasure, and does not wait for the response.
+func beginErasure(n *testkit.Node, user string) {
+	n.T.Helper()
+	testkit.Dial(n.T, n.Admin[0]).Send("DELETE /v1/users/" + user + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+}
+
+func awaitHeldRequest(t *testing.T, p *testkit.FaultProxy) {
+	t.Helper()
+	if !testkit.PollFor(2*time.Minute, func() bool { return p.HeldRequests.Load() > 0 }) {
+		t.Fatal("the erasure does not reach the step")
+	}
+}
+
+func (a *personalApp) crashWhenHeld(p *testkit.FaultProxy) {
+	a.T.Helper()
+	awaitHeldRequest(a.T, p)
 	a.Kill()
-	a.proxy.Drop()
+	p.Drop()
 	a.Node = testkit.StartNodeIn(a.T, a.Dir, a.flags...)
 }
 
@@ -142,7 +160,8 @@ func (a *personalApp) expectNoTraces(user string) {
 
 func TestErasureFinishesAfterACrashAtAnyStep(t *testing.T) {
 	t.Parallel()
-	// Each marker first appears in a request of its step.
+	// Each marker first appears in a request of its step. The steps that need other settings have
+	// their tests in erasure_resume_test.go.
 	for step, marker := range map[string]string{
 		"rooms":         "zelda\xffnews:old",
 		"ban":           `"erasure":true`,
@@ -159,6 +178,11 @@ func TestErasureFinishesAfterACrashAtAnyStep(t *testing.T) {
 		"events":        `"users":["ben"]`,
 	} {
 		t.Run(step, func(t *testing.T) {
+			// After any crash, the leader repeats all steps. These cases leave it all of the data, a
+			// part of a key, and wake-ups to which no position leads any more.
+			if !slices.Contains([]string{"ban", "within a key", "wake-ups"}, step) {
+				testenv.Repetition(t)
+			}
 			t.Parallel()
 			a := startPersonalAppOnRedis(t)
 			token := signUserJWT(t, "zelda")
