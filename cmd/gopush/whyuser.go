@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -22,6 +21,9 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 		return err
 	}
 	now := time.Now()
+	if !report.Erased.IsZero() {
+		fmt.Fprintf(app.Stdout, "The user was erased (%s), which deletes the earlier personal messages.\n", formatTime(report.Erased, now))
+	}
 	if !report.Banned.IsZero() {
 		fmt.Fprintf(app.Stdout, "The user has been banned or signed out everywhere since %s.\n", formatTime(report.Banned, now))
 	}
@@ -38,7 +40,7 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 	}
 	for _, n := range all {
 		text := strings.TrimSpace(n.Text + " " + n.Advice)
-		heading := strings.TrimSpace(n.Key + "  " + cmp.Or(n.Name, n.ID))
+		heading := strings.TrimSpace(n.Key + "  " + n.ID + "  " + n.Name)
 		if n.State != "" {
 			heading += "  " + n.Sight + ", " + strings.ReplaceAll(n.State, "_", " ")
 		}

@@ -2745,6 +2745,7 @@ components:
       properties:
         user: {type: string}
         banned: {type: string, format: date-time}
+        erased: {type: string, format: date-time}
         keys: {type: array, items: {$ref: "#/components/schemas/UserKey"}}
         notifications: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
         scheduled: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}

@@ -25,6 +25,7 @@ type UserNotifications struct {
 	User string `json:"user"`
 	// Banned is when the user's tokens were revoked. It is absent if the user has signed in since.
 	Banned        time.Time          `json:"banned,omitzero"`
+	Erased        time.Time          `json:"erased,omitzero"` // when the last erasure began
 	Keys          []UserKey          `json:"keys"`
 	Notifications []UserNotification `json:"notifications"`  // newest first
 	Scheduled     []UserNotification `json:"scheduled"`      // earliest first
@@ -98,6 +99,7 @@ func (e *explainer) explainUser(r *http.Request, user string) (_ any, err error)
 func (u *userReport) collect(ctx context.Context) error {
 	a := &u.answer
 	a.User, a.Keys = u.account.user, []UserKey{}
+	a.Erased = u.account.ErasedAt.UTC()
 	if u.account.IsBanned {
 		a.Banned = u.account.RevokedAt.UTC()
 	}

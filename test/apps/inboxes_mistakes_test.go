@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/testkit"
 )
 
 func TestBurstKeepsAMoreUrgentMessage(t *testing.T) {
@@ -69,7 +70,7 @@ func TestWhyPointsOutAnUnfinishedErasure(t *testing.T) {
 
 func TestWhyDoesNotGuessAfterAnErasure(t *testing.T) {
 	t.Parallel()
-	n := startReleasedInboxNode(t) // The report lists an erased key only if the settings name it.
+	n := startInboxNode(t)
 	phone := n.newPhone("ios", "ada", "news:all")
 	ids := map[string]string{"inbox:likes#ada": n.wake("inbox:likes#ada", "like"), "news:all": n.wake("news:all", "news")}
 	n.awaitScreen(phone, "like", "news")
@@ -79,9 +80,12 @@ func TestWhyDoesNotGuessAfterAnErasure(t *testing.T) {
 		for key, id := range ids {
 			n.admin("GET", "/v1/why?user=ada&id="+id+"&key="+strings.ReplaceAll(key, "#", "%23"), "", "the user was erased")
 		}
-		if got := n.awaitStory("ada", "the user was erased"); strings.Contains(got, "expired") || strings.Contains(got, "no phone was notified") {
+		if got := n.awaitStory("ada", `"erased":"`); strings.Contains(got, "expired") || strings.Contains(got, "no phone was notified") {
 			t.Errorf("the report guesses: %s", got)
 		}
+	}
+	if out, errs, _ := testkit.RunCommand(t, "", "why", "--user", "ada", "--admin", n.Admin[0]); !strings.Contains(out, "was erased") {
+		t.Errorf("gopush why prints %q and %q, want the erasure", out, errs)
 	}
 	n.wake("inbox:#ada", "later")
 	if got := n.awaitStory("ada", "because the user was banned"); strings.Contains(got, "has not finished") {

@@ -20,8 +20,14 @@ export async function notificationPanels(user, signal) {
   } catch (error) {
     return [panel("Notifications", null, empty("Not known", error.message))];
   }
-  if (!report.keys.length) return [banPanel(report)];
-  return [banPanel(report), messagePanel(report, user), schedulePanel(report, user), mutePanel(report, user)];
+  if (!report.keys.length) return [erasurePanel(report), banPanel(report)];
+  return [erasurePanel(report), banPanel(report), messagePanel(report, user), schedulePanel(report, user), mutePanel(report, user)];
+}
+
+function erasurePanel({erased}) {
+  if (!erased) return null;
+  const text = `The user was erased (${when(time(erased))}), which deletes the earlier personal messages.`;
+  return panel("Erased", null, h("div", {class: "hint"}, text));
 }
 
 function banPanel({banned}) {

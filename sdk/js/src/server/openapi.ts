@@ -1803,6 +1803,8 @@ export interface components {
             user: string;
             /** Format: date-time */
             banned?: string;
+            /** Format: date-time */
+            erased?: string;
             keys: components["schemas"]["UserKey"][];
             notifications: components["schemas"]["UserNotification"][];
             scheduled: components["schemas"]["UserNotification"][];
