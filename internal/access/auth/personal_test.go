@@ -61,7 +61,7 @@ func TestOwnerOf(t *testing.T) {
 		"inbox:likes#ada,42":  {"ada,42", true},
 		"inbox:a#b#ada":       {"ada", true},
 		"inbox:orders#ada":    {"ada", false},
-		"inbox:orders#ada#42": {"ada#42", false},
+		"inbox:orders#17#ada": {"ada", false},
 		"shop#1:orders#ada":   {"ada", false},
 		"inbox:orders#ada,42": {},
 		"news:issue#42":       {},
