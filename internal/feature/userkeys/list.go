@@ -14,10 +14,6 @@ import (
 // MaxInboxes limits the inboxes that Inboxes reads from the index.
 const MaxInboxes = 100
 
-// categorySet has the prefixes of up to 100 categories without a namespace. Only version 0.6.0
-// writes it. It lets an erasure find their keys before the scan has.
-const categorySet = "categories:undeclared"
-
 // Page returns up to limit keys of user that begin with prefix and sort behind "after", in byte
 // order. The result "next" is the argument "after" for the next page, and is empty on the last one.
 // Some of the keys may be empty; see WithData. Old keys may be missing unless IsComplete was true.
