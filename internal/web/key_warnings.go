@@ -12,7 +12,8 @@ var (
 	errMissingUser = errors.New("the user's ID in the key looks like a missing value, so probably no user gets the message; check the variable from which the key is built")
 
 	errUndeclaredCategory = errors.New("the key's category has no namespace, so the user may be unable to read the message, and an erasure may keep it; " +
-		"set personal = true in its namespace, or add a namespace whose prefix is the key up to and including #")
+		"push to a namespace that has personal = true, or add that setting to this one if none of its keys is shared, " +
+		"or add a namespace whose prefix is the key up to and including #")
 )
 
 // warnAboutKey returns the warning for a push to a key that was probably meant to be a personal
