@@ -36,17 +36,23 @@ func (n phoneNode) existingKeys(pattern string) (keys []string) {
 	return keys
 }
 
+// awaitKeysOf waits until exactly the given sorted keys end in the ID of user, which may be "*".
+func (n phoneNode) awaitKeysOf(user string, want ...string) {
+	n.T.Helper()
+	var got []string
+	if !testkit.Poll(func() bool {
+		got = n.existingKeys("*#" + user)
+		return slices.Equal(got, want)
+	}) {
+		n.T.Fatalf("%s has the keys %q, want %q", user, got, want)
+	}
+}
+
 // eraseAndExpectKeys erases ada, and waits until only the given sorted keys exist.
 func (n phoneNode) eraseAndExpectKeys(want ...string) {
 	n.T.Helper()
 	n.admin("DELETE", "/v1/users/ada", "", "")
-	var got []string
-	if !testkit.Poll(func() bool {
-		got = n.existingKeys("*#*")
-		return slices.Equal(got, want)
-	}) {
-		n.T.Fatalf("the erasure has left the keys %q, want %q", got, want)
-	}
+	n.awaitKeysOf("*", want...)
 }
 
 func TestErasureFindsKeysFromEveryPath(t *testing.T) {
