@@ -30,11 +30,12 @@ type record struct {
 	Started int64           `json:"started,omitempty"` // in Unix nanoseconds; only without a cluster
 	// Yields means that the process does not extend its own lease while the store is unreachable.
 	Yields  bool          `json:"yields,omitempty"`
+	Rules   string        `json:"rules,omitempty"`   // Config.Rules; version 0.6.0 has none
+	Release int           `json:"release,omitempty"` // 7 since version 0.7.0
 	Timeout time.Duration `json:"timeout"`
 	Peers   int           `json:"peers"`           // how many processes it asks during an outage
 	Counter uint64        `json:"counter"`         // changes with each write
 	Ended   bool          `json:"ended,omitempty"` // nobody has to reach the process any more
-	Rules   string        `json:"rules,omitempty"` // Config.Rules; version 0.6.0 has none
 }
 
 func (r record) lease(id string) store.Lease {

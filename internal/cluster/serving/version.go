@@ -1,7 +1,9 @@
 package serving
 
-// HasOldProcess reports whether another process may run version 0.6.0, whose records have no rules.
-// It does not block.
+// release7 is the value of record.Release that version 0.7.0 writes.
+const release7 = 7
+
+// HasOldProcess reports whether another process runs a version before 0.7.0. It does not block.
 func (l *Lease) HasOldProcess() bool {
-	return len(l.others.processes(func(e *entry) bool { return e.Rules == "" })) > 0
+	return len(l.others.processes(func(e *entry) bool { return e.Release < release7 })) > 0
 }

@@ -11,7 +11,7 @@ import (
 func TestOldProcessIsRecognized(t *testing.T) {
 	t.Parallel()
 	other := cluster.Process{Name: "other"}
-	current := New(Config{Self: other, Rules: func() string { return "rules" }}).ownRecord()
+	current := New(Config{Self: other}).ownRecord()
 	for want, r := range map[bool]record{true: {Process: other}, false: current} {
 		l := New(Config{})
 		l.others.update(parseRecords([]store.Lease{r.lease(idPrefix + "other")}), time.Now())
