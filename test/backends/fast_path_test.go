@@ -66,6 +66,28 @@ func TestEventLoopsServePushesOfAllPackages(t *testing.T) {
 	t.Run("nginx", func(t *testing.T) { check(t, "http://"+testkit.StartDocumentedNginx(t, n.Public[0]).Addr+"/backend") })
 }
 
+func TestDocumentedNginxKeepsItsConnectionToTheNode(t *testing.T) {
+	t.Parallel()
+	const accepted, pushes = "gopush_connections_accepted_total", 10
+	n := testkit.StartNode(t, append(secretFlags(t), "--public-api")...)
+	proxy := testkit.StartDocumentedNginx(t, n.Public[0])
+	p, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + proxy.Addr + "/backend", APIKey: apiKey})
+	before := n.MetricValue(accepted)
+	for i := 0; i < pushes && err == nil; i++ {
+		_, err = p.PushJSON(t.Context(), "k", i)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := n.MetricValue(accepted) - before; got > 2 { // Reading the metric may count too.
+		t.Errorf("nginx has opened %v connections for %d pushes", got, pushes)
+	}
+	// The same connection must also be able to become a WebSocket.
+	if response, body := testkit.Dial(t, proxy.Addr).RoundTrip(testkit.WSHandshake("k", "")); response.StatusCode != http.StatusSwitchingProtocols {
+		t.Errorf("a WebSocket handshake after the pushes got %s %s", response.Status, body)
+	}
+}
+
 func TestAdminConnectionReturnsToAnEventLoop(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, append(secretFlags(t), "--trusted-proxies", "127.0.0.1/32")...)
