@@ -48,6 +48,15 @@ func FuzzLoopAnswersLikeNetHTTP(f *testing.F) {
 		f.Add("Forwarded: for=192.0.2.1\r\nX-Forwarded-For: 192.0.2.2", uint8(0), setup)
 		f.Add("Connection: upgrade\r\nX-Forwarded-For: 192.0.2.1\r\nX-City: Zürich", uint8(2), setup)
 	}
+	for _, lines := range []string{
+		"CF-Connecting-IP: 2001:db8::1\r\nCF-Visitor: {\"scheme\":\"https\"}\r\nCDN-Loop: cloudflare; loops=1\r\nConnection: Keep-Alive",
+		"Via: 2.0 a.cloudfront.net (CloudFront)\r\nX-Forwarded-For: 192.0.2.1\r\nX-Forwarded-For: 127.0.0.1",
+		"x-forwarded-proto: https\r\nx-envoy-expected-rq-timeout-ms: 15000\r\nte: trailers",
+	} {
+		for _, setup := range []uint8{0, hasKey, trustsProxy | trustsNetwork} {
+			f.Add(lines, uint8(2), setup)
+		}
+	}
 	f.Fuzz(func(t *testing.T, lines string, route, setup uint8) {
 		if setup&hasKey != 0 {
 			lines += "\r\nAuthorization: Bearer s3cret"

@@ -65,8 +65,8 @@ func TestDeflateNegotiation(t *testing.T) {
 	})
 }
 
-// A message is compressed if that makes it shorter, and each is compressed independently. Other
-// messages and the protocol's own notices are sent uncompressed.
+// A long message is compressed if that makes it shorter, and each is compressed independently.
+// Other messages and the protocol's own notices are sent uncompressed.
 func TestDeflatedMessages(t *testing.T) {
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		web, plain := n.SubscribeWS("k", "&ver=1&mid=0", deflateOffer), n.SubscribeWS("k", "&ver=1&mid=0")
