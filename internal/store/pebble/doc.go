@@ -78,7 +78,8 @@
 //
 // Idempotency keys are stored in generations, one per idempotency_window. An expired generation is
 // removed with one range deletion. If the keys that clients subscribe to have 10 bytes, each
-// idempotency key costs about 36 bytes of disk and 10 µs of CPU time.
+// idempotency key costs about 36 bytes of disk. A generation also has a filter of up to 11 MiB in
+// memory; see nameFilter.
 //
 // # Consumer groups
 //

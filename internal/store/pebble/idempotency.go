@@ -15,8 +15,8 @@ import (
 // Idempotency keys are stored in two or three generations. A generation receives the new
 // idempotency keys for the length of one idempotency window. When all its idempotency keys have
 // expired, the generation is removed with one range deletion, whose cost does not depend on their
-// number. A lookup checks every generation. For a new idempotency key, pebble's Bloom filters
-// answer without reading the tables. Only the list of generations is kept in memory.
+// number. A lookup checks every generation. Nearly all idempotency keys are new, so a generation
+// has a Bloom filter in memory, which saves a search in the memtables and in every level.
 
 // generation describes the idempotency keys that were stored during one window.
 type generation struct {
@@ -26,6 +26,9 @@ type generation struct {
 	// hasDigests means that a copy has stored records without a key; see store.IdemRecord. It is
 	// stored as one more varint, which older versions of gopush ignore.
 	hasDigests bool
+	// names has the pebble keys of all idempotency keys of the generation. It is nil if the
+	// generation began before the database was opened, because reading them would delay the start.
+	names *nameFilter
 }
 
 func (g *generation) encode() []byte {
@@ -116,7 +119,11 @@ func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err er
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
 		g := &c.generations[i]
-		value, err := c.lookup(g.name(key, hash))
+		name := g.name(key, hash)
+		if !g.names.mayContain(name) {
+			continue
+		}
+		value, err := c.lookup(name)
 		if value == nil && err == nil && g.hasDigests {
 			value, err = c.lookup(g.name("", store.IdemDigest(key, hash)))
 		}
@@ -145,7 +152,9 @@ func (c *commit) putIdemKey(e *store.Entry, hash store.IdemHash, window int64) e
 		return err
 	}
 	value := appendVarints(nil, e.ID, c.now.UnixMilli()+window)
-	return c.put(g.name(e.Key, hash), value)
+	name := g.name(e.Key, hash)
+	g.names.add(name) // If the commit fails, this only causes a false positive.
+	return c.put(name, value)
 }
 
 // currentGeneration returns the generation for idempotency keys stored now. It starts a new
@@ -155,7 +164,7 @@ func (c *commit) currentGeneration(window int64) (*generation, error) {
 	if n > 0 && c.generations[n-1].accepts(now, window) {
 		return &c.generations[n-1], nil
 	}
-	g := generation{began: now, window: window}
+	g := generation{began: now, window: window, names: newNameFilter()}
 	if n > 0 {
 		g.number = c.generations[n-1].number + 1
 	}
