@@ -32,7 +32,7 @@ type cli struct {
 	Sub  subCmd  `cmd:"" group:"Send and receive:" help:"Subscribe to keys and print their messages."`
 
 	Token      tokenCmd      `cmd:"" group:"Manage users and devices:" help:"Create a token with which a client may subscribe to a key, or revoke tokens."`
-	User       userCmd       `cmd:"" group:"Manage users and devices:" help:"Show whether users are online, disconnect a user, or revoke a user's tokens."`
+	User       userCmd       `cmd:"" group:"Manage users and devices:" help:"Show, disconnect, sign out, export or erase a user."`
 	Phone      phoneCmd      `cmd:"" group:"Manage users and devices:" help:"Send a test notification to the phones of a user."`
 	WebPushKey webPushKeyCmd `cmd:"" group:"Manage users and devices:" name:"webpush-key" help:"Print a new VAPID key for Web Push."`
 

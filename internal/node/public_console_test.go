@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -95,5 +96,24 @@ func TestAPIKeyReplacesATokenOnlyInThePublicConsole(t *testing.T) {
 	checkRights(t, http.MethodGet, url+"/console/v1/sub/k", "admin")
 	if got := accessResult(t, http.MethodGet, url+"/v1/sub/k", "admin"); got != "403" {
 		t.Errorf("a client that sends an API key as its token gets %s, want 403", got)
+	}
+}
+
+func TestPublicConsoleSaysWhereToEraseAUser(t *testing.T) {
+	t.Parallel()
+	n := runNodeWithAPIKeys(t, "--public-console")
+	url := "http://" + n.Addrs().Public[0].String() + "/console/v1/users/42"
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("X-API-Key", secretFor("admin"))
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(body), "Backends use /backend") {
+		t.Errorf("the erasure gets %s, %v; want a hint at /backend", body, err)
 	}
 }

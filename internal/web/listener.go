@@ -257,7 +257,11 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 		markAuthenticated(r)
 	}
 	if h, ok := rt.methods[r.Method]; !ok {
-		l.sendError(w, r, l.explainCutOffPath(r, methodNotAllowed(rt.methods)))
+		refusal := methodNotAllowed(rt.methods)
+		if l.prefix == consolePrefix {
+			refusal.Message += "; " + publicConsoleHint(&l.cfg)
+		}
+		l.sendError(w, r, l.explainCutOffPath(r, refusal))
 	} else if rt.isSigned {
 		h.ServeHTTP(w, r) // The handler reserves the memory for the body after checking the signature.
 	} else if release, err := l.cfg.BodyBudget.reserve(r, c.address(), l.cfg.Settings().maxBatchBytes()); err != nil {

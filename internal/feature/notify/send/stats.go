@@ -74,7 +74,7 @@ func (s *Service) noteError(ctx context.Context, err error) {
 	if err == nil || ctx.Err() == context.Canceled {
 		return
 	}
-	s.cfg.Errors.Add("Web Push notifications are delayed", err)
+	s.cfg.Errors.Add("notifications to phones or browsers are delayed", err)
 }
 
 // RegisterMetrics registers the metrics of s with reg.
