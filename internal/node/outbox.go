@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"gopush/internal/config"
@@ -23,15 +24,14 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 	if !cfg.PostgresOutbox {
 		return nil
 	}
-	pool := cfg.Postgres()
-	pool.MaxConnections, pool.Log = 1, partLogger(n.log, "outbox")
-	db, err := pg.Open(pool)
+	log := partLogger(n.log, "outbox")
+	db, err := n.openOutboxPool(cfg.Postgres(), log)
 	if err != nil {
 		return fmt.Errorf("postgres.outbox: %w", err)
 	}
 	relay := outbox.New(outbox.Config{
 		DB: db, Nodes: n.peers(), Publish: n.keys.Publish, Items: n.storage.store,
-		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: pool.Log,
+		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: log,
 		ErasedAt: n.keyErasedAt, Delete: n.keys.Delete, Retract: n.schedules.Retract, Now: time.Now,
 	})
 	relay.Prepare(ctx)
@@ -41,6 +41,16 @@ func (n *Node) openOutbox(ctx context.Context, cfg *config.Config) error {
 		relay.Run(ctx)
 	})
 	return nil
+}
+
+// openOutboxPool returns a pool of one connection. If the store uses the same database, the store
+// gives up some of its connections when the server has none left for the outbox.
+func (n *Node) openOutboxPool(cfg pg.Config, log *slog.Logger) (*pg.DB, error) {
+	if s, ok := n.storage.store.(poolOwner); ok {
+		return s.DB().Separate(1)
+	}
+	cfg.MaxConnections, cfg.Log = 1, log
+	return pg.Open(cfg)
 }
 
 // keyErasedAt implements outbox.Config.ErasedAt.

@@ -12,7 +12,7 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// The two nodes would open 40 connections, and the server admits 15.
+// The two nodes would open 38 connections, and the server admits 15.
 func TestAppOnRestrictedServer(t *testing.T) {
 	t.Parallel()
 	p := server.StartRestrictedPostgres(t)
@@ -27,7 +27,7 @@ func TestAppOnRestrictedServerBehindPooler(t *testing.T) {
 }
 
 func testAppOn(t *testing.T, db *server.Database, url string) {
-	c := startCluster(t, db, 2, "--postgres.url", url, "--postgres.max-connections", "16", "--postgres.outbox",
+	c := startCluster(t, db, 2, "--postgres.url", url, "--postgres.max-connections", "15", "--postgres.outbox",
 		"--personal-key-prefix", "inbox:#", "--namespace", `{"prefix":"inbox:","inbox":true}`)
 	a, b := c.Members[0].Node, c.Members[1].Node
 	var users sync.WaitGroup

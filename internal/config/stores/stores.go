@@ -111,7 +111,7 @@ func NewDriver(cfg *config.Config, env Env) Driver {
 				name: "postgres", addresses: pg.Addresses(string(cfg.PostgresURL)), namespace: "postgres.schema",
 				addHint: func(_ context.Context, err error) error { return pg.AddHint(err) },
 				probe: func(ctx context.Context) ([]store.Finding, error) {
-					return postgres.Probe(ctx, postgres.Config{DB: cfg.Postgres()})
+					return postgres.Probe(ctx, postgres.Config{DB: cfg.Postgres(), HasOutbox: cfg.PostgresOutbox})
 				},
 				ForeignNodesMetric: "gopush_postgres_foreign_nodes",
 				IsPostgres:         true,
@@ -164,7 +164,7 @@ func withRedisConfig[S any](cfg *config.Config, env Env, open func(redis.Config)
 
 func openPostgres(cfg *config.Config, env Env) (store.Backend, error) {
 	return postgres.Open(postgres.Config{
-		DB: cfg.Postgres(), MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
+		DB: cfg.Postgres(), HasOutbox: cfg.PostgresOutbox, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), Now: env.Now, Log: env.Log,
 	})
 }

@@ -100,6 +100,9 @@ func (db *DB) Separate(n int) (*DB, error) {
 	return separate, err
 }
 
+// Reduce lowers the size of the pool to n. It must not run at the same time as any other call.
+func (db *DB) Reduce(n int) { db.gate = newGate(n) }
+
 // Close waits for the calls in progress, and closes all connections.
 func (db *DB) Close() { db.pool.Close() }
 
@@ -121,7 +124,7 @@ func (db *DB) Stats() Stats {
 	s := db.pool.Stat()
 	return Stats{
 		InUse:  int(s.AcquiredConns()),
-		Max:    int(s.MaxConns()),
+		Max:    cap(db.gate.slots),
 		Opened: s.NewConnsCount(),
 		Waited: s.EmptyAcquireWaitTime() + time.Duration(db.gate.waited.Load()),
 	}

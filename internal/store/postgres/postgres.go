@@ -32,6 +32,8 @@ func Part() pg.Part {
 // Config configures a Store. Only DB.URL is required.
 type Config struct {
 	DB pg.Config
+	// HasOutbox means that the node needs one more connection, to read the outbox.
+	HasOutbox bool
 
 	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
 	// first, then the oldest.
@@ -126,6 +128,7 @@ func prepare(db *pg.DB, seen *witness, cfg Config) (*serverWatch, error) {
 		return nil, err
 	}
 	db.WarnOfSearchPath(ctx)
+	fitPool(ctx, db, cfg)
 	return watchServer(ctx, db, seen, cfg)
 }
 

@@ -1,33 +1,22 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"strings"
 
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
 )
 
-const (
-	// extraConnections is what a store opens besides its pool: the side pool, and one for leases.
-	extraConnections = sideConnections + 1
-
-	connectionLimitSQL = `SELECT least(
-			current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer,
-			CASE WHEN NOT rolsuper THEN least(nullif(rolconnlimit, -1), nullif(datconnlimit, -1)) END)
-		FROM pg_roles, pg_database WHERE rolname = session_user AND datname = current_database()`
-	hasAsyncStandbySQL = "SELECT current_setting('synchronous_standby_names') = '' AND EXISTS (SELECT FROM pg_stat_replication)"
-)
+const hasAsyncStandbySQL = "SELECT current_setting('synchronous_standby_names') = '' AND EXISTS (SELECT FROM pg_stat_replication)"
 
 // Probe finds out whether a node could keep its data in the database, and returns the guarantees
 // that are weaker there. An error means that a node could not, and says what to change. Probe
 // changes nothing, and is safe beside running nodes.
 func Probe(ctx context.Context, cfg Config) ([]store.Finding, error) {
-	poolSize := cmp.Or(cfg.DB.MaxConnections, pg.DefaultMaxConnections)
-	cfg.DB.MaxConnections = 1
-	db, err := pg.Open(cfg.DB)
+	single := cfg.DB
+	single.MaxConnections = 1
+	db, err := pg.Open(single)
 	if err != nil {
 		return nil, err
 	}
@@ -50,16 +39,11 @@ func Probe(ctx context.Context, cfg Config) ([]store.Finding, error) {
 	if db.Read(ctx, pg.Into(&limit), connectionLimitSQL) != nil {
 		return findings, ctx.Err()
 	}
-	if limit <= extraConnections {
-		return nil, fmt.Errorf("PostgreSQL admits only %d connections, and a node needs %d; raise the limit", limit, extraConnections+1)
+	crowded, err := cfg.checkConnectionLimit(limit)
+	if err != nil {
+		return nil, err
 	}
-	if perNode := poolSize + extraConnections; limit < 2*perNode {
-		findings = append(findings, store.Finding{
-			Problem: fmt.Sprintf("PostgreSQL admits %d connections, and a busy node opens up to %d, so a second node or your app may have to wait for one", limit, perNode),
-			Advice:  fmt.Sprintf("set postgres.max_connections to at most %d, or use a pooler in transaction mode", max(limit/2-extraConnections, 1)),
-		})
-	}
-	return findings, nil
+	return append(findings, crowded...), nil
 }
 
 // findRestrictions tries the functions that wal_state_v1 calls. It needs no schema.

@@ -18,7 +18,7 @@ func TestOnlyCommitsShowWhetherHiddenStandbyWorks(t *testing.T) {
 	t.Parallel()
 	p := server.StartRestrictedPostgres(t)
 	url := p.DirectURL()
-	wantProbe(t, pg.Config{URL: url}, "refuses WAL functions", "admits 15 connections")
+	wantProbe(t, pg.Config{URL: url, MaxConnections: 10}, "refuses WAL functions", "admits 15 connections")
 	s := openWatched(t, url)
 	s.push("k")
 	if got := s.Restrictions(); len(got) != 1 || !strings.Contains(got[0].Problem, "pg_control_system") {
