@@ -97,7 +97,7 @@ func TestLiveRowsRecipe(t *testing.T) {
 }
 
 func TestInboxRecipe(t *testing.T) {
-	const page = "docs/recipes/inbox.md"
+	const page = "docs/recipes/react-bell.md"
 	const confirmed, onItsWay, today = "Thank you for your order.", "Your parcel is on its way.", "Your parcel arrives today."
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := newShop(t)
