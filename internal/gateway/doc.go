@@ -71,6 +71,10 @@
 //	rosters_table.go  the rosters of this node, combined with those of the other nodes
 //	inspector_scan.go combining the searches of operators
 //
+// The parts are not packages, because nearly all of them use the fields of a connection under the
+// lock of its loop, and calls through interfaces would slow down every delivery. The worker pool
+// stays here, because the loop's tests run its jobs step by step.
+//
 // Four packages below this one hold code that needs no connection: poll (system calls and
 // io_uring), tlsconn (TLS without a goroutine), budget (memory accounting) and slab (storage by
 // index).

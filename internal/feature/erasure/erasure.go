@@ -9,6 +9,9 @@
 // A request deletes all data that it finds. The leader works later, when the user may have returned
 // or the ID may belong to a new account. So it deletes only the data up to the job's cutoff. Every
 // step is safe to repeat, also on two nodes at once.
+//
+// A request reads only a little of the queues that are ordered by time. The leader searches them
+// for many users at once, because an index by user would cost every push a write.
 package erasure
 
 import (

@@ -7,6 +7,9 @@
 // The leader is the node that owns the key. It is the only node that pushes events. They never
 // travel between nodes as pushes, so the hub can refuse all other pushes to the key, including
 // those that another node forwards.
+//
+// The leader's work in progress is not cancelled when another node takes over, because that would
+// only repeat more messages.
 package events
 
 import (

@@ -6,6 +6,8 @@
 // pages, stores the follow-up items, deletes the finished ones, and reports delays. An item is
 // deleted last, so any node can take over, and a handler must be safe to repeat.
 //
+// The existing job queues for Go cannot replace this package, because none runs on all four stores.
+//
 // # Lanes
 //
 // A queue is served in up to five lanes, which are ranges of its names. Each lane has its own scans
@@ -21,6 +23,10 @@
 // The backlog is usually empty. When the prompt lane finds a crowd of jobs with the same time, or
 // the old jobs of a queue that is behind, it moves the boundary past them. They then belong to the
 // backlog, and the prompt lane is free for the jobs that become due next.
+//
+// A message.Priority selects the lane. If the backend states none, the node that receives the
+// request derives it from the request's size. A job that overtakes others must take the earlier
+// jobs of its key along; see order.go in the packages schedule and wake.
 package jobs
 
 import (

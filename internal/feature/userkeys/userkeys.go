@@ -12,6 +12,8 @@
 //   - Entries do not expire. An erasure, or the leader's periodic sweep (sweep.go), removes those of
 //     empty keys, in a way that is safe beside writes (remove.go).
 //
+// Entries do not expire with their messages, because every push would then have to renew one.
+//
 // An entry is an item without a value:
 //
 //	set             name                   version
