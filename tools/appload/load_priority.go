@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -63,8 +64,10 @@ func measurePriority(r *rig, phones, batchSize int) {
 		r.awaitPhones(func() bool { return r.apns.count.Load() == int64(phones+len(deadlines)) })
 	})
 	var onPhone, onWebhook, last time.Duration
+	delays := make([]time.Duration, len(deadlines))
 	for i, due := range deadlines {
-		onPhone = max(onPhone, r.awaitPhone(phones+i).Sub(due))
+		delays[i] = r.awaitPhone(phones + i).Sub(due)
+		onPhone = max(onPhone, delays[i])
 		onWebhook = max(onWebhook, hook.awaitEvent(r.inbox(phones+i)).Sub(due))
 	}
 	events := float64(hook.count.Load()) / (time.Since(began) - time.Second).Seconds()
@@ -74,6 +77,9 @@ func measurePriority(r *rig, phones, batchSize int) {
 		hook.awaitEvent(r.inbox(i))
 	}
 	r.note("the latest of %d codes is %.2f s late on its phone, and %.2f s at the webhook", len(deadlines), onPhone.Seconds(), onWebhook.Seconds())
+	if slices.Sort(delays); len(delays) > 0 {
+		r.note("the median code is %.2f s late on its phone", delays[len(delays)/2].Seconds())
+	}
 	r.note("%.0f phones and %.0f events a second", float64(phones)/(last-time.Second).Seconds(), events)
 }
 
