@@ -8,10 +8,12 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/config"
 	"gopush/internal/config/stores"
 	"gopush/internal/node"
@@ -72,7 +74,9 @@ func (c *copyStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
 	fmt.Fprintf(app.Stderr, "from %s\nto   %s\n", stores.NewDriver(&c.from, stores.Env{}).Description, stores.NewDriver(&c.to, stores.Env{}).Description)
 	progress := &copyProgress{out: app.Stderr, status: newStatusLine(app.Stderr)}
 	began := time.Now()
+	stopWatching := progress.watch(ctx)
 	result, err := stores.Copy(ctx, &c.from, &c.to, newLogger(app.Stderr, "text", slog.LevelWarn), transfer.Config{Progress: progress.show, Limit: node.StoredLimit(&c.to)})
+	stopWatching()
 	progress.status.clear()
 	if c.to.Store == "pebble" && progress.hasBegun {
 		err = errors.Join(err, chownToDirOwner(c.to.Data))
@@ -107,15 +111,44 @@ const logInterval = 5 * time.Second
 
 // copyProgress prints a line for each phase of a copy, and shows how far the phase has come.
 type copyProgress struct {
+	mu     sync.Mutex // guards all fields
 	out    io.Writer
 	status *statusLine
 
 	hasBegun      bool
 	began, logged time.Time // when the phase began, and when the last line was printed
+	advanced      time.Time // when the copy last made progress
 	copied        int64     // the number of all objects that were copied
 }
 
+// watch reports the times in which the copy makes no progress, until stop is called.
+func (p *copyProgress) watch(ctx context.Context) (stop func()) {
+	p.advanced = time.Now()
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for sleep.For(ctx, time.Second) == nil {
+			p.showWaiting()
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+func (p *copyProgress) showWaiting() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if waited := time.Since(p.advanced); waited >= logInterval {
+		p.printLocked(fmt.Sprintf("waiting for the source or the target (%.0f s)", waited.Seconds()))
+	}
+}
+
 func (p *copyProgress) show(phase transfer.Phase, counts transfer.Counts) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.advanced = time.Now()
 	var done int64
 	for _, n := range counts {
 		done += n
@@ -133,6 +166,10 @@ func (p *copyProgress) show(phase transfer.Phase, counts transfer.Counts) {
 	} else if p.copied > 0 {
 		text += fmt.Sprintf(", %d %%", 100*done/p.copied)
 	}
+	p.printLocked(text)
+}
+
+func (p *copyProgress) printLocked(text string) {
 	if p.status.show("%s", text); p.status.out == nil && time.Since(p.logged) >= logInterval {
 		fmt.Fprintln(p.out, text)
 		p.logged = time.Now()

@@ -75,6 +75,7 @@ type target struct {
 
 // OpenTarget opens the store to receive a copy. Like Open, it creates or migrates the tables.
 func OpenTarget(cfg Config) (store.Target, error) {
+	cfg.Log = nil // The health check would log an error for a pause that the copy survives.
 	cfg.SweepInterval = copyTimeout
 	cfg.DB = cfg.DB.WithPatience(store.CopyPatience)
 	s, err := Open(cfg)
