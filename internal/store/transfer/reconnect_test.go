@@ -15,6 +15,7 @@ import (
 	"gopush/internal/store/transfer"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // lossyTarget fails the first import of each batch, in two of three cases after storing it.
@@ -46,7 +47,13 @@ func withLostAnswers(kind storetest.Copyable) storetest.Copyable {
 
 func TestRepeatedBatchesAreStoredOnce(t *testing.T) {
 	t.Parallel()
-	storetest.RunCopy(t, withLostAnswers(inPostgres(t)), withLostAnswers(inRedis(t)))
+	t.Run("Redis", func(t *testing.T) {
+		storetest.RunCopy(t, embedded(t), withLostAnswers(inRedis(t)))
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		testenv.Repetition(t)
+		storetest.RunCopy(t, embedded(t), withLostAnswers(inPostgres(t)))
+	})
 }
 
 func TestCopySurvivesBrokenConnectionsToRedis(t *testing.T) {
