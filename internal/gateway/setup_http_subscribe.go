@@ -172,7 +172,7 @@ func RefusalOfAny(joins []Join) *Refusal {
 			if errors.Is(j.Err, message.ErrAnonymous) {
 				return &Refusal{http.StatusForbidden, "anonymous", j.explanation(), 0, j.Why}
 			}
-			return &Refusal{http.StatusForbidden, "token", cmp.Or(j.explanation(), "the token for this key is missing, wrong or expired"), 0, j.Why}
+			return &Refusal{http.StatusForbidden, "token", cmp.Or(j.explanation(), "the token for this key is missing, wrong, expired or revoked"), 0, j.Why}
 		case UserLimit:
 			return errUserLimit
 		case WrongNode:
