@@ -55,7 +55,7 @@ groups:
         annotations:
           summary: 'More than 1 % of the pushes to {{ $labels.instance }} fail'
           description: >-
-            The store is too slow or fails intermittently. Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.
+            "gopush top" names the cause. If the store is full (Redis says OOM), delete messages or enlarge it (maxmemory in Redis). Otherwise search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.
           manual: docs/operate/troubleshooting.md#a-push-was-refused
 
       - alert: GopushDiskNearlyFull
@@ -201,7 +201,7 @@ groups:
         annotations:
           summary: 'The store of {{ $labels.instance }} has no more space for clients'
           description: >-
-            "gopush top" names the cause. Delete messages, enlarge the store, or change the setting that the cause names.
+            "gopush top" names the cause. Delete messages, or enlarge the store (maxmemory in Redis). If the cause names client_store_bytes, raise that setting.
           manual: docs/operate/limits.md#space-in-the-store
 
       - alert: GopushClientShareUsedUp

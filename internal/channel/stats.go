@@ -42,6 +42,16 @@ type Stats struct {
 	// stored message, because the store could not be read. This happens only for pushes that do not
 	// ask for their message to be stored.
 	PrevUnknown atomic.Int64
+
+	lastFailure atomic.Pointer[error]
+}
+
+// LastFailure returns the error of the last push that was counted in Failed or Unknown, or nil.
+func (s *Stats) LastFailure() error {
+	if err := s.lastFailure.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // count increments the counters for the outcome of one push, which r describes.
@@ -58,8 +68,10 @@ func (s *Stats) count(r *message.Receipt) {
 	case errors.Is(r.Err, message.ErrSkipped):
 		s.Skipped.Add(1)
 	case errors.Is(r.Err, store.ErrUnavailable):
+		s.lastFailure.Store(new(r.Err))
 		s.Failed.Add(1)
 	case errors.Is(r.Err, store.ErrUnknown):
+		s.lastFailure.Store(new(r.Err))
 		s.Unknown.Add(1)
 	default:
 		s.Refused.Add(1)

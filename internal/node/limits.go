@@ -38,7 +38,7 @@ func (n *Node) limitUses() []limitUse {
 	// Other problems report a store that already refuses data.
 	if space := n.quota.Report(); space.Refusal == nil && n.storage.checkHealth() == nil {
 		uses = append(uses,
-			limitUse{space.Capacity - space.Free, space.Capacity, "the store is at %d %% of its capacity, at which pushes fail, so enlarge it or keep fewer messages"},
+			limitUse{space.Capacity - space.Free, space.Capacity, "the store is at %d %% of its capacity, at which pushes fail, so enlarge it (maxmemory in Redis) or keep fewer messages"},
 			limitUse{space.Clients, int64(cfg.ClientStoreBytes), "the data of clients is at %d %% of client_store_bytes, at which it is refused, so raise that setting"})
 	}
 	return uses

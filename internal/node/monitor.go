@@ -162,6 +162,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	} {
 		integer(fmt.Sprintf("gopush_pushes_total{outcome=%q}", outcome), count)
 	}
+	metrics.AddFailure(health.LastPushFailure, s.LastFailure)
 	g := m.gateway
 	metrics.AddFailure("gopush_limit_near", m.checkLimits)
 	metrics.AddFailure("gopush_limit_reached", g.CheckLimits)

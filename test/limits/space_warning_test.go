@@ -8,18 +8,18 @@ import (
 	"gopush/internal/testkit"
 )
 
-func expectLimitNear(t *testing.T, n *testkit.Node, cause string) {
+func expectCause(t *testing.T, n *testkit.Node, code, cause string) {
 	t.Helper()
 	isReported := testkit.Poll(func() bool {
 		for _, p := range n.Status().Problems {
-			if p.Code == "limit_near" {
+			if p.Code == code {
 				return strings.Contains(p.Text, cause)
 			}
 		}
 		return false
 	})
 	if !isReported {
-		t.Errorf("the problems are %+v, want limit_near with %q", n.Status().Problems, cause)
+		t.Errorf("the problems are %+v, want %s with %q", n.Status().Problems, code, cause)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestStatusWarnsBeforeClientsFillTheirSpace(t *testing.T) {
 		}
 		testkit.Eventually(t, "the messages to be counted", func() bool { return readSpace(t, n).ClientBytes >= int64(stored*percent) })
 	}
-	expectLimitNear(t, n, "client_store_bytes")
+	expectCause(t, n, "limit_near", "client_store_bytes")
 }
 
 func TestStatusWarnsBeforeTheStoreIsFull(t *testing.T) {
@@ -54,5 +54,24 @@ func TestStatusWarnsBeforeTheStoreIsFull(t *testing.T) {
 	for i := range 85 {
 		n.Push(fmt.Sprint("k", i), payload, "")
 	}
-	expectLimitNear(t, n, "of its capacity")
+	expectCause(t, n, "limit_near", "of its capacity")
+}
+
+func TestStatusFollowsAFillingRedis(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--store", "redis", "--redis.address", startSmallRedis(t).Addr, "--backend-reserve", "90", "--max-message-bytes", "1MiB")
+	expectCause(t, n, "client_space_used_up", "will be refused. Pushes of backends fail")
+	payload := `"` + strings.Repeat("x", 200_000) + `"`
+	for i := range 50 {
+		if n.TryPush(fmt.Sprint("k", i), payload, "") != nil {
+			break
+		}
+	}
+	// Whether the small write of the health check still fits decides which problem is reported.
+	testkit.Eventually(t, "a problem that names the cause", func() bool {
+		problems := n.Status().Problems
+		return len(problems) > 0 && strings.Contains(problems[0].Text, "OOM")
+	})
+	n.AskRedis("DEL", "k0", "k1", "k2", "k3")
+	expectCause(t, n, "client_space_used_up", "Inboxes no longer work properly")
 }

@@ -28,6 +28,8 @@ type Report struct {
 	Share          int64 // what one owner may have; 0 means no limit
 	// Refusal is ErrReserve or ErrTotal if no client can publish, and otherwise nil.
 	Refusal error
+	// roomForPositions is how much more can be stored before new positions are refused, too.
+	roomForPositions int64
 
 	Owners []OwnerUse // the largest first
 	Keys   []KeyUse   // the keys for which clients have stored the most, the largest first
@@ -58,6 +60,7 @@ func (l *Limiter) newReport(store, space spaceEstimate, limits Limits) *Report {
 	// A reserve of 100 % is the operator's way to say that clients store nothing.
 	if limits.Reserve < 100 {
 		r.Refusal = space.check(limits.Reserve, 0)
+		r.roomForPositions = space.room(Positions.reserve(limits.Reserve))
 	}
 	if limits.Reserve > 0 {
 		l.mu.Lock()
@@ -132,8 +135,8 @@ func (r *Report) ExplainShares(format func(float64) string) error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
-// ExplainRefusal returns an error that says who uses the space if no client can publish, and
-// otherwise nil. The function "format" formats a number of bytes.
+// ExplainRefusal returns an error that says who uses the space and what stops working, or nil if
+// clients can publish. The function "format" formats a number of bytes.
 func (r *Report) ExplainRefusal(format func(float64) string) error {
 	if r.Refusal == nil {
 		return nil
@@ -148,7 +151,22 @@ func (r *Report) ExplainRefusal(format func(float64) string) error {
 	if len(r.Keys) > 0 {
 		text += fmt.Sprintf("; the key %q has about %s from clients", r.Keys[0].Key, format(float64(r.Keys[0].Bytes)))
 	}
-	return fmt.Errorf("%w (%s)", r.Refusal, text)
+	return fmt.Errorf("%w (%s). %s", r.Refusal, text, r.describeEffects(format))
+}
+
+// describeEffects says what is refused now, and what will be refused as the store fills.
+func (r *Report) describeEffects(format func(float64) string) string {
+	const otherData = "new read marks, mutes, positions, devices, consumer groups and last_seen times"
+	text := "Clients cannot publish stored messages, and events about clients are held back. "
+	if r.roomForPositions > 0 {
+		text += fmt.Sprintf("After another %s, %s will be refused", format(float64(r.roomForPositions)), otherData)
+	} else {
+		text += "Inboxes no longer work properly, because " + otherData + " are refused"
+	}
+	if errors.Is(r.Refusal, ErrReserve) {
+		text += ". Pushes of backends fail once the store is full"
+	}
+	return text
 }
 
 // describe returns a clause such as `the user "ada" has about 5 MiB, mostly positions`.

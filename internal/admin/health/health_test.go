@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	}
 	if found := problems(60, &failed); len(found) != 1 || found[0].Code != "pushes_fail" || found[0].Level != health.Critical {
 		t.Errorf("while pushes fail there are %+v, want pushes_fail", found)
+	} else if !strings.HasPrefix(found[0].Text, "50 %") {
+		t.Errorf("the text is %q, want 50 %%, which counts the pushes before the first failure", found[0].Text)
 	}
 	if found := problems(20, new(float64)); len(found) != 1 || found[0].Level != health.Critical {
 		t.Errorf("before any push has succeeded again there are %+v, want a critical problem", found)

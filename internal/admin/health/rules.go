@@ -58,7 +58,7 @@ func rules() []rule {
 			"Repair the store, ZooKeeper or etcd, whichever cluster.registry names, and do not restart any node until the registry works again.",
 		}, {
 			"pushes_fail", 0, detectFailedPushes,
-			`Search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
+			`If the store is full (Redis says OOM), delete messages or enlarge it (maxmemory in Redis). Otherwise search the log for "store", and check the load on the disk, on Redis or on PostgreSQL.`,
 		}, {
 			"hook_fails", 0,
 			atLevel(Critical, detectFailure("gopush_hook_failing", "A hook keeps failing, so {node} refuses the clients' requests that need it")),
@@ -72,7 +72,7 @@ func rules() []rule {
 			"Register the lost tokens again, and repeat recent revocations. If the loss was not intended, check the persistence and the replication of the store. The warning ends after an hour.",
 		}, {
 			"client_space_used_up", 0, atLevel(Warning, detectNoSpaceForClients),
-			"Delete messages, enlarge the store, or change the setting that the cause names.",
+			"Delete messages, or enlarge the store (maxmemory in Redis). If the cause names client_store_bytes, raise that setting.",
 		}, {
 			"client_share_used_up", 0,
 			atLevel(Warning, detectFailure("gopush_client_share_used_up", "A client has used up its share of the store, and its further data is refused")),
@@ -206,6 +206,10 @@ func detectUnreachableRegistry(m *Metrics) string {
 		m.reason("gopush_cluster_registry_healthy"))
 }
 
+// LastPushFailure is the name of a check in Metrics that is not a Prometheus metric. It returns the
+// error of the most recent push that has failed.
+const LastPushFailure = "last push failure"
+
 // detectFailedPushes reports only a warning if all recent pushes have succeeded, because backends
 // are then no longer affected.
 func detectFailedPushes(m *Metrics) (level, text string) {
@@ -215,18 +219,20 @@ func detectFailedPushes(m *Metrics) (level, text string) {
 		accepted = `gopush_pushes_total{outcome="accepted"}`
 	)
 	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
+	// Read all rates even if nothing has failed, because a counter has no history before that.
 	failed := m.rate(window, failures...)
+	all := failed + m.rate(window, accepted, `gopush_pushes_total{outcome="duplicate"}`,
+		`gopush_pushes_total{outcome="refused"}`, `gopush_pushes_total{outcome="skipped"}`)
 	// Report no problem if nothing has failed for a minute. The Prometheus alert uses a longer
 	// window, so it may still be firing.
 	if m.rate(time.Minute, failures...) == 0 {
 		return "", ""
 	}
-	all := failed + m.rate(window, accepted, `gopush_pushes_total{outcome="duplicate"}`,
-		`gopush_pushes_total{outcome="refused"}`, `gopush_pushes_total{outcome="skipped"}`)
 	if !(failed > 0.01*all) || m.Value("gopush_store_healthy") == 0 {
 		return "", ""
 	}
-	text = fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
+	text = fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes", 100*failed/all)
+	text = withCause(text, m.reason(LastPushFailure))
 	// The node may be idle, so look back as far as the last failure, which is at most a minute old.
 	for period := recent; period < time.Minute && m.rate(period, failures...) == 0; period += time.Second {
 		if m.rate(period, accepted) > 0 {
@@ -248,7 +254,7 @@ func detectNoSpaceForClients(m *Metrics) string {
 	if m.Value("gopush_store_healthy") == 0 {
 		return ""
 	}
-	return detectFailure("gopush_client_space_used_up", "Clients cannot publish stored messages, but backends can still push")(m)
+	return detectFailure("gopush_client_space_used_up", "Space in the store is running out")(m)
 }
 
 func detectFillingDisk(m *Metrics) string {
