@@ -76,3 +76,60 @@ func TestKeyInUseFreesExpiredMessages(t *testing.T) {
 		})
 	}
 }
+
+// An ageingStore has a clock that advances by an hour before each append.
+type ageingStore struct {
+	*redis.Store
+	t     *testing.T
+	start time.Time
+	hours atomic.Int64
+}
+
+func openAgeing(t *testing.T, cfg redis.Config) *ageingStore {
+	s := &ageingStore{t: t, start: time.Now()}
+	cfg.Now = s.now
+	s.Store = mustOpen(t, cfg)
+	return s
+}
+
+func (s *ageingStore) now() time.Time { return s.start.Add(time.Duration(s.hours.Load()) * time.Hour) }
+
+// mustAge appends messages that live for three hours, so that the stream is due for rewriting.
+func (s *ageingStore) mustAge(key string) {
+	s.t.Helper()
+	for range 5 {
+		s.hours.Add(1)
+		e := entry(key, message.IDAt(s.now()), store.AnyPrev)
+		e.Expires = s.now().Add(3 * time.Hour)
+		if err := appendTo(s.Store, e); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	if info, err := s.Info(s.t.Context(), key); err != nil || info.Length != 3 || info.Last != message.IDAt(s.now()) {
+		s.t.Fatalf("Info = %+v, %v, want the last three messages", info, err)
+	}
+}
+
+func TestExpiredMessagesAreFreedWhileSlotMigrates(t *testing.T) {
+	t.Parallel()
+	cluster := server.StartStableRedisCluster(t, false)
+	s := openAgeing(t, redis.Config{Addresses: cluster.Addrs()})
+	const slot = 5000 // This slot belongs to the first master.
+	keys := keysInSlot(t, cluster.Addrs(), slot, 6)
+	ageAll := func() {
+		for _, key := range keys {
+			s.mustAge(key)
+		}
+	}
+	ageAll()
+	cluster.MoveSlot(slot, 0, 1, ageAll)
+	ageAll()
+}
+
+func TestExpiredMessagesAreFreedWithoutOptionalCommands(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"XINFO", "COPY"} {
+		srv := server.StartRedis(t, "--rename-command", command, "")
+		openAgeing(t, redis.Config{Addresses: []string{srv.Addr}}).mustAge("k")
+	}
+}

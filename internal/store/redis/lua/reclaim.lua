@@ -6,7 +6,9 @@ local function isWorthRewriting()
   local MAX_MESSAGES, MAX_BLOCKS, MAX_PAYLOAD = 64, 4, 2048
   local length = call('XLEN', S)
   if length == 0 or length == rec.added or length > MAX_MESSAGES then return false end
-  local reply, info = redis.pcall('XINFO', 'STREAM', S), {}
+  local isOffered, reply = pcall(call, 'XINFO', 'STREAM', S)
+  if not isOffered then return false end
+  local info = {}
   for i = 1, #reply, 2 do info[reply[i]] = reply[i + 1] end
   local added, blocks = info['entries-added'], info['radix-tree-keys']
   return added and blocks and 5 * (added - length) >= added and blocks <= MAX_BLOCKS
