@@ -8,7 +8,8 @@ import (
 )
 
 // A dump has locked the table of items, so the migration leaves its index to the new node. The old
-// node fires scheduled pushes before and after that index is replaced.
+// node fires scheduled pushes before and after that index is replaced. The new node is behind a
+// pooler, and its first attempt is interrupted.
 func TestIndexOfItemsIsReplacedBesideOldNode(t *testing.T) {
 	t.Parallel()
 	db := server.SharedPostgres(t).NewDatabase()
@@ -25,8 +26,9 @@ func TestIndexOfItemsIsReplacedBesideOldNode(t *testing.T) {
 	_, err := dump.Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM gopush.items")
 	must(t, err)
 
-	n := startNode(t, db, "--cluster.registry", "store", "--node", "new")
+	n := startNode(t, db, "--cluster.registry", "store", "--node", "new", "--postgres.url", server.StartPgBouncer(t, db).URL())
 	db.WaitFor("SELECT to_regclass('gopush.items_queued') IS NOT NULL")
+	expectTrue(t, db, "SELECT bool_or(pg_terminate_backend(pid)) FROM pg_stat_progress_create_index WHERE datname = current_database()")
 	expectFired("during")
 	expectTrue(t, db, "SELECT to_regclass('gopush.items_creator') IS NOT NULL")
 	_, err = dump.Exec(t.Context(), "COMMIT")
