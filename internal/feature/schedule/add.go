@@ -130,7 +130,7 @@ func (s *Service) write(ctx context.Context, jobs []*job, current map[string]*jo
 		}
 		for _, id := range replaced {
 			if id != (jobID{}) && id.version() < it.Version {
-				after, obsolete = append(after, s.outcome(id, cancelled)), append(obsolete, id.entry(id.due(), confirmed))
+				after, obsolete = append(after, s.replacedOutcome(id)), append(obsolete, id.entry(id.due(), confirmed))
 			}
 		}
 		current[it.Name] = j
@@ -152,13 +152,46 @@ func (s *Service) write(ctx context.Context, jobs []*job, current map[string]*jo
 // confirm stores the last items of jobs, and only then marks their requests as complete.
 func (s *Service) confirm(ctx context.Context, jobs []*job, items []store.Item) error {
 	var requests []store.Item
+	var repeatable []string
 	for _, j := range jobs {
 		if len(j.IdemKey) > 0 {
 			requests = append(requests, s.request(j, confirmed))
+			repeatable = append(repeatable, string(j.id[:]))
 		}
 	}
-	if err := s.cfg.Items.PutItems(ctx, items); err != nil {
+	extended, err := s.extendedOutcomes(ctx, repeatable)
+	if err != nil {
+		return err
+	}
+	if err := s.cfg.Items.PutItems(ctx, append(items, extended...)); err != nil {
 		return err
 	}
 	return s.cfg.Items.PutItems(ctx, requests)
+}
+
+// replacedOutcome returns the outcome of a job that another one has overwritten. An app may move a
+// distant reminder at every visit of its user, so this outcome does not last until the job is due.
+// It lasts only while a repeat of the job's request can store the job again.
+func (s *Service) replacedOutcome(id jobID) store.Item {
+	outcome := s.outcome(id, cancelled)
+	outcome.Expires = s.cfg.Now().Add(s.outcomeKeep())
+	return outcome
+}
+
+// extendedOutcomes takes the IDs of jobs that were just stored. Another attempt of the same request
+// may have stored such a job before, and it may have been replaced since. The function returns
+// outcomes that keep these jobs cancelled until they are due.
+func (s *Service) extendedOutcomes(ctx context.Context, ids []string) (extended []store.Item, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	outcomes, err := s.cfg.Items.GetItems(ctx, outcomeSet, ids)
+	for _, stored := range outcomes {
+		if stored != nil && stored.Version == cancelled {
+			outcome := s.outcome(jobID([]byte(stored.Name)), cancelled)
+			outcome.Value = stored.Value
+			extended = append(extended, outcome)
+		}
+	}
+	return extended, err
 }

@@ -153,9 +153,11 @@ func decodeEntry(it *store.Item) (id jobID, name string, size int) {
 // outcome returns the item that records what became of a job. It outlasts the time at which the job
 // is due, so a write that arrives late cannot revive a cancelled job.
 func (s *Service) outcome(id jobID, version int64) store.Item {
-	expires := later(id.due(), s.cfg.Now()).Add(max(s.cfg.IdempotencyWindow(), time.Hour))
+	expires := later(id.due(), s.cfg.Now()).Add(s.outcomeKeep())
 	return store.Item{Set: outcomeSet, Name: string(id[:]), Version: version, Expires: expires}
 }
+
+func (s *Service) outcomeKeep() time.Duration { return max(s.cfg.IdempotencyWindow(), time.Hour) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
