@@ -3,6 +3,7 @@ package redis_test
 import (
 	"math"
 	"reflect"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -131,5 +132,23 @@ func TestExpiredMessagesAreFreedWithoutOptionalCommands(t *testing.T) {
 	for _, command := range []string{"XINFO", "COPY"} {
 		srv := server.StartRedis(t, "--rename-command", command, "")
 		openAgeing(t, redis.Config{Addresses: []string{srv.Addr}}).mustAge("k")
+	}
+}
+
+func TestOccasionalAppendsRarelyLookForExpiredMessages(t *testing.T) {
+	t.Parallel()
+	srv := server.StartRedis(t)
+	s, c := openAgeing(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
+	send(t, c, "CONFIG", "RESETSTAT")
+	for s.hours.Add(1) <= 100 {
+		e := entry("k", message.IDAt(s.now()), store.AnyPrev)
+		e.Expires = s.now().Add(90 * 24 * time.Hour)
+		if err := appendTo(s.Store, e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stats, err := c.Do(t.Context(), c.B().Info().Section("commandstats").Build()).ToString()
+	if err != nil || !regexp.MustCompile(`cmdstat_xrange:calls=\d,`).MatchString(stats) {
+		t.Errorf("want fewer than 10 calls of XRANGE for 100 appends, got %s (%v)", stats, err)
 	}
 }

@@ -32,14 +32,18 @@ end
 -- reclaim frees memory after "stored" messages were appended, the last of which expires at the
 -- given time. It must run before rec.used is updated. It reports whether it has removed messages.
 --
--- Most appends to a busy key skip the work. It is done after every 32 messages, and in the first
--- append of each period, which is a minute or a sixteenth of the message's lifetime.
+-- Most appends skip the work. It is done after every 32 messages, and in the first append of each
+-- period, which is a sixteenth of the message's lifetime. Older messages may have shorter lives. So
+-- it is also done once a minute if the key has many messages, or if they expire out of order.
 local function reclaim(stored, expires)
-  local period = (expires - now) / 16
-  if period > MINUTE then period = MINUTE elseif period < 100 then period = 100 end
+  local MANY = 128
+  local period = max((expires - now) / 16, 100)
   local isNewPeriod = rec.used < now - now % period
-  if not isNewPeriod and rec.added % 32 >= stored then return false end
-  local dropped = dropExpired(128 + stored)
-  if isNewPeriod then rewrite() end
+  local isNewMinute = rec.used < now - now % MINUTE
+  local isDue = isNewPeriod or rec.added % 32 < stored
+    or isNewMinute and (rec.early or rec.added > MANY and call('XLEN', S) > MANY)
+  if not isDue then return false end
+  local dropped = dropExpired(MANY + stored)
+  if isNewPeriod or isNewMinute then rewrite() end
   return dropped
 end
