@@ -98,9 +98,9 @@ func eventOf(r *wake.Report) why.Notification {
 	return n
 }
 
-// mergeSkips returns one result for each device. In the order of the store, the reason for giving
-// up a notification follows the service's last answer. Without such an answer, the result has only
-// that reason, and no time.
+// mergeSkips returns one result for each device. A device can have two stored results, in this
+// order: the push service's last answer, and the reason why the node gave up the notification. If
+// there is no answer, the merged result has only the reason, and its time is zero.
 func mergeSkips(results []notify.Result) (merged []notify.Result) {
 	for _, r := range results {
 		r.Target = strings.TrimSuffix(r.Target, notify.SkipSuffix)

@@ -22,8 +22,8 @@ type KeyIndex interface {
 func (h *Hub) SetKeyIndex(index KeyIndex) { h.appender.index = index }
 
 // store stores the entries with their deadlines and the items of the index, and returns one result
-// per entry. The messages are stored last or in the same write, so no crash leaves a message without
-// these items. An item without a message is harmless.
+// per entry. The messages are stored last or in the same write, so no crash leaves a message
+// without these items. An item without a message is harmless.
 func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, deadlines []message.Deadline) (results []error) {
 	var unlisted []string
 	var items []store.Item

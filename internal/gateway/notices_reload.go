@@ -7,9 +7,10 @@ import (
 	"gopush/internal/message"
 )
 
-// ReloadLists returns a sequence that tells one connection after the other to load its lists of
-// messages again, and yields their number. It does so with notices of deletions without IDs, which
-// released clients understand too. Connections that open meanwhile are left out.
+// ReloadLists returns an iterator over the connections that show lists of messages. Each step tells
+// one connection to load its lists again, and yields the number of those lists. It sends notices of
+// deletions without IDs, which older clients understand too. Connections that open meanwhile are
+// left out.
 func (g *Gateway) ReloadLists(ctx context.Context) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for _, l := range g.loops {

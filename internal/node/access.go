@@ -23,7 +23,7 @@ func newAccess(cfg *config.Config, table *namespace.Table) *auth.Access {
 	}
 }
 
-// ownerOf returns the user whose data key is, or "". See auth.Access.OwnerOf.
+// ownerOf returns the user who owns key, or "". See auth.Access.OwnerOf.
 func (s *settings) ownerOf(key string) string {
 	user, _ := s.access().OwnerOf(key)
 	return user

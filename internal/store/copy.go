@@ -74,8 +74,8 @@ type Batch struct {
 	IdemKeys []IdemRecord
 	Tokens   []TokenRecord
 	Items    []Item
-	// IsRepeated means that the last import of this batch has failed, and may have stored some or all
-	// of its objects.
+	// IsRepeated means that the last import of this batch has failed, and may have stored some or
+	// all of its objects.
 	IsRepeated bool
 }
 

@@ -47,7 +47,8 @@ func runGrow(r *rig, users, _ int) {
 			}
 			r.addUsers(names)
 		}
-		// The profile blocks Redis, and only a stop writes all data of the embedded store to tables.
+		// The profile blocks Redis, and only a stop writes all data of the embedded store to
+		// tables.
 		r.stopNodes()
 		bytes := r.storeBytes() - empty
 		r.note("%d users take %.1f MB, or %d bytes each", size, float64(bytes)/1e6, bytes/int64(size))

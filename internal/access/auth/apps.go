@@ -13,7 +13,8 @@ type Apps interface {
 	// OwnsKey reports whether key belongs to an app, and whether the app's own clients need a
 	// signature to read it. It must not block or allocate.
 	OwnsKey(key string) (isOwned, isPrivate bool)
-	// UserOfKey returns the user whose own channel key is, or "". It must not block.
+	// UserOfKey returns the user's ID if key is a user's own channel, and otherwise "". It must not
+	// block.
 	UserOfKey(key string) string
 }
 

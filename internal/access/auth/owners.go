@@ -11,9 +11,9 @@ import (
 
 const noOwnerText = "its namespace sets personal or require_owner, so the key must end in # and a user's ID; in a URL, write # as %23"
 
-// OwnerOf returns the user whose data key is, or "" if the key is shared or names nobody. The
-// erasure of that user deletes the key. OwnerOf also reports whether the key is personal, which
-// means that the access rules reserve it for its owner.
+// OwnerOf returns the user who owns key, or "" if the key is shared or names nobody. The erasure of
+// that user deletes the key. OwnerOf also reports whether the key is personal, which means that the
+// access rules reserve it for its owner.
 //
 //	Key                          Setting                              Personal
 //	inbox:acme#ada               personal = true                      yes

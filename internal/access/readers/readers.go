@@ -59,9 +59,9 @@ type Rights struct {
 // or reloaded last.
 const readersSet = "node:readers"
 
-// LastNodeHadIndex reports whether the stored settings can be read, and have HasIndex. Call it before
-// Log.Run. Version 0.6.0 drops that field when it starts, which is the only trace that it leaves in
-// every kind of store.
+// LastNodeHadIndex reports whether the stored settings can be read, and have HasIndex. Call it
+// before Log.Run. Version 0.6.0 drops that field when it starts, which is the only trace that it
+// leaves in every kind of store.
 func LastNodeHadIndex(ctx context.Context, items store.Items) bool {
 	var last Settings
 	found, err := items.GetItems(ctx, readersSet, []string{""})

@@ -77,9 +77,9 @@ func (f *Facts) describePhones(m *target) clause {
 	return joinClauses(clauses)
 }
 
-// wasRegisteredAfter reports whether a phone without a result was registered after w. Of a browser,
-// only the latest renewal may be known. In an inbox that is enough, because a browser that existed
-// before would have got a result as soon as its turn came.
+// wasRegisteredAfter reports whether a phone without a result was registered after w. For a
+// browser, the node may know only the time of the latest renewal. In an inbox that time is enough,
+// because a browser that was registered before w gets a result when its job runs.
 func (f *Facts) wasRegisteredAfter(p Phone, w *WakeUp) bool {
 	return p.Since.After(w.Time) || f.Policy.IsInbox && p.Renewed.After(w.Time)
 }

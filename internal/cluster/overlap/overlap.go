@@ -54,7 +54,7 @@ type Config struct {
 	HoldDepartures func(time.Duration)
 	// CloseClients tells all clients to reconnect.
 	CloseClients func(context.Context)
-	// ReloadPages makes the clients load their lists again.
+	// ReloadPages makes the clients load their lists of messages again.
 	ReloadPages func()
 	Log         *slog.Logger
 }

@@ -2,8 +2,8 @@ package serving
 
 import "context"
 
-// HasOtherRules reports whether the record of another process differs from Config.Rules. It does
-// not block.
+// HasOtherRules reports whether another process has recorded rules that differ from the result of
+// Config.Rules. It does not block.
 func (l *Lease) HasOtherRules() bool {
 	own := l.rules()
 	return len(l.others.processes(func(e *entry) bool { return e.Rules != own })) > 0

@@ -43,9 +43,9 @@ type Config struct {
 	// when the other processes can already find its record.
 	CatchUp func(ctx context.Context) error
 
-	// Rules returns a short text for the settings on which all processes should agree. OnOtherRules is
-	// called when a process with another text is seen to run, even briefly. Both may be nil, and must
-	// not block.
+	// Rules returns a short text for the settings on which all processes should agree. OnOtherRules
+	// is called when a process with another text is seen to run, even briefly. Both may be nil, and
+	// must not block.
 	Rules        func() string
 	OnOtherRules func()
 

@@ -16,8 +16,8 @@ const (
 	pause = 100 * time.Millisecond
 	// maxIDs limits the IDs in a notice. If more messages were deleted, the notice lists none.
 	maxIDs = 100
-	// maxKeys limits the keys in a queue. The deletions in further keys are dropped, and all pages
-	// reload instead.
+	// maxKeys limits the keys in a queue. The deletions in further keys are dropped, and all
+	// clients load their messages again instead.
 	maxKeys = 16_384
 )
 

@@ -37,15 +37,16 @@ type job struct {
 	// After a failed request, it stays false until the leader has stopped the waiting pushes.
 	IsHandedOver bool     `json:"handed_over,omitempty"`
 	Done         []string `json:"done,omitempty"`  // the names of the finished steps
-	After        string   `json:"after,omitempty"` // where the walk through the keys continues
-	// AwaitsIndex means that the index was incomplete during the first walk through the keys.
+	After        string   `json:"after,omitempty"` // the key after which walkKeys continues
+	// AwaitsIndex means that eraseUnindexedKeys must visit the user's keys again, because the index
+	// was incomplete or a node did not answer during eraseKeys.
 	AwaitsIndex bool `json:"awaits_index,omitempty"`
 
 	// The other fields describe the present attempt.
 	user        string
 	isInRequest bool
 	hasReturned bool      // a node has accepted a credential of the user since the ban
-	pauseAt     time.Time // when the walk through the keys must pause
+	pauseAt     time.Time // when walkKeys must pause
 	positions   int       // how many were deleted
 	missing     []string  // the nodes that have not answered
 	err         error     // the failures of steps
@@ -54,8 +55,9 @@ type job struct {
 
 func (j *job) isOpen() bool { return j.err != nil || j.delay != nil }
 
-// A cutoff divides the data that an erasure deletes from later data, in each way in which data is
-// ordered. The data at the cutoff itself is deleted.
+// A cutoff divides the data that an erasure deletes from later data. Features order their data by
+// time, by message ID or by version, so the cutoff has a bound for each. The data at the cutoff
+// itself is deleted.
 type cutoff struct {
 	Time     time.Time `json:"time"`
 	ID       int64     `json:"id"`       // a message ID; it may be ahead of Time
@@ -166,7 +168,8 @@ func (s *Service) remove(ctx context.Context, j *job) error {
 	return s.cfg.Items.DeleteItems(ctx, []store.Item{j.timer()})
 }
 
-// rooms selects the items that noteRooms writes. The key follows the span's From in their names.
+// rooms selects the items that noteRooms writes. The name of each item is the span's From, followed
+// by a key.
 func (j *job) rooms() store.Span {
 	return store.Span{Set: jobSet, From: j.user + roomSeparator, To: j.user + roomSeparator + "\xff"}
 }

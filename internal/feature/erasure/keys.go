@@ -65,7 +65,8 @@ func (s *Service) walkKeys(ctx context.Context, j *job) error {
 	}
 }
 
-// erasePage goes on after a failure, because a full disk may still allow deleting the messages.
+// erasePage erases keys and the records of their wake-ups. It continues after a failure, because a
+// full disk may still allow deleting the messages.
 func (s *Service) erasePage(ctx context.Context, j *job, keys []string) (failure error) {
 	errs := make([]error, len(keys))
 	_ = parallel.Each(len(keys), parallelKeys, func(i int) error {
@@ -80,7 +81,8 @@ func (s *Service) erasePage(ctx context.Context, j *job, keys []string) (failure
 }
 
 // forgetKeys removes the keys that are now empty from the index. That needs a complete index and
-// the answers of all nodes. If the first walk lacks either, it leaves the entries to the second.
+// the answers of all nodes. If either is missing during the step eraseKeys, the entries stay until
+// the step eraseUnindexedKeys.
 func (s *Service) forgetKeys(ctx context.Context, j *job, keys []string) error {
 	isFirstWalk := !slices.Contains(j.Done, keysStep)
 	if len(keys) == 0 || isFirstWalk && j.AwaitsIndex {
@@ -123,7 +125,8 @@ func (s *Service) eraseOldData(ctx context.Context, j *job, key string, info *me
 	case hasOldMessages: // A stream that began before the cutoff can only be deleted as a whole.
 		return s.deleteKey(ctx, j, key)
 	case isInUse || slices.Contains(j.Done, keysStep):
-		// The first walk has deleted an empty key, so any tokens and marks in it are new.
+		// The key has no old messages. It is either in use again, or the step eraseKeys has already
+		// deleted it, so its tokens and marks count as new.
 		return nil
 	}
 	return s.deleteKey(ctx, j, key)
@@ -149,8 +152,9 @@ func (s *Service) deleteKey(ctx context.Context, j *job, key string) error {
 	return kickErr
 }
 
-// deleteMessages deletes the messages and groups of key. The leader only empties a key that is no
-// stream, because a push for a new account may arrive at any moment.
+// deleteMessages deletes the messages and groups of key. A request deletes the whole key. The
+// leader deletes only the messages up to the cutoff, because a push for a new account may arrive at
+// any moment. A stream is always deleted as a whole.
 func (s *Service) deleteMessages(ctx context.Context, j *job, key string) error {
 	if !j.isInRequest {
 		infos, err := s.cfg.Keys.Infos(ctx, []string{key})

@@ -73,8 +73,9 @@ func (s *Service) prepare(ctx context.Context, j *job) error {
 }
 
 // advanceCutoff sets j.hasReturned. If the request of j has failed, it also moves the cutoff to the
-// present, because the outbox and the schedules push to the user's keys until they are erased. The
-// cutoff stays once the ID may be in use again: after a response, or after a sign-in.
+// present, because the outbox and the schedules keep pushing to the user's keys until their pushes
+// are erased. The cutoff becomes final when the user's ID may be in use again, that is, after the
+// request has succeeded or the user has signed in.
 func (s *Service) advanceCutoff(ctx context.Context, j *job) error {
 	// The cutoff is taken first, so that it precedes any response or sign-in that the reads miss.
 	now, err := s.newCutoff(ctx)
@@ -85,7 +86,8 @@ func (s *Service) advanceCutoff(ctx context.Context, j *job) error {
 	if err != nil {
 		return err
 	}
-	// A later sign-out hides a return.
+	// A user who has returned and was then signed out counts as banned again. So a revocation after
+	// the erasure also counts as a return.
 	j.hasReturned = len(banned) == 0 || s.cfg.Users.RevokedAt(j.user).After(s.cfg.Users.ErasedAt(j.user))
 	if j.IsHandedOver {
 		return nil
@@ -157,7 +159,8 @@ func (s *Service) clearOverdue(user string) {
 // Err describes an erasure that is failing or overdue. It returns nil if there is none, and on all
 // nodes but the leader.
 func (s *Service) Err() error {
-	// Each pass renews the note, unless a repeated request has finished the erasure.
+	// Each pass of the leader renews s.overdue while the job is open. An old value therefore means
+	// that a repeated request has finished the erasure.
 	known := s.overdue.Load()
 	if known == nil || time.Since(known.noted) > 6*passInterval || !s.cfg.Nodes.Leads(events.Key) {
 		return nil

@@ -14,10 +14,12 @@ import (
 )
 
 const (
-	// requestSearchBytes is what a request may read in each search. It keeps the cost of a request
-	// independent of the other users, and lets a small app do without the leader's pass.
+	// requestSearchBytes limits the bytes that a request reads in each search, so that its cost
+	// does not depend on the data of other users. In a small app, the searches finish within this
+	// limit, and no work is left for the leader.
 	requestSearchBytes = 128 << 10
-	// walkTime is the time after which an attempt begins no further page of a user's keys.
+	// walkTime limits how long one attempt erases a user's keys. After that time, it finishes its
+	// current page of keys, and leaves the other keys to the next attempt.
 	walkTime = 5 * time.Second
 	// stepTimeout limits a step for one user. A search has no limit but that of each read.
 	stepTimeout  = time.Minute

@@ -20,8 +20,8 @@ const (
 )
 
 // steps returns the steps that follow the ban. Work that could write data is stopped before that
-// data is deleted: the outbox feeds the schedules, both push to keys, and notifications leave
-// results in keys. Open jobs store the names.
+// data is deleted: the outbox creates scheduled pushes, both push to keys, and notifications store
+// their results under keys. The names of the steps must not change, because job.Done stores them.
 func (s *Service) steps() []step {
 	return []step{
 		{name: outboxStep, forUser: s.eraseOutbox},

@@ -51,8 +51,8 @@ func (s *Service) awaitPushes(ctx context.Context, j *job) error {
 	return s.advanceCutoff(ctx, j)
 }
 
-// isReserved reports whether key is for user alone. Unless the user also owns such a key, it keeps
-// its messages, and loses only its scheduled pushes.
+// isReserved reports whether user owns key, or is the only user for whom it is reserved. If the
+// user does not own such a key, an erasure deletes its scheduled pushes but keeps its messages.
 func (s *Service) isReserved(key, user string) bool {
 	return s.ownerOf(key) == user || slices.Equal(slices.Compact(s.cfg.Access().ReservedFor(key)), []string{user})
 }

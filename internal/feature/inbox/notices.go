@@ -14,8 +14,8 @@ import (
 
 const (
 	markersTopic = "read-markers"
-	// maxQueuedMarkers limits the read markers that wait to be sent to the other nodes. Further ones
-	// are saved, and the pages of the other nodes reload instead.
+	// maxQueuedMarkers limits the read markers that wait to be sent to the other nodes. Further
+	// markers are saved but not sent, and the clients of the other nodes load their messages again.
 	maxQueuedMarkers = 16_384
 	// maxMarkersBytes is the size above which no more markers are added to one request.
 	maxMarkersBytes = 256 << 10

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxLateNotices limits the queue of late notices. If it is full, all pages reload instead.
+	// maxLateNotices limits the queue of late notices. If it is full, all clients load their
+	// messages again instead.
 	maxLateNotices = 1024
 	// lateNoticeDelay gives the store time to finish a write whose request has ended. It is also
 	// the pause between attempts while the store fails.
@@ -58,7 +59,8 @@ func (s *Service) sendLateNotices(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// The pages reload only now, because the store has just answered.
+		// The clients are told to reload here, and not when the notice is dropped, because the
+		// store has just answered and can serve their reads.
 		if s.hasDroppedLate.Swap(false) {
 			s.cfg.Notices.ReloadLocal()
 			s.cfg.Notices.ReloadRemote()

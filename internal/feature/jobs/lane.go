@@ -93,7 +93,8 @@ func (l *lane) idlePause() time.Duration {
 	case l == l.queue.prompt:
 		return PollInterval
 	case l.isFixed():
-		// A former leader may still add jobs. More lanes must not cause more polls.
+		// A former leader may still add jobs. The pause grows with the number of fixed lanes, so
+		// that their total rate of polls does not.
 		return time.Duration(max(len(l.queue.fixed), 2)) * rewindInterval
 	}
 	return time.Hour

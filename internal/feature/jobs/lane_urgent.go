@@ -2,9 +2,10 @@ package jobs
 
 import "context"
 
-// When the prompt lane falls behind, it leaves jobs to the backlog without reading them. Urgent
-// jobs among them would wait for the whole backlog. So between its scans, the backlog lane reads the
-// jobs that it has gained, and handles the urgent ones. Reading costs far less than handling.
+// When the prompt lane is late, it leaves jobs to the backlog without reading them. Urgent jobs
+// among them would wait for the whole backlog. So between its scans, the backlog lane reads the
+// jobs that were added to its range, and handles the urgent ones. Reading a job costs far less than
+// handling it.
 
 // serveUrgent handles the urgent jobs of the backlog from the given name on. It returns the name at
 // which the next call must begin. It does nothing in other lanes.

@@ -1,5 +1,6 @@
-// Package notices carries the notices of marks and deletions to the other nodes, and makes pages
-// load their lists again if a notice may have been lost.
+// Package notices carries the notices of marks and deletions to the other nodes. If a notice may
+// have been lost, it makes pages load their lists again. In this package, a page is a connected
+// client, such as a web page, and a list is the messages of one key that the client shows.
 //
 // A notice is neither stored nor repeated. Instead, each node counts the notices that each other
 // node has not confirmed, and each node asks all others for that count:
@@ -22,8 +23,8 @@ import (
 	"gopush/internal/peers"
 )
 
-// Pages returns a sequence that tells one connection of this node after the other to load its lists
-// again. It yields the number of lists after each connection.
+// Pages returns an iterator over the connections of this node. Each step tells one connection to
+// load its lists again, and yields the number of those lists.
 type Pages func(ctx context.Context) iter.Seq[int]
 
 // Service sends the notices of one node. It is safe for concurrent use.

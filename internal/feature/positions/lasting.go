@@ -61,8 +61,9 @@ func (c *Config) keepOfMarks(key string) time.Duration {
 }
 
 // lastingKeyItem returns the item that lists a key in mutedSet until the given Unix millisecond.
-// That time is also the version, so no write shortens the item's life. The version for a mute is in
-// microseconds, and thus higher. Only that item has no expiry, so that KeptUntil ignores only it.
+// That time is also the version, so no write shortens the item's life. The item of a permanent mute
+// is never overwritten by this one, because its version is in microseconds and thus higher. This
+// item always has an expiry, because KeptUntil ignores items without one.
 func lastingKeyItem(at slot, until int64) store.Item {
 	until = min(until, store.NeverMilli-1)
 	return store.Item{Set: mutedSet(at.holder.User), Name: at.key, Version: until, Expires: time.UnixMilli(until)}

@@ -100,8 +100,9 @@ func (s *Service) Erase(ctx context.Context, endings []string, isOwn func(key st
 	return nil
 }
 
-// spanOfEnding returns the names of the jobs of all keys with the given ending, and of some others.
-// A user's ID may contain "#" or ",", so the names may begin with only a part of it.
+// spanOfEnding returns a range of names that includes the jobs of all keys with the given ending.
+// It may include jobs of other users: if a user's ID contains "#" or ",", the names of the jobs
+// begin with only a part of that ID.
 func spanOfEnding(ending string) span {
 	return prefixSpan(strings.TrimSuffix(keyPrefix(ending), ending+"\x00"))
 }

@@ -23,9 +23,10 @@ const (
 	remindersAtOnce = message.BulkPushes/2 - 1
 )
 
-// priorityMark replaces the first random bytes of a jobID, and the job's priority follows it. So a
-// search need not read the jobs, and nodes of 0.6.0 can still decode them. A random ID seems to have
-// a priority less than once in a billion times.
+// If a job has a priority, the random part of its jobID begins with priorityMark and one byte for
+// the priority. So a search finds the priority in the queue's entries without reading the jobs, and
+// nodes of 0.6.0 can still decode the jobs. Fewer than one in a billion random IDs have these bytes
+// by chance.
 const (
 	priorityMark = "pri"
 	markAt       = 16

@@ -2,9 +2,9 @@ package streams
 
 import "context"
 
-// ForgetErasedForks is for a deleted stream whose erasure a crash has interrupted. It removes the
-// entries without a fork from the stream's list at once, if isErased accepts their keys. The
-// stream's data goes with its last entry. Otherwise it would stay until pruneForks is called.
+// ForgetErasedForks completes the erasure of a deleted stream after a crash. Such a stream keeps
+// its data until its list of forks is empty. The function removes the listed forks that no longer
+// exist, if isErased accepts their keys. Unlike pruneForks, it does not wait for maxCreationTime.
 func (s *Service) ForgetErasedForks(ctx context.Context, key string, isErased func(fork string) bool) error {
 	r, id, err := s.head(ctx, key)
 	if isNotFound(err) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A cache knows which keys this node has entered, and which keys it is writing.
+// A cache knows which keys this node has added to the index, and which keys it is writing to.
 type cache struct {
 	cfg  *Config
 	seed maphash.Seed // is secret, so nobody can choose two keys with the same hash
@@ -65,7 +65,8 @@ func (c *cache) nextVersionLocked() int64 {
 	return c.version
 }
 
-// begin registers a write to keys, and returns those that it must enter. Call release afterwards.
+// begin registers a write to keys, and returns the keys whose index entries the caller must store.
+// Call release afterwards.
 func (c *cache) begin(keys []string) (w *write, missing []string) {
 	w = &write{hashes: make([]uint64, len(keys))}
 	c.mu.Lock()

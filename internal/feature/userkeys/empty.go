@@ -78,7 +78,7 @@ func (x *Index) readInfos(ctx context.Context, keys []string) []store.Result[sto
 	return infos
 }
 
-// without returns the keys for whose positions the function "has" returns false.
+// without returns each keys[i] for which has(ctx, i) is false. It makes the calls concurrently.
 func (x *Index) without(ctx context.Context, keys []string, has func(ctx context.Context, i int) (bool, error)) ([]string, error) {
 	left := slices.Clone(keys)
 	err := parallel.Each(len(keys), maxCalls, func(i int) error {

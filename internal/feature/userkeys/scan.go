@@ -22,8 +22,8 @@ const (
 	scanPageKeys = 500
 	// stepPages is the number of pages that are scanned without a pause.
 	stepPages = 8
-	// restartStep is what a restart adds to the version of the progress. Each page adds only 1, so a
-	// node that is still busy with the earlier scan cannot overwrite the restart.
+	// restartStep is what a restart adds to the version of the progress. Each page adds only 1, so
+	// a node that is still busy with the earlier scan cannot overwrite the restart.
 	restartStep = 1 << 32
 )
 
@@ -56,8 +56,8 @@ type scanner struct {
 	hasProgress atomic.Bool                  // the store has a scanProgress
 }
 
-// Load restarts the scan if the store was last used under other rules, or if isAfterOldNode is true.
-// If the store fails, Run does that later.
+// Load restarts the scan if the store was last used under other rules, or if isAfterOldNode is
+// true. If the store fails, Run does that later.
 func (x *Index) Load(ctx context.Context, isAfterOldNode bool) {
 	if isAfterOldNode {
 		x.scanner.request.Store(new(time.Now()))

@@ -16,7 +16,8 @@ const (
 	retryDelay = 5 * time.Second
 )
 
-// A sweeper removes the entries of keys whose data has expired or was deleted. It runs on the leader.
+// A sweeper removes the entries of keys whose data has expired or was deleted. It runs on the
+// leader.
 type sweeper struct {
 	index     *Index
 	lastEnded time.Time // zero until the progress has been read
@@ -65,7 +66,8 @@ func (s *sweeper) load(ctx context.Context) error {
 	return nil
 }
 
-// sweepProgress is the stored state of the sweep. It names no entry, because that would reveal a key.
+// sweepProgress is the stored state of the sweep. It names no entry, because that would reveal a
+// key.
 type sweepProgress struct {
 	LastEnded int64 `json:"last_ended"` // in Unix milliseconds
 	Set       int   `json:"set"`        // the set with which another leader continues
@@ -81,7 +83,8 @@ func (s *sweeper) sweepPage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// removeUnused checks the keys again. This check keeps the used keys in the nodes' caches.
+	// removeUnused also checks the keys, but only after it has evicted them from the caches of all
+	// nodes. Checking them first avoids evicting the keys that are in use.
 	unused, err := x.unused(ctx, keysOf(entries))
 	if err != nil {
 		return err

@@ -1,16 +1,16 @@
-// Package userkeys keeps the index that lists the keys of each user. auth.Access.OwnerOf says whose
-// key a key is.
+// Package userkeys keeps the index that lists the keys of each user. auth.Access.OwnerOf decides
+// which user owns a key. To enter a key means to store its entry in the index.
 //
 // The index may list a key that is empty, but it never omits a key that has data:
 //
 //   - A write stores the key's entry before its data, or in the same commit (write.go). A node
 //     caches which keys it has entered, so further writes do not touch the index (cache.go).
-//   - Positions, marks and Web Push subscriptions need no entry, because their features already list
-//     them by user. A listing merges these lists with the entries (list.go).
+//   - Positions, marks and Web Push subscriptions need no entry, because their features already
+//     list them by user. A listing merges these lists with the entries (list.go).
 //   - A scan enters the keys that were written without an entry: by version 0.6.0, or under other
 //     settings (scan.go).
-//   - Entries do not expire. An erasure, or the leader's periodic sweep (sweep.go), removes those of
-//     empty keys, in a way that is safe beside writes (remove.go).
+//   - Entries do not expire. An erasure, or the leader's periodic sweep (sweep.go), removes those
+//     of empty keys, in a way that is safe during concurrent writes (remove.go).
 //
 // Entries do not expire with their messages, because every push would then have to renew one.
 //
@@ -73,7 +73,8 @@ type Config struct {
 
 // Lease describes the processes that share a store. *serving.Lease implements it.
 type Lease interface {
-	// IsHeldSince reports whether every peers.Command since t has had to reach this process.
+	// IsHeldSince reports whether this process has held its lease without interruption since t. If
+	// so, no other node has completed a peers.Command without it since then.
 	IsHeldSince(t time.Time) bool
 	// HasOtherRules reports whether a running process has another result of Index.Rules.
 	HasOtherRules() bool
@@ -162,8 +163,8 @@ func EntryOf(access *auth.Access, key string) (store.Item, bool) {
 	return store.Item{Set: set, Name: prefix + class + key}, true
 }
 
-// indexedOwner returns the user under whom key is entered, or "". The channel of a Pusher user needs
-// no entry, because its name follows from the user.
+// indexedOwner returns the user under whom key is entered, or "". The channel of a Pusher user
+// needs no entry, because its name follows from the user.
 func indexedOwner(access *auth.Access, key string) string {
 	user, isPersonal := access.OwnerOf(key)
 	if user == "" || isPersonal || access.IsUndeclaredCategory(key) {

@@ -56,8 +56,8 @@ func (v groupView) CreateGroup(ctx context.Context, key, group string, last int6
 	if indexedOwner(v.index.cfg.Access(), key) == "" {
 		return createGroup()
 	}
-	// A request that will fail must not make an entry. No client would be charged for that entry, and
-	// a full store would refuse it, although the client only wants to use its existing group.
+	// A request that will fail must not make an entry. No client would be charged for that entry,
+	// and a full store would refuse it, although the client only wants to use its existing group.
 	groups, err := v.GroupsOf(ctx, key)
 	if len(groups) > 0 || errors.Is(err, message.ErrNoKey) && !create {
 		return createGroup()

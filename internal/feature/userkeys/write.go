@@ -11,7 +11,8 @@ import (
 	"gopush/internal/store"
 )
 
-// lateWriteTime is how long a write with an unknown outcome is assumed to be on its way to the store.
+// lateWriteTime is how long a write with an unknown outcome is assumed to be on its way to the
+// store.
 const lateWriteTime = time.Minute
 
 // BeginAppend implements channel.KeyIndex. It allocates nothing unless a key has an owner.
@@ -59,8 +60,8 @@ func storedKeys(keys []string, messages []store.Entry, results []error) (stored 
 	return stored
 }
 
-// Write enters those keys that have an owner, and then calls addData, which stores data for them. It
-// returns the error of addData, or store.ErrUnavailable if it has not called that function.
+// Write enters those keys that have an owner, and then calls addData, which stores data for them.
+// It returns the error of addData, or store.ErrUnavailable if it has not called that function.
 func (x *Index) Write(ctx context.Context, keys []string, addData func() error) (err error) {
 	access := x.cfg.Access()
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return indexedOwner(access, key) == "" })
@@ -98,8 +99,9 @@ func (x *Index) put(ctx context.Context, keys []string, version int64) error {
 	return x.items.PutItems(ctx, entries)
 }
 
-// confirm follows a successful write to keys, of which it has entered some. If the node was frozen
-// or cut off meanwhile, other nodes may have removed entries without it, so it enters all keys again.
+// confirm is called after a successful write to keys, and caches the keys that the write has
+// entered. If this node was frozen or unreachable during the write, other nodes may have removed
+// entries without asking it. In that case, confirm stores the entries of all keys again.
 func (x *Index) confirm(w *write, keys, entered []string) {
 	if !x.cache.confirm(w, entered) && x.put(context.Background(), keys, w.version) != nil {
 		x.RequestScan()

@@ -155,8 +155,8 @@ func (ls *lastSeen) awaitSave(ctx context.Context, user string) error {
 	}
 }
 
-// itemsOf returns the items for the sightings of the given users, and charges them. It drops those
-// for which the store has no room.
+// itemsOf returns the items that record when the given users were last seen, and charges the items
+// to the quota. It omits the items for which the store has no room.
 func (ls *lastSeen) itemsOf(users []string, sightings map[string]sighting, keep time.Duration) []store.Item {
 	items, process := make([]store.Item, 0, len(users)), []byte(ls.process)
 	for _, user := range users {

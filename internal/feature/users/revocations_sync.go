@@ -15,11 +15,12 @@ import (
 	"gopush/internal/store/timed"
 )
 
-// A revocation appears in the store later than its name says if its write was slow, or if the
-// clocks of the nodes differ. So a read must reach back before the previous one. To avoid reading
-// each revocation again and again, most reads are short. A node makes a long read:
+// The name of a revocation's item contains its time. The item appears in the store after that time
+// if its write was slow, or if the clocks of the nodes differ. So each read must overlap the
+// previous one. To avoid reading each revocation many times, most reads have a short overlap. A
+// node makes a read with a long overlap:
 //
-//   - while long reads find nothing, and so cost nothing, and otherwise after longReadPause;
+//   - if the last long read found nothing, and so was cheap, or if longReadPause has passed;
 //   - when another node could not notify all nodes of a revocation, and has stored a reminder;
 //   - while a node of version 0.6.0 runs, because that version stores no reminders;
 //   - before it begins to serve clients, because nobody had to notify it until then.

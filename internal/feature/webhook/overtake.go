@@ -16,15 +16,16 @@ import (
 	"gopush/internal/store"
 )
 
-// A sign-in code must not wait until the backend has handled the events of a campaign. So a sender
-// that is behind looks ahead, and sends more urgent events between its ordinary requests. Such an
-// event takes the earlier events of its key and of its user along. The position does not move, and
-// the ordinary requests later leave out what was sent ahead. If the sender forgets that, for example
-// in a crash, it only sends an event twice.
+// An urgent event, such as one about a sign-in code, must not wait until the backend has handled
+// the events of a campaign. So a sender that is behind reads ahead, and sends the urgent events
+// between its ordinary requests. To keep the order, it also sends the earlier events of the same
+// keys and users, which are said to be taken along. The position does not move, and the ordinary
+// requests later omit the events that were sent ahead. If the record of those events is lost, for
+// example in a crash, they are sent twice.
 
 const (
-	// overtakeInterval is how far the sender must be behind, and how often it then looks ahead. More
-	// frequent small requests would slow a campaign down.
+	// overtakeInterval is how far the sender must be behind, and how often it then looks ahead.
+	// More frequent small requests would slow a campaign down.
 	overtakeInterval = time.Second
 	// Between two ordinary requests, the sender reads at most scanPages pages of later events.
 	scanPages, scanPageEvents, scanPageBytes = 64, 1024, 1 << 20

@@ -33,8 +33,9 @@ func (c *client) noteLoaded(key string) {
 	c.extras.loaded = append(c.extras.loaded, crc32.ChecksumIEEE([]byte(key)))
 }
 
-// ListedKeys implements gateway.DeletionNotifying. For the JavaScript package, it omits plain
-// subscriptions, which would drop their latest message and could not load it again.
+// ListedKeys implements gateway.DeletionNotifying. For a client of the JavaScript package, it omits
+// the keys whose history or inbox the client has not loaded. On a notice, the client would discard
+// the latest message of such a key, and could not load it again.
 func (*Protocol) ListedKeys(s gateway.Session) []string {
 	c := s.State().(*client)
 	if !c.wantsDeletions {

@@ -1,5 +1,5 @@
-// Package itemsearch reads long ranges of items in pages, within a limit on the bytes that it reads.
-// It is for sets that are not ordered by what the caller looks for.
+// Package itemsearch reads long ranges of items in pages, within a limit on the bytes that it
+// reads. It is for sets that are not ordered by what the caller looks for.
 package itemsearch
 
 import (

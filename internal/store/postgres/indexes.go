@@ -10,8 +10,9 @@ import (
 	"gopush/internal/store/pg"
 )
 
-// An indexChange is a step that the migration takes only for a small table, because it would block
-// the pushes of running nodes. Otherwise a node takes it in the background.
+// An indexChange builds or drops an index. The migration does that only if the table is small,
+// because it would block the pushes of running nodes. Otherwise a node makes the change in the
+// background.
 type indexChange struct {
 	action     string   // for the log
 	isDoneSQL  string   // an SQL condition

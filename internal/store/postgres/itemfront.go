@@ -20,8 +20,8 @@ const (
 	// range, and so finds rows that an operator has copied into the table.
 	frontLifetime = 10 * time.Minute
 	// A poll reads all rows that its set has got since the front's snapshot. So it asks for a new
-	// snapshot after snapshotRenewal, and does not use one that is older than maxSnapshotAge. Asking
-	// every time would add to the traffic of an idle node.
+	// snapshot after snapshotRenewal, and does not use one that is older than maxSnapshotAge.
+	// Asking every time would add to the traffic of an idle node.
 	snapshotRenewal, maxSnapshotAge = 5 * time.Second, time.Minute
 )
 

@@ -136,7 +136,8 @@ func (c *caller) runPipeline(ctx context.Context, t *termScripts, calls []script
 	if needsReplicas {
 		send = c.replicas.runAndWait
 	}
-	// The text of a script never takes the direct connection, whose server the guard has not seen.
+	// Only EVALSHA may use the direct connection. Sending a script's text would load the script
+	// into that connection's server, which the store has not checked.
 	sendDigests := send
 	if !needsReplicas && len(calls) > 0 && calls[0].script == appendScript {
 		sendDigests = c.pool.direct.doScripts

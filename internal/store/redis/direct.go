@@ -25,9 +25,9 @@ const (
 // replies. On the pool's shared connections, a call passes through three further goroutines, and
 // waking them takes much of an idle node's time for a push.
 //
-// The connection is only a shortcut. No call waits for it: while it is busy, missing or doubtful,
-// calls use the shared connections. It cannot follow Sentinels or the slots of a Redis Cluster, so
-// it is used only with a single server.
+// The connection is only an optimization. No call waits for it: while it is busy, closed or
+// possibly broken, calls use the shared connections. It cannot follow Sentinels or the slots of a
+// Redis Cluster, so it is used only with a single server.
 type directConn struct {
 	pool    *pool
 	options rueidis.ClientOption // those of the shared connections

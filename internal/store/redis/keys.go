@@ -38,8 +38,8 @@ func (p scanCursor) format(masters uint32) string {
 	return fmt.Sprintf("%s %d %d", p.server, p.cursor, masters)
 }
 
-// parseScanCursor is the inverse of format. It returns the first cursor if the masters have changed,
-// because each Redis process scans its keys in a different order.
+// parseScanCursor is the inverse of format. It returns the first cursor if the masters have
+// changed, because each Redis process scans its keys in a different order.
 func parseScanCursor(s string, masters uint32) (p scanCursor, err error) {
 	if s == "" {
 		return p, nil
@@ -55,8 +55,8 @@ func parseScanCursor(s string, masters uint32) (p scanCursor, err error) {
 }
 
 // Keys implements store.Store by running SCAN on one server after the other. As with SCAN, a key
-// that exists during the whole listing is returned at least once, unless its slot moves. The listing
-// begins again once the store has noticed a restart or a failover.
+// that exists during the whole listing is returned at least once, unless its slot moves. The
+// listing begins again once the store has noticed a restart or a failover.
 //
 // A page is the whole result of one SCAN, so it may be empty before the end, or have somewhat more
 // keys than the limit. Returning only a part and repeating the SCAN for the rest would miss keys,

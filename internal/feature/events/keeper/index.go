@@ -10,8 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// index describes the stored events. It takes 24 bytes for each event that has the text of a
-// message, and about 3 % of the size of all events.
+// index describes the stored events. Its memory is about 3 % of the size of all events, plus 24
+// bytes for each event that has the text of a message.
 type index struct {
 	last   int64   // the ID up to which the key has been read
 	bytes  int64   // the sum of the chunks

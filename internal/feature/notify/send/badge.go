@@ -35,8 +35,8 @@ func (s *Service) NoteRead(key, user string) {
 	}
 }
 
-// UpdateBadges updates the badges that count key, if there are any. Call it on one node. It does not
-// block.
+// UpdateBadges updates the badges that count key, if there are any. Call it on one node. It does
+// not block.
 func (s *Service) UpdateBadges(key string) {
 	access := s.cfg.Access()
 	user, _ := access.OwnerOf(key)
@@ -80,7 +80,8 @@ func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
 	users = slices.Compact(users)
 	orders := make([]order, len(users))
 	err := parallel.Each(len(users), maxCountedKeys, func(i int) (err error) {
-		// A job needs a key. Any of the user's keys will do, so the index is read only if necessary.
+		// A job needs a key. Any of the user's keys will do, so the index is read only if
+		// necessary.
 		keys := s.cfg.Access().PersonalKeys(users[i])
 		if len(keys) == 0 {
 			keys, err = s.countedKeys(ctx, users[i])

@@ -13,8 +13,8 @@ import (
 const (
 	// maxShown is how many of an inbox's newest messages a device shows after a burst or an outage.
 	maxShown = 5
-	// maxRivals limits the newer messages that are examined. If too few of them deserve a
-	// notification, the older message is shown.
+	// maxRivals limits the search for rivals, which are the newer messages that a device may show
+	// instead of an older one. If the search finds fewer than maxShown, the older message is shown.
 	maxRivals = 256
 	// lateAfter is the delay from which a notification counts as held up by an outage.
 	lateAfter = 10 * time.Second
@@ -24,9 +24,10 @@ const (
 	minBulkQueueTime = time.Hour
 )
 
-// judge decides whether the device shows m, which is the current version of a message that is still
-// stored. Every attempt calls it just before its request. The result is empty if m has asked for a
-// wake-up, is not outdated, is unseen, and in an inbox is among the newest of such messages.
+// judge returns the reason why the device must not show m, or "" if it should. m is the current
+// version of a stored message. Every attempt calls judge just before its request. The device shows
+// m if m has asked for a wake-up, is not outdated and is unseen. In an inbox, m must also be among
+// the newest maxShown of such messages.
 //
 // The argument "cause" is the first ID of the version whose deadline has passed.
 func (s *search) judge(ctx context.Context, m *message.Message, cause int64) (notify.Skip, error) {
@@ -85,8 +86,8 @@ func (s *search) checkMarks(ctx context.Context, id int64) (notify.Skip, error) 
 
 // checkRivals returns a reason if maxShown newer messages deserve a notification instead of m.
 func (s *search) checkRivals(ctx context.Context, m *message.Message) (notify.Skip, error) {
-	// A punctual notification competes only within its burst, so that a steady flow of messages
-	// cannot silence the device.
+	// If the notification is on time, only messages of the same burst count as rivals. Otherwise a
+	// steady flow of messages could suppress all notifications.
 	last := s.BurstEnd
 	if s.Failures > 0 || time.Since(s.deadlineOf(m)) > lateAfter {
 		last = math.MaxInt64

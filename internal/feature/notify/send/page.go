@@ -57,7 +57,8 @@ func collect(ended <-chan *attempt, left int) []*attempt {
 	return done
 }
 
-// newAttempts decodes the jobs of p. The attempts share their later reads.
+// newAttempts returns the attempts for the jobs of p. When the attempts run, their reads from the
+// store share round trips.
 func (q *queue) newAttempts(p *jobs.Page) (attempts []*attempt) {
 	shared := attempt{
 		queue: q, messages: q.cfg.Messages.NewReader(q.large),

@@ -73,9 +73,10 @@ func deadlineItem(due time.Time, priority message.Priority, misses int, deadline
 	return store.Item{Set: DeadlineSet, Name: name, Value: encodeDeadlines(misses, deadlines)}
 }
 
-// The name of an item is its time and a random number. One more byte marks a campaign ("c") or
-// small bulk work ("b"). A high priority is marked by one byte less, because a leader of 0.6.0
-// takes every longer name for bulk work.
+// The name of an item is its time and a random number, and its length shows the priority. With the
+// normal priority, it has plainNameBytes bytes. A campaign appends "c", and small bulk work appends
+// "b". With a high priority, the name is one byte shorter, because a leader of 0.6.0 treats every
+// longer name as bulk work.
 const plainNameBytes = 16
 
 // priorityOf returns the priority of the deadlines in an item.

@@ -80,7 +80,8 @@ func (s *Service) eraseFromRecords(ctx context.Context, key string, erased map[s
 		it.Value, _ = json.Marshal(r) // A Record can always be encoded.
 		changed = append(changed, it)
 	}
-	// The bounds go first, because only the unchanged record leads a repeated erasure to them.
+	// The bounds are deleted before the records are changed. After a failure, a repeated erasure
+	// finds the bounds only through a record that still names the user.
 	if err := s.deleteAny(ctx, obsolete); err != nil || len(changed) == 0 {
 		return err
 	}

@@ -76,10 +76,12 @@ func (o *keyOrder) overtakenBy(k *dueKey, now time.Time) (found []dueDeadline) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, m := range o.moved[maphash.String(o.seed, k.name)] {
-		// Ordinary deadlines do not take each other along, which would double the work of a backlog.
+		// An earlier deadline with the normal priority is included only if k has a high priority.
+		// Otherwise the deadlines in a backlog would be handled twice.
 		isLessUrgent := m.priority.IsBulk() || k.priority == message.High
 		if isLessUrgent && m.id < k.deadlines[len(k.deadlines)-1].ID && m.until >= now.Unix() {
-			// Its own lane looks for a missing message again, so this copy need not.
+			// The value maxMisses prevents a retry if the message is missing. The stored deadline
+			// is still queued, and its lane makes those retries.
 			d := message.Deadline{Key: k.name, ID: m.id, Delay: m.delay, Priority: m.priority}
 			found = append(found, dueDeadline{Deadline: d, misses: maxMisses})
 		}

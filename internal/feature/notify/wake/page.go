@@ -26,8 +26,9 @@ const (
 	// not wait long for its writes.
 	groupKeys = 512
 	maxGroups = 3
-	// bulkGroupKeys replaces groupKeys in the bulk lanes. A sign-in code needs about 20 round trips,
-	// and in a busy store each of them waits behind the calls of all groups in progress.
+	// bulkGroupKeys replaces groupKeys in the bulk lanes. An urgent notification needs about 20
+	// round trips, and in a busy store each of them waits behind the calls of all groups in
+	// progress.
 	bulkGroupKeys = 128
 	// If the deadlines of the small batches in a page together take maxPromptBulkBytes, which is
 	// about 500 pushes, they move to the bulk lane. Fewer deadlines cause little delay, so they
@@ -48,7 +49,8 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 		for _, j := range moved {
 			s.order.remember(&j.Item, s.cfg.Now())
 		}
-		// The bulk lane gets its deadlines last, because they must not overtake the others either.
+		// The moved deadlines are stored only after the rest of the page has been handled.
+		// Otherwise the bulk lane could handle them before earlier deadlines of the same keys.
 		defer page.Complete(ctx, moved)
 	}
 	for len(pending) > 0 {
@@ -63,7 +65,8 @@ func (s *Service) handlePage(ctx context.Context, page *jobs.Page) error {
 	return nil
 }
 
-// findHigh returns the items with a high priority, and remembers the deadlines that they may pass.
+// findHigh returns the items with a high priority. It remembers the deadlines of the other items,
+// which may now be overtaken; see order.go.
 func (s *Service) findHigh(backlog []store.Item) (high []store.Item) {
 	for _, it := range backlog {
 		if priorityOf(&it) == message.High {

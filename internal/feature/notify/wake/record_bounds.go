@@ -22,7 +22,8 @@ const (
 
 // appendBounds appends the bounds of r to dst if r needs any. The argument "record" is r's item.
 func (r *Record) appendBounds(dst []store.Item, record *store.Item) []store.Item {
-	// Without a part, the name does not depend on the users, and another record may take it.
+	// If r.part is empty, the item's name does not depend on the users. A record with other users
+	// could then overwrite the item, and the bounds would be wrong.
 	if r.part == "" || len(r.Users) < minBoundedUsers {
 		return dst
 	}

@@ -62,8 +62,9 @@ func (d *decision) findSkip(id int64, m *summary) notify.Skip {
 	return notify.SkipSeen
 }
 
-// saveSkips stores the reasons of many decisions with one write. It ignores a failure, because a
-// full store must not keep deadlines that wake nobody. The reasons are then unknown.
+// saveSkips stores the reasons of many decisions with one write. It ignores a failure, so that
+// deadlines that wake nobody are still deleted when the store is full. The reasons are then
+// unknown.
 func (s *Service) saveSkips(ctx context.Context, lists [][]store.Item) ([]struct{}, error) {
 	var items []store.Item
 	for _, list := range lists {
