@@ -96,7 +96,7 @@ func centrifugePaths() []*Path {
 			}),
 		},
 		{
-			Name: "centrifuge-deletions", Kind: Notice, Cause: Scene.deleteMessage, Covers: []string{"package feature/deletions"},
+			Name: "centrifuge-deletions", Kind: Notice, Cause: Scene.deleteMessage, Covers: []string{"package feature/deletions", "package feature/notices"},
 			ask: func(c *Client) bool {
 				if c.current() != nil {
 					return overWebSocket.call(c, subscribeToNew(c))

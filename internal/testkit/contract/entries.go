@@ -24,7 +24,8 @@ func EntriesWithoutPath() map[string][]string {
 			entries("POST /apps/{app}/", "events batch_events users/{user}/terminate_connections"),
 			entries("POST ", "/users/{user}/terminate_connections"),
 			entries("service ", "*httppush.Protocol"),
-			entries("package ", "protocol/httppush feature/jobs feature/outbox feature/schedule feature/simulation feature/userkeys feature/versions feature/webhook"),
+			entries("package ", "protocol/httppush feature/jobs feature/outbox feature/schedule feature/simulation feature/versions feature/webhook"),
+			entries("package ", "feature/erasure feature/userdata feature/userkeys"),
 		),
 		"only the node sends it, as a part of the answers on a path": slices.Concat(
 			entries("Pusher pusher:", "cache_miss connection_established error gap signin_success subscription_error"),
