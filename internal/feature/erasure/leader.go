@@ -126,10 +126,11 @@ func (s *Service) conclude(ctx context.Context, j *job) error {
 	case j.isOpen():
 		return s.save(ctx, j, s.nextPass())
 	}
-	s.cfg.Audit(auditlog.Action{
-		By: "gopush", Name: "finish an erasure", User: j.user,
-		Result: map[string]time.Time{"requested": time.UnixMicro(j.Began).UTC()},
-	})
+	result := map[string]any{"requested": time.UnixMicro(j.Began).UTC()}
+	if len(j.missing) > 0 {
+		result["missing"] = slices.Compact(slices.Sorted(slices.Values(j.missing)))
+	}
+	s.cfg.Audit(auditlog.Action{By: "gopush", Name: "finish an erasure", User: j.user, Result: result})
 	return s.remove(ctx, j)
 }
 
