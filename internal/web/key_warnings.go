@@ -22,7 +22,7 @@ func (l *listener) warnAboutKey(key string) error {
 	switch access := l.cfg.Settings().Access; {
 	case access.IsCutOff(key):
 		return errCutOffKey
-	case endsInMissingValue(key) && len(access.ReservedFor(key)) > 0:
+	case endsInMissingValue(key) && access != nil && len(access.ReservedFor(key)) > 0:
 		return errMissingUser
 	case access.IsUndeclaredCategory(key):
 		l.categoryWarning.Do(func() {

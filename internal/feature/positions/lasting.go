@@ -134,7 +134,7 @@ func withLastingMute(items []store.Item, at slot, now time.Time) []store.Item {
 	return slices.Insert(items, 0, store.Item{Set: mutedSet(at.holder.User), Name: at.key, Version: now.UnixMicro()})
 }
 
-// listKeysAndMutes is like listKeys, and adds the items of mutedSet.
+// listKeysAndMutes returns the items that list the keys in which user has positions or mutes.
 func (s *Service) listKeysAndMutes(ctx context.Context, user string) ([]store.Item, error) {
 	found, err := s.cfg.Store.ReadItems(ctx, []store.Span{{Set: userSet(user)}, {Set: mutedSet(user)}})
 	if err != nil {

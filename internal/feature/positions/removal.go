@@ -113,15 +113,6 @@ func (s *Service) KeptUntil(ctx context.Context, user string) (time.Time, error)
 	return until, err
 }
 
-// listKeys returns the items of the set that lists the keys of user.
-func (s *Service) listKeys(ctx context.Context, user string) ([]store.Item, error) {
-	index, err := s.cfg.Store.ListItems(ctx, userSet(user), "", "", 0)
-	if err != nil {
-		return nil, fmt.Errorf("list the keys with positions: %w", err)
-	}
-	return index, nil
-}
-
 // stopWrites takes the first two steps of a removal, and returns the nodes that did not answer.
 func (s *Service) stopWrites(ctx context.Context, key, user string) (missing []string, err error) {
 	r := removal{Key: key, User: user, Time: s.cfg.Now().UnixMicro()}

@@ -89,7 +89,7 @@ func (rs *revocations) add(r revocation) bool {
 	}
 	r.inherit(&known)
 	rs.byUser.set(r.User, r.terms)
-	rs.refusing += rs.weigh(&r.terms) - rs.weigh(&known)
+	rs.refusing += rs.countOf(&r.terms) - rs.countOf(&known)
 	if rs.cfg.Removals != nil {
 		rs.cfg.Removals.Add(grant.Removal{User: r.User})
 	}
@@ -136,14 +136,14 @@ func (rs *revocations) forgetExpired(now int64) int {
 	defer rs.mu.Unlock()
 	rs.refusing, rs.countedAt = 0, now
 	rs.byUser.deleteFunc(func(t terms) bool {
-		rs.refusing += rs.weigh(&t)
+		rs.refusing += rs.countOf(&t)
 		return t.end() <= now
 	})
 	return rs.byUser.length
 }
 
-// weigh returns 1 if t counts towards the limit, and otherwise 0. The caller holds rs.mu.
-func (rs *revocations) weigh(t *terms) int {
+// countOf returns 1 if t counts towards the limit, and otherwise 0. The caller holds rs.mu.
+func (rs *revocations) countOf(t *terms) int {
 	if t.Expires > rs.countedAt {
 		return 1
 	}
