@@ -133,7 +133,9 @@ func (a *attempt) prepareMessage(ctx context.Context, position int64) (*provider
 	m := *found
 	a.shown, a.shownFirst, a.Expires = m.ID, m.FirstID(), m.Expires
 	n := a.queue.newNotification(a.device, &m)
-	n.TTL = max(min(n.TTL, a.timeLeft(a.deadlineOf(&m))), minTTL)
+	if a.isLate(&m) {
+		n.TTL = max(min(n.TTL, a.timeLeft(a.deadlineOf(&m))), minTTL)
+	}
 	n.IsShort = a.IsShort
 	n.IsSeparate = a.Subject != ""
 	isTooLarge := len(m.Payload) > maxAppPayload

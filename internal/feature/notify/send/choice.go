@@ -89,7 +89,7 @@ func (s *search) checkRivals(ctx context.Context, m *message.Message) (notify.Sk
 	// If the notification is on time, only messages of the same burst count as rivals. Otherwise a
 	// steady flow of messages could suppress all notifications.
 	last := s.BurstEnd
-	if s.Failures > 0 || time.Since(s.deadlineOf(m)) > lateAfter {
+	if s.isLate(m) {
 		last = math.MaxInt64
 	}
 	var unchecked []int64 // Their marks are read only when there are enough rivals.
@@ -151,6 +151,11 @@ func (a *attempt) deadlineOf(m *message.Message) time.Time {
 		return message.IDTime(m.FirstID()).Add(delay)
 	}
 	return a.Created
+}
+
+// isLate reports whether a failure or an outage has held up the notification of m.
+func (a *attempt) isLate(m *message.Message) bool {
+	return a.Failures > 0 || time.Since(a.deadlineOf(m)) > lateAfter
 }
 
 // timeLeft returns the time until a notification with the given deadline is outdated. A TTL of 0
