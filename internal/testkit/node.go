@@ -86,14 +86,16 @@ func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n 
 	go n.readOutput(stdout, started)
 	t.Cleanup(n.cleanUp)
 	return n, func() error {
+		// A start has many steps, and each may wait for a disk that other tests keep busy.
+		const timeout = 3 * WaitTimeout
 		select {
 		case err := <-started:
 			if err != nil {
 				err = fmt.Errorf("gopush %s: %w\n%s", strings.Join(args, " "), err, n.Stderr)
 			}
 			return err
-		case <-time.After(WaitTimeout):
-			return fmt.Errorf("gopush %s: not ready after %v\n%s", strings.Join(args, " "), WaitTimeout, n.Stderr)
+		case <-time.After(timeout):
+			return fmt.Errorf("gopush %s: not ready after %v\n%s", strings.Join(args, " "), timeout, n.Stderr)
 		}
 	}
 }

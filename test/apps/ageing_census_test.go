@@ -84,10 +84,10 @@ func (c *census) lasting() map[string][]string {
 }
 
 // isNeededEntry reports whether an object is an entry in the index of users' keys, and its key
-// still has messages or the record of a notification.
+// still has messages, the record of a notification, or the reason why none was sent.
 func (c *census) isNeededEntry(entry storedObject) bool {
 	return entry.kind == "keys:index:*" && slices.ContainsFunc(c.objects, func(o storedObject) bool {
-		if key, _, _ := strings.Cut(o.name, "\x00"); o.kind == "wake:records:*" {
+		if key, _, _ := strings.Cut(o.name, "\x00"); o.kind == "wake:records:*" || o.kind == "wake:results:*" {
 			return strings.HasSuffix(entry.name, key)
 		}
 		return o.kind == "messages" && strings.HasSuffix(entry.name, o.holder)

@@ -48,6 +48,7 @@ func TestSDKInboxesRecoverFromBrokenLinks(t *testing.T) {
 		countWithBrokenLinks(t, "gopush")
 	})
 	t.Run("released package", func(t *testing.T) {
+		testenv.Repetition(t)
 		t.Parallel()
 		countWithBrokenLinks(t, server.ReleasedJavaScript(t)+"/test/clients/sdk/node_modules/gopush/dist/browser/index.js")
 	})
