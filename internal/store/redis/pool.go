@@ -41,8 +41,8 @@ type pool struct {
 
 // connect detects the kind of Redis deployment at the addresses and connects to it. Retries by
 // rueidis are disabled, because only this package knows which calls are safe to repeat.
-func connect(cfg *Config) (p *pool, err error) {
-	p = &pool{info: infoCache{entries: map[string]cachedInfo{}}}
+func connect(cfg *Config) (_ *pool, err error) {
+	p := &pool{info: infoCache{entries: map[string]cachedInfo{}}}
 	o := rueidis.ClientOption{
 		InitAddress: cfg.Addresses, Username: cfg.Username, Password: cfg.Password, TLSConfig: cfg.TLS, ClientName: "gopush",
 		DisableCache: true, DisableRetry: true, AlwaysPipelining: true, PipelineMultiplex: connectionsLog2, BlockingPoolSize: 2 * maxWaitConns,
