@@ -20,6 +20,8 @@ func (r *rig) addEvent(kind, key, priority string) *message.Message {
 
 // addWith stores an event with the given further members.
 func (r *rig) addWith(kind, members string) *message.Message {
+	r.adding.Lock()
+	defer r.adding.Unlock()
 	m := message.Message{Key: events.Key, ID: message.NextID(time.Now(), r.last), Prev: r.last, Expires: time.Now().Add(time.Hour)}
 	m.Payload = fmt.Appendf(nil, `{"id":"%d","type":%q,%s}`, m.ID, kind, members)
 	if err := r.store.Append(r.t.Context(), []store.Entry{{Message: m}})[0]; err != nil {

@@ -25,6 +25,7 @@ type rig struct {
 	t        *testing.T
 	store    *memory.Store
 	sender   *Sender
+	adding   sync.Mutex // guards last in addWith, which the sender's goroutine may call too
 	last     int64
 	requests chan *http.Request
 	answers  chan *http.Response
