@@ -20,12 +20,13 @@ type dialer struct {
 	tls     *tls.Config // nil disables TLS
 	health  *registry.Health
 
-	mu       sync.Mutex
-	servers  []string
-	next     int      // index of the server to try next
-	failures int      // connection attempts since the last established session
-	conn     net.Conn // the most recent connection
-	closed   bool     // if true, all further dials fail
+	mu         sync.Mutex
+	servers    []string
+	next       int          // index of the server to try next
+	failures   int          // connection attempts since the last established session
+	conn       *orderedConn // the most recent connection
+	closed     bool         // if true, all further dials fail
+	hadSession bool         // a session was established before, so the client may have watches
 }
 
 // Init sets the list of servers. The ZooKeeper client shuffles the list, so its order differs from
@@ -51,7 +52,15 @@ func (d *dialer) Next() (server string, pause bool) {
 }
 
 // Connected is called when a session is established.
-func (d *dialer) Connected() { d.resetFailures() }
+func (d *dialer) Connected() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failures = 0
+	if d.hadSession {
+		d.conn.expectWatches()
+	}
+	d.hadSession = true
+}
 
 func (d *dialer) resetFailures() {
 	d.mu.Lock()
@@ -78,7 +87,7 @@ func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, er
 		conn.Close()
 		return nil, errors.New("the registry is closed")
 	}
-	d.conn = d.wrapConn(conn)
+	d.conn = newOrderedConn(d.wrapConn(conn))
 	return d.conn, nil
 }
 
