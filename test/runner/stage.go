@@ -45,8 +45,9 @@ func (s *stage) run() error {
 	if err == nil {
 		err = errors.Join(r.checkHasRun(only), s.checkLimit(r))
 	}
-	if err == nil && s.leftOutFile != "" {
-		err = writeJSON(s.leftOutFile, r.leftOutTests())
+	// The file is also written after a failure, so that "make -i" can run the later stages.
+	if s.leftOutFile != "" {
+		err = errors.Join(err, writeJSON(s.leftOutFile, r.leftOutTests()))
 	}
 	fmt.Fprintf(s.out, "The stage %q took %v.\n\n", s.name, used)
 	if s.timesFile != "" {
