@@ -6,6 +6,7 @@ PKG      ?= ./...
 FUZZTIME ?= 10m
 DURATION ?= 10m
 HOURS    ?= 1
+EACH     ?= 2m
 SEED     ?= $(shell date +%s)
 
 # All targets compile with these settings, so that they share their compiled packages. With
@@ -178,8 +179,8 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 10m); PKG=./internal/wire/..
 soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)
 
-proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=REGEXP selects runs
-	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(value ONLY)' -proof.results testdata/results.jsonl
+proof: ## Inject faults under load for HOURS (default 1) and check the guarantees, in runs of EACH (default 2m); ONLY=REGEXP selects runs
+	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run $(EACH) -proof.seed $(SEED) -proof.only '$(value ONLY)' -proof.results testdata/results.jsonl
 	$(GO) test -count=1 -run '^TestTables' ./test/proof -update
 
 include tools/lint.mk tools/bench.mk

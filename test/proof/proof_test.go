@@ -26,6 +26,10 @@ var (
 	otherBinary  = flag.String("proof.binary", "", "absolute path of a gopush binary to check instead of a build of this tree")
 )
 
+// maxScenarios limits the number of scenarios in a long run. Each scenario keeps its clients
+// connected, and several megabytes of payloads in memory, until the run ends.
+const maxScenarios = 60
+
 // testCase is a kind of run.
 type testCase struct {
 	name        string
@@ -141,7 +145,8 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	cfg.Edits = cfg.Replaces && isAtLeast(t, cfg.Topology, 6)
 	// The large backlogs of the scenarios would pile up during the long faults of the end of access.
 	if cfg.Access == nil {
-		cfg.Scenarios = proof.Scenarios(seed, int(cfg.Duration/cmp.Or(tc.scenarioInterval, 4*time.Second)))
+		count := int(cfg.Duration / cmp.Or(tc.scenarioInterval, 4*time.Second))
+		cfg.Scenarios = proof.Scenarios(seed, min(count, maxScenarios))
 	}
 	report := run(t, cfg)
 	t.Log(report)
