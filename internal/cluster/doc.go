@@ -81,7 +81,8 @@
 //
 // A node whose process has ended loses its keys at once (takeover.go). A node that is frozen, or
 // whose machine has vanished, loses them when the registry removes it. Pushes wait meanwhile
-// (waiting.go).
+// (waiting.go). A handler that detaches its context must use message.WithoutCancel, so that its
+// waiting pushes are dropped when the caller leaves.
 //
 // # Processes outside the ring
 //
@@ -96,4 +97,9 @@
 // one, posts it to the matching patterns. So a pattern gets each message once, and gets the
 // messages of a key in order as long as the key's owner stays the same. Other nodes learn of a new
 // pattern shortly after the subscription is confirmed.
+//
+// # Tests
+//
+// The tests run in simulated time (testing/synctest) over a network in memory. So no lock may be
+// held during a wait, because that would stop the clock.
 package cluster

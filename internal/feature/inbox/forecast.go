@@ -11,17 +11,34 @@ import (
 const maxTrims = 100
 
 // A Forecast lets a subscriber keep its counts exact while messages arrive, without asking the
-// node. docs/reference/centrifuge.md describes the members. Times are in Unix milliseconds.
+// node. Released JavaScript packages rely on this format. Times are in Unix milliseconds.
+//
+// A Centrifuge client asks for forecasts by connecting with "gopush_inbox":true in its data. The
+// answers of gopush.inbox and gopush.mark then have the member "forecast". Live and listed JSON
+// publications have the member "expires", which is 0 for an unstored message. After a publication
+// without that member, the client must ask for the counts.
 type Forecast struct {
-	User    string `json:"user,omitempty"`
-	Newest  string `json:"newest"`
-	Floor   string `json:"floor"`
-	Named   string `json:"named,omitempty"`
-	Now     int64  `json:"now"`
-	Expires int64  `json:"expires,omitempty"`
+	// User is the client's user, whose own messages count as read.
+	User string `json:"user,omitempty"`
+	// Newest is the ID up to which the counts include the messages.
+	Newest string `json:"newest"`
+	// Floor is an ID up to which no message is unread.
+	Floor string `json:"floor"`
+	// Named is the first ID of the oldest unread message that has a name, if there is one. A
+	// replacement cannot remove an older unread message.
+	Named string `json:"named,omitempty"`
+	// Now is the node's time.
+	Now int64 `json:"now"`
+	// Expires is the earliest expiry among the messages above Floor.
+	Expires int64 `json:"expires,omitempty"`
 
-	Room     *int   `json:"room,omitempty"`
-	Trims    string `json:"trims,omitempty"`
+	// Room is the number of messages that can arrive before the key's limit removes one above Floor.
+	// It is nil if the key has no limit.
+	Room *int `json:"room,omitempty"`
+	// Trims is set if Room is below maxTrims. It has a digit for each of up to maxTrims messages that
+	// the limit will then remove: 2 for an unseen message, 1 for another unread one, and otherwise 0.
+	Trims string `json:"trims,omitempty"`
+	// TrimsEnd is the ID of the last message in Trims.
 	TrimsEnd string `json:"trims_end,omitempty"`
 }
 
