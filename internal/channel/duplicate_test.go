@@ -105,8 +105,8 @@ func TestInvalidIdempotencyKeysAreRefused(t *testing.T) {
 	unstored := idempotentPush("a", "k", "x")
 	unstored.Expire = 0
 	for want, p := range map[string]message.Push{
-		"a live-only message is remembered nowhere": unstored,
-		"it has 256 bytes, but the limit is 255":    idempotentPush(strings.Repeat("x", 256), "k", "x"),
+		"an unstored message cannot have one":    unstored,
+		"it has 256 bytes, but the limit is 255": idempotentPush(strings.Repeat("x", 256), "k", "x"),
 	} {
 		if r := publish(t, h, p)[0]; !errors.Is(r.Err, message.ErrIdemKey) || !strings.Contains(r.Err.Error(), want) {
 			t.Errorf("the receipt is %+v, want ErrIdemKey that says %q", r, want)

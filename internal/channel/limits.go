@@ -89,7 +89,7 @@ func checkIdemKey(p *message.Push) error {
 	case len(p.IdemKey) > message.MaxIdemKeyBytes:
 		return fmt.Errorf("%w: it has %d bytes, but the limit is %d", message.ErrIdemKey, len(p.IdemKey), message.MaxIdemKeyBytes)
 	case p.Expire == 0:
-		return fmt.Errorf("%w: a live-only message is remembered nowhere; store it (expire above 0), or leave the key out", message.ErrIdemKey)
+		return fmt.Errorf("%w: an unstored message cannot have one; store it (expire above 0), or leave the key out", message.ErrIdemKey)
 	}
 	return nil
 }
