@@ -2,6 +2,7 @@ package apps
 
 import (
 	"cmp"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -143,6 +144,23 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 		}
 	}
 	n.expectCausesAfterReturn(cases, ids)
+}
+
+func TestWhyInventsNoNotificationAfterARestore(t *testing.T) {
+	t.Parallel()
+	n := startInboxNode(t)
+	dir := t.TempDir()
+	backup := filepath.Join(dir, "backup")
+	kept := n.PushID("inbox:%23ada", `{"title":"Kept"}`, "")
+	testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "backup", backup, "--admin", n.Admin[0]))
+	lost := n.PushID("inbox:%23ada", `{"title":"Lost"}`, "")
+	testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "restore", backup, "--data", filepath.Join(dir, "data")))
+
+	n = phoneNode{testkit.StartNodeIn(t, dir, initFlags(t, "", "")...), n.services}
+	if got := n.awaitStory("ada", kept); strings.Count(got, `"id":`) != 1 {
+		t.Errorf("after a restore, the notifications of ada are %s, want only %s", got, kept)
+	}
+	n.admin("GET", "/v1/why?key=inbox:%23ada&id="+lost, "", "The store may have lost it")
 }
 
 func TestWhyKeepsItsAnswerWhenPhonesComeAndGo(t *testing.T) {

@@ -166,7 +166,7 @@ func TestRestoreRaisesIDs(t *testing.T) {
 	if held := message.IDAt(now.Add(time.Hour + time.Minute)); err != nil || limit < held {
 		t.Errorf("the limit is %d, %v; want at least %d: the original node may have raised it that far", limit, err, held)
 	}
-	for key, want := range map[string]store.Info{"k": {Last: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {
+	for key, want := range map[string]store.Info{"k": {Last: limit, Since: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {
 		if info, err := r.Info(t.Context(), key); err != nil || info.Last != want.Last || info.Since < want.Since {
 			t.Errorf("Info(%s) = %+v, %v, want %+v", key, info, err, want)
 		}

@@ -186,16 +186,16 @@ func isValidEntryName(name []byte) bool {
 }
 
 // markLostUpTo changes r so that messages up to the given ID appear to have been stored and then
-// deleted.
+// deleted. As in the shared stores, the record is complete only after that ID.
 func (r *record) markLostUpTo(id int64) {
 	// If the last ID is below r.since, callers choose the IDs of this key themselves. They may
-	// continue with low IDs, which the store would refuse if r.last were raised. Raising r.since
-	// reports the loss instead.
-	if 0 < r.last && r.last < r.since {
-		r.since = id
-		return
+	// continue with low IDs, which the store would refuse if r.last were raised. Then r.since alone
+	// reports the loss.
+	hasChosenIDs := 0 < r.last && r.last < r.since
+	if !hasChosenIDs {
+		r.last = max(r.last, id)
 	}
-	r.last = max(r.last, id)
+	r.since = id
 }
 
 // restoreDir is a locked directory that is being restored into.
