@@ -160,7 +160,7 @@ func TestWhyInventsNoNotificationAfterARestore(t *testing.T) {
 	if got := n.awaitStory("ada", kept); strings.Count(got, `"id":`) != 1 {
 		t.Errorf("after a restore, the notifications of ada are %s, want only %s", got, kept)
 	}
-	n.admin("GET", "/v1/why?key=inbox:%23ada&id="+lost, "", "The store may have lost it")
+	n.admin("GET", "/v1/why?key=inbox:%23ada&id="+lost, "", "may have been lost by the store")
 }
 
 func TestWhyKeepsItsAnswerWhenPhonesComeAndGo(t *testing.T) {
