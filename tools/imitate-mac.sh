@@ -25,8 +25,8 @@ list_replacements() {
 	comm -23 "$work/linux" "$work/darwin" | sed 's/.*/"&": ""/'
 	tr '\n' '\0' <"$work/darwin" | xargs -0 grep -lE '^//go:build|runtime\.GOOS' | while read -r file; do
 		copy=$(mktemp "$work/XXXXXX.go")
-		# The empty slice keeps the import of runtime in use.
-		sed -e 's|^//go:build.*||' -e 's|runtime\.GOOS|(runtime.GOOS[:0] + "darwin")|g' "$file" >"$copy"
+		# The call of min keeps the import of runtime in use, and the result is still a constant.
+		sed -e 's|^//go:build.*||' -e 's|runtime\.GOOS|(min(runtime.GOOS, "") + "darwin")|g' "$file" >"$copy"
 		printf '"%s": "%s"\n' "$file" "$copy"
 	done
 }
