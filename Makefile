@@ -85,10 +85,12 @@ bin/appload bin/centrifuge bin/packages bin/peers: FORCE
 PACKAGES ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
 ATONCE   ?= 4
 
+PACKAGE_TIMEOUT := 30m
+
 # STAGE runs a command under a name, and reports its time; see "go doc ./test/runner". The results
 # of tests are never cached, because the tests of the built binary do not name its sources.
 STAGE  := bin/runner -times bin/times.json
-GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m -p $(PACKAGES) -parallel $(ATONCE)
+GOTEST  = $(GO) test -json -count=1 -vet=off -timeout $(PACKAGE_TIMEOUT) -p $(PACKAGES) -parallel $(ATONCE)
 
 # The checks reuse linked binaries whose input has not changed; see tools/linkcache.sh. Code that
 # only tests use compiles in less than half the time without inlining and debug information.
@@ -141,6 +143,8 @@ check: lint test-all ## Run "make lint" and "make test-all", which must pass bef
 
 check-release: SELECTION := release
 check-release: CHECKS := 100
+# The browser tests run in two complete browsers, which can take half an hour on two cores.
+check-release: PACKAGE_TIMEOUT := 60m
 check-release: export CHROMIUM ?= chromium
 check-release: check test-portable ## Run "make test-portable", and "make check" with its repetitions: the complete Chromium, Firefox, older releases and further seeds
 
