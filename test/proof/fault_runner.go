@@ -15,19 +15,30 @@ import (
 // startTimeout is how long a node may take to become ready.
 const startTimeout = 60 * time.Second
 
-// healTimeout is how long a fault may take to be healed.
-const healTimeout = 2 * startTimeout
+// healTimeout is how long a fault may take to be healed. A restarted node may have to wait for a
+// store that loads, or copies to its standby, all data of a long run.
+const healTimeout = 5 * time.Minute
+
+// longFault is the age from which a fault that is not healed yet delays all new faults. Otherwise,
+// one outage of the store after another could keep a restarted node from ever becoming ready.
+const longFault = 30 * time.Second
 
 // injectFaults injects and heals the faults of a run until ctx ends. It runs
 // Config.ConcurrentFaults schedules at once, and one for Config.OverlappingFaults. Each has one
-// fault at a time.
+// fault at a time. If one schedule fails, the others end too.
 func (r *run) injectFaults(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	kinds := append(slices.Repeat([][]FaultKind{r.cfg.Faults}, r.cfg.ConcurrentFaults), r.cfg.OverlappingFaults)
 	errs := make([]error, len(kinds))
 	var schedules sync.WaitGroup
 	for i := range errs {
 		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, kinds[i], r.cfg.Duration, r.cfg.FaultInterval)
-		schedules.Go(func() { errs[i] = r.runSchedule(ctx, steps) })
+		schedules.Go(func() {
+			if errs[i] = r.runSchedule(ctx, steps); errs[i] != nil {
+				cancel()
+			}
+		})
 	}
 	schedules.Wait()
 	return errors.Join(errs...)
@@ -39,11 +50,26 @@ func (r *run) runSchedule(ctx context.Context, steps []scheduledFault) error {
 		if sleep.For(ctx, s.delay) != nil || r.access != nil && !r.access.awaitRound(ctx) {
 			return nil
 		}
+		if !r.awaitLongFaults(ctx) {
+			return nil
+		}
 		if err := r.runStep(ctx, s); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitLongFaults waits until no active fault is older than longFault. It reports false if ctx ends
+// first.
+func (r *run) awaitLongFaults(ctx context.Context) bool {
+	isLong := func(f faultRecord) bool { return r.ledger.now()-f.from > longFault }
+	for slices.ContainsFunc(r.ledger.activeFaults(), isLong) {
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // runStep injects one fault, waits for its duration, and heals it. The fault is healed even if ctx

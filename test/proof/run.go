@@ -37,7 +37,7 @@ type run struct {
 }
 
 func newRun(cfg Config) *run {
-	cfg.SettleTimeout = orElse(cfg.SettleTimeout, 90*time.Second)
+	cfg.SettleTimeout = orElse(cfg.SettleTimeout, max(90*time.Second, cfg.Duration/10))
 	cfg.FaultInterval = orElse(cfg.FaultInterval, time.Second)
 	cfg.ConcurrentFaults = max(1, cfg.ConcurrentFaults)
 	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys + cfg.Load.ColdKeys), loadDone: make(chan struct{})}
@@ -87,7 +87,7 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 		r.streams = r.startStreams(ctx)
 		defer r.streams.close()
 	}
-	if err := r.runLoad(ctx); err != nil {
+	if err := r.runLoad(ctx, cancel); err != nil {
 		return nil, err
 	}
 	loadEnded := r.ledger.now()
@@ -107,13 +107,18 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 }
 
 // runLoad runs the random load, the faults, the scenarios and the rounds of cfg.Access until all
-// are finished.
-func (r *run) runLoad(ctx context.Context) error {
+// are finished. If a fault fails, runLoad calls abort, which must cancel ctx.
+func (r *run) runLoad(ctx context.Context, abort context.CancelFunc) error {
 	defer close(r.loadDone)
 	load := func() error {
 		scenarioErr := make(chan error, 1)
 		go func() { scenarioErr <- r.runScenarios(ctx) }()
-		return errors.Join(r.runRandomLoad(ctx), <-scenarioErr)
+		if err := r.runRandomLoad(ctx); err != nil {
+			abort()
+			<-scenarioErr // The scenarios fail only because they were aborted.
+			return err
+		}
+		return <-scenarioErr
 	}
 	if r.access != nil {
 		return r.access.runDuring(ctx, load)

@@ -201,9 +201,10 @@ func withConn(ctx context.Context, url string, use func(*pgx.Conn) error) error 
 	return use(c)
 }
 
-// WaitForQuery connects to url and repeats a query until it returns true, for at most a minute.
+// WaitForQuery connects to url and repeats a query until it returns true. It gives up at the
+// deadline of ctx, by default after a minute.
 func WaitForQuery(ctx context.Context, url, sql string, args ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	err := withConn(ctx, url, func(c *pgx.Conn) error {
 		for {

@@ -73,15 +73,23 @@ func Launch(t testing.TB, cmd *exec.Cmd) *Process {
 }
 
 // Start starts the process unless it is running, and waits until it is ready. It returns an error
-// if the process exits first, or is not ready within a minute.
+// if the process exits first, or is not ready by the deadline of ctx, by default within a minute.
 func (p *Process) Start(ctx context.Context) error { return p.start(ctx, false) }
 
 // StartWithRetries is like Start, but restarts a process that exits before it is ready, as a
 // supervisor does. Use it when a dependency of the process may be temporarily unreachable.
 func (p *Process) StartWithRetries(ctx context.Context) error { return p.start(ctx, true) }
 
+// withDefaultTimeout limits ctx to startTimeout, unless ctx already has a deadline.
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, startTimeout)
+}
+
 func (p *Process) start(ctx context.Context, retry bool) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
 	for {
 		if err := p.launch(); err != nil {
