@@ -47,7 +47,10 @@ type storeKind int
 const (
 	inMemory storeKind = iota
 	onDisk
-	inRedis // behind site.storeProxy
+	inRedis
+	// inSlowRedis is a Redis behind site.storeProxy. The proxy runs in the process of the tests. If
+	// that process is busy for two seconds, the node gives up on Redis, so set scenario.needsQuiet.
+	inSlowRedis
 )
 
 // A site is a node with the services that it calls.
@@ -58,6 +61,7 @@ type site struct {
 	hooks       *hooks
 	push        *testkit.PushService
 	phones      *testkit.PhoneServices
+	storeAddr   string // the address of Redis or of storeProxy
 	storeProxy  *testkit.FaultProxy
 	redis       *redis.Client // bypasses storeProxy; nil with a peer or another store
 	outbox      *outbox
@@ -75,11 +79,13 @@ func startSite(t *testing.T, s settings) *site {
 		w.startCluster(t)
 		return w
 	}
-	if s.store == inRedis {
-		addr := server.StartRedis(t).Addr
-		w.storeProxy = testkit.NewFaultProxy(t, addr)
-		w.redis = redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: -1})
+	if s.store == inRedis || s.store == inSlowRedis {
+		w.storeAddr = server.StartRedis(t).Addr
+		w.redis = redis.NewClient(&redis.Options{Addr: w.storeAddr, ReadTimeout: -1})
 		t.Cleanup(func() { w.redis.Close() })
+	}
+	if s.store == inSlowRedis {
+		w.startStoreProxy(t, w.storeAddr)
 	}
 	if s.hasOutbox {
 		w.outbox = startOutbox(t)
@@ -94,14 +100,20 @@ func startSite(t *testing.T, s settings) *site {
 	return w
 }
 
+func (w *site) startStoreProxy(t *testing.T, redisAddr string) {
+	t.Helper()
+	w.storeProxy = testkit.NewFaultProxy(t, redisAddr)
+	w.storeAddr = w.storeProxy.Addr()
+}
+
 func (w *site) startCluster(t *testing.T) {
 	t.Helper()
 	flags := append(testkit.HTTP2Flags(t), "--config", w.file, "--cluster.session-timeout", "1m")
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: flags, Idle: true})
-	w.storeProxy = testkit.NewFaultProxy(t, c.Store.Addr)
+	w.startStoreProxy(t, c.Store.Addr)
 	testkit.WriteFile(t, w.file, w.configuration())
 	peerReady := c.Members[1].Launch()
-	c.Store = &server.Server{Addr: w.storeProxy.Addr()} // A member takes only the address from it.
+	c.Store = &server.Server{Addr: w.storeAddr} // A member takes only the address from it.
 	if err := errors.Join(c.Members[0].Launch()(), peerReady()); err != nil {
 		t.Fatal(err)
 	}
@@ -150,8 +162,8 @@ events = %[3]t
 	switch s.store {
 	case inMemory:
 		b.WriteString("store = \"memory\"\n")
-	case inRedis:
-		fmt.Fprintf(&b, "store = \"redis\"\nredis.address = %q\ncluster.session_timeout = \"1m\"\n", w.storeProxy.Addr())
+	case inRedis, inSlowRedis:
+		fmt.Fprintf(&b, "store = \"redis\"\nredis.address = %q\ncluster.session_timeout = \"1m\"\n", w.storeAddr)
 	}
 	if !s.lacksOldKey {
 		fmt.Fprintf(&b, "jwt.old_hmac_secret = %q\n", oldJWTSecret)

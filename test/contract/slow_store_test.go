@@ -14,7 +14,7 @@ func slowStore(name string, kinds contract.CredentialKind, e ending, events ...f
 	return scenario{
 		name: name, kinds: kinds, run: e.runWithSlowStore, needsQuiet: true,
 		applies:  func(p *contract.Path) bool { return beginsWithStoredMessages(p) || p.Kind == contract.Count },
-		settings: settings{store: inRedis, lacksWebPush: true},
+		settings: settings{store: inSlowRedis, lacksWebPush: true},
 		events:   slices.Concat([]func(*site){(*site).holdStore}, events, []func(*site){(*site).releaseStore}),
 	}
 }
