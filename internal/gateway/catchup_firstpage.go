@@ -21,6 +21,9 @@ const (
 	// maxAnswerBytes limits the encoded size of Join.Missed for all keys of a request, because some
 	// clients accept frames of only 1 MiB.
 	maxAnswerBytes = 768 << 10
+	// maxUnsentReplies is the amount of queued output above which an answer gets no missed messages.
+	// It is not 0, because the engine "net" queues every reply, even if the client reads at once.
+	maxUnsentReplies = 4 << 10
 	// maxEscaped is the most bytes that one byte of payload needs when it is encoded.
 	maxEscaped = 6
 	// maxEnvelope is the maximum overhead, in bytes, of an encoded message of Join.Missed.
@@ -105,7 +108,7 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 		r.covered = emitted
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
-	if l.sender.FlushConn(l, c); len(j.Missed) > 0 && (c.out != nil || !cu.MayUse(l, sizeOf(j.Missed))) {
+	if l.sender.FlushConn(l, c); len(j.Missed) > 0 && (c.out.unsentBytes() > maxUnsentReplies || !cu.MayUse(l, sizeOf(j.Missed))) {
 		// The client has unread output, or memory is short. The catch-up reads these messages again
 		// later.
 		j.Missed, j.More = nil, true

@@ -133,13 +133,7 @@ func TestResumeHidesOldMessages(t *testing.T) {
 		n.Push(key, `"old"`, "")
 		c := connectAs(t, n, test.user)
 		reply := c.ask("subscribe", `{"channel":%q,%s}`, key, test.more)
-		hasOld := strings.Contains(reply, `"old"`)
-		if test.resumes && !hasOld {
-			// If earlier output is still pending, the missed messages follow the reply.
-			c.expectPush(`"old"`)
-			hasOld = true
-		}
-		if outcome(reply) != "ok" || hasOld != test.resumes || strings.Contains(reply, `"recovered":true`) != test.resumes {
+		if outcome(reply) != "ok" || strings.Contains(reply, `"old"`) != test.resumes || strings.Contains(reply, `"recovered":true`) != test.resumes {
 			t.Errorf("%+v: got %s", test, reply)
 		}
 		expectContains(t, "the reply for "+key, reply, fmt.Sprintf(`"recoverable":%v`, test.resumes))

@@ -137,6 +137,31 @@ func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	c.ExpectPush("k", "1")
 }
 
+// SDKs subscribe again to all their keys in one frame. The engine "net" is then still writing one
+// reply when the next is ready, which must not keep the missed messages out of that reply.
+func TestCentrifugePipelinedRepliesHaveMissedMessages(t *testing.T) {
+	testkit.ForEachEngine(t, []string{"--store=memory"}, func(t *testing.T, n *testkit.Node) {
+		c, frame := testkit.ConnectWire(t, n, "{}"), ""
+		const keys = 10
+		for i := range keys {
+			n.Push(fmt.Sprint("k", i), "1", "")
+			frame += c.Command("unsubscribe", `{"channel":"other"}`)
+			frame += c.Command("subscribe", `{"channel":"k%d","recover":true}`, i)
+		}
+		c.Send(frame)
+		for recovered := 0; recovered < keys; {
+			r := c.Next().Subscribe
+			if !r.Recovered {
+				continue // This is the reply to unsubscribe.
+			}
+			if len(r.Publications) != 1 {
+				t.Fatalf("reply %d has %d messages, want 1", recovered, len(r.Publications))
+			}
+			recovered++
+		}
+	})
+}
+
 // A reply that carries missed messages stays below 1 MiB, even if JSON escaping turns each payload
 // byte into six bytes.
 func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
