@@ -6,8 +6,9 @@
 # toolchain, the flags and all linked packages. The cache is the folder $LINKCACHE, which may be
 # deleted at any time.
 
-# One "make check" links about 220 binaries. The least recently used ones are removed first.
-limit=300
+# "make check" links about 230 binaries, and "make check-release" about 360. The least recently used
+# ones are removed first, so with a lower limit, each run would remove what the next one needs.
+limit=400
 
 # Most runs of a tool end before they have allocated this much memory. They take a fifth less time
 # without collecting garbage. The limit is soft, so a tool that needs more memory still gets it.

@@ -153,6 +153,7 @@ func (s *lossyStore) SetLimitIn(ctx context.Context, epoch int64, node string, l
 // act as the owner of the same key. Subscribers must still get every stored message that does not
 // expire, in order and with the right Prev (the ID of the previous stored message).
 func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
 		t.Run(fmt.Sprint("nodes ", nodes), func(t *testing.T) {

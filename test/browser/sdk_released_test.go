@@ -7,6 +7,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestReleasedSDKWorksWithCurrentNode(t *testing.T) {
@@ -40,6 +41,9 @@ func TestInboxWorksAcrossVersionsOfSDKAndNode(t *testing.T) {
 	})
 	for name, binary := range map[string]string{"released node": server.Released(t), "node of 0.5.0": server.Release(t, "0.5.0")} {
 		t.Run(name, func(t *testing.T) {
+			if name != "released node" {
+				testenv.Repetition(t)
+			}
 			forEachBrowser(t, func(t *testing.T, b *browser) {
 				s := startSDKSite(t)
 				s.node = testkit.StartNodeWith(t, t.TempDir(), []string{binary}, s.flags...)

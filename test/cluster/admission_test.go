@@ -43,6 +43,7 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Nodes: 2, Idle: true, Flags: []string{sessionFlag(longSession)}})
 			good := c.Members
@@ -143,6 +144,7 @@ func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 	for name, registry := range registries() {
 		for _, first := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, first %v", name, first), func(t *testing.T) {
+				repeatsOnZooKeeper(t, name)
 				t.Parallel()
 				c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true})
 				wrong, good := c.Members[0], c.Members[1:]

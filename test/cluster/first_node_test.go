@@ -17,6 +17,7 @@ func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			cfg := faultFree(registry)
 			cfg.Idle = true
@@ -92,6 +93,7 @@ func TestClusterRejectedNodeDoesNotTakeOver(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true, Nodes: 2})
 			wrong, good := c.Members[0], c.Members[1]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // startClients starts one client for each key and protocol, and spreads the clients over members. A
@@ -41,6 +42,15 @@ func registries() map[string]func(*testkit.Cluster) string {
 		"static":    (*testkit.Cluster).StaticRegistry,
 		"zookeeper": func(c *testkit.Cluster) string { return testkit.StartZooKeeper(c.T).Setting() },
 		"etcd":      func(c *testkit.Cluster) string { return testkit.StartEtcd(c.T).Setting() },
+	}
+}
+
+// repeatsOnZooKeeper declares that a run with ZooKeeper only repeats the run with etcd. It is for
+// tests of rules that are the same for all registries.
+func repeatsOnZooKeeper(t *testing.T, registry string) {
+	t.Helper()
+	if registry == "zookeeper" {
+		testenv.Repetition(t)
 	}
 }
 

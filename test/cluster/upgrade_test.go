@@ -17,6 +17,7 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	all["store in Redis"], all["store in PostgreSQL"] = storeRegistry, storeRegistry
 	for name, registry := range all {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			const clients, keys = 30, 3
 			cfg := testkit.ClusterConfig{Registry: registry, Idle: true}

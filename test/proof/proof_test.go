@@ -37,6 +37,8 @@ type testCase struct {
 	long        bool  // runs only if -proof.hours is set or -proof.only selects it
 	unavailable error // why the run is not possible on this machine, or nil
 
+	// isRepetition means that other runs have the same faults; see testenv.Repetition.
+	isRepetition bool
 	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
 	losesMessages bool
 	// restores means that the faults may take the store back to an earlier state.
@@ -68,7 +70,7 @@ func testCases() []testCase {
 	return slices.Concat([]testCase{
 		{name: "one node", start: startSingleNode},
 		{name: "restores from backups", restores: true, start: startWithRestores},
-		{name: "cluster with etcd", programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
+		{name: "cluster with etcd", isRepetition: true, programs: []string{"redis-server", "etcd"}, start: func(_ *testing.T, binary, dir string) (proof.Config, error) {
 			topology, err := proof.NewCluster(binary, dir, "etcd")
 			return proof.Config{Topology: topology, WakeUps: true, Faults: []proof.FaultKind{
 				proof.KillNode(), proof.PauseNode(), proof.RestartNode(), proof.KillStore(), proof.PauseStore(), proof.KillRegistry(),
@@ -121,6 +123,9 @@ func TestProof(t *testing.T) {
 // kept.
 func (tc testCase) run(t *testing.T, seed uint64) {
 	testenv.Slow(t)
+	if tc.isRepetition {
+		testenv.Repetition(t)
+	}
 	testenv.Need(t, "root and network namespaces", func() error { return tc.unavailable })
 	for _, program := range tc.programs {
 		testenv.Program(t, program)

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/store/redis"
 	"gopush/internal/store/storetest"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // copyable combines the three functions that open a kind of store.
@@ -87,6 +88,10 @@ func TestRoundTrip(t *testing.T) {
 		"Redis Cluster and PostgreSQL": {inRedisCluster, inPostgres},
 	} {
 		t.Run(name, func(t *testing.T) {
+			// The other pairs already use each store as a source and as a target.
+			if name != "Redis and embedded" && name != "Redis Cluster and PostgreSQL" {
+				testenv.Repetition(t)
+			}
 			t.Parallel()
 			storetest.RunCopy(t, kinds[0](t), kinds[1](t))
 		})
