@@ -45,6 +45,10 @@ func isBroken(err error) bool {
 			return true
 		}
 	}
+	// A paused server accepts a new connection, but does not complete the login in time.
+	if errors.Is(err, context.DeadlineExceeded) {
+		return true
+	}
 	_, isNetwork := errors.AsType[*net.OpError](err)
 	return isNetwork || errors.Is(err, store.ErrUnknown) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }

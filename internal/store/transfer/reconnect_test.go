@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
@@ -54,6 +57,51 @@ func TestRepeatedBatchesAreStoredOnce(t *testing.T) {
 		testenv.Repetition(t)
 		storetest.RunCopy(t, embedded(t), withLostAnswers(inPostgres(t)))
 	})
+}
+
+// refusingTarget fails the first import of each batch with err, and stores nothing then.
+type refusingTarget struct {
+	store.Target
+	err error
+}
+
+func (r refusingTarget) Import(ctx context.Context, b *store.Batch) error {
+	if !b.IsRepeated {
+		return r.err
+	}
+	return r.Target.Import(ctx, b)
+}
+
+// A copy may need a further connection while PostgreSQL is paused.
+func TestCopySurvivesATimeoutOfALogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	defer silent.Close()
+	_, loginErr := pgconn.Connect(t.Context(), "postgres://app@"+silent.Addr().String()+"/app?sslmode=disable&connect_timeout=1")
+
+	kind, cfg := embedded(t), storetest.Config{Dir: t.TempDir()}
+	original := kind.Open(t, cfg)
+	check(original.PutItems(t.Context(), []store.Item{{Set: "test", Value: []byte("1")}}))
+	check(original.Close())
+	from, err := kind.OpenSource(cfg)
+	check(err)
+	defer from.Close()
+	to, err := kind.OpenTarget(storetest.Config{Dir: t.TempDir()})
+	check(err)
+	defer to.Close()
+
+	result, err := transfer.Copy(t.Context(), from, refusingTarget{to, loginErr}, transfer.Config{})
+	if err != nil || result.Counts[transfer.Items] != 1 {
+		t.Errorf("Copy = %+v, %v; want 1 item", result, err)
+	}
 }
 
 func TestCopySurvivesBrokenConnectionsToRedis(t *testing.T) {
