@@ -81,9 +81,11 @@ func TestSentUpToCoversAllKeysOfAConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Expect(testkit.EncodeCommand("message", "b", "1"))
-	if a := testkit.DoHTTP(t, http.MethodGet, n.AdminURL("/v1/connections?key=b"), ""); !strings.Contains(a.Body, `"sent_up_to":"`+receipt.ID+`"`) {
-		t.Errorf("the connections are %s, want sent_up_to %s", a.Body, receipt.ID)
-	}
+	// With the engine "net", the client can have the message before the node knows of the write.
+	testkit.Eventually(t, "sent_up_to is "+receipt.ID, func() bool {
+		a := testkit.DoHTTP(t, http.MethodGet, n.AdminURL("/v1/connections?key=b"), "")
+		return strings.Contains(a.Body, `"sent_up_to":"`+receipt.ID+`"`)
+	})
 }
 
 func TestKeyConnectionListReportsMore(t *testing.T) {
