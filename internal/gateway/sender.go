@@ -139,7 +139,7 @@ func (sn *sender) FlushConn(l *loop, c *conn) {
 // batch referred to.
 func (sn *sender) Flush(l *loop) {
 	if len(sn.batch) > 0 {
-		sn.putMessagesFirst(l)
+		sn.putMessageFirst(l)
 		l.poll.sendAll(sn.batch)
 		for i := range sn.batch {
 			sn.handleResult(l, &sn.batch[i])
@@ -152,28 +152,19 @@ func (sn *sender) Flush(l *loop) {
 	l.fanout.Recycle(l)
 }
 
-// maxReordered is the size of the largest batch that putMessagesFirst changes. In a larger batch,
-// the loop is busy, and publishers need their answers to prepare their next pushes.
-const maxReordered = 8
-
-// putMessagesFirst moves the sends that contain messages to the front of a small batch. Each send
+// putMessageFirst swaps the sends of a batch that has only an answer and then a message. Each send
 // takes several microseconds, and a subscriber should not wait for the answer to the publisher.
-func (sn *sender) putMessagesFirst(l *loop) {
-	if len(sn.batch) > maxReordered {
+//
+// A larger batch keeps its order. The loop is then busy, and publishers need their answers to
+// prepare their next pushes. Reordering such batches costs about 15 % more CPU time for each push.
+func (sn *sender) putMessageFirst(l *loop) {
+	batch := sn.batch
+	if len(batch) != 2 || batch[0].Meta.messages > 0 || batch[1].Meta.messages == 0 {
 		return
 	}
-	front := 0
-	for i := range sn.batch {
-		if sn.batch[i].Meta.messages == 0 {
-			continue
-		}
-		if i != front {
-			sn.batch[front], sn.batch[i] = sn.batch[i], sn.batch[front]
-			l.conns.At(sn.batch[front].Meta.conn).batchIndex = uint16(front)
-			l.conns.At(sn.batch[i].Meta.conn).batchIndex = uint16(i)
-		}
-		front++
-	}
+	batch[0], batch[1] = batch[1], batch[0]
+	l.conns.At(batch[0].Meta.conn).batchIndex = 0
+	l.conns.At(batch[1].Meta.conn).batchIndex = 1
 }
 
 // handleResult handles the result of s. It queues any bytes that the socket did not accept.
