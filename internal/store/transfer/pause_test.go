@@ -1,12 +1,10 @@
 package transfer_test
 
 import (
-	"fmt"
 	"sync"
 	"testing"
 	"time"
 
-	"gopush/internal/store"
 	"gopush/internal/store/pg"
 	"gopush/internal/store/postgres"
 	"gopush/internal/store/redis"
@@ -43,23 +41,13 @@ type pausable interface {
 
 // copyWithPause copies within one server, so that the pause affects both reads and writes.
 func copyWithPause(t *testing.T, srv pausable, kind storetest.Copyable) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	const count = 100
-	original := kind.Open(t, storetest.Config{Dir: "from"})
-	for i := range count {
-		check(original.PutItems(t.Context(), []store.Item{{Set: fmt.Sprint("test:", i), Value: make([]byte, 100<<10)}}))
-	}
-	check(original.Close())
+	fillWithItems(t, kind, storetest.Config{Dir: "from"}, count)
 	from, err := kind.OpenSource(storetest.Config{Dir: "from"})
-	check(err)
+	check(t, err)
 	defer from.Close()
 	to, err := kind.OpenTarget(storetest.Config{Dir: "to"})
-	check(err)
+	check(t, err)
 	defer to.Close()
 
 	var resuming sync.WaitGroup

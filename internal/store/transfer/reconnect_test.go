@@ -59,7 +59,24 @@ func TestRepeatedBatchesAreStoredOnce(t *testing.T) {
 	})
 }
 
-// refusingTarget fails the first import of each batch with err, and stores nothing then.
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fillWithItems creates a store with count large items, and closes it.
+func fillWithItems(t *testing.T, kind storetest.Copyable, cfg storetest.Config, count int) {
+	t.Helper()
+	s := kind.Open(t, cfg)
+	for i := range count {
+		check(t, s.PutItems(t.Context(), []store.Item{{Set: fmt.Sprint("test:", i), Value: make([]byte, 100<<10)}}))
+	}
+	check(t, s.Close())
+}
+
+// refusingTarget fails the first import of each batch with err, without storing the batch.
 type refusingTarget struct {
 	store.Target
 	err error
@@ -76,26 +93,18 @@ func (r refusingTarget) Import(ctx context.Context, b *store.Batch) error {
 func TestCopySurvivesATimeoutOfALogin(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	check(err)
+	check(t, err)
 	defer silent.Close()
 	_, loginErr := pgconn.Connect(t.Context(), "postgres://app@"+silent.Addr().String()+"/app?sslmode=disable&connect_timeout=1")
 
 	kind, cfg := embedded(t), storetest.Config{Dir: t.TempDir()}
-	original := kind.Open(t, cfg)
-	check(original.PutItems(t.Context(), []store.Item{{Set: "test", Value: []byte("1")}}))
-	check(original.Close())
+	fillWithItems(t, kind, cfg, 1)
 	from, err := kind.OpenSource(cfg)
-	check(err)
+	check(t, err)
 	defer from.Close()
 	to, err := kind.OpenTarget(storetest.Config{Dir: t.TempDir()})
-	check(err)
+	check(t, err)
 	defer to.Close()
 
 	result, err := transfer.Copy(t.Context(), from, refusingTarget{to, loginErr}, transfer.Config{})
@@ -129,25 +138,15 @@ func TestCopySurvivesBrokenConnectionsToPostgres(t *testing.T) {
 
 // copyWithDrops breaks the connections to the source and the target in each phase of a copy.
 func copyWithDrops(t *testing.T, addr string, kindAt func(addr string) storetest.Copyable) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	const count = 100
 	cfg := storetest.Config{Dir: t.TempDir()}
-	original := kindAt(addr).Open(t, cfg)
-	for i := range count {
-		check(original.PutItems(t.Context(), []store.Item{{Set: fmt.Sprint("test:", i), Value: make([]byte, 100<<10)}}))
-	}
-	check(original.Close())
+	fillWithItems(t, kindAt(addr), cfg, count)
 	sourceProxy, targetProxy := testkit.NewFaultProxy(t, addr), testkit.NewFaultProxy(t, addr)
 	from, err := kindAt(sourceProxy.Addr()).OpenSource(cfg)
-	check(err)
+	check(t, err)
 	defer from.Close()
 	to, err := kindAt(targetProxy.Addr()).OpenTarget(storetest.Config{Dir: t.TempDir()})
-	check(err)
+	check(t, err)
 	defer to.Close()
 
 	starts := map[transfer.Phase]int{}
