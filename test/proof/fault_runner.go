@@ -25,10 +25,8 @@ const longFault = 30 * time.Second
 
 // injectFaults injects and heals the faults of a run until ctx ends. It runs
 // Config.ConcurrentFaults schedules at once, and one for Config.OverlappingFaults. Each has one
-// fault at a time. If one schedule fails, the others end too.
-func (r *run) injectFaults(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+// fault at a time. If one schedule fails, injectFaults calls abort, which must cancel ctx.
+func (r *run) injectFaults(ctx context.Context, abort context.CancelFunc) error {
 	kinds := append(slices.Repeat([][]FaultKind{r.cfg.Faults}, r.cfg.ConcurrentFaults), r.cfg.OverlappingFaults)
 	errs := make([]error, len(kinds))
 	var schedules sync.WaitGroup
@@ -36,7 +34,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, kinds[i], r.cfg.Duration, r.cfg.FaultInterval)
 		schedules.Go(func() {
 			if errs[i] = r.runSchedule(ctx, steps); errs[i] != nil {
-				cancel()
+				abort()
 			}
 		})
 	}

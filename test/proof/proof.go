@@ -37,8 +37,7 @@ type Config struct {
 	// be nil.
 	Access *Access
 	// SettleTimeout is how long subscribers may take to catch up after all faults are healed. 0 means
-	// 90 s, which covers the 45 s that the Go package needs to notice a dead connection. A long run
-	// gets a tenth of Duration, because its slow subscribers fall further behind.
+	// 90 s, which covers the 45 s that the Go package needs to notice a dead connection.
 	SettleTimeout time.Duration
 	Log           io.Writer // receives a line for each fault and each phase; may be nil
 }

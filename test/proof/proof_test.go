@@ -180,7 +180,7 @@ func isAtLeast(t *testing.T, topology *proof.Topology, minor int) bool {
 // run calls proof.Run with a timeout, and fails the test if the run cannot be completed.
 func run(t *testing.T, cfg proof.Config) *proof.Report {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*cfg.Duration+10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), cfg.Duration+10*time.Minute)
 	defer cancel()
 	report, err := proof.Run(ctx, cfg)
 	if err != nil {

@@ -37,7 +37,7 @@ type run struct {
 }
 
 func newRun(cfg Config) *run {
-	cfg.SettleTimeout = orElse(cfg.SettleTimeout, max(90*time.Second, cfg.Duration/10))
+	cfg.SettleTimeout = orElse(cfg.SettleTimeout, 90*time.Second)
 	cfg.FaultInterval = orElse(cfg.FaultInterval, time.Second)
 	cfg.ConcurrentFaults = max(1, cfg.ConcurrentFaults)
 	r := &run{cfg: cfg, ledger: newLedger(cfg.Load.Keys + cfg.Load.ColdKeys), loadDone: make(chan struct{})}
@@ -107,14 +107,13 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 }
 
 // runLoad runs the random load, the faults, the scenarios and the rounds of cfg.Access until all
-// are finished. If a fault fails, runLoad calls abort, which must cancel ctx.
+// are finished. If a fault cannot be injected or healed, it calls abort, which must cancel ctx.
 func (r *run) runLoad(ctx context.Context, abort context.CancelFunc) error {
 	defer close(r.loadDone)
 	load := func() error {
 		scenarioErr := make(chan error, 1)
 		go func() { scenarioErr <- r.runScenarios(ctx) }()
-		if err := r.runRandomLoad(ctx); err != nil {
-			abort()
+		if err := r.runRandomLoad(ctx, abort); err != nil {
 			<-scenarioErr // The scenarios fail only because they were aborted.
 			return err
 		}
@@ -127,16 +126,13 @@ func (r *run) runLoad(ctx context.Context, abort context.CancelFunc) error {
 }
 
 // runRandomLoad runs the random pushes and faults for the duration.
-func (r *run) runRandomLoad(ctx context.Context) error {
+func (r *run) runRandomLoad(ctx context.Context, abort context.CancelFunc) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Duration)
 	defer cancel()
 	var pushing sync.WaitGroup
 	pushing.Go(func() { r.runPushers(ctx) })
 	defer pushing.Wait()
-	err := r.injectFaults(ctx)
-	if err != nil {
-		cancel()
-	}
+	err := r.injectFaults(ctx, abort)
 	<-ctx.Done()
 	return err
 }

@@ -104,15 +104,20 @@ func (t *Topology) processes() []*server.Process {
 // start starts the store and the registry. It then starts all nodes concurrently, because the nodes
 // wait for each other.
 func (t *Topology) start(ctx context.Context) error {
+	start := func(p *server.Process) error {
+		ctx, cancel := context.WithTimeout(ctx, startTimeout)
+		defer cancel()
+		return p.StartWithRetries(ctx)
+	}
 	for _, p := range slices.Concat(t.Store, t.Registry) {
-		if err := p.StartWithRetries(ctx); err != nil {
+		if err := start(p); err != nil {
 			return err
 		}
 	}
 	errs := make([]error, len(t.Nodes))
 	var starting sync.WaitGroup
 	for i, n := range t.Nodes {
-		starting.Go(func() { errs[i] = n.StartWithRetries(ctx) })
+		starting.Go(func() { errs[i] = start(n.Process) })
 	}
 	starting.Wait()
 	return errors.Join(errs...)
