@@ -39,19 +39,19 @@ func TestInboxWorksAcrossVersionsOfSDKAndNode(t *testing.T) {
 			checkInboxOnTwoPages(t, b, startSDKSiteFrom(t, releasedSDKProject(t)))
 		})
 	})
-	for name, binary := range map[string]string{"released node": server.Released(t), "node of 0.5.0": server.Release(t, "0.5.0")} {
-		t.Run(name, func(t *testing.T) {
-			if name != "released node" {
-				testenv.Repetition(t)
-			}
-			forEachBrowser(t, func(t *testing.T, b *browser) {
-				s := startSDKSite(t)
-				s.node = testkit.StartNodeWith(t, t.TempDir(), []string{binary}, s.flags...)
-				s.balancer.Target.Store(&s.node.Public[0])
-				checkInboxOnTwoPages(t, b, s)
-			})
+	checkNode := func(t *testing.T, binary string) {
+		forEachBrowser(t, func(t *testing.T, b *browser) {
+			s := startSDKSite(t)
+			s.node = testkit.StartNodeWith(t, t.TempDir(), []string{binary}, s.flags...)
+			s.balancer.Target.Store(&s.node.Public[0])
+			checkInboxOnTwoPages(t, b, s)
 		})
 	}
+	t.Run("released node", func(t *testing.T) { checkNode(t, server.Released(t)) })
+	t.Run("node of 0.5.0", func(t *testing.T) {
+		testenv.Repetition(t)
+		checkNode(t, server.Release(t, "0.5.0"))
+	})
 }
 
 // checkInboxOnTwoPages checks that a page follows versions, deletions and another page's changes.
@@ -101,7 +101,10 @@ func TestAppForReleasedSDKHasNoTypeErrors(t *testing.T) {
 			"$3/node_modules/.bin/tsc" --project "$3"`, "sh", sdkProject, project, dir))
 	}
 	t.Run("current", func(t *testing.T) { check(t, sdkProject) })
-	t.Run("released", func(t *testing.T) { check(t, releasedSDKProject(t)) })
+	t.Run("released", func(t *testing.T) {
+		testenv.Repetition(t)
+		check(t, releasedSDKProject(t))
+	})
 }
 
 // releasedSDKProject returns sdkProject as it was in the latest release, with that release's

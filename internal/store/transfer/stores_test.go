@@ -80,20 +80,22 @@ func inPostgres(t *testing.T) storetest.Copyable {
 // A round trip copies in both directions.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
-	for name, kinds := range map[string][2]func(*testing.T) storetest.Copyable{
-		"embedded and embedded":        {embedded, embedded},
-		"embedded and PostgreSQL":      {embedded, inPostgres},
-		"Redis and embedded":           {inRedis, embedded},
-		"PostgreSQL and Redis":         {inPostgres, inRedis},
-		"Redis Cluster and PostgreSQL": {inRedisCluster, inPostgres},
+	for name, test := range map[string]struct {
+		first, second func(*testing.T) storetest.Copyable
+		isRepetition  bool // other pairs already use both stores as a source and as a target
+	}{
+		"Redis and embedded":           {first: inRedis, second: embedded},
+		"Redis Cluster and PostgreSQL": {first: inRedisCluster, second: inPostgres},
+		"embedded and embedded":        {first: embedded, second: embedded, isRepetition: true},
+		"embedded and PostgreSQL":      {first: embedded, second: inPostgres, isRepetition: true},
+		"PostgreSQL and Redis":         {first: inPostgres, second: inRedis, isRepetition: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// The other pairs already use each store as a source and as a target.
-			if name != "Redis and embedded" && name != "Redis Cluster and PostgreSQL" {
+			if test.isRepetition {
 				testenv.Repetition(t)
 			}
 			t.Parallel()
-			storetest.RunCopy(t, kinds[0](t), kinds[1](t))
+			storetest.RunCopy(t, test.first(t), test.second(t))
 		})
 	}
 }
