@@ -176,6 +176,7 @@ func (c *copier) copy(ctx context.Context) (Result, error) {
 		mark.Version = c.target.Mark.Version + 1
 		c.Progress(Clearing, Counts{})
 	}
+	// This step is not repeated: after an outage, the target may no longer be free.
 	if err := c.to.PutMark(ctx, mark); err != nil {
 		return Result{}, fmt.Errorf("write to the target: %w", err)
 	}
@@ -247,7 +248,7 @@ func (c *copier) removeMark(ctx context.Context, mark store.Item, bounds store.B
 	if target.Bounds != bounds {
 		return errors.New("the target has changed meanwhile: a node has used it, or it has lost data")
 	}
-	if err := c.to.DeleteMark(ctx, mark); err != nil {
+	if err := repeatIfBroken(ctx, c.to, func() error { return c.to.DeleteMark(ctx, mark) }); err != nil {
 		return fmt.Errorf("write to the target: %w", err)
 	}
 	return nil
