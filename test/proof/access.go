@@ -152,7 +152,7 @@ func (a *accessLoad) awaitRound(ctx context.Context) bool {
 
 // endRound waits for the next fault, and then ends the access of the members.
 func (a *accessLoad) endRound(ctx, loading context.Context, round int, members []*member) error {
-	ctx, cancel := context.WithTimeout(ctx, a.r.cfg.Duration+healTimeout+startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, a.r.cfg.Duration+a.r.repairTimeout()+startTimeout)
 	defer cancel()
 	if len(a.r.cfg.Faults) > 0 {
 		select {

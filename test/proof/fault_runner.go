@@ -15,9 +15,15 @@ import (
 // startTimeout is how long a node may take to become ready.
 const startTimeout = 60 * time.Second
 
-// healTimeout is how long a fault may take to be healed. A restarted node may have to wait for a
-// store that loads, or copies to its standby, all data of a long run.
-const healTimeout = 5 * time.Minute
+// healTimeout is how long the cluster may take to serve its clients after a fault.
+const healTimeout = 2 * startTimeout
+
+// repairTimeout returns how long injecting and healing one fault may take. It is five minutes in a
+// run of an hour, because a restarted node may have to wait for a store that loads all data of the
+// run, or copies it to a standby.
+func (r *run) repairTimeout() time.Duration {
+	return healTimeout + r.cfg.Duration/20
+}
 
 // longFault is the age from which a fault that is not healed yet delays all new faults. Otherwise,
 // one outage of the store after another could keep a restarted node from ever becoming ready.
@@ -81,7 +87,7 @@ func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 			return err
 		}
 	}
-	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.duration+healTimeout)
+	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.duration+r.repairTimeout())
 	defer cancel()
 	faultNumber := r.ledger.recordFault(s.kind.Name, f.Name())
 	r.logf("%s for %v", f.Name(), s.duration.Round(time.Millisecond))

@@ -37,7 +37,7 @@ type testCase struct {
 	long        bool  // runs only if -proof.hours is set or -proof.only selects it
 	unavailable error // why the run is not possible on this machine, or nil
 
-	// isRepetition means that other runs have the same faults; see testenv.Repetition.
+	// isRepetition means that each fault is also part of another run; see testenv.Repetition.
 	isRepetition bool
 	// losesMessages means that the faults lose acknowledged messages, and the checker must notice.
 	losesMessages bool

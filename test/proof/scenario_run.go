@@ -59,7 +59,7 @@ func (r *run) runScenarios(ctx context.Context) error {
 			sleep.For(ctx, start)
 			// A fault can block a scenario until the end of the load, so the timeout includes that
 			// time.
-			errs[i] = s.run(ctx, r.cfg.Duration-start+healTimeout+r.cfg.SettleTimeout)
+			errs[i] = s.run(ctx, r.cfg.Duration-start+r.repairTimeout()+r.cfg.SettleTimeout)
 		})
 	}
 	running.Wait()
