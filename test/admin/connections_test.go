@@ -33,8 +33,12 @@ func TestConnectionListCoversEveryProtocol(t *testing.T) {
 	if got := all.Summary(); got != want || all.Next != "" || len(all.Missing) != 0 {
 		t.Errorf("connections are %q, want %q, and nothing more: %+v", got, want, all)
 	}
+	// A client can read its reply before the node has noticed that the write is complete.
+	testkit.Eventually(t, "no connection is slow", func() bool {
+		return len(n.Connections("?show=slow", reads).Connections) == 0
+	})
 	for query, want := range map[string]string{
-		"?speaks=redis": "a+b redis", "?key=b": "a+b redis", "?node=n-2": "", "?show=slow": "", "?address=192.0.2.0/24": "",
+		"?speaks=redis": "a+b redis", "?key=b": "a+b redis", "?node=n-2": "", "?address=192.0.2.0/24": "",
 		"?address=" + url.QueryEscape(tcp.LocalAddr().String()): "tcp tcp",
 	} {
 		list := n.Connections(query, reads)
