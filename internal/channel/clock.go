@@ -74,6 +74,10 @@ type idClock struct {
 	// may assign) may take. Pushes may be waiting for that attempt. The field never changes.
 	timeout time.Duration
 
+	// storeCreated is the result of store.Dated.Created at the node's start, or 0. A client that
+	// resumes from a lower ID gets a gap notice.
+	storeCreated int64
+
 	lowerBound atomic.Int64 // all newly assigned IDs are above this value
 	// lowerBoundSetAt is the time of the last call of raiseLowerBound. Message IDs are timestamps,
 	// and this time is in the same unit.
@@ -101,6 +105,9 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	}
 	if cfg.Owns != nil {
 		k.ahead, k.renewAt, k.reserve = idsIn(clusterLimitAhead), idsIn(clusterLimitRenew), idsIn(clusterLimitReserve)
+	}
+	if dated, ok := cfg.Store.(store.Dated); ok {
+		k.storeCreated = dated.Created()
 	}
 	limits, ok := cfg.Store.(store.IDLimits)
 	if !ok {

@@ -103,7 +103,7 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 // message of p now, and will get M later if M turns out to be stored.
 func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if unknownID := c.lowestUnknownID(); unknownID > 0 && newest == c.newestID() {
-		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load()), p)
+		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load(), k.storeCreated), p)
 	}
 	return k.assignClaimed(b, c, newest, p, now)
 }

@@ -98,6 +98,39 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	})
 }
 
+// datedOutageStore is an outageStore that implements store.Dated.
+type datedOutageStore struct {
+	*outageStore
+	created int64
+}
+
+func (s datedOutageStore) Created() int64 { return s.created }
+
+// The first append to a key of a new store has an unknown outcome. A client that resumed from an ID
+// before the store's creation would get a gap notice, so no unstored message may get such an ID.
+func TestUnstoredIDsStayAboveTheCreationOfTheStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := datedOutageStore{&outageStore{Store: memory.New(memory.Config{})}, message.IDAt(time.Now())}
+		h, sinks := openHub(t, s, 1, useDefaultTimeout)
+		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
+		time.Sleep(time.Second)
+		publish(t, h, push("k", "unknown", time.Minute))
+		publish(t, h, push("k", "live", 0))
+		s.isDown.Store(false)
+		time.Sleep(10 * time.Second)
+
+		got := sinks[0].postedTo(c)
+		if len(got) != 2 || string(got[0].Payload) != "live" {
+			t.Fatalf("posted %v, want the unstored message and then the stored one", got)
+		}
+		if got[0].ID <= s.created {
+			t.Errorf("the unstored message has the ID %d, want one above %d", got[0].ID, s.created)
+		}
+		checkChain(t, got, startID)
+	})
+}
+
 // The node holds back a message M, because it does not know whether M was stored. Next comes a
 // message N that needs no storing, which subscribers would get at once. If M turns out to be
 // stored, they get M after N, so N needs a lower ID than M. In this test, M has the ID right after
