@@ -38,13 +38,9 @@ func use(t *testing.T, n *gopushtest.Node) net.Conn {
 	if status, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(status, "200") {
 		t.Errorf("the subscriber got %q, %v", status, err)
 	}
-	var pusher sync.WaitGroup
-	defer pusher.Wait()
-	pusher.Go(func() {
-		if receipt, err := n.Backend.Push(t.Context(), "k", []byte(t.Name())); !receipt.Stored {
-			t.Errorf("Push = %+v, %v", receipt, err)
-		}
-	})
+	if receipt, err := n.Backend.Push(t.Context(), "k", []byte(t.Name())); !receipt.Stored {
+		t.Errorf("Push = %+v, %v", receipt, err)
+	}
 	if got := n.WaitForMessages(t, "k", 1); len(got) != 1 || got[0].Text != t.Name() {
 		t.Errorf("the key has %+v, want only this test's message", got)
 	}
@@ -86,6 +82,23 @@ func TestTwentyNodesRunAtOnceAndLeaveNothing(t *testing.T) {
 	waitForGoroutines(t, before)
 	if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
 		t.Errorf("the nodes have left %v, %v", files, err)
+	}
+}
+
+func TestWaitForMessagesWaitsForLaterPushes(t *testing.T) {
+	const count = 3
+	n := gopushtest.Start(t)
+	var pusher sync.WaitGroup
+	defer pusher.Wait()
+	pusher.Go(func() {
+		for range count {
+			if _, err := n.Backend.Push(t.Context(), "k", []byte("hello")); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	if got := n.WaitForMessages(t, "k", count); len(got) != count {
+		t.Errorf("the key has %+v, want %d messages", got, count)
 	}
 }
 

@@ -39,7 +39,9 @@ func TestStoreOnRestrictedServer(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
 	p := server.StartRestrictedPostgres(t)
-	url := p.PooledURL()
+	// Each subtest creates a schema. Server processes that kept the cached plans of all these schemas
+	// would grow to 250 MB each, and take most of the processor time from other packages' tests.
+	url := p.PooledURL("server_lifetime=1")
 	var schemas sync.Map // by directory
 	open := func(t *testing.T, cfg storetest.Config) storetest.Store {
 		schema, _ := schemas.LoadOrStore(cfg.Dir, pg.Schema(server.UniqueName()))

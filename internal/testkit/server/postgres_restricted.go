@@ -88,9 +88,11 @@ func (p *RestrictedPostgres) newCustomer() (role string) {
 func (p *RestrictedPostgres) DirectURL() string { return p.URLFor(p.newCustomer(), customerPassword) }
 
 // PooledURL is like DirectURL, but leads through PgBouncer in transaction mode, as Neon's pooled
-// address does. See neon.com/docs/connect/connection-pooling.
-func (p *RestrictedPostgres) PooledURL() string {
+// address does. See neon.com/docs/connect/connection-pooling. The arguments are further settings of
+// PgBouncer.
+func (p *RestrictedPostgres) PooledURL(settings ...string) string {
 	host, port, _ := net.SplitHostPort(p.Addr)
 	login := fmt.Sprintf("%s = host=%s port=%s user=%s password=%s", p.Name, host, port, p.newCustomer(), customerPassword)
-	return StartPgBouncer(p.t, p, "default_pool_size=12", "[databases]", login).URL()
+	settings = append(settings, "default_pool_size=12", "[databases]", login)
+	return StartPgBouncer(p.t, p, settings...).URL()
 }
