@@ -82,11 +82,15 @@ func consoleLayout(t *testing.T, b *browser) {
 			continue // axe-core is slow, and its findings depend on the page, not on the browser
 		}
 		p.evaluate(string(axe) + ";0")
-		for _, theme := range []string{"light", "dark"} {
-			p.evaluate(`document.documentElement.dataset.theme = ` + quoteJS(theme))
-			found := p.evaluate(`axe.run().then(r => r.violations.map(v => v.id + ": " + v.nodes.map(n => n.target.join(" ")).join(", ")).join("\n"))`)
+		// The themes differ only in their colors, so one of them needs only the rules for colors.
+		for _, theme := range []struct{ name, options string }{
+			{"light", `{resultTypes: ["violations"]}`},
+			{"dark", `{resultTypes: ["violations"], runOnly: ["color-contrast", "link-in-text-block"]}`},
+		} {
+			p.evaluate(`document.documentElement.dataset.theme = ` + quoteJS(theme.name))
+			found := p.evaluate(`axe.run(` + theme.options + `).then(r => r.violations.map(v => v.id + ": " + v.nodes.map(n => n.target.join(" ")).join(", ")).join("\n"))`)
 			if found != "" {
-				t.Errorf("%s, %s: axe-core finds\n%s", screen, theme, found)
+				t.Errorf("%s, %s: axe-core finds\n%s", screen, theme.name, found)
 			}
 		}
 	}

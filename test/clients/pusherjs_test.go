@@ -27,6 +27,9 @@ func TestPusherLibrariesWorkWithOneNode(t *testing.T) {
 
 func TestPusherLibrariesWorkInClusterThatLosesNode(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
+		if cfg.Postgres != nil {
+			testenv.Repetition(t)
+		}
 		settings := testkit.StartPusherBackend(t).StartCluster(t, cfg)
 		runPusherScenarios(t, settings, testkit.PusherScenarios()...)
 		runPusherScenarios(t, settings, "crash")

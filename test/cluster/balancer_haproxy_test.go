@@ -145,6 +145,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 		prepare    func(*testing.T) (testkit.ClusterConfig, func(*testkit.Cluster) func())
 	}{{"zookeeper", "registry: ", registry(testkit.StartZooKeeper)}, {"etcd", "registry: ", registry(testkit.StartEtcd)}, {"redis", "store: ", store}} {
 		t.Run(tt.name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, tt.name)
 			t.Parallel()
 			cfg, stop := tt.prepare(t)
 			c := testkit.NewCluster(t, cfg)

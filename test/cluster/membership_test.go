@@ -62,6 +62,7 @@ func forEachRegistry(t *testing.T, cfg testkit.ClusterConfig, test func(t *testi
 	all["store"] = storeRegistry
 	for name, registry := range all {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			cfg := cfg
 			cfg.Registry = registry

@@ -133,6 +133,7 @@ func TestClusterTwoOwners(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T) *testkit.RegistryServer{"zookeeper": testkit.StartZooKeeper, "etcd": testkit.StartEtcd} {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			srv := start(t)
 			late := testkit.NewFaultProxy(t, srv.Addr) // the first node's connection to the registry

@@ -358,6 +358,7 @@ func TestClusterCanceledDrainRestoresOwnership(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
+			repeatsOnZooKeeper(t, name)
 			t.Parallel()
 			c := testkit.NewCluster(t, faultFree(registry))
 			m, others := c.Members[0], c.Members[1:]

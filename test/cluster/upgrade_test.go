@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // Three nodes are upgraded one after another and then rolled back to the released version, while
@@ -18,6 +19,9 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	for name, registry := range all {
 		t.Run(name, func(t *testing.T) {
 			repeatsOnZooKeeper(t, name)
+			if name == "store in Redis" {
+				testenv.Repetition(t) // TestFeaturesOfTheReleaseSurviveRollingUpgrades does the same.
+			}
 			t.Parallel()
 			const clients, keys = 30, 3
 			cfg := testkit.ClusterConfig{Registry: registry, Idle: true}

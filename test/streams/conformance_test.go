@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"testing"
 
@@ -28,6 +29,9 @@ var conformanceFlags = []string{"--admin-origins", "https://example.com", "--nam
 func TestConformance(t *testing.T) {
 	node := needSuite(t)
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+		if path.Base(t.Name()) == "redis" {
+			testenv.Repetition(t) // The cluster of the next test also uses Redis.
+		}
 		runSuite(t, node, testkit.StartNode(t, append(store, conformanceFlags...)...).AdminURL(""))
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"gopush/internal/access/auditlog"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 func openJournal(t *testing.T, dir string) *auditlog.Journal {
@@ -31,6 +33,9 @@ func find(t *testing.T, j *auditlog.Journal, key string, limit int) []auditlog.E
 
 // The journal keeps the last 10,000 actions, even across a restart, and its files stop growing.
 func TestJournalIsBounded(t *testing.T) {
+	if server.Race {
+		testenv.Repetition(t) // CI runs this test without the race detector.
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	j := openJournal(t, dir)

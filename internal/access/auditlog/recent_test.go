@@ -4,9 +4,14 @@ import (
 	"testing"
 
 	"gopush/internal/access/auditlog"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 func TestFrequentActionsDoNotDisplaceRareOnes(t *testing.T) {
+	if server.Race {
+		testenv.Repetition(t) // CI runs this test without the race detector.
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	j := openJournal(t, dir)

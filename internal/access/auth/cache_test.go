@@ -16,6 +16,8 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/message"
 	"gopush/internal/store/memory"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // newTwoNodes returns the Tokens of two nodes that share a store, a wrapper that counts the first
@@ -300,6 +302,9 @@ func (e acceptAllStore) Token(context.Context, string, [32]byte) (time.Duration,
 
 // Without a bound, checking 200,000 tokens of the longest keys within five seconds would use 80 MB.
 func TestCacheIsBounded(t *testing.T) {
+	if server.Race {
+		testenv.Repetition(t) // CI runs this test without the race detector.
+	}
 	c := &fakeClock{now: time.Now()}
 	tokens := auth.NewSharedTokens(acceptAllStore{now: c.Now}, c.Now, nil)
 	before := heapBytes()

@@ -21,6 +21,8 @@ import (
 
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // fakeClock is a clock that moves only when a test advances it.
@@ -268,6 +270,9 @@ func TestRefusalsAreAggregated(t *testing.T) {
 
 // The oldest records are removed first, by time and by size.
 func TestOldestRecordsAreRemovedFirst(t *testing.T) {
+	if server.Race {
+		testenv.Repetition(t) // CI runs this test without the race detector.
+	}
 	t.Parallel()
 	const limit = 4 << 20
 	c, dir := newClock(), t.TempDir()

@@ -19,6 +19,8 @@ import (
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
 
 // entryWithSender returns the first message of the key "sent".
@@ -123,6 +125,9 @@ func TestFirstMetaKeepsCopyOfOlderStore(t *testing.T) {
 // Whichever write of the upgrade fails, the append returns, and the store recovers with all its
 // data.
 func TestDiskFailsWhileFormatIsRaised(t *testing.T) {
+	if server.Race {
+		testenv.Repetition(t) // CI runs this test without the race detector.
+	}
 	t.Parallel()
 	older := diskOfOlderVersion(t)
 	for n := int64(1); ; n++ {
