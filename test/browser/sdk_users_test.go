@@ -31,7 +31,6 @@ func react18Project(t *testing.T) string {
 }
 
 func TestSDKHooksWorkWithReact18(t *testing.T) {
-	testenv.Repetition(t)
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		project := react18Project(t)
 		checkHooks(t, b, startSDKSiteFrom(t, project))
