@@ -21,24 +21,10 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// lossyTarget fails the first import of each batch, in two of three cases after storing it. It also
-// fails to delete the mark twice: first without deleting it, and then after deleting it.
+// lossyTarget fails the first import of each batch, in two of three cases after storing it.
 type lossyTarget struct {
 	store.Target
-	batches   int
-	deletions int
-}
-
-func (l *lossyTarget) DeleteMark(ctx context.Context, mark store.Item) error {
-	l.deletions++
-	if l.deletions == 1 {
-		return io.ErrUnexpectedEOF
-	}
-	err := l.Target.DeleteMark(ctx, mark)
-	if err == nil && l.deletions == 2 {
-		return io.ErrUnexpectedEOF
-	}
-	return err
+	batches int
 }
 
 func (l *lossyTarget) Import(ctx context.Context, b *store.Batch) error {

@@ -248,7 +248,8 @@ func (c *copier) removeMark(ctx context.Context, mark store.Item, bounds store.B
 	if target.Bounds != bounds {
 		return errors.New("the target has changed meanwhile: a node has used it, or it has lost data")
 	}
-	if err := repeatIfBroken(ctx, c.to, func() error { return c.to.DeleteMark(ctx, mark) }); err != nil {
+	// This step is not repeated: during an outage, the target may have lost the data.
+	if err := c.to.DeleteMark(ctx, mark); err != nil {
 		return fmt.Errorf("write to the target: %w", err)
 	}
 	return nil
