@@ -8,11 +8,15 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// notInstalled takes the place of the version of a missing server.
+const notInstalled = "(not installed)"
 
 // machine describes the hardware and the software versions of a run.
 type machine struct {
@@ -31,9 +35,10 @@ func (m machine) String() string {
 		m.Date, m.CPU, m.Memory, m.System, m.Limit, strings.Join(m.Versions, ", "))
 }
 
-// facts returns the values that String shows.
+// facts returns the values that String shows, without the servers that were missing.
 func (m machine) facts() []string {
-	return append([]string{m.Date, m.CPU, m.Memory, m.System, m.Limit}, m.Versions...)
+	all := append([]string{m.Date, m.CPU, m.Memory, m.System, m.Limit}, m.Versions...)
+	return slices.DeleteFunc(all, func(fact string) bool { return strings.HasSuffix(fact, notInstalled) })
 }
 
 // describeMachine inspects the machine and asks the servers for their versions.
@@ -75,7 +80,7 @@ func version(pattern, command string) string {
 	out, _ := exec.Command(args[0], args[1:]...).CombinedOutput()
 	found := regexp.MustCompile(pattern).FindSubmatch(out)
 	if found == nil {
-		return "(not installed)"
+		return notInstalled
 	}
 	return string(found[len(found)-1])
 }

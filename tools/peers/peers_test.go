@@ -188,6 +188,7 @@ func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 		t.Errorf("after one run, machines = %q, want %q", got, common)
 	}
 	outcomes["idle"] = measured("sunday")
+	outcomes["idle"].Machine.Versions = []string{"NATS " + notInstalled}
 	if got, want := describeMachines(outcomes), common+"- Measured separately (sunday): `idle`.\n"; got != want {
 		t.Errorf("after two runs, machines = %q, want %q", got, want)
 	}
