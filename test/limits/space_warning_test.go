@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 func expectCause(t *testing.T, n *testkit.Node, code, cause string) {
@@ -25,6 +26,7 @@ func expectCause(t *testing.T, n *testkit.Node, code, cause string) {
 
 func TestStatusWarnsBeforeClientsFillTheirSpace(t *testing.T) {
 	t.Parallel()
+	testenv.Slow(t)
 	const percent = 100_000
 	n := testkit.StartNode(t, spaceFlags("--store", "memory", "--client-store-bytes", fmt.Sprint(100*percent))...)
 	testkit.Eventually(t, "the store to be measured", func() bool { return readSpace(t, n).CapacityBytes > 0 })
