@@ -85,7 +85,7 @@ bin/appload bin/centrifuge bin/packages bin/peers: FORCE
 
 # Testing
 
-.PHONY: test test-portable test-all others check check-release race deps stages redis-next fuzz soak proof
+.PHONY: test test-portable test-all others check check-release check-packages guest-deps race deps stages redis-next fuzz soak proof
 
 # Most tests wait for their servers most of the time. So one more package than cores runs at once,
 # and each package runs ATONCE tests at once.
@@ -155,6 +155,18 @@ check-release: CHECKS := 100
 check-release: PACKAGE_TIMEOUT := 60m
 check-release: export CHROMIUM ?= chromium
 check-release: check test-portable ## Run "make test-portable", and "make check" with its repetitions: the complete Chromium, Firefox, older releases and further seeds
+
+LAST_RELEASE := $(firstword $(RELEASES))
+
+check-packages: packages guest-deps bin/guest/disk bin/gopush-$(LAST_RELEASE) ## Run the packages and images in a virtual machine; ONLY=REGEXP selects tests (needs root on Debian 12)
+	$(WITH_GO) sh test/packages/guest/files.sh $(LAST_RELEASE) bin/guest/files
+	$(GO) test -count=1 -v -vet=off -timeout 0 -run '$(value ONLY)' ./test/packages -guest "$(CURDIR)/bin/guest"
+
+guest-deps:
+	@sh tools/deps.sh guest
+
+bin/guest/disk: test/packages/guest/build.sh $(shell find test/packages/guest/root -type f)
+	sh $< $(@D)
 
 race: build deps others ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 	CGO_ENABLED=1 $(LATER) 'race detector' $(GO) test -json -count=1 -vet=off -race -timeout 45m ./...

@@ -16,6 +16,7 @@
 //	limits   invalid input, slow and hostile clients, and overload
 //	links    each client on a slow link, on an idle one, and on one that breaks
 //	node     pushing, the commands, start and stop, durability and backups
+//	packages the files of a release, in a virtual machine
 //	postgres PostgreSQL as the store and the registry, and the outbox
 //	pusher   Pusher's protocol, frame by frame
 //	redis    Redis commands, libraries and tools

@@ -4,7 +4,7 @@
 # measured beside, and "deps.sh sdk", "deps.sh examples", "deps.sh lint" and "deps.sh site" for the
 # JavaScript package, the examples, the linters and the website of the manual. The test that needs
 # Metro calls "deps.sh metro" itself, and "go test -run" calls "deps.sh refresh" to compile a changed
-# JavaScript package.
+# JavaScript package. "deps.sh guest" installs the tools of "make check-packages".
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
@@ -72,6 +72,14 @@ needTestTools() {
 	need "network of the test lab" nftables nft
 	need "network of the test lab" util-linux nsenter
 	need "rpm package" rpm rpm
+}
+
+needGuestTools() {
+	need "virtual machine" qemu-system-x86 qemu-system-x86_64
+	need "disks of the virtual machine" qemu-utils qemu-img
+	need "disks of the virtual machine" e2fsprogs mke2fs
+	need "Debian for the virtual machine" mmdebstrap mmdebstrap
+	need "the binary for arm64" qemu-user qemu-aarch64
 }
 
 # npmInstall DIR installs the packages of a lock file. Those in npm's cache need no network.
@@ -191,6 +199,7 @@ install() {
 
 case ${1:-tests} in
 peers) needServers ;;
+guest) needGuestTools ;;
 sdk | examples | lint | site) needJavaScript ;;
 tests)
 	needServers

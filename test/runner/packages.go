@@ -17,7 +17,7 @@ var (
 	deferred = []string{
 		// Most tests of these packages need other programs or are slow.
 		"test/backends", "test/browser", "test/cluster", "test/contract", "test/deploy", "test/docs",
-		"test/limits", "test/links", "test/postgres", "test/proof/...",
+		"test/limits", "test/links", "test/packages", "test/postgres", "test/proof/...",
 		"internal/cluster/etcd", "internal/cluster/instore", "internal/cluster/zookeeper",
 		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
 		"internal/feature/outbox", "internal/feature/simulation",
@@ -42,7 +42,7 @@ var (
 		"test/cluster", "test/proof", "test/browser", "test/clients", "test/limits", "test/apps",
 		"test/postgres", "test/docs", "test/contract", "test/node", "test/admin", "test/deploy",
 		"test/redis", "test/compat", "cmd/gopush", "test/access", "test/backends", "test/pusher",
-		"test/links",
+		"test/links", "test/packages",
 	}
 
 	// alone is like withServers, but no other package may run at the same time. The conformance
