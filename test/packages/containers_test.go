@@ -1,6 +1,7 @@
 package packages
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -22,6 +23,7 @@ func TestComposeClusterSurvivesTheLossOfANode(t *testing.T) {
 	for _, command := range commands[:len(commands)-1] {
 		g.run(command)
 	}
+	g.await("gopush token user-17") // The proxy needs a moment to find the nodes.
 	g.subscribe(commands[len(commands)-1])
 	want := []string{"from SQL"}
 	g.expectReceived(want...)
@@ -81,12 +83,13 @@ func TestImageReturnsWithItsVolumeAfterAReboot(t *testing.T) {
 	g.run("systemctl enable podman-restart")
 	g.await("podman healthcheck run gopush")
 	token, _, _ := strings.Cut(g.run("podman exec"+use), "\n")
-	g.expect("grep ^Seccomp: /proc/$(podman inspect -f {{.State.Pid}} gopush)/status", "Seccomp:\t2")
-	g.run("podman logs gopush")
-	g.run("podman exec gopush /gopush check-config | grep max_memory")
+	pid := g.run("podman inspect -f {{.State.Pid}} gopush")
+	g.expect("grep ^Seccomp: /proc/"+pid+"/status", "Seccomp:\t2") // The mode 2 means a filter.
+	// The node's buffers may use a quarter of the container's memory.
+	g.expect("nsenter -n -t "+pid+" curl -fsS 127.0.0.1:6971/metrics | grep ^gopush_memory_max_bytes",
+		fmt.Sprint("gopush_memory_max_bytes ", float64(64<<20)))
 
 	g.reboot()
 	g.subscribe("GOPUSH_TOKEN=" + token + " gopush sub --after 0 alice")
 	g.expectReceived("first message")
-	g.run("podman logs gopush")
 }

@@ -116,7 +116,8 @@ func (g *guest) killAfterTimeout() *time.Timer {
 // run runs a script and returns its output. The test ends if a command of the script fails.
 func (g *guest) run(script string) string {
 	g.t.Helper()
-	fmt.Fprintf(g.input, "{\n%s\n} </dev/null; echo; echo @done\n", script)
+	// The status is checked again, because "set -e" ignores a failure before an && operator.
+	fmt.Fprintf(g.input, "{\n%s\n} </dev/null; (($? == 0)); echo; echo @done\n", script)
 	return g.readAnswer(strings.TrimSpace(script))
 }
 

@@ -38,6 +38,7 @@ func TestPowerCutsLoseNoAcknowledgedPush(t *testing.T) {
 	}
 
 	t.Log("As a control, the same check must find a loss if the node's syncs do nothing.")
+	// The filter makes the kernel skip each fdatasync, and return the error number 0.
 	g.run(`mkdir /run/systemd/system/gopush.service.d
 		printf '[Service]\nSystemCallFilter=\nSystemCallFilter=~fdatasync:0\n' >/run/systemd/system/gopush.service.d/no-sync.conf
 		systemctl daemon-reload

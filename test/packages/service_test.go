@@ -1,6 +1,10 @@
 package packages
 
-import "testing"
+import (
+	"testing"
+
+	"gopush/internal/testkit"
+)
 
 func TestDebRunsFromInstallationToRemoval(t *testing.T) {
 	t.Parallel()
@@ -33,6 +37,10 @@ func TestDebRunsFromInstallationToRemoval(t *testing.T) {
 	g.run("sed -i /no_such_setting/d /etc/gopush/gopush.toml")
 	g.expect("systemctl show -P MainPID gopush", pid)
 
+	t.Log("A restore without its file leaves the node alone, even in a shell that ignores failures.")
+	g.run("(" + testkit.DocsBlock(t, "docs/operate/backup.md", "sh restore") + ") || true")
+	g.expect("systemctl show -P MainPID gopush", pid)
+
 	t.Log("A restore brings back the messages of the backup, and they survive a reboot.")
 	g.run(`export GOPUSH_API_KEY=$(cut -d : -f 2 /etc/gopush/api-keys)
 		gopush backup --config /etc/gopush/gopush.toml gopush.backup
@@ -60,21 +68,23 @@ func TestRPMRunsFromInstallationToRemoval(t *testing.T) {
 	g := startGuest(t)
 
 	// The guest is a Debian system, so rpm does not know which packages are installed.
-	g.run("rpm --nodeps --install released/dist/*.x86_64.rpm")
-	g.run("systemctl enable --now gopush")
+	g.run(`rpm() { command rpm --nodeps "$@"; }`)
+	g.run("cd released")
+	g.runManual("run.md", "rpm")
+	g.run("cd ..")
 	g.run("gopush push alice old")
 	g.subscribe("gopush sub --after 0 alice")
 	g.expectReceived("old")
 
-	g.run("rpm --nodeps --upgrade dist/*.x86_64.rpm")
+	g.runManual("run.md", "rpm")
 	g.await("cmp dist/container/gopush-amd64 /proc/$(systemctl show -P MainPID gopush)/exe && gopush health")
 	g.run("gopush push alice upgraded")
 	g.expectReceived("old", "upgraded")
 
 	g.run("rpm --erase gopush")
 	g.expect("systemctl show -P ActiveState gopush", "inactive")
-	g.run("rpm --nodeps --install dist/*.x86_64.rpm")
-	g.run("systemctl enable --now gopush")
+	g.run("groupdel gopush-secrets") // The new package must be able to create its group.
+	g.runManual("run.md", "rpm")
 	g.subscribe("gopush sub --after 0 alice")
 	g.expectReceived("old", "upgraded")
 }

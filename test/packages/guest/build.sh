@@ -18,7 +18,7 @@ mmdebstrap --variant=apt --dpkgopt=force-unsafe-io \
 cp -R "$here/root/." "$root"
 echo guest >"$root/etc/hostname"
 echo '127.0.0.1 localhost guest' >"$root/etc/hosts"
-# This is the guest's own address. With a loopback address, Docker would choose a public server.
+# This is the guest's own address. Docker would replace a loopback address by a public DNS server.
 echo 'nameserver 10.0.2.15' >"$root/etc/resolv.conf"
 echo '/dev/vdb /mnt ext4 defaults 0 0' >"$root/etc/fstab"
 

@@ -10,7 +10,7 @@ trap 'rm -rf "$work"' EXIT
 # The release's own tool packs it, so that an upgrade meets that release's unit and scripts.
 git clone --quiet --shared --no-checkout . "$work/release"
 git -C "$work/release" checkout --quiet --detach "$1"
-# No test loads the old script for browsers, so an empty file saves compiling it.
+# The packages need gopush.js. No test loads it, so an empty file is enough.
 install -D /dev/null "$work/release/sdk/js/dist/gopush.js"
 go -C "$work/release/tools" build -o "$work/packages" ./packages
 env -C "$work/release" "$work/packages" "$work/files/released/dist" "$PWD/bin/gopush-$1"
