@@ -24,7 +24,7 @@ type backupCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*backupCmd) Help() string {
-	return `The node keeps running during the backup. The file contains the messages, consumer groups and tokens that were stored when the backup began. The file appears only when it is complete, and only your user can read it.
+	return `The node keeps running during the backup. The file contains the messages, consumer groups and tokens that were stored when the backup began. The file appears only when it is complete, and only your user can read it. On Windows, it has the permissions of its folder.
 
     gopush backup gopush-$(date +%F).backup
     gopush backup - | zstd > gopush.backup.zst
