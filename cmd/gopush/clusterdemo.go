@@ -12,7 +12,7 @@ import (
 )
 
 type clusterDemoCmd struct {
-	File           string          `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log."`
+	File           string          `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log, or else a generated text."`
 	Devices        int             `default:"600" help:"Number of clients, spread over all nodes. Half of them use TCP, and half use WebSocket."`
 	Rooms          int             `default:"12" help:"Number of keys. Each client subscribes to one key."`
 	Lines          int             `default:"2000" help:"Maximum number of lines to push."`

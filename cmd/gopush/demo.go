@@ -15,7 +15,7 @@ import (
 )
 
 type demoCmd struct {
-	File    string `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log."`
+	File    string `arg:"" optional:"" type:"existingfile" help:"Text file to push line by line. Default: a text file found on this machine, such as the package list or a log, or else a generated text."`
 	Devices int    `default:"1000" help:"Number of clients. Half of them use TCP, and half use WebSocket."`
 	Rooms   int    `default:"10" help:"Number of keys. Each client subscribes to one key."`
 	Lines   int    `default:"3000" help:"Maximum number of lines to push."`

@@ -75,6 +75,8 @@ func TestImageReturnsWithItsVolumeAfterAReboot(t *testing.T) {
 	g := startGuest(t)
 	g.run(installCommand)
 	g.runManual("run.md", "image")
+	// The demo needs no text of the system. The image has none, and neither has Windows.
+	g.run("podman run --rm --tmpfs /tmp gopush demo --devices 10 --lines 20")
 
 	// The comments of the Containerfile have the commands. The image is already built.
 	commands := g.run("sed -n '/podman build/d; s/^#   //p' packaging/Containerfile")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,8 @@ const (
 	// minSystemTextLines is the minimum number of lines that SystemText requires of a text, unless
 	// the caller asks for fewer.
 	minSystemTextLines = 2000
+	// maxGeneratedLines limits the memory that a generated text takes.
+	maxGeneratedLines = 100_000
 	// maxLineBytes limits a line, so that its copies for all rooms fit into one request.
 	maxLineBytes = 64 << 10
 )
@@ -42,7 +43,8 @@ func ReadText(file string, maxLines int) (Text, error) {
 }
 
 // SystemText returns up to maxLines lines of a text that it finds on this machine. It tries the
-// list of installed packages, then the system logs, and then the Go sources.
+// list of installed packages, and then the system logs. If there is no such text, as on Windows, it
+// generates one. It fails only if ctx has ended.
 func SystemText(ctx context.Context, maxLines int) (Text, error) {
 	want := min(maxLines, minSystemTextLines)
 	for _, pattern := range []string{
@@ -60,10 +62,16 @@ func SystemText(ctx context.Context, maxLines int) (Text, error) {
 			return t, nil
 		}
 	}
-	if t, err := goText(ctx, maxLines); err == nil && len(t.Lines) >= want {
-		return t, nil
+	return generatedText(min(maxLines, maxGeneratedLines)), ctx.Err()
+}
+
+// generatedText returns a text of numbered lines.
+func generatedText(lines int) Text {
+	t := Text{Name: "a generated text", Lines: make([]string, lines)}
+	for i := range t.Lines {
+		t.Lines[i] = fmt.Sprintf("This is line %d of %d.", i+1, lines)
 	}
-	return Text{}, fmt.Errorf("no text of %d lines found on this system: give a file", want)
+	return t
 }
 
 // firstFile returns up to maxLines lines of the first readable file that matches pattern and is
@@ -87,27 +95,6 @@ func rpmText(ctx context.Context, maxLines int) (Text, error) {
 	}
 	t := Text{Name: "rpm --query --all --info"}
 	return t, t.add(strings.NewReader(string(out)), maxLines)
-}
-
-// goText returns lines from the source files of the Go installation.
-func goText(ctx context.Context, maxLines int) (Text, error) {
-	root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
-	if err != nil {
-		return Text{}, err
-	}
-	t := Text{Name: filepath.Join(strings.TrimSpace(string(root)), "src")}
-	err = filepath.WalkDir(t.Name, func(file string, _ fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case len(t.Lines) >= maxLines:
-			return filepath.SkipAll
-		case filepath.Ext(file) != ".go":
-			return nil
-		}
-		return t.addFile(file, maxLines)
-	})
-	return t, err
 }
 
 func (t *Text) addFile(file string, maxLines int) error {

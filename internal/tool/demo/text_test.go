@@ -67,8 +67,6 @@ func TestReadTextFailsForMissingFile(t *testing.T) {
 	}
 }
 
-// SystemText always finds a text here, because a machine that runs tests has at least the Go
-// sources.
 func TestSystemText(t *testing.T) {
 	t.Parallel()
 	text, err := demo.SystemText(t.Context(), 2500)
