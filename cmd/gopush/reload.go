@@ -79,12 +79,11 @@ func awaitReloadResult(ctx context.Context, socket net.PacketConn) (needRestart 
 
 // reportReload calls reload, and also sends its result to a waiting "gopush reload". It connects
 // first, so that the command cannot get the result of a reload that began before the command.
-func reportReload(reload func() (needRestart []string, err error)) error {
+func reportReload(reload func() (needRestart []string, err error)) ([]string, error) {
 	command, err := net.Dial("unixgram", reloadSocket(os.Getpid()))
 	if err != nil {
 		// The signal came from another program.
-		_, err := reload()
-		return err
+		return reload()
 	}
 	defer command.Close()
 	needRestart, err := reload()
@@ -95,5 +94,5 @@ func reportReload(reload func() (needRestart []string, err error)) error {
 	// The command reports a missing result itself.
 	_ = command.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = command.Write([]byte(result[:min(len(result), maxReloadResult)]))
-	return err
+	return needRestart, err
 }

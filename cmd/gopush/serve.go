@@ -62,7 +62,7 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		select {
 		case <-n.Ready():
 			announceReady(app.Stdout, log, initial, n)
-			manager.ready(nil)
+			manager.ready(nil, nil)
 		case <-running.Done():
 		}
 		<-running.Done()
@@ -71,9 +71,9 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	wg.Go(func() {
 		for range hangups {
 			manager.reloading()
-			err := reportReload(func() ([]string, error) { return s.reload(ctx, line, n, log) })
+			pending, err := reportReload(func() ([]string, error) { return s.reload(ctx, line, n, log) })
 			if isClosed(n.Ready()) {
-				manager.ready(err)
+				manager.ready(pending, err)
 			}
 		}
 	})

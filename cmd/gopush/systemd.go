@@ -18,11 +18,14 @@ type systemdNotifier struct {
 // lineJoiner joins the lines of an error, because STATUS must be a single line.
 var lineJoiner = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
 
-// ready reports that the node is serving. failure is the error of the last reload, or nil.
-func (s systemdNotifier) ready(failure error) {
+// ready reports that the node is serving. The arguments are the result of the last reload: the
+// settings that need a restart, and its error.
+func (s systemdNotifier) ready(pending []string, failure error) {
 	status := ""
 	if failure != nil {
 		status = lineJoiner.Replace(failure.Error())
+	} else if len(pending) > 0 {
+		status = "these settings need a restart: " + strings.Join(pending, ", ")
 	}
 	s.notify("READY=1\nSTATUS=" + status)
 }
@@ -46,6 +49,6 @@ func (s systemdNotifier) notify(state string) {
 		conn.Close()
 	}
 	if err != nil {
-		s.log.Warn("systemd does not hear how the node is", "err", err)
+		s.log.Warn("cannot notify systemd", "err", err)
 	}
 }

@@ -47,6 +47,7 @@ func TestSystemdIsNotified(t *testing.T) {
 	for _, change := range []struct{ text, status string }{
 		{"log_level = 'loud'", "configuration not reloaded; the old one stays: 1 mistake in the configuration: log_level"},
 		{"log_level = 'debug'", ""},
+		{"loops = 3", "these settings need a restart: loops"},
 	} {
 		testkit.WriteFile(t, file, []byte(change.text))
 		n.Reload("reloaded")
