@@ -149,7 +149,7 @@ func (e *epoll) openRing(engine Engine) (err error) {
 	if engine == EngineRing {
 		return fmt.Errorf("engine = io_uring: %w; engine = auto does without where it must", err)
 	}
-	e.log.Info("no io_uring: sends leave one by one", "err", err)
+	e.log.Info("io_uring is not available, so the node uses epoll", "err", err)
 	return nil
 }
 
@@ -239,7 +239,7 @@ func (e *epoll) sendAll(sends []batchEntry) {
 
 // dropRing closes the io_uring and falls back to one system call per send.
 func (e *epoll) dropRing(err error) {
-	e.log.Warn("io_uring failed: sends leave one by one from now on", "err", err)
+	e.log.Warn("io_uring failed, so this event loop now uses epoll", "err", err)
 	e.ring.Close()
 	e.ring = nil
 	e.rings.Add(-1)
