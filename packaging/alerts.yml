@@ -3,7 +3,7 @@
 #   scrape_configs:
 #     - job_name: gopush
 #       static_configs: [{targets: ["10.0.0.5:6971"]}]             # the ops listener of each node
-#       authorization: {credentials_file: /etc/prometheus/api-key}  # the SECRET of an API key; not needed on the same machine
+#       authorization: {credentials_file: /etc/prometheus/api-key}  # the SECRET of an API key
 #
 #   critical   Clients or backends are affected now. Page the operator on call.
 #   warning    Clients or backends will be affected soon, or a few already are. Investigate today.

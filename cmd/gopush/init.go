@@ -32,7 +32,7 @@ type initCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*initCmd) Help() string {
-	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. It never replaces a file. If gopush.toml exists, as in a clone of your app, it creates only the missing secret files. To correct a mistake, edit gopush.toml, or delete all four files and run the command again.
+	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. It never replaces a file. If gopush.toml exists, as in a clone of your app, a plain "gopush init" creates only the missing secret files. To correct a mistake, edit gopush.toml, or delete all four files and run the command again.
 
     gopush init
     gopush init --domain push.example.com --service

@@ -88,3 +88,21 @@ func TestRPMRunsFromInstallationToRemoval(t *testing.T) {
 	g.subscribe("gopush sub --after 0 alice")
 	g.expectReceived("old", "upgraded")
 }
+
+func TestServiceOfInitIsReplacedWithTheDeb(t *testing.T) {
+	t.Parallel()
+	g := startGuest(t)
+	g.run("install dist/container/gopush-amd64 /usr/local/bin/gopush")
+	g.run("gopush init --service --origin https://example.com")
+	const config = " --config /etc/gopush/gopush.toml"
+	g.run("gopush push 'inbox:#42' before" + config)
+	g.subscribe("GOPUSH_TOKEN=$(gopush token --jwt --user 42" + config + ") gopush sub --after 0 'inbox:#42'")
+	g.expectReceived("before")
+
+	g.run("dpkg --force-confold --install dist/*_amd64.deb")
+	g.runManual("upgrade.md", "replace")
+	g.expect("readlink /proc/$(systemctl show -P MainPID gopush)/exe", "/usr/bin/gopush")
+	g.run("test -e /etc/systemd/system/multi-user.target.wants/gopush.service")
+	g.run("gopush push 'inbox:#42' after" + config)
+	g.expectReceived("before", "after")
+}
