@@ -26,13 +26,10 @@ func (n phoneNode) existingKeys(pattern string) (keys []string) {
 	client := n.RedisClient(n.T)
 	defer client.Close()
 	all := client.Scan(n.T.Context(), 0, pattern, 1000).Iterator()
-	for all.Next(n.T.Context()) {
-		keys = append(keys, all.Val())
-	}
+	keys = slices.Sorted(all.Vals(n.T.Context()))
 	if err := all.Err(); err != nil {
 		n.T.Fatal(err)
 	}
-	slices.Sort(keys)
 	return keys
 }
 
