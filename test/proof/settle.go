@@ -29,13 +29,13 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 		if histories, err = r.readHistories(ctx, r.subscribedKeys()); err != nil {
 			return nil, err
 		}
-		switch behind := r.findSubscriberBehind(histories); {
+		switch behind, missing := r.findSubscriberBehind(histories); {
 		case r.hasOldVersions(histories) && r.ledger.now() <= deadline:
 			continue
 		case behind == nil:
 			r.logf("settled")
 		case r.ledger.now() > deadline:
-			r.logf("%v has not caught up in time; %s", behind, behind.describeRecentEvents())
+			r.logf("%v has not caught up in time; it lacks %s; %s", behind, missing, behind.describeRecentEvents())
 		default:
 			continue
 		}
@@ -89,16 +89,19 @@ func (r *run) pushedKeys() []*keyLog {
 }
 
 // findSubscriberBehind returns a subscriber that has yet to receive a stored message, or a gap
-// notice for the last messages of its key. It returns nil if there is no such subscriber.
-func (r *run) findSubscriberBehind(histories [][]storedMessage) *subscriber {
+// notice for the last messages of its key, and describes what is missing. It returns nil if there
+// is no such subscriber.
+func (r *run) findSubscriberBehind(histories [][]storedMessage) (_ *subscriber, missing string) {
 	acked := r.ackedMessages()
 	for _, sub := range r.subscribers {
-		if sub.protocol.resumes && sub.missesStoredMessage(histories[sub.key.index]) ||
-			sub.protocol.getsGapNotices && sub.missesLastMessages(acked[sub.key.index]) {
-			return sub
+		if m, ok := sub.findMissingStored(histories[sub.key.index]); ok && sub.protocol.resumes {
+			return sub, fmt.Sprintf("the stored ID %d: %s", m.id, sub.key.pushes[m.number].describe())
+		}
+		if m, ok := sub.findMissingAcked(acked[sub.key.index]); ok && sub.protocol.getsGapNotices {
+			return sub, fmt.Sprintf("ID %d, acknowledged at %.3f s, or a gap notice for it", m.id, m.ackedAt.Seconds())
 		}
 	}
-	return nil
+	return nil, ""
 }
 
 // ackedMessage is the ID of a stored message and the time of its acknowledgement.
@@ -132,13 +135,18 @@ func (r *run) ackedMessages() [][]ackedMessage {
 	return acked
 }
 
-// missesLastMessages reports whether any of the given messages is newer than the subscriber's last
+// findMissingAcked returns one of the given messages that is newer than the subscriber's last
 // message and is not covered by a gap notice.
-func (sub *subscriber) missesLastMessages(acked []ackedMessage) bool {
+func (sub *subscriber) findMissingAcked(acked []ackedMessage) (_ ackedMessage, found bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	notice := lastGap(sub.events)
-	return slices.ContainsFunc(acked, func(m ackedMessage) bool { return m.id > sub.lastID && !notice.covers(m.id, m.ackedAt) })
+	for _, m := range acked {
+		if m.id > sub.lastID && !notice.covers(m.id, m.ackedAt) {
+			return m, true
+		}
+	}
+	return ackedMessage{}, false
 }
 
 // lastGap returns the last gap notice of the latest connection, or the zero event if there is none.
@@ -165,16 +173,16 @@ func (e event) covers(id int64, done time.Duration) bool {
 	return e.kind == eventGap && (e.id == 0 || id <= e.id || done <= e.at)
 }
 
-// missesStoredMessage reports whether the subscriber has yet to receive one of the stored messages.
-func (sub *subscriber) missesStoredMessage(history []storedMessage) bool {
+// findMissingStored returns the first stored message that the subscriber has yet to receive.
+func (sub *subscriber) findMissingStored(history []storedMessage) (_ storedMessage, found bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	for _, k := range history {
 		if k.number >= 0 && !sub.received[k.number] && (k.id > sub.lastID || sub.protocol.storedOnly) {
-			return true
+			return k, true
 		}
 	}
-	return false
+	return storedMessage{}, false
 }
 
 // mustBeDelivered reports whether the run waits until clients have received p or a gap notice for

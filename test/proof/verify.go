@@ -193,7 +193,11 @@ func (c *keyChecker) describePush(number int) string {
 	if number < 0 {
 		return "an unknown push"
 	}
-	p := c.key.pushes[number]
+	return c.key.pushes[number].describe()
+}
+
+// describe describes the push and its outcome. The load must have ended.
+func (p *push) describe() string {
 	kind, what := "unstored", "not acknowledged"
 	if p.stored {
 		kind = fmt.Sprintf("for %d s", p.expire)
@@ -202,7 +206,7 @@ func (c *keyChecker) describePush(number int) string {
 		what = fmt.Sprintf("acknowledged as %d at %.3f s", p.id, p.ackedAt.Seconds())
 	}
 	return fmt.Sprintf("push %d (%s, %s, pushed at %.3f s, %d attempts, %d of unknown outcome, %s)",
-		number, p.protocol.name, kind, p.startedAt.Seconds(), p.attempts, p.unknownOutcomes, what)
+		p.number, p.protocol.name, kind, p.startedAt.Seconds(), p.attempts, p.unknownOutcomes, what)
 }
 
 // faultsAround describes the faults that were active during or shortly around the given period.
