@@ -230,6 +230,9 @@ func (c *Channel) markUnknown(id int64) {
 // A relay relies on the key's new owner to lock out such an append, and to send its message if it
 // was stored. But that owner may not have registered yet, and a push may still reach this node. So
 // the relay gives up its own registration: before it assigns another ID, it must register again.
+//
+// The new owner registers only at the key's next push. If the append is applied after that owner
+// has read the key, connected subscribers may get the message only with that push.
 func (c *Channel) resolveUnknown() {
 	if c.state&(outcomeUnknown|relayed) == outcomeUnknown|relayed {
 		c.state |= notClaimed

@@ -162,16 +162,24 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.HasPosition(key) {
 		return nil
 	}
+	at := h.table.lock(key)
+	resyncs := at.bucket.resyncs
+	at.bucket.mu.Unlock()
 	info, err := h.reader.confirmedInfo(ctx, h, key)
 	if err != nil {
 		return err
 	}
-	at := h.table.lockOpen(key)
+	at = h.table.lockOpen(key)
 	if h.isRemote(key) {
 		h.relays.becomeRelay(at.channel)
 	}
 	if at.channel.state&(positioned|needsSync|scheduled|loaded) == 0 {
 		h.relays.setLastStored(h, at.channel, info.Last)
+		// Another node may have reported a message that is newer than info.Last. Resync has not
+		// read that message if the key had no channel in use.
+		if at.bucket.resyncs != resyncs {
+			h.loader.requestSync(at.channel)
+		}
 	}
 	at.bucket.releaseIfUnused(at.hash, at.channel)
 	at.bucket.mu.Unlock()
@@ -301,6 +309,7 @@ func (h *Hub) KeysWithListeners() (keys []string) {
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Resync(key string) {
 	at := h.table.lock(key)
+	at.bucket.resyncs++
 	switch c := at.channel; {
 	case c == nil:
 	case c.isUnused():

@@ -129,6 +129,11 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 			h.loader.requestSync(c)
 		}
 	}
+	// An unknown outcome is not resolved while the key has no listeners. The relay's clients read
+	// the store only up to c.highWater, so they would not find the message.
+	if c.state&outcomeUnknown != 0 {
+		h.loader.schedule(c)
+	}
 	c.ensureExtra().remoteNodes++
 	ref, highWater = c.addListener(sink, spare), c.highWater
 	at.bucket.mu.Unlock()

@@ -1,0 +1,85 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+)
+
+// laggingStore is one node's slow connection to a shared store.
+type laggingStore struct {
+	sharedStore
+	appendDelay time.Duration // the time until the store applies an append
+	infoDelay   time.Duration // the time until the answer of Info reaches the node
+}
+
+// Append loses the store's answer if the first payload is "?".
+func (s laggingStore) Append(ctx context.Context, entries []store.Entry) []error {
+	time.Sleep(s.appendDelay)
+	results := s.Store.Append(ctx, entries)
+	if string(entries[0].Payload) == "?" {
+		results[0] = store.ErrUnknown
+	}
+	return results
+}
+
+func (s laggingStore) Info(ctx context.Context, key string) (store.Info, error) {
+	defer time.Sleep(s.infoDelay)
+	return s.Store.Info(ctx, key)
+}
+
+// A key moves while its former owner appends a message. The new owner is notified of the message
+// while it waits for the answer to an older read. Subscribers must not need another push.
+func TestMessageStoredWhileNewOwnerLoadsIsDelivered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const key = "user-0"
+		b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+		slow := laggingStore{sharedStore: shared, appendDelay: 3 * time.Second}
+		former, relay := b.start(t, slow, "n1", nil), b.start(t, slow, "n2", nil)
+		waitFor(t, "all links are up", func() bool { return allLinked([]*node{former, relay}) })
+		if relay.Owns(key) {
+			former, relay = relay, former
+		}
+		relay.subscribe(t, key)
+		former.push(t, key, "1", time.Hour)
+		pushed := make(chan error, 1)
+		go func() { pushed <- former.push(t, key, "2", time.Hour).Err }()
+		synctest.Wait()
+		owner := b.start(t, laggingStore{sharedStore: shared, infoDelay: 4 * time.Second}, "n3", nil)
+		if err := <-pushed; err != nil || !owner.Owns(key) {
+			t.Fatalf("the push returned %v; the key has moved: %t", err, owner.Owns(key))
+		}
+		relay.wantPayloads(t, key, "12")
+	})
+}
+
+// An append has an unknown outcome while its key has no subscribers. A client that later resumes
+// on another node must get the message without another push.
+func TestUnknownAppendReachesLaterRelay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, shared := new(fakeRegistry), laggingStore{sharedStore: sharedStore{memory.New(memory.Config{})}}
+		nodes := []*node{b.start(t, shared, "n1", nil), b.start(t, shared, "n2", nil)}
+		waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
+		owner, relay, key := nodes[0], nodes[1], ownedKeys(nodes)[0]
+		first := owner.push(t, key, "1", time.Hour)
+		if r := owner.push(t, key, "?", time.Hour); !errors.Is(r.Err, store.ErrUnknown) {
+			t.Fatalf("the push returned %+v, want ErrUnknown", r)
+		}
+		time.Sleep(time.Minute)
+		relay.subscribe(t, key)
+		page, err := relay.Resume(t.Context(), key, first.ID, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if joinPayloads(page.Messages) != "?" {
+			relay.wantPayloads(t, key, "?")
+		}
+	})
+}
