@@ -119,8 +119,13 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 			g.limiter.EndEviction()
 		}))
 	}
-	nc := tls.Server(plain, ln.tls)
-	if err := ln.handshakeInTurn(ctx, nc, o.client); err != nil {
+	// A silent connection must not take a place in the handshakeQueue.
+	input, err := ln.readFirstByte(ctx, plain)
+	nc := tls.Server(PrefixConn(plain, input), ln.tls)
+	if err == nil {
+		err = ln.handshakeInTurn(ctx, nc, o.client)
+	}
+	if err != nil {
 		g.cfg.Log.Debug("TLS handshake failed", "peer", o.remote(plain), "err", err)
 		refusePlaintextNet(err)
 		nc.Close()
@@ -134,6 +139,16 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 		return
 	}
 	ln.assignNet(nc, o, sniffing)
+}
+
+// readFirstByte reads one byte from nc. It fails if ctx ends or FirstPacketTimeout passes first.
+func (ln *Listener) readFirstByte(ctx context.Context, nc net.Conn) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, ln.g.limits.Load().FirstPacketTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })()
+	b := make([]byte, 1)
+	n, err := io.ReadFull(nc, b)
+	return b[:n], err
 }
 
 // handshakeInTurn waits for a place in the handshakeQueue, and then performs the handshake of nc.
@@ -152,7 +167,7 @@ func (ln *Listener) handshakeInTurn(ctx context.Context, nc *tls.Conn, from fair
 			return ctx.Err()
 		}
 	}
-	queue.MarkAnswered(ticket) // This engine has not read anything yet, so it waits for the peer now.
+	queue.MarkAnswered(ticket) // This engine cannot see when it begins to wait for the peer.
 	ctx, cancel := context.WithTimeout(ctx, ln.g.limits.Load().FirstPacketTimeout)
 	defer cancel()
 	return nc.HandshakeContext(ctx)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -80,6 +81,26 @@ func TestStalledHandshakesBlockNoClient(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A connection that has sent nothing takes no place of a handshake. It therefore neither delays
+// other clients nor is closed in their favor.
+func TestSilentConnectionsTakeNoPlaceOfAHandshake(t *testing.T) {
+	t.Parallel()
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		_, addr := startTLS(t, func(cfg *gateway.Config) {
+			cfg.Engine, cfg.MaxHandshakes, cfg.Limits.FirstPacketTimeout = engine, 3, time.Hour
+		})
+		var sockets []net.Conn
+		for range 8 {
+			sockets = append(sockets, dialTCP(t, addr))
+		}
+		for i, socket := range slices.Backward(sockets) {
+			if err := tls.Client(socket, &tls.Config{InsecureSkipVerify: true}).Handshake(); err != nil {
+				t.Errorf("the handshake of connection %d: %v", i, err)
+			}
+		}
+	})
 }
 
 // Many more TLS clients than Config.MaxHandshakes connect at once, and some of them reset their
