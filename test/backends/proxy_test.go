@@ -36,6 +36,8 @@ func (c *checker) forward(route *routers.Route, w http.ResponseWriter, r *http.R
 		Request: r, Route: route, PathParams: map[string]string{"key": r.PathValue("key"), "user": r.PathValue("user")},
 		Options: &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, SkipSettingDefaults: true},
 	}
+	// Here, Content-Type is the type of the new stream. The validator would expect a body for it.
+	input.Options.ExcludeRequestBody = id == "createStream" && r.ContentLength == 0
 	if err := openapi3filter.ValidateRequest(r.Context(), input); err != nil {
 		c.t.Errorf("the request to %s: %v", id, err)
 	}
