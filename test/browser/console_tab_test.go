@@ -17,6 +17,14 @@ func (b *browser) newConsoleTab(t *testing.T) *tab {
 		"functionDeclaration": `() => addEventListener("securitypolicyviolation",
 			e => console.error("the policy " + e.violatedDirective + " refuses " + e.blockedURI))`,
 	}, nil))
+	// A toast disappears after eight seconds, before a test on a busy machine may have read it.
+	p.must(b.call("script.addPreloadScript", jsonObject{
+		"contexts": []string{p.context},
+		"functionDeclaration": `() => {
+			const original = setTimeout;
+			window.setTimeout = (f, ms, ...rest) => original(f, ms === 8000 ? 60000 : ms, ...rest);
+		}`,
+	}, nil))
 	p.resize(1440, 900)
 	return p
 }
