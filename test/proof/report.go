@@ -26,6 +26,8 @@ const (
 	Redelivered  Violation = "redelivered"
 	Refused      Violation = "refused"       // a valid push or client was refused
 	NotReceiving Violation = "not receiving" // a connected subscriber does not receive new messages
+	// a subscriber still lacks an acknowledged message long after all faults were healed
+	Late Violation = "late"
 	// no event names a user who has not acknowledged a message with wake_after
 	LostWakeUp Violation = "lost wake-up"
 	// an event names a user who has acknowledged the message before its deadline

@@ -36,6 +36,7 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 			r.logf("settled")
 		case r.ledger.now() > deadline:
 			r.logf("%v has not caught up in time; it lacks %s; %s", behind, missing, behind.describeRecentEvents())
+			r.reportLateMessages(histories)
 		default:
 			continue
 		}
@@ -102,6 +103,19 @@ func (r *run) findSubscriberBehind(histories [][]storedMessage) (_ *subscriber, 
 		}
 	}
 	return nil, ""
+}
+
+// reportLateMessages adds a finding for each subscriber that lacks an acknowledged stored message.
+// It must run before the probes, because their pushes would deliver the message. Only a push with
+// an unknown outcome may wait for the next push.
+func (r *run) reportLateMessages(histories [][]storedMessage) {
+	for _, sub := range r.subscribers {
+		mayWait := func(m storedMessage) bool { return m.number < 0 || !r.mustBeDelivered(sub.key.pushes[m.number]) }
+		due := slices.DeleteFunc(slices.Clone(histories[sub.key.index]), mayWait)
+		if m, ok := sub.findMissingStored(due); ok && sub.protocol.resumes {
+			r.ledger.addFinding(Late, "%v lacks %s; %s", sub, sub.key.pushes[m.number].describe(), sub.describeRecentEvents())
+		}
+	}
 }
 
 // ackedMessage is the ID of a stored message and the time of its acknowledgement.

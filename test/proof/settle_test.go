@@ -20,3 +20,19 @@ func TestSubscriberBehindIsReportedWithMissingMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAcknowledgedMessageIsReportedAsLate(t *testing.T) {
+	t.Parallel()
+	for isAcked, want := range map[bool]int{false: 0, true: 1} {
+		r := newRun(Config{Load: Load{}.withDefaults()})
+		sub := r.addSubscriber(subscriberProtocols()[0], r.ledger.keys[0])
+		// The push with an unknown outcome must not hide the one after it.
+		unknown, p := sub.key.addPush(1, 0), sub.key.addPush(1, 0)
+		unknown.protocol, unknown.stored = pushProtocols()[0], true
+		p.protocol, p.stored, p.acked = pushProtocols()[0], true, isAcked
+		r.reportLateMessages([][]storedMessage{{{43, unknown.number}, {44, p.number}}})
+		if got := r.ledger.findings; len(got) != want {
+			t.Errorf("with acked = %t, the findings are %v, want %d", isAcked, got, want)
+		}
+	}
+}
