@@ -151,8 +151,8 @@ check: lint test-all ## Run "make lint" and "make test-all", which must pass bef
 
 check-release: SELECTION := release
 check-release: CHECKS := 100
-# The browser tests run in two complete browsers, which can take half an hour on two cores.
-check-release: PACKAGE_TIMEOUT := 60m
+# The browser tests run in two complete browsers, which can take 45 minutes on two cores.
+check-release: PACKAGE_TIMEOUT := 90m
 check-release: export CHROMIUM ?= chromium
 check-release: check test-portable ## Run "make test-portable", and "make check" with its repetitions: the complete Chromium, Firefox, older releases and further seeds
 
