@@ -20,8 +20,7 @@ type bucket struct {
 	// those IDs, so new IDs are chosen above lastID to avoid using an ID twice. (A key's channel,
 	// while it exists, remembers the key's highest ID itself.) lastID is guarded by mu.
 	lastID int64
-	// resyncs counts the calls of Hub.Resync for all keys of the bucket. It is guarded by mu.
-	resyncs uint64
+	loads  map[string]*pendingLoad // the keys that Hub.Load is reading; guarded by mu
 }
 
 // cacheEntry refers to a channel that the bucket keeps even if it is unused.

@@ -1,10 +1,6 @@
 package channel
 
-import (
-	"context"
-
-	"gopush/internal/message"
-)
+import "gopush/internal/message"
 
 // A relay is a channel whose key another node owns. The owner sends each message that it emits to
 // the relay's node. This stream of messages is called the feed.
@@ -141,52 +137,6 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// HasPosition reports whether a client that subscribed to key now would receive all later messages.
-// For a key that this node owns, that is true once the node is sure of the key's last stored ID.
-// For a key that another node owns, it is true once this node knows after which ID the owner's
-// messages will continue.
-func (h *Hub) HasPosition(key string) bool {
-	at := h.table.lock(key)
-	defer at.bucket.mu.Unlock()
-	c := at.channel
-	if h.isRemote(key) {
-		return c != nil && c.state&(relayed|positioned) == relayed|positioned
-	}
-	return c != nil && c.state.isUpToDate()
-}
-
-// Load prepares key for new subscribers by reading the key's last ID from the store. A client that
-// subscribes afterwards gets every later stored message, even if another node stores it. Load does
-// nothing if the key is already prepared, as reported by HasPosition.
-func (h *Hub) Load(ctx context.Context, key string) error {
-	if h.HasPosition(key) {
-		return nil
-	}
-	at := h.table.lock(key)
-	resyncs := at.bucket.resyncs
-	at.bucket.mu.Unlock()
-	info, err := h.reader.confirmedInfo(ctx, h, key)
-	if err != nil {
-		return err
-	}
-	at = h.table.lockOpen(key)
-	if h.isRemote(key) {
-		h.relays.becomeRelay(at.channel)
-	}
-	if at.channel.state&(positioned|needsSync|scheduled|loaded) == 0 {
-		h.relays.setLastStored(h, at.channel, info.Last)
-		// Another node may have reported a message that is newer than info.Last. Resync has not
-		// read that message if the key had no channel in use.
-		if at.bucket.resyncs != resyncs {
-			h.loader.requestSync(at.channel)
-		}
-	}
-	at.bucket.releaseIfUnused(at.hash, at.channel)
-	at.bucket.mu.Unlock()
-	h.loader.queue.wake()
-	return nil
-}
-
 // setLastStored records the argument "last" in c as the key's last stored ID. If the channel's
 // listeners have not yet received all messages up to that ID, it instead schedules a read of those
 // messages from the store. The caller holds the bucket's lock, and must wake the loaders.
@@ -309,7 +259,9 @@ func (h *Hub) KeysWithListeners() (keys []string) {
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Resync(key string) {
 	at := h.table.lock(key)
-	at.bucket.resyncs++
+	if load := at.bucket.loads[key]; load != nil {
+		load.isOutdated = true
+	}
 	switch c := at.channel; {
 	case c == nil:
 	case c.isUnused():

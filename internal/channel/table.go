@@ -21,6 +21,7 @@ func (t *table) init(lowerBound int64, initial state) {
 	for i := range t.buckets {
 		b := &t.buckets[i]
 		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), lowerBound, initial
+		b.loads = make(map[string]*pendingLoad)
 	}
 }
 

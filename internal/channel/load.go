@@ -1,0 +1,79 @@
+package channel
+
+import "context"
+
+// HasPosition reports whether a client that subscribed to key now would receive all later messages.
+// For a key that this node owns, that is true once the node is sure of the key's last stored ID.
+// For a key that another node owns, it is true once this node knows after which ID the owner's
+// messages will continue.
+func (h *Hub) HasPosition(key string) bool {
+	at := h.table.lock(key)
+	defer at.bucket.mu.Unlock()
+	c := at.channel
+	if h.isRemote(key) {
+		return c != nil && c.state&(relayed|positioned) == relayed|positioned
+	}
+	return c != nil && c.state.isUpToDate()
+}
+
+// Load prepares key for new subscribers by reading the key's last ID from the store. A client that
+// subscribes afterwards gets every later stored message, even if another node stores it. Load does
+// nothing if the key is already prepared, as reported by HasPosition.
+func (h *Hub) Load(ctx context.Context, key string) error {
+	if h.HasPosition(key) {
+		return nil
+	}
+	at := h.table.lock(key)
+	load := at.bucket.beginLoad(key)
+	at.bucket.mu.Unlock()
+	defer at.bucket.endLoad(key)
+	info, err := h.reader.confirmedInfo(ctx, h, key)
+	if err != nil {
+		return err
+	}
+	at = h.table.lockOpen(key)
+	if h.isRemote(key) {
+		h.relays.becomeRelay(at.channel)
+	}
+	if at.channel.state&(positioned|needsSync|scheduled|loaded) == 0 {
+		h.relays.setLastStored(h, at.channel, info.Last)
+		// Another node may have reported a message that is newer than info.Last. Resync has not
+		// read that message if the key had no channel in use.
+		if load.isOutdated {
+			h.loader.requestSync(at.channel)
+		}
+	}
+	at.bucket.releaseIfUnused(at.hash, at.channel)
+	at.bucket.mu.Unlock()
+	h.loader.queue.wake()
+	return nil
+}
+
+// pendingLoad is shared by the concurrent calls of Hub.Load for one key. It is guarded by the
+// bucket's lock.
+type pendingLoad struct {
+	callers    int
+	isOutdated bool // Hub.Resync was called for the key
+}
+
+// beginLoad records that Hub.Load is reading key, until endLoad is called. The caller holds b.mu.
+func (b *bucket) beginLoad(key string) *pendingLoad {
+	load := b.loads[key]
+	if load == nil {
+		load = new(pendingLoad)
+		b.loads[key] = load
+	}
+	load.callers++
+	return load
+}
+
+// endLoad undoes one call of beginLoad. It locks b.mu.
+func (b *bucket) endLoad(key string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	load := b.loads[key]
+	load.callers--
+	if load.callers == 0 {
+		delete(b.loads, key)
+	}
+}
