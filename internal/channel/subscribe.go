@@ -32,7 +32,7 @@ func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref 
 	if c.localSubscribers() == 0 {
 		h.Stats.Created.Add(1)
 	}
-	return c, c.addListener(sink, spare), c.highWater, nil
+	return c, h.addListener(c, sink, spare), c.highWater, nil
 }
 
 // Unsubscribe undoes one call of Subscribe with the same sink. Messages that were posted earlier
@@ -69,6 +69,17 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	}
 }
 
+// addListener adds a listener to c, and returns the sink's number for the key. It also starts to
+// resolve an append with an unknown outcome, which is put off while a key has no listeners (see
+// loader.retryLater). The caller holds the bucket's lock.
+func (h *Hub) addListener(c *Channel, sink SinkID, spare uint32) (ref uint32) {
+	if c.state&outcomeUnknown != 0 && !c.extra.isRetryPending {
+		h.loader.schedule(c)
+		h.loader.queue.wake()
+	}
+	return c.addListener(sink, spare)
+}
+
 // Follow registers a connection that waits for messages of key in a blocking read (XREAD BLOCK).
 // From now on, the connection's sink gets each stored message that this hub sends to subscribers.
 // It may also get messages that need no storing, which it must skip. The connection is not counted
@@ -89,7 +100,7 @@ func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uin
 		h.prepareListener(at.bucket, c)
 	}
 	c.ensureExtra().blockingReads++
-	return c, c.addListener(sink, spare), c.lastStored, c.state.isUpToDate(), nil
+	return c, h.addListener(c, sink, spare), c.lastStored, c.state.isUpToDate(), nil
 }
 
 // Unfollow undoes one call of Follow with the same sink. Messages that were posted earlier may
@@ -129,13 +140,8 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 			h.loader.requestSync(c)
 		}
 	}
-	// An unknown outcome is not resolved while the key has no listeners. The relay's clients read
-	// the store only up to c.highWater, so they would not find the message.
-	if c.state&outcomeUnknown != 0 {
-		h.loader.schedule(c)
-	}
 	c.ensureExtra().remoteNodes++
-	ref, highWater = c.addListener(sink, spare), c.highWater
+	ref, highWater = h.addListener(c, sink, spare), c.highWater
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()
 	return c, ref, highWater, nil

@@ -3,10 +3,14 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -82,4 +86,64 @@ func TestUnknownAppendReachesLaterRelay(t *testing.T) {
 			relay.wantPayloads(t, key, "?")
 		}
 	})
+}
+
+// lateStore reports an unknown outcome for its first append of the payload "?", and applies that
+// append five seconds later.
+type lateStore struct {
+	sharedStore
+	hasDelayed atomic.Bool
+}
+
+func (s *lateStore) Append(ctx context.Context, entries []store.Entry) []error {
+	if string(entries[0].Payload) != "?" || s.hasDelayed.Swap(true) {
+		return s.Store.Append(ctx, entries)
+	}
+	late := slices.Clone(entries)
+	time.AfterFunc(5*time.Second, func() { s.Store.Append(context.Background(), late) })
+	return []error{store.ErrUnknown}
+}
+
+// A key gets its first subscriber while an append is on its way to the store. If the owner still
+// has the key's channel, the message is either refused or delivered. In any case, the subscriber has
+// the message once after the push is repeated.
+func TestLateAppendReachesFirstSubscriber(t *testing.T) {
+	t.Parallel()
+	for i, place := range []string{"owner", "relay"} {
+		for _, isCached := range []bool{true, false} {
+			t.Run(fmt.Sprint(place, " cached ", isCached), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testLateAppend(t, i, isCached) })
+			})
+		}
+	}
+}
+
+func testLateAppend(t *testing.T, subscriberNode int, isCached bool) {
+	b, shared := new(fakeRegistry), &lateStore{sharedStore: sharedStore{memory.New(memory.Config{})}}
+	nodes := []*node{b.start(t, shared, "n1", nil), b.start(t, shared, "n2", nil)}
+	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
+	owner, subscriber, key := nodes[0], nodes[subscriberNode], ownedKeys(nodes)[0]
+	var first int64
+	if isCached {
+		first = owner.push(t, key, "1", time.Hour).ID
+	}
+	pushes := []message.Push{{Key: key, Payload: []byte("?"), Expire: time.Hour, IdemKey: []byte("once")}}
+	if r := owner.Publish(t.Context(), pushes)[0]; !errors.Is(r.Err, store.ErrUnknown) {
+		t.Fatalf("the push returned %+v, want ErrUnknown", r)
+	}
+	time.Sleep(2 * time.Second)
+	subscriber.subscribe(t, key)
+	time.Sleep(time.Minute)
+	info, err := shared.Info(t.Context(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if isCached && info.Last > first {
+		subscriber.wantPayloads(t, key, "?")
+	}
+	if r := owner.Publish(t.Context(), pushes)[0]; r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	time.Sleep(time.Minute)
+	subscriber.wantPayloads(t, key, "?")
 }
