@@ -81,7 +81,7 @@ func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 // parameterHint lists the allowed query parameters for an error message, or returns "" if there are
 // none. It takes the same list of names as ParseQuery.
 func parameterHint(r *http.Request, known []string) string {
-	if r.Method == http.MethodDelete {
+	if r.Method == http.MethodDelete && !slices.Contains(known, "reason") {
 		// DELETE requests also accept a reason for the audit log; see withoutReason.
 		known = append(slices.Clip(known), "reason")
 	}

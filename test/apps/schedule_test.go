@@ -52,6 +52,7 @@ func TestScheduleOverHTTP(t *testing.T) {
 	expectAnswerWith(n, "GET /v1/keys/k/scheduled?limit=1", "", answer+`,"type":"json","payload":1,"expire":60,"tags":{"x":"y"},"replace":"r","phone":{"fcm":{}}}],"next":"a"}`)
 	expectAnswerWith(n, "GET /v1/keys/k/scheduled?after=a", "", `[{"schedule":"b"`)
 	expectAnswerWith(n, "DELETE /v1/keys/k/scheduled?name=", "", "bad_parameter")
+	expectAnswerWith(n, "DELETE /v1/keys/k/scheduled?id=1", "", `this path takes name, reason"`)
 	expectAnswerWith(n, "DELETE /v1/keys/k/scheduled?name=b", "", `{"cancelled":1}`, shop...)
 	expectAnswerWith(n, "DELETE /v1/keys/other/scheduled", "", "api_key_rights", shop...)
 	expectAnswerWith(n, "DELETE /v1/keys/other/scheduled?reason=test", "", `{"cancelled":1}`)
