@@ -33,6 +33,9 @@ func expectInSets(t *testing.T, all, want folders, names ...string) {
 }
 
 func TestListsNameExistingPackages(t *testing.T) {
+	// Some packages have tests only for Linux. "make test-portable" hides those through GOFLAGS.
+	t.Setenv("GOOS", "linux")
+	t.Setenv("GOFLAGS", "")
 	all := repositoryPackages(t)
 	for _, pattern := range slices.Concat(deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
 		if len(all.only([]string{pattern})) == 0 {
