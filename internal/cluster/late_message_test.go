@@ -105,8 +105,8 @@ func (s *lateStore) Append(ctx context.Context, entries []store.Entry) []error {
 }
 
 // A key gets its first subscriber while an append is on its way to the store. If the owner still
-// has the key's channel, the message is either refused or delivered. In any case, the subscriber has
-// the message once after the push is repeated.
+// has the key's channel, the message is either refused or delivered. In any case, the subscriber
+// has the message once after the push is repeated.
 func TestLateAppendReachesFirstSubscriber(t *testing.T) {
 	t.Parallel()
 	for i, place := range []string{"owner", "relay"} {
