@@ -85,6 +85,9 @@ func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 					pushWithUnknownOutcome(t, a, time.Hour)
 					if starts {
 						a, sink = openSingleNode(t, s)
+					} else {
+						synctest.Wait()
+						a.Resync("k") // This makes the cached channel forget its unknown outcome.
 					}
 					c, _, _ := subscribe(t, a, sink, "k", 1)
 					checkResumeIsEmpty(t, a, first)
