@@ -45,16 +45,26 @@ func TestDeletingLargeMessagesFreesTheirSpace(t *testing.T) {
 		free, capacity := s.Space()
 		return capacity - free
 	}
+	// A compaction rewrites all messages. With the race detector, writing them can take minutes.
+	timeout := testkit.WaitTimeout + 2*time.Since(now)
+	awaitUsedBelow := func(limit int64) {
+		t.Helper()
+		began := time.Now()
+		if !testkit.PollFor(timeout, func() bool { return usedBytes() < limit }) {
+			t.Fatalf("the files have %d bytes after %v, want fewer than %d", usedBytes(), timeout, limit)
+		}
+		t.Logf("the space was freed after %v of the allowed %v", time.Since(began), timeout)
+	}
 
 	// While space is low, the store compacts all tables. That moves them to the lowest level.
 	disk.free.Store(999)
 	testkit.Eventually(t, "space is low", func() bool { return s.Healthy() != nil })
 	deleteKeys(0, keys/8)
-	testkit.Eventually(t, "the first deleted messages are freed", func() bool { return usedBytes() < keys*size*15/16 })
+	awaitUsedBelow(keys * size * 15 / 16)
 	disk.free.Store(1000)
 	testkit.Eventually(t, "the store has room", func() bool { return s.Healthy() == nil })
 
 	deleteKeys(keys/8, keys*3/4)
 	const left = keys / 4 * size
-	testkit.Eventually(t, "the files are at most three times as large as the remaining messages", func() bool { return usedBytes() <= 3*left })
+	awaitUsedBelow(3 * left)
 }
