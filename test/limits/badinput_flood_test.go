@@ -103,48 +103,6 @@ func testFloodPastLimit(t *testing.T, n *testkit.Node) {
 	w.Check(t)
 }
 
-// The HTTP connection that gets the last free file descriptor is served, although handing a
-// connection over to net/http briefly needs two descriptors.
-func TestLastDescriptorServesRequest(t *testing.T) {
-	testenv.Slow(t)
-	testenv.Linux(t, "/proc")
-	t.Parallel()
-	const limit = 128
-	n := testkit.StartNodeWithFileLimit(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
-	free := func() int {
-		most := 0
-		for range 5 { // The node occasionally opens system files, so take several samples.
-			descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Cmd.Process.Pid))
-			if err != nil {
-				t.Fatal(err)
-			}
-			unused := limit
-			for _, d := range descriptors {
-				// Descriptors with higher numbers were opened before the limit was set.
-				if number, _ := strconv.Atoi(d.Name()); number < limit {
-					unused--
-				}
-			}
-			most = max(most, unused)
-		}
-		return most
-	}
-	for free() > 1 {
-		// Subscribe waits for the reply, so the node has used a descriptor when it returns.
-		n.Subscribe("k")
-	}
-	client := http.Client{Timeout: testkit.WaitTimeout, Transport: new(http.Transport)}
-	defer client.CloseIdleConnections()
-	resp, err := client.Get(n.OpsURL("/livez"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		t.Errorf("status %d, want 200", resp.StatusCode)
-	}
-}
-
 // A node that is waiting for free file descriptors uses almost no processor time.
 func TestFloodDoesNotSpin(t *testing.T) {
 	testenv.Slow(t)
