@@ -26,7 +26,10 @@ func newPythonShop(t *testing.T, page string) *shop {
 	s.env = append(env, "SHOP_BINARY="+testkit.BinaryPath(),
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+admin, "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0",
 		"GOPUSH_STORE_TIMEOUT="+testkit.WaitTimeout.String(), "GOPUSH_FIRST_PACKET_TIMEOUT="+browserTimeout.String())
-	s.adapt = strings.NewReplacer("127.0.0.1:6969", s.network.Addr(), "3000", port, "pip install", "true")
+	// Python compiles much of the package openai during the first answer. On a busy machine, that
+	// takes longer than the recipe's writer timeout.
+	s.adapt = strings.NewReplacer("127.0.0.1:6969", s.network.Addr(), "3000", port, "pip install", "true",
+		"writer_timeout=30", "writer_timeout=600")
 	s.run(page, "sh setup")
 	variables := strings.Replace(s.read("backend.env"), "127.0.0.1:6970", admin, 1)
 	testkit.WriteFile(t, filepath.Join(s.dir, "backend.env"), []byte(variables))

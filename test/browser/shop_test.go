@@ -67,11 +67,12 @@ func newShop(t *testing.T) *shop {
 		node:    &testkit.Node{T: t, Public: []string{public}},
 		network: testkit.NewFaultProxy(t, public),
 	}
-	// A busy machine can exceed the default timeouts of the node and of the SDK.
+	// A busy machine can exceed the timeouts of the node, of the SDK and of the recipes.
 	s.env = append(os.Environ(), "SHOP_BINARY="+testkit.BinaryPath(), "SHOP_MODULES="+modules,
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+admin, "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0",
 		"GOPUSH_STORE_TIMEOUT="+testkit.WaitTimeout.String(), "GOPUSH_FIRST_PACKET_TIMEOUT="+browserTimeout.String())
 	s.adapt = strings.NewReplacer("127.0.0.1:6969", s.network.Addr(), "127.0.0.1:6970", admin, "3000", port,
+		`stream_writer_timeout = "30s"`, `stream_writer_timeout = "10m"`,
 		"connect({ url:", "connect({ centrifuge: { timeout: 60000, minReconnectDelay: 100, maxReconnectDelay: 500 }, url:")
 
 	s.run(tutorialPage, "sh setup")
