@@ -128,7 +128,9 @@ func (w *site) startNode(t *testing.T, dir string) {
 	flags := append(testkit.HTTP2Flags(t), "--config", w.file)
 	if !w.settings.lacksWebPush {
 		flags = append(flags, w.push.Flags()...)
-		flags = append(flags, "--phone-app", w.phones.Apps())
+		// Expo's tickets must stay in the store, so that only an erasure removes them.
+		apps := strings.Replace(w.phones.Apps(), `"receipt_delay":"1s"`, `"receipt_delay":"1h"`, 1)
+		flags = append(flags, "--phone-app", apps)
 	}
 	program := []string{testkit.BinaryPath()}
 	if w.settings.hasDefaultGC {
