@@ -24,7 +24,10 @@ func TestBenchGrow(t *testing.T) {
 		t.Fatalf("it has %d steps, want 2: %+v", len(report.Steps), report)
 	}
 	for _, s := range report.Steps {
-		if s.PushesPerSecond <= 0 || s.Disk < float64(s.Keys*10*128) || s.Lost != 0 {
+		// Each key has 10 payloads of 128 bytes. The store may have compressed them already, but
+		// more than a quarter of their bits are random.
+		minDisk := float64(s.Keys * 10 * 128 / 4)
+		if s.PushesPerSecond <= 0 || s.Disk < minDisk || s.Lost != 0 {
 			t.Errorf("with %d keys: %+v", s.Keys, s)
 		}
 	}
