@@ -139,7 +139,9 @@ func TestDroppedSyncIsDetected(t *testing.T) {
 	l, dir := testkit.NewLedger("shared", "a", "b"), t.TempDir()
 	b := testkit.StartFaultyNode(t, "sync", dir, true)
 	l.PublishAndKill(b.Node, 6, 100)
-	if lost := l.CountLost(testkit.StartNodeIn(t, dir)); lost == 0 {
+	// An ordinary node would refuse to start if the end mark of a journal was lost too.
+	restarted := testkit.StartFaultyNode(t, "sync", dir, false)
+	if lost := l.CountLost(restarted.Node); lost == 0 {
 		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.Pushed)
 	}
 }

@@ -85,7 +85,8 @@ func openJournal(disk *fence, dir string, limit int64, db *pebbledb.DB) (*journa
 			continue
 		}
 		end, err := j.replay(n, db)
-		if err == nil && !end && i < len(numbers)-1 {
+		// Only the last journal may lack its end mark, unless a test has turned syncing off.
+		if err == nil && !end && i < len(numbers)-1 && promise.Durability.IsKept() {
 			err = errCorrupt
 		}
 		if err != nil {
