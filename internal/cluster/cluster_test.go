@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,7 @@ type registryView struct {
 
 	changed chan struct{} // signals a change of the registry; capacity 1
 	paused  bool          // changes are not reported; guarded by fakeRegistry.mu
+	isLost  atomic.Bool   // Healthy fails
 }
 
 func (r *registryView) Run(ctx context.Context, see func([]cluster.Node)) {
@@ -88,7 +90,12 @@ func (r *registryView) remove() {
 	})
 }
 
-func (r *registryView) Healthy() error { return nil }
+func (r *registryView) Healthy() error {
+	if r.isLost.Load() {
+		return errors.New("the registry cannot be reached")
+	}
+	return nil
+}
 
 // setReporting sets whether r receives changes of the fakeRegistry.
 func (r *registryView) setReporting(enabled bool) { r.change(func() { r.paused = !enabled }) }

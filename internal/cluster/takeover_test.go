@@ -131,6 +131,7 @@ type writingProcesses struct {
 
 func (*writingProcesses) Others(context.Context) ([]cluster.Process, bool) { return nil, true }
 func (*writingProcesses) Active() []cluster.Process                        { return nil }
+func (*writingProcesses) IsHeldSince(time.Time) bool                       { return true }
 func (*writingProcesses) Err() error                                       { return nil }
 
 func (w *writingProcesses) ActiveSince(t time.Time) []cluster.Process {

@@ -12,6 +12,10 @@ import (
 // Two nodes may lose their link while both still reach the store. Neither is at fault, so both keep
 // their clients. Each then misses the messages that the other stores, and reads them from the store
 // instead.
+//
+// A node that was frozen, or has lost the registry together with a link, may also have lost its
+// keys for a while without any change of its own ring. The interim owners report only their recent
+// messages, so such a node compares all its channels with the store.
 
 const unlinkedPollInterval = time.Second // the pause between two passes over the keys
 
@@ -24,8 +28,23 @@ type unlinkedOwners struct {
 
 // poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
 func (u *unlinkedOwners) poll(ctx context.Context) {
-	for u.processes != nil && sleep.For(ctx, unlinkedPollInterval) == nil {
-		_ = u.hub.ResyncChanged(ctx, u.keys()) // The store reports its own failures.
+	if u.processes == nil {
+		return
+	}
+	// Errors are not logged here, because the store reports its own failures.
+	lastPoll, wasAbsent := time.Now(), false
+	for sleep.For(ctx, unlinkedPollInterval) == nil {
+		now := time.Now()
+		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0
+		wasAbsent = wasAbsent || isAbsent || !u.processes.IsHeldSince(lastPoll)
+		lastPoll = now
+
+		if wasAbsent && u.processes.Err() == nil {
+			err := u.hub.ResyncAll(ctx)
+			wasAbsent = isAbsent || err != nil
+		} else {
+			_ = u.hub.ResyncChanged(ctx, u.keys())
+		}
 	}
 }
 

@@ -1,0 +1,56 @@
+package cluster_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/store/memory"
+)
+
+// fakeLease is a cluster.Processes in which the node n2 is always running.
+type fakeLease struct {
+	began atomic.Int64 // in Unix nanoseconds
+}
+
+func (*fakeLease) Others(context.Context) ([]cluster.Process, bool) { return nil, true }
+func (*fakeLease) Active() []cluster.Process                        { return []cluster.Process{{Name: "n2"}} }
+func (l *fakeLease) ActiveSince(time.Time) []cluster.Process        { return l.Active() }
+func (l *fakeLease) IsHeldSince(t time.Time) bool                   { return l.began.Load() <= t.UnixNano() }
+func (*fakeLease) Err() error                                       { return nil }
+
+// Another node stores a message for a key whose owner is absent, and never notifies that owner. The
+// owner's own ring does not change.
+func TestAbsentOwnerFindsMessagesOfInterimOwner(t *testing.T) {
+	t.Parallel()
+	for _, absence := range []string{"frozen", "without registry and links"} {
+		t.Run(absence, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+				lease, dialer := new(fakeLease), newFaultyDialer()
+				owner := b.start(t, shared, "n1", func(cfg *cluster.Config) {
+					cfg.Processes = lease
+					dialer.install(cfg)
+				})
+				nodes := []*node{owner, b.start(t, shared, "n2", nil)}
+				waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
+				key := ownedKeys(nodes)[0]
+				owner.subscribe(t, key)
+				owner.push(t, key, "1", time.Hour)
+
+				interim := new(fakeRegistry).start(t, shared, "interim", nil)
+				interim.push(t, key, "2", time.Hour)
+				if absence == "frozen" {
+					lease.began.Store(time.Now().UnixNano() + 1)
+				} else {
+					owner.registry.isLost.Store(true)
+					dialer.cut(nodes[1])
+				}
+				owner.wantPayloads(t, key, "12")
+			})
+		})
+	}
+}
