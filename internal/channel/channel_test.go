@@ -701,3 +701,18 @@ func (l *phantomStore) Info(ctx context.Context, key string) (store.Info, error)
 	}
 	return info, err
 }
+
+// The node waits in BeforeKick for the clients that are about to subscribe.
+func TestKickFindsSubscriberThatWasJoining(t *testing.T) {
+	t.Parallel()
+	for _, tags := range [][]uint64{nil, {7}} {
+		h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
+		h.SetFeatures(channel.Features{BeforeKick: func(context.Context, string, ...uint64) error {
+			subscribe(t, h, sinks[0], "k", 1)
+			return nil
+		}})
+		if n, err := h.Kick(t.Context(), "k", tags...); n != 1 || err != nil {
+			t.Errorf("Kick with the tags %v = %d, %v; want 1", tags, n, err)
+		}
+	}
+}

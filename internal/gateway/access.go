@@ -58,6 +58,12 @@ func refusalReason(err error) Reason {
 // a permission that it has checked before the removal. It fails only if ctx ends.
 func (g *Gateway) NoteRemoval(ctx context.Context, r grant.Removal) error {
 	g.cfg.Access.AddRemoval(r)
+	return g.AwaitLoops(ctx)
+}
+
+// AwaitLoops waits until each loop has finished its current step. A client whose permission was
+// checked before the call has then subscribed, and can be found. It fails only if ctx ends.
+func (g *Gateway) AwaitLoops(ctx context.Context) error {
 	for _, l := range g.loops {
 		if _, ok := askLoop(ctx, l, func(_ *loop, done chan<- struct{}) { done <- struct{}{} }); !ok {
 			return ctx.Err()

@@ -215,3 +215,15 @@ func isClosed(c chan struct{}) bool {
 		return false
 	}
 }
+
+// A busy loop may be adding a member whose permission is older than the ban.
+func TestSearchForBannedMembersWaitsForBusyLoop(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	l.g.loops = append(l.g.loops, l)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.g.VisitUserOrMember(canceledContext(), "ann", func(Session) {}); err == nil {
+		t.Error("VisitUserOrMember succeeded without waiting for the loop")
+	}
+}

@@ -326,6 +326,10 @@ func (rs *rosters) Forget(l *loop, c *conn) {
 // VisitUserOrMember is like VisitUser, but also visits the connections whose latest Roster.Member,
 // or any current one, has the given user.
 func (g *Gateway) VisitUserOrMember(ctx context.Context, user string, f func(Session)) error {
+	// A loop may be about to add a member that it has checked just before a ban.
+	if err := g.AwaitLoops(ctx); err != nil {
+		return err
+	}
 	numbers := append(g.users.Numbers(user), g.members.Numbers(user)...)
 	slices.Sort(numbers)
 	return g.visitSessions(ctx, slices.Compact(numbers), func(s Session) {
