@@ -20,6 +20,7 @@ import (
 func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
+	w.bucket.outdateLoad(w.channel.key)
 	if w.isUnclaimed {
 		a.finishUnclaimed(h, w)
 	}

@@ -37,8 +37,6 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	}
 	if at.channel.state&(positioned|needsSync|scheduled|loaded) == 0 {
 		h.relays.setLastStored(h, at.channel, info.Last)
-		// Another node may have reported a message that is newer than info.Last. Resync has not
-		// read that message if the key had no channel in use.
 		if load.isOutdated {
 			h.loader.requestSync(at.channel)
 		}
@@ -53,7 +51,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 // bucket's lock.
 type pendingLoad struct {
 	callers    int
-	isOutdated bool // Hub.Resync was called for the key
+	isOutdated bool // see bucket.outdateLoad
 }
 
 // beginLoad records that Hub.Load is reading key, until endLoad is called. The caller holds b.mu.
@@ -65,6 +63,15 @@ func (b *bucket) beginLoad(key string) *pendingLoad {
 	}
 	load.callers++
 	return load
+}
+
+// outdateLoad records that key may have a newer message than a Hub.Load in progress will find. The
+// channel cannot record that, because it may be reset or removed before the store answers. The
+// caller holds b.mu.
+func (b *bucket) outdateLoad(key string) {
+	if load := b.loads[key]; load != nil {
+		load.isOutdated = true
+	}
 }
 
 // endLoad undoes one call of beginLoad. It locks b.mu.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/store"
 )
 
@@ -44,4 +45,45 @@ func TestResyncOfOtherKeysCostsLoadNoRead(t *testing.T) {
 			t.Errorf("loading %d keys called Info %d times", keys, got)
 		}
 	})
+}
+
+// A read returns the key's last ID after a push has made it outdated, and after the channel has
+// forgotten that push. A relay that follows the key must still learn of the message.
+func TestSlowReadDoesNotHideLaterPush(t *testing.T) {
+	t.Parallel()
+	reads := map[string]func(context.Context, *channel.Hub){
+		"load":         func(ctx context.Context, h *channel.Hub) { h.Load(ctx, "k") },
+		"resume":       func(ctx context.Context, h *channel.Hub) { h.Resume(ctx, "k", 0, true) },
+		"short resume": func(ctx context.Context, h *channel.Hub) { h.ResumeShort(ctx, "k", 0, true) },
+	}
+	forgets := map[string]func(*testing.T, *channel.Hub){
+		"change of the ring": func(_ *testing.T, h *channel.Hub) { h.UpdateOwnership() },
+		"eviction": func(t *testing.T, h *channel.Hub) {
+			for i := 0; h.HasPosition("k"); i++ {
+				publish(t, h, push(fmt.Sprint("other", i), "", time.Hour))
+			}
+		},
+	}
+	for readName, read := range reads {
+		for forgetName, forget := range forgets {
+			t.Run(readName+" and "+forgetName, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					h, s := openOwner(t, slowInfoStore{newFaultyStore()}, "a")
+					publish(t, h, push("first", "", time.Hour)) // The hub enters an epoch.
+
+					go read(t.Context(), h)
+					synctest.Wait()
+					r := publish(t, h, push("k", "hello", time.Hour))[0]
+					synctest.Wait()
+					forget(t, h)
+					time.Sleep(time.Second)
+
+					_, _, upTo, err := h.SubscribeNode(t.Context(), s.id, "k", 0, 1)
+					if err != nil || r.Err != nil || upTo < r.ID {
+						t.Errorf("the feed begins after %d (%v), want the ID of %+v", upTo, err, r)
+					}
+				})
+			})
+		}
+	}
 }

@@ -159,6 +159,9 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	// that ID. So return false for "known".
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
+	// A channel without listeners may have been reset during the caller's read, and may thus have
+	// forgotten a newer message. It must not cache the caller's ID.
+	case c.isUnused() && h.clock.hasOtherWriters():
 	case c.state&needsSync == 0 && (!h.clock.hasOtherWriters() || stored <= c.highWater):
 		c.markLoaded(stored)
 	case c.state&(needsSync|relayed) == needsSync && stored < c.highWater:

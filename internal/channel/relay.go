@@ -259,9 +259,7 @@ func (h *Hub) KeysWithListeners() (keys []string) {
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Resync(key string) {
 	at := h.table.lock(key)
-	if load := at.bucket.loads[key]; load != nil {
-		load.isOutdated = true
-	}
+	at.bucket.outdateLoad(key)
 	switch c := at.channel; {
 	case c == nil:
 	case c.isUnused():
