@@ -22,7 +22,7 @@
 //	redis    Redis commands, libraries and tools
 //	streams  Durable Streams: the conformance suite, live readers, access and limits
 //
-// The folder proof checks the guarantees under injected faults, and repository checks the rules for
-// imports, comments and the manual's links. The command runner selects the packages of each stage
-// of the checks and prints their results.
+// The folder proof checks the guarantees under injected faults, and simulation does so in simulated
+// time. The folder repository checks the rules for imports, comments and the manual's links. The
+// command runner selects the packages of each stage of the checks and prints their results.
 package test

@@ -66,12 +66,16 @@ var mayImport = map[string]string{
 	"client": "wire",
 	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store tool",
 	"test":   "client cluster/ring testkit tool",
+
+	// The simulation runs nodes inside its own process.
+	"test/simulation":          "config feature/events node store",
+	"test/simulation/database": "store",
 }
 
 // onlyImportedBy lists the packages that the rest of the product must not know, and the exceptions.
 // Everything else uses them through an interface.
 var onlyImportedBy = map[string]string{
-	"store/memory":        "config/stores",
+	"store/memory":        "config/stores test/simulation/database",
 	"store/pebble":        "config/stores node",
 	"store/redis":         "config/stores node",
 	"store/postgres":      "config/stores node cmd",

@@ -1,0 +1,147 @@
+package simulation
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gopush/test/simulation/client"
+	"gopush/test/simulation/kernel"
+)
+
+const (
+	// recoveryTime is how long the nodes and the clients get to recover after the last fault.
+	recoveryTime = 45 * time.Second
+	// repairTime is how long the safety net may take to find a message.
+	repairTime = 5*time.Minute + recoveryTime
+)
+
+// expect reports the error of check, unless check succeeds within the limit.
+func (w *world) expect(subject string, limit time.Duration, check func() error) {
+	var err error
+	await(limit, func() bool {
+		err = check()
+		return err == nil || w.violation != nil
+	})
+	w.report(subject, err)
+}
+
+func (w *world) checkReady() error {
+	for _, p := range slices.Clone(w.cluster.processes) {
+		a := w.backend.send(p, opsPort, request{line: "GET /readyz"})
+		if !a.isOK() {
+			return fmt.Errorf("not ready: %v answers %q", p, a)
+		}
+	}
+	return nil
+}
+
+// checkWithoutPush checks that the key recovers by itself.
+func (k *key) checkWithoutPush() {
+	w := k.world
+	w.expect(k.name, recoveryTime, k.checkSubscribed)
+	w.expect(k.name, recoveryTime, k.checkSchedules)
+	if w.scenario.hasSafetyNet {
+		w.expect(k.name, repairTime, func() error { return k.checkDelivered(allStored) })
+	} else {
+		w.expect(k.name, recoveryTime, func() error { return k.checkDelivered(onlyAcknowledged) })
+	}
+
+	w.expect(k.name, recoveryTime, k.checkEvents)
+	if w.scenario.setup != deploy && kernel.OneIn(8) {
+		w.expect(k.name, recoveryTime, k.checkCount)
+	}
+}
+
+// checkWithPush pushes once more, which reveals skipped messages, and checks the key's whole history.
+func (k *key) checkWithPush() {
+	w := k.world
+	last := k.push(maxAttempts)
+	if !last.IsAcknowledged {
+		w.report(k.name, errors.New("outage: pushes still fail"))
+	}
+	w.expect(k.name, recoveryTime, func() error { return k.checkDelivered(allStored) })
+	w.report(k.name, k.ledger.Check())
+}
+
+// mustBeServed reports whether the subscriber is entitled to a subscription now.
+func (s *subscriber) mustBeServed() bool { return s.wantsConnection && !s.mayBeBanned }
+
+func (k *key) checkSubscribed() error {
+	for _, s := range k.subscribers {
+		if s.mustBeServed() && !s.isSubscribed {
+			return fmt.Errorf("outage: %s cannot subscribe", s.name)
+		}
+	}
+	return nil
+}
+
+// checkSchedules checks that the scheduled pushes have been stored.
+func (k *key) checkSchedules() error {
+	for _, p := range k.ledger.Pushes {
+		if p.IsAcknowledged && !p.IsUnstored && len(p.StoredIDs) == 0 {
+			return fmt.Errorf("loss: push %d was acknowledged, but is not stored", p.Number)
+		}
+	}
+	return nil
+}
+
+// A scope says which stored messages must have arrived.
+type scope int
+
+const (
+	allStored        scope = iota
+	onlyAcknowledged       // Without the safety net, a push with an unknown outcome may wait.
+)
+
+func (k *key) checkDelivered(due scope) error {
+	for _, p := range k.ledger.Pushes {
+		if due == onlyAcknowledged && !p.IsAcknowledged {
+			continue
+		}
+		for _, s := range k.subscribers {
+			if s.mustBeServed() && s.view.Awaits(p) {
+				return fmt.Errorf("late: %s still waits for push %d (acknowledged: %t)", s.name, p.Number, p.IsAcknowledged)
+			}
+		}
+	}
+	return nil
+}
+
+// checkEvents checks that the last event of each user is true.
+func (k *key) checkEvents() error {
+	for _, s := range k.subscribers {
+		if s.user != "" && s.isReportedOnline != s.isSubscribed {
+			return fmt.Errorf("event: %s is online: %t, but the events say %t", s.name, s.isSubscribed, s.isReportedOnline)
+		}
+	}
+	return nil
+}
+
+// checkCount compares the number of subscribers or members that a node reports with the real one.
+func (k *key) checkCount() error {
+	line := "GET /v1/keys/" + k.name
+	if strings.HasPrefix(k.name, roomPrefix) {
+		line += "/presence"
+	}
+	a := k.ask(request{line: line})
+	var got struct {
+		Subscribers int
+		Members     int `json:"num_clients"`
+	}
+	err := json.Unmarshal(a.body, &got)
+
+	want := 0
+	for _, s := range k.subscribers {
+		if s.isSubscribed && s.protocol != client.Redis {
+			want++
+		}
+	}
+	if err != nil || !a.isOK() || got.Subscribers+got.Members != want {
+		return fmt.Errorf("count: the key has %d clients, but a node answers %v", want, a)
+	}
+	return nil
+}

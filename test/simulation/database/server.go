@@ -1,0 +1,98 @@
+// Package database simulates a shared store: the memory store, which nodes call over the simulated
+// network. Calls can be slow, fail, or take effect long after their caller has given up. The store
+// never loses data.
+package database
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
+	"gopush/internal/store/storetest"
+	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/network"
+)
+
+// An Observer learns of calls at the moment when the server applies them.
+type Observer interface {
+	// OnAppend reports the result of an entry.
+	OnAppend(from network.Host, e store.Entry, err error)
+	// OnRead reports that the named call has returned the last ID of a key.
+	OnRead(from network.Host, call, key string, last int64, err error)
+}
+
+// A Server has the data of the store.
+type Server struct {
+	// IsLagging makes some calls for keys take seconds. Leases and items stay fast, so the cluster
+	// stays together.
+	IsLagging bool
+
+	network  *network.Network
+	endpoint *network.Endpoint
+	observer Observer
+	data     store.Shared
+	leases   leases
+}
+
+// NewServer returns an empty store on the host network.Store.
+func NewServer(n *network.Network, o Observer) *Server {
+	// A store reports gaps for positions from before its creation, so it is created an hour ago.
+	age := time.Hour
+	data := memory.New(memory.Config{
+		Now:               func() time.Time { return kernel.Now().Add(-age) },
+		IdempotencyWindow: 24 * time.Hour, // A frozen node may apply a push very late.
+	})
+	age = 0
+	return &Server{network: n, endpoint: n.Attach(network.Store), observer: o, data: storetest.Share(data)}
+}
+
+func (s *Server) append(ctx context.Context, from network.Host, entries []store.Entry) []error {
+	errs := s.data.Append(ctx, entries)
+	for i, e := range entries {
+		s.observer.OnAppend(from, e, errs[i])
+	}
+	return errs
+}
+
+// leases has the data of store.Leases, which the memory store lacks.
+type leases struct {
+	all    []lease
+	secret string
+}
+
+type lease struct {
+	store.Lease
+	ends time.Duration
+}
+
+func (ls *leases) removeExpired() {
+	now := kernel.Elapsed()
+	ls.all = slices.DeleteFunc(ls.all, func(l lease) bool { return l.ends <= now })
+}
+
+func (ls *leases) renew(l store.Lease, ttl time.Duration) {
+	ls.removeExpired()
+	renewed := lease{l, kernel.Elapsed() + ttl}
+	if i := slices.IndexFunc(ls.all, func(other lease) bool { return other.ID == l.ID }); i >= 0 {
+		ls.all[i] = renewed
+	} else {
+		ls.all = append(ls.all, renewed)
+	}
+}
+
+func (ls *leases) list() store.LeaseList {
+	ls.removeExpired()
+	list := store.LeaseList{Secret: ls.secret}
+	for _, l := range ls.all {
+		list.Leases = append(list.Leases, l.Lease)
+	}
+	return list
+}
+
+func (ls *leases) offerSecret(secret string) {
+	if ls.secret == "" || secret < ls.secret {
+		ls.secret = secret
+	}
+}

@@ -1,0 +1,194 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/network"
+	"gopush/test/simulation/trace"
+)
+
+const maxFault = 10 * time.Minute
+
+// shortDuration returns a time of up to twice the longest timeout of a cluster.
+func shortDuration() time.Duration {
+	const limit = 12 * time.Second
+	return kernel.Pick(kernel.Between(5*time.Millisecond, limit), limit-rand.N(limit))
+}
+
+// longDuration returns a time that outlasts the timeouts, and the nodes' memory of recent keys.
+func longDuration() time.Duration {
+	if kernel.OneIn(8) {
+		return kernel.Pick(kernel.Between(90*time.Second, maxFault), maxFault)
+	}
+	return kernel.Between(30*time.Second, 90*time.Second)
+}
+
+// A fault is one kind of failure or change. Its function returns when the fault is over.
+type fault struct {
+	name   string
+	inject func(incident)
+}
+
+// An incident is one occurrence of a fault.
+type incident struct {
+	*world
+	victim   *process
+	peer     network.Host // the other end of a link
+	duration time.Duration
+}
+
+var (
+	restartFaults = []fault{{"crash", ending(crash)}, {"restart", ending(restart)}, {"power failure", ending(cutPower)}}
+	replacement   = fault{"deploy", ending(replace)}
+	memberFaults  = []fault{replacement, {"standby", ending(failOver)}, {"resize", resize}}
+
+	linkFaults = []fault{
+		{"link reset", func(i incident) { i.network.Reset(i.victim.host, i.peer) }},
+		{"link cut", func(i incident) { i.disturb(network.Drop, i.victim.host, i.peer) }},
+		{"link cut one way", func(i incident) { i.dropOneWay(i.victim.host, i.peer) }},
+		{"link slow", func(i incident) { i.slowDown(i.victim.host, i.peer) }},
+		{"link rejected", rejectLink},
+		{"partition", func(i incident) { i.disturb(network.Drop, i.victim.host, network.AnyNode) }},
+	}
+
+	// absences take a node out of the cluster, to which it returns with its memory.
+	absences = []fault{{"freeze", freeze}, {"isolation", isolate}}
+
+	storeFaults = []fault{
+		{"store cut", func(i incident) { i.disturb(network.Drop, i.victim.host, network.Store) }},
+		{"store mute", func(i incident) { i.dropOneWay(network.Store, i.victim.host) }},
+		{"store slow", func(i incident) { i.slowDown(i.victim.host, network.Store) }},
+		{"store rejects", func(i incident) { i.disturb(network.Reject, i.victim.host, network.Store) }},
+		{"store flaky", func(i incident) { i.disturb(network.Flaky, i.victim.host, network.Store) }},
+		{"store flaky for all", func(i incident) { i.disturb(network.Flaky, network.AnyNode, network.Store) }},
+		{"store down for all", func(i incident) { i.disturb(network.Reject, network.AnyNode, network.Store) }},
+		{"store frozen for all", func(i incident) { i.disturb(network.Drop, network.AnyNode, network.Store) }},
+	}
+)
+
+// faults returns the faults that are possible in the setup. Some are listed twice to make them more
+// likely.
+func (s Setup) faults() []fault {
+	common := slices.Concat(restartFaults, absences, storeFaults)
+	switch s {
+	case deploy:
+		return append(common, replacement)
+	case staticList:
+		return slices.Concat(common, linkFaults)
+	}
+	return slices.Concat(common, linkFaults, restartFaults, memberFaults, memberFaults)
+}
+
+// inject applies a fault to a random process, and returns when the fault is over.
+func (w *world) inject(f fault, d time.Duration) {
+	all := w.cluster.processes
+	if len(all) == 0 {
+		return
+	}
+	order := rand.Perm(len(all))
+	i := incident{world: w, victim: all[order[0]], peer: all[order[len(all)-1]].host, duration: d}
+
+	w.counts.faults++
+	w.trace.Printf(trace.Cluster, "fault begins: %s, %v, peer @%d, %v", f.name, i.victim, i.peer, d)
+	w.cluster.noteChange()
+	f.inject(i)
+	w.trace.Printf(trace.Cluster, "fault ends: %s, %v", f.name, i.victim)
+	w.cluster.noteChange()
+}
+
+// ending returns a fault that ends its victim. That fault does nothing if another one is already
+// ending the victim, or if it could make more than two nodes without a cluster overlap.
+func ending(inject func(incident)) func(incident) {
+	return func(i incident) {
+		isOverlapping := i.scenario.setup == deploy && len(i.cluster.processes) > 1
+		if i.victim.isLeaving || isOverlapping {
+			i.counts.faults--
+			return
+		}
+		i.victim.isLeaving = true
+		inject(i)
+	}
+}
+
+func crash(i incident) {
+	i.cluster.kill(i.victim)
+	time.Sleep(i.duration)
+	i.cluster.start(i.victim.name, i.victim.host)
+}
+
+func restart(i incident) {
+	i.cluster.stop(i.victim)
+	time.Sleep(i.duration)
+	i.cluster.start(i.victim.name, i.victim.host)
+}
+
+func cutPower(i incident) {
+	i.victim.endpoint.Vanish()
+	i.cluster.kill(i.victim)
+	i.disturb(network.Drop, i.victim.host, network.Any)
+	i.network.Reset(network.Clients, i.victim.host) // Real clients would notice by their heartbeats.
+	i.cluster.start(i.victim.name, i.victim.host)
+}
+
+// replace starts a node with a new name, and then ends the victim.
+func replace(i incident) { i.handOver(i.cluster.add("")) }
+
+// failOver starts a standby with the victim's name, and then ends the victim.
+func failOver(i incident) { i.handOver(i.cluster.add(i.victim.name)) }
+
+func (i incident) handOver(next *process) {
+	await(time.Minute, func() bool { return next.hasStarted || next.IsDead() })
+	time.Sleep(i.duration)
+	if kernel.OneIn(3) {
+		i.trace.Printf(trace.Cluster, "%v is killed", i.victim)
+		i.cluster.kill(i.victim)
+	} else {
+		i.cluster.stop(i.victim)
+	}
+}
+
+// resize removes the victim from a large cluster, or adds a node to a small one.
+func resize(i incident) {
+	staying := slices.DeleteFunc(slices.Clone(i.cluster.processes), func(p *process) bool { return p.isLeaving })
+	if len(staying) > 3 {
+		ending(func(i incident) { i.cluster.stop(i.victim) })(i)
+	} else {
+		i.cluster.add("")
+	}
+}
+
+func freeze(i incident) {
+	i.victim.Freeze(i.duration)
+	time.Sleep(i.duration)
+}
+
+// isolate leaves the victim only its clients.
+func isolate(i incident) {
+	go i.disturb(network.Drop, i.victim.host, network.Store)
+	i.disturb(network.Drop, i.victim.host, network.AnyNode)
+}
+
+func rejectLink(i incident) {
+	i.network.Reset(i.victim.host, i.peer)
+	i.disturb(network.Reject, i.victim.host, i.peer)
+}
+
+func (i incident) disturb(e network.Effect, a, b network.Host) {
+	i.network.Disturb(i.duration, network.Fault{Effect: e, From: a, To: b})
+}
+
+func (i incident) dropOneWay(from, to network.Host) {
+	i.network.Disturb(i.duration, network.Fault{Effect: network.Drop, From: from, To: to, IsOneWay: true})
+}
+
+// slowDown delays one of the two directions between the hosts.
+func (i incident) slowDown(a, b network.Host) {
+	if kernel.OneIn(2) {
+		a, b = b, a
+	}
+	delay := kernel.Between(20*time.Millisecond, 1500*time.Millisecond)
+	i.network.Disturb(i.duration, network.Fault{Effect: network.Slow, From: a, To: b, IsOneWay: true, Delay: delay})
+}

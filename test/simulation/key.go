@@ -1,0 +1,99 @@
+package simulation
+
+import (
+	"bytes"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/ledger"
+)
+
+// maxAttempts is how often a persistent backend sends a request.
+const maxAttempts = 30
+
+// A key has subscribers, and a backend that pushes to it. It is used for one round.
+type key struct {
+	world       *world
+	name        string
+	ledger      ledger.Key
+	subscribers []*subscriber
+}
+
+func (k *key) tracef(format string, args ...any) { k.world.trace.Printf(k.name, format, args...) }
+
+func (k *key) ask(r request) answer { return k.world.backend.ask(k.name, r) }
+
+// push pushes a stored message.
+func (k *key) push(attempts int) *ledger.Push {
+	p := k.ledger.BeginPush()
+	k.send(p, "", attempts)
+	return p
+}
+
+func (k *key) pushUnstored() {
+	p := k.ledger.BeginPush()
+	p.IsUnstored = true
+	k.send(p, "?expire=0", 1)
+}
+
+// schedule schedules a push, and may cancel it at about its time.
+func (k *key) schedule() {
+	p := k.ledger.BeginPush()
+	hadUnknownOutcome := k.send(p, "?delay=2&schedule=reminder", maxAttempts)
+	if hadUnknownOutcome || !p.IsAcknowledged || kernel.OneIn(2) {
+		return // An unanswered attempt could still arrive after the cancellation.
+	}
+
+	time.Sleep(rand.N(3 * time.Second))
+	a := k.ask(request{line: "DELETE /v1/keys/" + k.name + "/scheduled?name=reminder"})
+	p.IsRefused = bytes.Contains(a.body, []byte(`"cancelled":1`))
+	p.IsAcknowledged = a.isOK() && !p.IsRefused
+}
+
+// send repeats a push until it is acknowledged, and records the outcome in p. It reports whether
+// any attempt had an unknown outcome.
+func (k *key) send(p *ledger.Push, query string, attempts int) (hadUnknownOutcome bool) {
+	r := request{line: "POST /v1/push/" + k.name + query, body: strconv.Itoa(p.Number)}
+	if !p.IsUnstored {
+		r.idempotencyKey = r.body
+	}
+
+	for range attempts {
+		a := k.ask(r)
+		if a.isOK() {
+			var receipt struct{ ID string }
+			k.world.report(k.name, json.Unmarshal(a.body, &receipt))
+			p.IsAcknowledged = true
+			p.AcknowledgedID, _ = message.ParseID(receipt.ID) // A scheduled push has no ID yet.
+			k.world.counts.pushes++
+			return hadUnknownOutcome
+		}
+		hadUnknownOutcome = hadUnknownOutcome || a.status == http.StatusGatewayTimeout
+		pauseBeforeRetry()
+	}
+	p.IsRefused = !hadUnknownOutcome
+	return hadUnknownOutcome
+}
+
+// ban bans the subscriber's user. If the ban becomes complete, it pushes a message that the user
+// must not get.
+func (k *key) ban(s *subscriber) {
+	s.mayBeBanned = true
+	for range maxAttempts {
+		a := k.ask(request{line: "DELETE /v1/users/" + s.user + "/tokens"})
+		if a.isOK() && !bytes.Contains(a.body, []byte(`"missing"`)) {
+			s.firstForbidden = len(k.ledger.Pushes)
+			k.world.counts.bans++
+			k.push(maxAttempts)
+			return
+		}
+		pauseBeforeRetry()
+	}
+}
+
+func pauseBeforeRetry() { time.Sleep(kernel.Between(200*time.Millisecond, 4*time.Second)) }

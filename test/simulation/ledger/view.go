@@ -1,0 +1,96 @@
+package ledger
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// A View is a sequence of messages that must have no silent gap. A client that resumes has one view
+// for all its connections.
+type View struct {
+	key        *Key
+	client     string
+	firstOwed  int // the number of the first push that began after the client had subscribed
+	deliveries []delivery
+	gaps       []gap
+}
+
+type delivery struct {
+	id     int64
+	number int
+}
+
+// A gap is a gap notice. It covers the messages between the deliveries before and after it, if their
+// pushes had begun.
+type gap struct{ deliveries, pushes int }
+
+// NewView adds the view of a client that has not subscribed yet.
+func (k *Key) NewView(client string) *View {
+	v := &View{key: k, client: client, firstOwed: math.MaxInt}
+	k.views = append(k.views, v)
+	return v
+}
+
+// Subscribe records that a node has confirmed the subscription. The client is owed all later pushes.
+func (v *View) Subscribe() { v.firstOwed = min(v.firstOwed, len(v.key.Pushes)) }
+
+// SubscribeFromStart records that the client is owed all pushes.
+func (v *View) SubscribeFromStart() { v.firstOwed = 0 }
+
+// Receive records a message.
+func (v *View) Receive(id int64, number int) {
+	v.deliveries = append(v.deliveries, delivery{id, number})
+}
+
+// ReceiveGap records a gap notice.
+func (v *View) ReceiveGap() { v.gaps = append(v.gaps, gap{len(v.deliveries), len(v.key.Pushes)}) }
+
+// Awaits reports whether p is stored, and has yet to reach the client.
+func (v *View) Awaits(p *Push) bool {
+	place, isMissing := v.findMissing(p)
+	return isMissing && place == len(v.deliveries)
+}
+
+// findMissing reports whether the client is owed the stored message of p, and has received neither
+// that message nor a gap notice for it. It also returns how many deliveries precede the message.
+func (v *View) findMissing(p *Push) (place int, isMissing bool) {
+	if len(p.StoredIDs) == 0 {
+		return 0, false
+	}
+	for _, d := range v.deliveries {
+		if d.number == p.Number {
+			return 0, false
+		}
+		if d.id <= p.StoredIDs[0] {
+			place++
+		}
+	}
+
+	isOwed := p.Number >= v.firstOwed || place > 0
+	isReported := slices.ContainsFunc(v.gaps, func(g gap) bool { return g.deliveries == place && p.Number < g.pushes })
+	return place, isOwed && !isReported
+}
+
+func (v *View) check() error {
+	for i, d := range v.deliveries {
+		if d.number >= len(v.key.Pushes) {
+			return fmt.Errorf("phantom: %s got push %d, which nobody has sent", v.client, d.number)
+		}
+		switch p := v.key.Pushes[d.number]; {
+		case slices.ContainsFunc(v.deliveries[:i], func(earlier delivery) bool { return earlier.number == d.number }):
+			return fmt.Errorf("duplicate: %s got push %d twice", v.client, d.number)
+		case i > 0 && d.id <= v.deliveries[i-1].id:
+			return fmt.Errorf("order: %s got the ID %d after %d", v.client, d.id, v.deliveries[i-1].id)
+		case !p.IsUnstored && !slices.Contains(p.StoredIDs, d.id):
+			return fmt.Errorf("phantom: %s got push %d as %d, which is not stored", v.client, d.number, d.id)
+		}
+	}
+
+	for _, p := range v.key.Pushes {
+		if place, isMissing := v.findMissing(p); isMissing && place < len(v.deliveries) {
+			return fmt.Errorf("silent gap: %s has skipped push %d", v.client, p.Number)
+		}
+	}
+	return nil
+}

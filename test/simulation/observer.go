@@ -1,0 +1,81 @@
+package simulation
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"gopush/internal/feature/events"
+	"gopush/internal/store"
+	"gopush/test/simulation/network"
+	"gopush/test/simulation/trace"
+)
+
+// storeObserver records what the store really does with the keys and the events. It implements
+// database.Observer.
+type storeObserver struct {
+	world *world
+	keys  map[string]*key
+	users map[string]*subscriber
+	reads map[read]int // how often each has happened
+}
+
+type read struct {
+	from      network.Host
+	call, key string
+	last      int64
+}
+
+// maxEqualReads keeps polling out of the trace.
+const maxEqualReads = 4
+
+func newStoreObserver(w *world) *storeObserver {
+	return &storeObserver{w, map[string]*key{}, map[string]*subscriber{}, map[read]int{}}
+}
+
+func (o *storeObserver) OnRead(from network.Host, call, key string, last int64, err error) {
+	k, r := o.keys[key], read{from, call, key, last}
+	if k != nil && o.reads[r] < maxEqualReads {
+		o.reads[r]++
+		k.tracef("store: %s from @%d finds %d: %v", call, from, last, err)
+	}
+}
+
+func (o *storeObserver) OnAppend(from network.Host, e store.Entry, err error) {
+	if e.Key == events.Key && err == nil {
+		o.recordEvent(e.Payload)
+	}
+	k := o.keys[e.Key]
+	if k == nil {
+		return
+	}
+	k.tracef("store: Append from @%d of push %s as %d, epoch %d: %v", from, e.Payload, e.ID, e.Owner.Epoch, err)
+	if err != nil {
+		return
+	}
+
+	number, err := strconv.Atoi(string(e.Payload))
+	if err != nil || number >= len(k.ledger.Pushes) {
+		o.world.report(k.name, fmt.Errorf("phantom: nobody has pushed %q", e.Payload))
+		return
+	}
+	p := k.ledger.Pushes[number]
+	p.StoredIDs = append(p.StoredIDs, e.ID)
+}
+
+// recordEvent checks that the events of each user alternate.
+func (o *storeObserver) recordEvent(payload []byte) {
+	var event struct{ Type, User string }
+	o.world.report(trace.Cluster, json.Unmarshal(payload, &event))
+	s, isOnline := o.users[event.User], event.Type == "user.online"
+	if s == nil || !isOnline && event.Type != "user.offline" {
+		return
+	}
+
+	s.key.tracef("event: %s", payload)
+	o.world.counts.events++
+	if s.isReportedOnline == isOnline {
+		o.world.report(s.key.name, fmt.Errorf("event: %s for %s is out of turn", event.Type, s.name))
+	}
+	s.isReportedOnline = isOnline
+}

@@ -1,0 +1,188 @@
+package simulation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"gopush/test/simulation/client"
+	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/trace"
+)
+
+const (
+	keysPerRound = 48
+	// activeTime is the part of a round in which its pushes and faults begin.
+	activeTime = 18 * time.Second
+)
+
+// A round uses new keys during a few overlapping faults.
+type round struct {
+	*world
+	keys    []*key
+	offline []*subscriber  // These return only after the faults.
+	active  sync.WaitGroup // the faults, pushes and visits
+}
+
+func (w *world) playRound(number int) {
+	w.trace.Forget()
+	w.trace.Printf(trace.Cluster, "round %d begins with %v", number, w.cluster.processes)
+	r := &round{world: w}
+	for i := range keysPerRound {
+		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
+	}
+	r.startFaults()
+	r.active.Wait()
+
+	w.trace.Printf(trace.Cluster, "all faults and pushes are over")
+	for _, s := range r.offline {
+		time.AfterFunc(rand.N(4*time.Second), s.stayOnline)
+	}
+	time.Sleep(5 * time.Second)
+
+	// No key gets its last push until all have been checked, because a push could wake other keys.
+	w.expect(trace.NodeLog, recoveryTime, w.checkReady)
+	r.forEachKey((*key).checkWithoutPush)
+	r.forEachKey((*key).checkWithPush)
+	for _, k := range r.keys {
+		for _, s := range k.subscribers {
+			s.leave()
+		}
+	}
+}
+
+func (r *round) forEachKey(f func(*key)) {
+	var wg sync.WaitGroup
+	for _, k := range r.keys {
+		wg.Go(func() { f(k) })
+	}
+	wg.Wait()
+}
+
+// after calls f after the time d, as a part of the round's activity.
+func (r *round) after(d time.Duration, f func()) {
+	r.active.Go(func() {
+		time.Sleep(d)
+		f()
+	})
+}
+
+func (r *round) startFaults() {
+	faults := r.scenario.setup.faults()
+	shortFaults := kernel.Pick(1, 2, 3, 5, 8, 12)
+
+	if kernel.OneIn(6) {
+		long := kernel.Pick(kernel.Pick(faults, absences)...)
+		r.after(time.Second+rand.N(4*time.Second), func() { r.inject(long, longDuration()) })
+		r.after(activeTime, r.backend.overflowCaches)
+		shortFaults = kernel.Pick(0, shortFaults) // Further faults may mend the damage by chance.
+	}
+	for range shortFaults {
+		r.after(time.Second+rand.N(6*time.Second), func() {
+			r.cluster.awaitChange(kernel.Pick(0, 4*time.Second))
+			r.inject(kernel.Pick(faults...), shortDuration())
+		})
+	}
+	if r.scenario.setup == deploy && !kernel.OneIn(4) {
+		r.after(rand.N(2*time.Second), func() { r.inject(replacement, shortDuration()) })
+	}
+	if kernel.OneIn(2) {
+		r.trace.Printf(trace.Cluster, "the store lags for %v", activeTime)
+		r.database.IsLagging = true
+		r.after(activeTime, func() { r.database.IsLagging = false })
+	}
+}
+
+// A burst is the moment around which a key gets its last pushes and some subscriptions. The key is
+// quiet afterwards, because a later push would hide a message that waits.
+type burst struct {
+	begun  chan struct{}
+	spread time.Duration // the longest pause between two actions
+}
+
+// await returns shortly after the burst has begun.
+func (b burst) await() {
+	<-b.begun
+	time.Sleep(rand.N(b.spread))
+}
+
+// startKey starts the clients and the backends of a new key.
+func (r *round) startKey(name string) {
+	k := &key{world: r.world, name: name}
+	r.keys = append(r.keys, k)
+	r.observer.keys[name] = k
+
+	b := burst{make(chan struct{}), kernel.Between(5*time.Millisecond, 3*time.Second)}
+	r.after(rand.N(activeTime-3*time.Second), func() {
+		r.cluster.awaitChange(3 * time.Second)
+		close(b.begun)
+	})
+
+	isMailbox := kernel.OneIn(3) // All its clients are offline.
+	for range kernel.Pick(1, 1, 1, 2, 3) {
+		r.startSubscriber(k.addSubscriber(), b, isMailbox)
+	}
+	if isMailbox || kernel.OneIn(2) {
+		r.active.Go(func() { k.push(maxAttempts) }) // The owner now caches the key.
+	}
+	r.startPushes(k, b)
+}
+
+func (r *round) startPushes(k *key, b burst) {
+	hasUnstored, pushesEach := kernel.OneIn(3), kernel.Pick(1, 1, 2, 3)
+	if isBusy := kernel.OneIn(20); isBusy && b.spread < time.Second {
+		pushesEach = 20
+	}
+	for range kernel.Pick(1, 1, 2, 3) {
+		r.active.Go(func() {
+			for range pushesEach {
+				b.await()
+				if hasUnstored && kernel.OneIn(2) {
+					k.pushUnstored()
+				} else {
+					k.push(kernel.Pick(1, maxAttempts, maxAttempts))
+				}
+			}
+		})
+	}
+
+	if r.scenario.hasUsers && kernel.OneIn(4) {
+		r.active.Go(func() {
+			b.await()
+			k.schedule()
+		})
+	}
+}
+
+func (r *round) startSubscriber(s *subscriber, b burst, isOffline bool) {
+	if r.scenario.hasUsers && s.protocol != client.Redis && kernel.OneIn(3) {
+		s.signIn()
+		if kernel.OneIn(4) {
+			r.after(rand.N(activeTime), func() { s.key.ban(s) })
+		}
+	}
+
+	if isOffline {
+		r.offline = append(r.offline, s)
+		if !s.subscription.HasPosition {
+			r.active.Go(func() { s.visit(time.Second) })
+		}
+		return
+	}
+
+	r.active.Go(func() {
+		if kernel.OneIn(2) {
+			b.await()
+			time.Sleep(kernel.Pick(0, rand.N(4*time.Second)))
+		}
+		for range kernel.Pick(0, 0, 0, 1, 3) {
+			s.visit(kernel.Between(100*time.Millisecond, 8*time.Second))
+		}
+		if leavesForGood := s.user != "" && kernel.OneIn(3); leavesForGood {
+			s.visit(time.Second + rand.N(activeTime))
+		} else {
+			go s.stayOnline()
+		}
+	})
+}

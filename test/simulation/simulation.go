@@ -1,0 +1,103 @@
+// Package simulation runs whole nodes in simulated time under random faults, and checks the
+// guarantees. "make simulate" runs it; see docs/internals/reliability.md.
+//
+//	faults ──> cluster of nodes <── network ──> database
+//	                 ^                              │ what was really stored
+//	                 v                              v
+//	   backend, subscribers ── answers, messages ─> ledger ──> checks
+//
+// The seed chooses a scenario, which is played for some rounds. Start reading in round.go. These
+// packages do not know the scenario:
+//
+//	kernel    processes that can be frozen and killed, and repeatable randomness
+//	network   TCP between hosts
+//	database  the shared store
+//	client    the protocols of subscribers
+//	ledger    the rules for order, duplicates and gaps
+//	trace     the history that a failure prints
+//	simulate  the command that patches Go's runtime, and runs many seeds
+//
+// Only one goroutine runs at a time, so nothing here has a lock.
+package simulation
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"gopush/test/simulation/database"
+	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/network"
+	"gopush/test/simulation/trace"
+)
+
+const rounds = 6
+
+// Options has the choices that the seed does not make.
+type Options struct {
+	Setup        Setup // If it is empty, the seed chooses.
+	HasSafetyNet bool
+	Trace        io.Writer // gets every line of the trace
+}
+
+// world has the parts of a simulation that outlast a round.
+type world struct {
+	scenario scenario
+	trace    *trace.Trace
+	network  *network.Network
+	database *database.Server
+	observer *storeObserver
+	cluster  *cluster
+	backend  *backend
+
+	counts    struct{ faults, pushes, deliveries, gaps, bans, events int }
+	violation error // the first one
+}
+
+// Run plays one scenario, and returns a line that describes it. The error is the first violation of
+// a guarantee, with its history. Call kernel.Start first.
+func Run(o Options) (summary string, err error) {
+	s, err := chooseScenario(o)
+	if err != nil {
+		return "not started", err
+	}
+	w := &world{
+		scenario: s,
+		trace:    &trace.Trace{Now: kernel.Elapsed, Echo: o.Trace},
+		network:  network.New(s.latency),
+	}
+	w.observer = newStoreObserver(w)
+	w.database = database.NewServer(w.network, w.observer)
+	w.cluster = &cluster{world: w}
+	w.backend = newBackend(w)
+
+	for range s.nodes {
+		w.cluster.add("")
+	}
+	time.Sleep(4 * time.Second)
+	for i := 0; i < rounds && w.violation == nil; i++ {
+		w.playRound(i)
+	}
+	return fmt.Sprintf("%v, %v, %+v, trace %08x", s, kernel.Elapsed().Round(time.Second), w.counts, w.trace.Checksum()), w.violation
+}
+
+// report records a violation that concerns a subject of the trace, unless err is nil.
+func (w *world) report(subject string, err error) {
+	if err == nil || w.violation != nil {
+		return
+	}
+	w.trace.Printf(subject, "%v", err)
+	w.violation = fmt.Errorf("VIOLATION in %s: %w\n%s", subject, err, w.trace.History(subject))
+}
+
+// await waits until isDone returns true, and reports whether it did within the limit.
+func await(limit time.Duration, isDone func() bool) bool {
+	for began := time.Now(); !isDone(); {
+		waited := time.Since(began)
+		if waited >= limit {
+			return false
+		}
+		time.Sleep(min(100*time.Millisecond+waited/8, limit-waited))
+	}
+	return true
+}
