@@ -115,6 +115,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		default:
 			if isUnknown(err) {
 				h.clock.advanceGeneration(e.Owner)
+				h.net.noteUnknown(w.channel.key)
 				if e.Replaces {
 					h.NoteRemoved(e.Key, store.UnknownVersion)
 				}
@@ -233,7 +234,7 @@ func (c *Channel) markUnknown(id int64) {
 // the relay gives up its own registration: before it assigns another ID, it must register again.
 //
 // The new owner registers only at the key's next push. If the append is applied after that owner
-// has read the key, connected subscribers may get the message only with that push.
+// has read the key, the safety net finds the message.
 func (c *Channel) resolveUnknown() {
 	if c.state&(outcomeUnknown|relayed) == outcomeUnknown|relayed {
 		c.state |= notClaimed

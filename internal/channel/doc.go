@@ -28,6 +28,7 @@
 //   - The appender stores pushes, and acknowledges them.
 //   - The reader reads the store for clients that resume.
 //   - The relay tracker handles keys that other nodes own.
+//   - The safety net finds stored messages that a channel has missed (safetynet.go).
 //   - The limits reject keys, messages and subscribers that exceed a setting.
 //
 // [Features] lists the features that take part in this work.

@@ -31,6 +31,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
+	h.net.noteLoaded(key)
 	at = h.table.lockOpen(key)
 	if h.isRemote(key) {
 		h.relays.becomeRelay(at.channel)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"gopush/internal/store"
 )
 
 // WatchOverlap gives the hub of a node without a cluster the function that reports whether another
@@ -25,7 +27,7 @@ func (h *Hub) BeginEpoch(ctx context.Context) error {
 	return h.clock.beginEpoch(ctx, h.clock.currentOwner().Epoch)
 }
 
-// resyncBatch is how many keys ResyncChanged looks up in one call of the store.
+// resyncBatch is how many keys readInfos looks up in one call of the store.
 const resyncBatch = 500
 
 // ResyncAll calls ResyncChanged for all keys that have a channel. It also keeps the ID limit ahead
@@ -46,15 +48,25 @@ func (h *Hub) ResyncAll(ctx context.Context) error {
 
 // ResyncChanged calls Resync for those of the keys to which another process has appended messages.
 // It finds them by reading their last IDs in batches.
-func (h *Hub) ResyncChanged(ctx context.Context, keys []string) (err error) {
+func (h *Hub) ResyncChanged(ctx context.Context, keys []string) error {
+	return h.readInfos(ctx, keys, func(key string, info store.Info) {
+		if h.needsResync(key, info.Last) {
+			h.Resync(key)
+		}
+	})
+}
+
+// readInfos reads the keys in batches, and calls f for each key that it could read. It returns the
+// first error.
+func (h *Hub) readInfos(ctx context.Context, keys []string, f func(string, store.Info)) (err error) {
 	for batch := range slices.Chunk(keys, resyncBatch) {
 		batchCtx, cancel := context.WithTimeout(ctx, h.cfg.StoreTimeout)
 		results := h.reader.infoBatch(batchCtx, batch)
 		cancel()
 		for i, r := range results {
 			err = cmp.Or(err, r.Err)
-			if r.Err == nil && h.needsResync(batch[i], r.Value.Last) {
-				h.Resync(batch[i])
+			if r.Err == nil {
+				f(batch[i], r.Value)
 			}
 		}
 	}
@@ -67,5 +79,9 @@ func (h *Hub) needsResync(key string, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	return c != nil && c.state&needsSync == 0 && last > c.readPosition()
+	return c.lacks(last) && c.state&needsSync == 0
 }
+
+// lacks reports whether c has yet to emit the stored message with the given ID. The result is false
+// if c is nil. The caller holds the bucket's lock.
+func (c *Channel) lacks(id int64) bool { return c != nil && id > c.readPosition() }

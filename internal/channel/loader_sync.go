@@ -214,8 +214,8 @@ func (l *loader) retryLater(h *Hub, c *Channel) {
 	// The channel has no listeners that could miss a message, so the store need not be read before
 	// the key's next push. Otherwise a stalled store would cost a channel and a retry per second
 	// for every key that gets a push. The price is that a removed channel forgets its unknown
-	// outcome: if a new subscriber reads the key before the append is applied, it gets the message
-	// only with the next push.
+	// outcome: if a new subscriber reads the key before the append is applied, the message is left
+	// to the safety net.
 	case c.listeners() == 0 && c.state&needsSync == 0:
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:

@@ -187,6 +187,7 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 		}
 		h.noteInfo(key, info)
 		upTo, last, known := r.cachedBounds(h, key, info.Last)
+		h.net.compare(h, key, info.Last, info.Since)
 		if !known && r.awaitUnclaimed(ctx, h, key) {
 			continue
 		}

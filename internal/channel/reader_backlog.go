@@ -65,6 +65,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 		return Page{}, err
 	}
 	upTo, last, ok := h.reader.resumeBoundsFrom(h, key, b.Last, before)
+	h.net.compare(h, key, b.Last, b.Since)
 	if !ok {
 		return Page{}, ErrNotShort
 	}

@@ -146,8 +146,7 @@ const (
 	recentPeriod = 15 * time.Second
 	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. Further keys are not
 	// recorded. If an unrecorded key moves to another node, the new owner is not told to read the
-	// store. Until the key's next push, the new owner is then unaware of this node's latest
-	// messages.
+	// store, and its safety net has to find this node's latest messages.
 	maxRecentKeys = 1 << 16
 )
 

@@ -16,8 +16,7 @@ const nonOwnerWriteRetention = 5 * time.Second
 
 // maxNonOwnerWrites limits the number of keys in nonOwnerWrites, which grows while the owners of
 // the keys are unreachable. The owners of further keys are not notified that this node has stored
-// messages. Such an owner finds the messages at the next push to the key, or subscribers get them
-// when they resume.
+// messages. The safety net of such an owner finds the messages; see channel.Hub.RunSafetyNet.
 const maxNonOwnerWrites = 1 << 16
 
 // nonOwnerWrites holds the keys for which this node stored messages although another node owns

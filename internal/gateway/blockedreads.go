@@ -150,6 +150,7 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 	w.admit(Session{l, c})
 	switch {
 	case upToDate:
+		br.checkSoon(l, w.Keys)
 		br.block(l, read)
 	case err == nil && !isBehind && l.g.cfg.Backlogs != nil && len(w.Keys) == 1:
 		br.queryLastID(l, c, read)
@@ -159,6 +160,16 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 		c.aux.requests.exclusive = false
 		if br.Unfollow(l, c); !w.Mute {
 			l.requests.Answers = w.Fail(l.requests.Answers, err)
+		}
+	}
+}
+
+// checkSoon asks for a later comparison of the keys with a shared store, because a read blocks
+// without a query.
+func (br *blockedReads) checkSoon(l *loop, keys []string) {
+	if backlogs := l.g.cfg.Backlogs; backlogs != nil {
+		for _, key := range keys {
+			backlogs.CheckSoon(key)
 		}
 	}
 }

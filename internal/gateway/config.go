@@ -76,6 +76,7 @@ type Backlogs interface {
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	ResumeShort(ctx context.Context, key string, messageID int64, first bool) (channel.Page, error)
 	IsCurrent(key string, messageID int64) bool
+	CheckSoon(key string)
 }
 
 // Limits bounds the resources that connections may use. The fields are named after the settings.

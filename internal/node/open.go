@@ -90,6 +90,7 @@ func openCore(ctx context.Context, cfg *config.Config, p *process) (*core, error
 	if err != nil {
 		return nil, err
 	}
+	n.openSafetyNet()
 	userKeys := n.openUserKeys(ctx, cfg)
 	quota := n.openQuota()
 	users, err := n.openUsers(ctx, cfg, quota)

@@ -1,0 +1,187 @@
+package channel
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/base/sleep"
+	"gopush/internal/store"
+)
+
+// A channel learns of a stored message from its own append, from the feed, or from a notification.
+// If all of these fail, the message would wait for the key's next push. The safety net limits that
+// wait, whatever its cause. It compares the last IDs of channels with the store:
+//
+//	a resume has read the store ──────────────┐
+//	a blocking read has trusted the channel ──┤  the store      the channel is still
+//	an append has an unknown outcome ─────────┼─ is ahead ───>  behind after a delay ──> Resync
+//	the scan has reached the key ─────────────┘
+//
+// The scan covers only the keys that this node owns, so that a cluster checks each key once. The
+// relays get the repaired messages through their feeds.
+
+const (
+	netInterval = time.Second // the pause between two steps of the safety net
+	// repairDelay is how long a channel may be behind the store. That is normal while the answer to
+	// an append or a message of the feed is on its way. A relay that read the store at once would
+	// also skip the unstored messages that are on their way.
+	repairDelay = 2 * time.Second
+	// clusterChecks is how many keys all nodes together check per step, apart from resumed keys.
+	clusterChecks = 500
+	// maxNetKeys limits each map of the safety net. Further keys are left to the scan.
+	maxNetKeys = 1 << 16
+)
+
+// A safetyNet finds and repairs channels that have missed a stored message.
+type safetyNet struct {
+	isRunning atomic.Bool // nothing is recorded unless the net runs
+	unknown   unknownKeys
+
+	mu      sync.Mutex             // guards the following fields
+	missing map[storedID]time.Time // messages that channels lacked, and when that was noticed
+	resumed map[string]bool        // the arguments of CheckSoon in this step
+	loaded  map[string]bool        // the keys that Load has read in this step
+}
+
+// storedID identifies a stored message.
+type storedID struct {
+	key string
+	id  int64
+}
+
+// RunSafetyNet delivers the stored messages that channels have missed, until ctx ends. The function
+// countNodes returns how many running processes use the store, including this one.
+func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
+	n := &h.net
+	n.isRunning.Store(true)
+	defer n.isRunning.Store(false)
+
+	scan := keyScan{endedAt: time.Now()}
+	for sleep.For(ctx, netInterval) == nil {
+		n.repairOverdue(h)
+
+		nodes := countNodes()
+		hasOverflowed := n.unknown.hasOverflowed.Swap(false)
+		if nodes > 1 || hasOverflowed {
+			scan.neededUntil = time.Now().Add(maxAppendDelay)
+		}
+
+		resumed := n.takeResumed()
+		if !scan.isNeeded() {
+			resumed = nil
+		}
+		budget := max(clusterChecks/nodes, 2)
+		unknown := n.unknown.next(h, budget/2)
+		keys := slices.Concat(resumed, unknown, scan.next(h, budget-len(unknown)))
+
+		// The store reports its own failures, and the next pass reads the failed keys again.
+		_ = h.readInfos(ctx, keys, func(key string, info store.Info) {
+			n.compare(h, key, info.Last, info.Since)
+		})
+	}
+}
+
+// CheckSoon makes the safety net compare key with the store. Call it if a client waits for messages
+// after the last ID that Follow has returned, without a read of the store. It does not block.
+func (h *Hub) CheckSoon(key string) {
+	n := &h.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.isRunning.Load() && !n.loaded[key] && len(n.resumed) < maxNetKeys {
+		n.resumed = with(n.resumed, key, true)
+	}
+}
+
+// noteLoaded records that the channel of key has just got its last ID from the store, so that
+// CheckSoon need not read that ID again.
+func (n *safetyNet) noteLoaded(key string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.isRunning.Load() && len(n.loaded) < maxNetKeys {
+		n.loaded = with(n.loaded, key, true)
+	}
+}
+
+// takeResumed removes and returns the keys that CheckSoon has recorded.
+func (n *safetyNet) takeResumed() []string {
+	n.mu.Lock()
+	resumed := n.resumed
+	n.resumed, n.loaded = nil, nil
+	n.mu.Unlock()
+	return slices.Collect(maps.Keys(resumed))
+}
+
+// compare records the last message of key if its channel has not emitted that message. The
+// arguments "last" and "since" are the fields of a store.Info.
+func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
+	// After a loss, the store reports the ID of the loss as the last ID of every older key. That is
+	// no message, and a repair would disconnect all subscribers of the cluster.
+	if !n.isRunning.Load() || last == since {
+		return
+	}
+	m := storedID{key, last}
+	at := h.table.lock(key)
+	isMissing := at.channel.lacks(last)
+	at.bucket.mu.Unlock()
+	if !isMissing {
+		return
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if _, isKnown := n.missing[m]; !isKnown && len(n.missing) < maxNetKeys {
+		n.missing = with(n.missing, m, time.Now())
+	}
+}
+
+// repairOverdue repairs the channels that have lacked a message for repairDelay.
+func (n *safetyNet) repairOverdue(h *Hub) {
+	n.mu.Lock()
+	missing := n.missing
+	n.missing = nil
+	n.mu.Unlock()
+
+	for m, noticedAt := range missing {
+		if time.Since(noticedAt) >= repairDelay && n.repair(h, m) {
+			continue
+		}
+		n.mu.Lock()
+		n.missing = with(n.missing, m, noticedAt)
+		n.mu.Unlock()
+	}
+}
+
+// repair makes a channel read the store if it still lacks m. It returns false if the caller must try
+// again later, because the channel is waiting for the store and may yet find m itself.
+func (n *safetyNet) repair(h *Hub, m storedID) (done bool) {
+	at := h.table.lock(m.key)
+	c := at.channel
+	if !c.lacks(m.id) {
+		at.bucket.mu.Unlock()
+		return true
+	}
+	isBusy, hasListeners := c.state&(scheduled|needsSync) != 0, c.listeners() > 0
+	at.bucket.mu.Unlock()
+	if isBusy {
+		return false
+	}
+
+	if hasListeners {
+		h.Stats.Repairs.Add(1)
+	}
+	h.Resync(m.key)
+	return true
+}
+
+// with sets an entry of m, which may be nil, and returns the map.
+func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
+	if m == nil {
+		m = map[K]V{}
+	}
+	m[key] = value
+	return m
+}

@@ -1,0 +1,117 @@
+package channel
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	scanPause    = 5 * time.Minute // the pause between two passes over all keys
+	unknownPause = 5 * time.Second // the interval between passes over keys with an unknown outcome
+)
+
+// A keyScan passes over the keys that this node owns and that have listeners. It takes one bucket
+// at a time, so that it needs no memory for each key.
+type keyScan struct {
+	// neededUntil is the time until which a message may enter the store without this node's
+	// knowledge. The last pass begins after that time.
+	neededUntil      time.Time
+	beganAt, endedAt time.Time // of the latest pass
+	buckets          []bucket  // the buckets that the pass has not reached
+	keys             []string  // the remaining keys of the other buckets
+}
+
+func (s *keyScan) isNeeded() bool { return s.beganAt.Before(s.neededUntil) }
+
+// next returns up to limit keys that are due for a check.
+func (s *keyScan) next(h *Hub, limit int) []string {
+	if len(s.buckets) == 0 && len(s.keys) == 0 {
+		if !s.isNeeded() || time.Since(s.endedAt) < scanPause {
+			return nil
+		}
+		s.buckets, s.beganAt = h.table.buckets, time.Now()
+	}
+
+	for len(s.keys) < limit && len(s.buckets) > 0 {
+		keys := s.buckets[0].appendKeys(nil, (*Channel).listeners)
+		s.keys = append(s.keys, slices.DeleteFunc(keys, h.isRemote)...)
+		s.buckets = s.buckets[1:]
+	}
+	s.endedAt = time.Now()
+	return takeFirst(&s.keys, limit)
+}
+
+// unknownKeys holds the keys for which an append with an unknown outcome may still reach the store.
+// A channel resolves such an append itself only while it has listeners and owns the key.
+type unknownKeys struct {
+	hasOverflowed atomic.Bool // a key was left out because of maxNetKeys
+
+	mu       sync.Mutex           // may be locked while a bucket is locked
+	failedAt map[string]time.Time // the time of each key's last such append; guarded by mu
+
+	// Only next uses these fields.
+	beganAt time.Time // of the latest pass
+	keys    []string  // the remaining keys of that pass
+}
+
+// noteUnknown records that an append to key has an unknown outcome. The caller holds the bucket's
+// lock.
+func (n *safetyNet) noteUnknown(key string) {
+	u := &n.unknown
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case !n.isRunning.Load():
+	case len(u.failedAt) < maxNetKeys:
+		u.failedAt = with(u.failedAt, key, time.Now())
+	default:
+		u.hasOverflowed.Store(true)
+	}
+}
+
+// next returns up to limit keys that are due for a check.
+func (u *unknownKeys) next(h *Hub, limit int) []string {
+	if len(u.keys) == 0 && time.Since(u.beganAt) >= unknownPause {
+		u.mu.Lock()
+		keys := slices.Collect(maps.Keys(u.failedAt))
+		u.mu.Unlock()
+
+		// A key is kept while its append hangs, or while its last check would probably fail.
+		mayExpire := len(keys) > 0 && h.appender.abandoned.Load() == 0 && h.reader.isStoreHealthy()
+		u.keys = slices.DeleteFunc(keys, func(key string) bool { return !u.review(h, key, mayExpire) })
+		u.beganAt = time.Now()
+	}
+	return takeFirst(&u.keys, limit)
+}
+
+// review reports whether key needs a check now. It forgets the key if no later check is needed.
+func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck bool) {
+	at := h.table.lock(key)
+	defer at.bucket.mu.Unlock()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+
+	// A channel that can assign IDs has claimed the key again, so a shared store refuses the append.
+	c := at.channel
+	isResolved := h.shared != nil && c != nil && c.state.canAssignIDs()
+	if isResolved || mayExpire && time.Since(u.failedAt[key]) > maxAppendDelay {
+		delete(u.failedAt, key)
+	}
+
+	// Other channels read the store before they are used.
+	return !isResolved && c != nil && (c.listeners() > 0 || c.state.isUpToDate())
+}
+
+// takeFirst removes and returns up to n keys from the front of a queue.
+func takeFirst(queue *[]string, n int) []string {
+	keys := *queue
+	if len(keys) <= n {
+		*queue = nil
+		return keys
+	}
+	*queue = keys[n:]
+	return keys[:n]
+}
