@@ -94,7 +94,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 			continue
 		}
 		if p.isDuplicate {
-			p.acknowledgeDuplicate()
+			h.acknowledgeDuplicate(w.channel, p)
 			continue
 		}
 		e, err := w.nextResult()
@@ -110,7 +110,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 			touched |= a.completeStored(h, w, p, e)
 		case original > 0:
 			p.markDuplicate(original)
-			p.acknowledgeDuplicate()
+			h.acknowledgeDuplicate(w.channel, p)
 			sawDuplicate = true
 		default:
 			if isUnknown(err) {
@@ -157,13 +157,7 @@ func (w *keyBatch) nextResult() (e *store.Entry, err error) {
 // completeStored emits a message that was stored, and acknowledges its push.
 func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.Entry) (touched SinkSet) {
 	c := w.channel
-	switch {
-	case h.cfg.Owns == nil:
-	case h.isRemote(c.key):
-		h.relays.nonOwnerWrites.add(c.key)
-	default:
-		h.relays.recentKeys.add(c.key, p.arrived)
-	}
+	h.relays.noteStored(h, c.key, p.arrived)
 	if old := e.Replaced; old.ID != 0 {
 		h.NoteRemoved(c.key, old.ID, old.First)
 	}
@@ -297,8 +291,13 @@ func originalID(err error) (original int64) {
 func (p *pendingPush) markDuplicate(id int64) { p.isDuplicate, p.id = true, id }
 
 // acknowledgeDuplicate completes the push p, which repeats an earlier push. The receipt gets the ID
-// of the original message.
-func (p *pendingPush) acknowledgeDuplicate() {
+// of the original message. If c has failed to read that message, it keeps trying. The caller holds
+// the bucket's lock, and has c scheduled.
+func (h *Hub) acknowledgeDuplicate(c *Channel, p *pendingPush) {
+	if p.id > c.lastStored {
+		c.state |= needsSync
+	}
+	h.relays.noteStored(h, c.key, p.arrived)
 	*p.receipt = message.Receipt{ID: p.id, Stored: true, Duplicate: true}
 	p.call.completeOne()
 }

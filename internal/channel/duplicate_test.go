@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/channel"
@@ -358,5 +359,50 @@ func checkPosted(t *testing.T, got []message.Message) {
 		}
 		seen[string(m.Payload)] = true
 		last = m.ID
+	}
+}
+
+// secretiveStore stores a message with an idempotency key without the hub's knowledge, as another
+// node would.
+type secretiveStore struct{ *faultyStore }
+
+func (s secretiveStore) Append(ctx context.Context, entries []store.Entry) []error {
+	results := s.Store.Append(ctx, entries)
+	if results[0] == nil && entries[0].IdemKey != nil {
+		results[0] = store.ErrUnavailable
+	}
+	return results
+}
+
+// A push is repeated, and the hub can neither claim the key nor read the original message.
+func TestAcknowledgedDuplicateReachesSubscribers(t *testing.T) {
+	t.Parallel()
+	for _, hasSubscriber := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			backend := secretiveStore{newFaultyStore()}
+			h, s := openOwner(t, backend, "a")
+			publish(t, h, push("first", "", time.Hour)) // The hub enters an epoch.
+			if hasSubscriber {
+				subscribe(t, h, s, "k", 1)
+			}
+			publish(t, h, push("k", "1", time.Hour))
+			p := push("k", "2", time.Hour)
+			p.IdemKey = []byte("once")
+			publish(t, h, p)
+
+			backend.isDown.Store(true)
+			r := publish(t, h, p)[0]
+			synctest.Wait()
+			backend.isDown.Store(false)
+			time.Sleep(5 * time.Second)
+
+			c, _, upTo, _ := h.SubscribeNode(t.Context(), s.id, "k", 0, 1)
+			if !r.Duplicate || upTo < r.ID {
+				t.Errorf("the feed begins after %d, want the ID of the duplicate %+v", upTo, r)
+			}
+			if got := textOf(s.postedTo(c)); hasSubscriber && got != "12" {
+				t.Errorf("the subscriber got %q, want 12", got)
+			}
+		})
 	}
 }

@@ -86,6 +86,18 @@ func (at location) reset() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
+// noteStored records that this node has acknowledged a stored message of key, so that the key's
+// owner is notified if that is another node, or soon will be.
+func (r *relayTracker) noteStored(h *Hub, key string, now time.Time) {
+	switch {
+	case h.cfg.Owns == nil:
+	case h.isRemote(key):
+		r.nonOwnerWrites.add(key)
+	default:
+		r.recentKeys.add(key, now)
+	}
+}
+
 // AwaitNonOwnerWrites waits until this node has stored messages for keys that other nodes own, and
 // returns those keys. The owners may not know the messages, so the caller must tell them to read
 // the store (see Resync). AwaitNonOwnerWrites returns nil if ctx ends.
