@@ -62,7 +62,7 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 				})
 				backend.isFrozen.Store(staysFrozen)
 				_, _, start := subscribe(t, relay, sinks[0], "k", 1)
-				position := relay.SharedPosition()
+				position := relay.Position()
 
 				last := max(start, position)
 				for _, r := range publish(t, h, push("k", "1", time.Hour), push("k", "2", time.Hour)) {

@@ -131,3 +131,21 @@ func TestIDsStayAboveThoseOfAnEndedOverlap(t *testing.T) {
 		}
 	})
 }
+
+func TestPositionAllowsForTheOtherClockDuringAnOverlap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := startDeploy(t, true)
+		behind, _ := openHub(t, d.link.Store, 1, func(c *channel.Config) {
+			c.Node = "behind"
+			c.Now = func() time.Time { return time.Now().Add(-900 * time.Millisecond) }
+		})
+		behind.WatchOverlap(d.isOverlapping.Load)
+		time.Sleep(time.Minute)
+
+		position := d.old.Position()
+		if r := publish(t, behind, push("new", "", time.Hour))[0]; r.Err != nil || r.ID <= position {
+			t.Errorf("a client that starts at %d skips the later push %+v", position, r)
+		}
+	})
+}

@@ -12,15 +12,27 @@ import (
 // Position returns a message ID from which a client can later resume any key, if it has not
 // received a message yet. All later pushes get higher IDs.
 //
+// If other processes use the store, their clocks may be behind, so the result is an ID from about a
+// second ago. It goes back no further than the store's creation, because a client that resumes from
+// an earlier time is told that it may have missed messages.
+func (h *Hub) Position() int64 {
+	if !h.clock.hasOtherWriters() {
+		return h.localPosition()
+	}
+	return min(h.localPosition(), max(h.RecentID(), store.Created(h.cfg.Store)))
+}
+
+// localPosition is like Position, but considers only this node's clock.
+//
 // IDs are timestamps, so the result is normally about the current time. But the node assigns IDs
 // only up to a limit that it saves in the store. If that limit has fallen behind the clock, the
 // result lies in the past, just below the node's next ID. In a cluster, there are two cases:
-//   - The limit is behind because the node is idle. Position then returns the current time after
+//   - The limit is behind because the node is idle. The result is then the current time after
 //     all. Otherwise a resuming client would get old messages that were pushed on other nodes.
-//   - The limit is behind because the store is unreachable. Position then returns the ID in the
+//   - The limit is behind because the store is unreachable. The result is then the ID in the
 //     past, because no node can raise its limit, and new messages may get IDs in the past, too.
 //     Otherwise a resuming client would skip those messages.
-func (h *Hub) Position() int64 {
+func (h *Hub) localPosition() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
 	switch {
@@ -38,17 +50,6 @@ func (h *Hub) Position() int64 {
 		position = min(position, message.IDAt(now))
 	}
 	return alignID(position) - message.IDStep
-}
-
-// SharedPosition is like Position, but allows for other nodes whose clocks are behind. Message IDs
-// are timestamps, so it returns an ID from about a second ago.
-//
-// If the store was created within that second, SharedPosition goes back only to the time of its
-// creation. This avoids a false alarm: a client that resumes from a time before the store existed
-// is told that it may have missed messages.
-func (h *Hub) SharedPosition() int64 {
-	moment := max(h.RecentID(), store.Created(h.cfg.Store))
-	return min(h.Position(), moment)
 }
 
 const maxSkew = time.Second // how far the clocks of nodes may differ

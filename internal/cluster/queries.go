@@ -113,7 +113,3 @@ func (k *Keys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info.Subscribers = counts[0]
 	return info, err
 }
-
-// Position returns a message ID that is below the IDs of all future pushes on any node, provided
-// that the nodes' clocks differ by at most one second.
-func (k *Keys) Position() int64 { return k.Hub.SharedPosition() }
