@@ -147,3 +147,19 @@ func testLateAppend(t *testing.T, subscriberNode int, isCached bool) {
 	time.Sleep(time.Minute)
 	subscriber.wantPayloads(t, key, "?")
 }
+
+// The owner finds that it has missed a message that no longer exists. The subscribers on other nodes
+// must be disconnected too, so that they get their gap notice without another push.
+func TestGapAtOwnerReachesRelays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, shared, nodes := startThreeNodes(t)
+		owner, relay, key := nodes[0], nodes[1], ownedKeys(nodes)[0]
+		relay.subscribe(t, key)
+		new(fakeRegistry).start(t, shared, "interim", nil).push(t, key, "expires", time.Second)
+		time.Sleep(time.Minute)
+
+		owner.hub.Resync(key)
+		waitFor(t, "the subscriber is disconnected", func() bool { return relay.hub.Stats.GapDisconnects.Load() > 0 })
+	})
+}
