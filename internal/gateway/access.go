@@ -84,10 +84,11 @@ func (s Session) EndAll(key string, why Reason) {
 	}
 }
 
-// endsAccess reports whether a client that is disconnected for this reason may have lost the right
-// to read. Such a client must not stay connected until its requests in progress are answered.
-func (r Reason) endsAccess() bool {
-	return r == Disconnected || r == Kicked || r == TokenRefused || r == UserLimit
+// endsDelivery reports whether a client that is disconnected for this reason must get no further
+// message, because it may have lost the right to read or has missed an earlier message. Such a
+// client must not stay connected until its requests in progress are answered.
+func (r Reason) endsDelivery() bool {
+	return r == Disconnected || r == Kicked || r == TokenRefused || r == UserLimit || r == MissedMessage
 }
 
 // Subscriber describes a subscription to Session.EndForbidden.

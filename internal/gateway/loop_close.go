@@ -26,7 +26,7 @@ const (
 // disconnect closes c once its requests in progress have been answered. The client gets a
 // disconnect notice with the reason and the retry time. A retry time of 0 means unknown.
 //
-// If the reason ends the access of a client on a public listener, its requests are not answered.
+// If the reason ends the delivery to a client on a public listener, its requests are not answered.
 // The client would otherwise receive messages for as long as a hook or the store delays a request.
 func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	switch {
@@ -41,7 +41,7 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	}
 	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
-		waits := len(p.calls) > 0 && !(c.kind() == Public && why.endsAccess())
+		waits := len(p.calls) > 0 && !(c.kind() == Public && why.endsDelivery())
 		if l.setReading(c, !p.inputEnded && !waits); waits {
 			return
 		}

@@ -20,14 +20,17 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 
 // DisconnectForGap implements channel.Sink. It disconnects the subscribers of the channel, so that
 // they resume. Connections that only have a blocking read on the key stay open.
-func (l *loop) DisconnectForGap(c *channel.Channel, ref uint32) {
+//
+// Unlike a kick, it closes all subscribers in one step. A subscriber that got a later message in
+// between would resume after that message, and never learn of the gap.
+func (l *loop) DisconnectForGap(ch *channel.Channel, ref uint32) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
-		l.closeSubscribers(c, ref, func(c *conn) bool {
-			if l.subs.BySet(c, ref).kinds&^markFlags != follows {
-				l.disconnect(c, Kicked, 0)
+		next := func(from uint32) uint32 { return l.subs.FindSet(ch, ref).next(from) }
+		for at := next(1); at != 0; at = next(at + 1) {
+			if c := l.conns.At(at); !c.hasEnded() && l.subs.BySet(c, ref).kinds&^markFlags != follows {
+				l.disconnect(c, MissedMessage, 0)
 			}
-			return true
-		}, func(int) {})
+		}
 	}})
 }
 

@@ -227,3 +227,22 @@ func TestSearchForBannedMembersWaitsForBusyLoop(t *testing.T) {
 		t.Error("VisitUserOrMember succeeded without waiting for the loop")
 	}
 }
+
+// A subscriber that got a later message would resume after it, and never learn of the gap.
+func TestNoMessageFollowsAGap(t *testing.T) {
+	t.Parallel()
+	f := newFakeLoop(t.Fatalf, "a")
+	for range 2 * turnBudget {
+		f.join("a", -1)
+	}
+	k := f.keys.keys["a"]
+	f.loop.DisconnectForGap(k.channel, k.ref)
+	f.keys.post("a", true)
+	f.deliver()
+	f.loop.runTasks(2 * turnBudget)
+	for fd, r := range f.readers {
+		if why := f.loop.find(r.id).why; r.seen != 0 || why.String() != "missed_message" {
+			t.Fatalf("connection %d got the message %d and was closed as %q", fd, r.seen, why)
+		}
+	}
+}

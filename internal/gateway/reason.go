@@ -43,6 +43,8 @@ const (
 	// reconnect
 	Disconnected
 	UserLimit // the client's user has reached max_connections_per_user
+	// a stored message cannot be delivered in order; the client should resume
+	MissedMessage
 	numReasons
 )
 
@@ -54,7 +56,7 @@ var reasonNames = [numReasons]string{
 	WrongNode: "wrong_node", AuthFailed: "auth_failed", ResumeFailed: "resume_failed", MaxConnections: "max_connections",
 	AddressLimit: "max_connections_per_address", AddressRate: "max_handshakes_per_address", BadProxyHeader: "bad_proxy_header",
 	HandshakeFailed: "tls_handshake_failed", Kicked: "kicked", Draining: "draining", Busy: "busy", Shutdown: "shutdown", HTTPTimeout: "http_timeout", CommandTimeout: "command_timeout", Lingered: "lingered",
-	Disconnected: "disconnected", UserLimit: "max_connections_per_user",
+	Disconnected: "disconnected", UserLimit: "max_connections_per_user", MissedMessage: "missed_message",
 }
 
 func (r Reason) String() string { return reasonNames[r] }

@@ -166,7 +166,7 @@ func closeCode(why Reason) int {
 	case Shutdown, Draining:
 		return ws.CloseGoingAway
 	// The reason Slow is not listed, because a full queue has no space for a close frame.
-	case ResumeFailed, AuthFailed, Busy:
+	case ResumeFailed, AuthFailed, Busy, MissedMessage:
 		return ws.CloseTryLater
 	case TooLong:
 		return ws.CloseTooBig

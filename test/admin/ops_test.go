@@ -87,7 +87,7 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "3s", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *testkit.Node) {
 		known := []string{
 			"auth_failed", "bad_command", "bad_frame", "bad_handshake", "bad_heartbeat", "bad_proxy_header", "busy", "command_timeout", "disconnected", "draining", "failed", "first_packet_timeout",
-			"heartbeat_timeout", "http_timeout", "key_unknown", "kicked", "lingered", "max_connections", "max_connections_per_address", "max_connections_per_user", "max_handshakes_per_address", "max_memory", "max_subscribers_per_key", "origin_refused",
+			"heartbeat_timeout", "http_timeout", "key_unknown", "kicked", "lingered", "max_connections", "max_connections_per_address", "max_connections_per_user", "max_handshakes_per_address", "max_memory", "max_subscribers_per_key", "missed_message", "origin_refused",
 			"peer_closed", "resume_failed", "shutdown", "slow", "tls_handshake_failed", "token_refused", "too_long",
 			"wrong_node",
 		}

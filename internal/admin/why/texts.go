@@ -62,6 +62,7 @@ var causes = map[string]cause{
 	"max_subscribers_per_key":  {"the key had reached max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
 	"busy":                     {"the node was busy", "the node was busy", ""},
 	"auth_failed":              {"its token could not be checked", "its token could not be checked", "The store could not be read. Check /readyz for the cause."},
+	"missed_message":           {"the node could not deliver a stored message in order", "the node had asked it to resume", ""},
 	"resume_failed":            {"the store could not be read", "the store could not be read", "The store could not be read. Check /readyz for the cause."},
 }
 

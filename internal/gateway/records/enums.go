@@ -13,7 +13,7 @@ var (
 		"resume_failed", "max_connections", "max_connections_per_address", "max_handshakes_per_address", "bad_proxy_header", "tls_handshake_failed", "kicked",
 		"draining", "busy", "shutdown", "http_timeout", "command_timeout", "lingered", TokenMissing, TokenExpired, NotAllowed,
 		TokenMalformed, TokenNoKey, TokenSignature, TokenAudience, TokenIssuer, TokenTooEarly, TokenWrongKind, TokenOtherKey, TokenOtherUser, TokenWithdrawn,
-		KeySetUnavailable, NamespaceRefused, UserRevoked, BackendRefused, BackendFailed, Disconnected, "max_connections_per_user",
+		KeySetUnavailable, NamespaceRefused, UserRevoked, BackendRefused, BackendFailed, Disconnected, "max_connections_per_user", "missed_message",
 	}
 )
 

@@ -98,6 +98,8 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 		return 3503, "force disconnect"
 	case gateway.UserLimit:
 		return 3504, "connection limit"
+	case gateway.MissedMessage:
+		return 3010, "insufficient state"
 	case gateway.Kicked:
 		return 3011, "force reconnect"
 	}
