@@ -94,42 +94,45 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-var errAuthNeedsRestart = errors.New("auth stays off until you restart the node")
-
 // reload reads the configuration again and applies the reloadable settings to the node. It returns
-// the names of the other settings that have changed. If the new configuration is invalid or turns
-// auth on, reload returns an error and changes nothing except the API keys. If another restriction
-// of access needs a restart, it applies the rest but also returns an error, because systemctl shows
-// only whether a reload has failed.
+// the names of the other settings that have changed. If the new configuration is invalid, reload
+// returns an error and changes nothing except the API keys. If a restriction of access needs a
+// restart, it applies only the changes that cannot open keys. It then returns an error too, because
+// systemctl shows only whether a reload has failed.
 func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, log *slog.Logger) (needRestart []string, _ error) {
 	parsed, _, err := line.parse()
 	if err != nil {
 		return nil, s.keepOldConfig(&parsed.Serve, n, log, err)
 	}
-	reloaded, fixed := config.Changes(s.Config, parsed.Serve.Config)
-	next := config.Reloaded(s.Config, parsed.Serve.Config)
-	restrictions := config.Restrictions(next, parsed.Serve.Config)
-	if slices.Contains(restrictions, "auth") {
-		// The other changes may rely on auth. Without it, removing a namespace would open its keys.
-		n.ReportPendingSettings(fixed, true)
-		return nil, s.keepOldConfig(&parsed.Serve, n, log, errAuthNeedsRestart)
+
+	wanted := parsed.Serve.Config
+	next := config.Reloaded(s.Config, wanted)
+	restrictions := config.Restrictions(next, wanted)
+	if len(restrictions) > 0 {
+		next = config.HoldBack(s.Config, next)
 	}
 	if err := n.Reload(ctx, next); err != nil {
 		return nil, s.keepOldConfig(&parsed.Serve, n, log, err)
 	}
+
+	reloaded, _ := config.Changes(s.Config, next)
+	heldBack, fixed := config.Changes(next, wanted)
+	pending := slices.Concat(fixed, heldBack)
 	s.Config = next
 	log.Info("configuration reloaded", "changed", reloaded)
-	if len(fixed) > 0 {
-		log.Warn("settings changed that need a restart", "settings", fixed)
+	if len(pending) > 0 {
+		log.Warn("settings changed that need a restart", "settings", pending)
 	}
 	logWarnings(s.Warnings(), log)
-	n.ReportPendingSettings(fixed, len(restrictions) > 0)
-	if len(restrictions) > 0 {
-		const text = "access is not restricted until you restart the node"
-		log.Error(text, "settings", restrictions)
-		return nil, fmt.Errorf("%s; all changes were applied except %s", text, strings.Join(fixed, ", "))
+	n.ReportPendingSettings(pending, len(restrictions) > 0)
+	if len(restrictions) == 0 {
+		return pending, nil
 	}
-	return fixed, nil
+
+	const text = "access is not restricted until you restart the node"
+	n.ReportReloadFailure(errors.New(text))
+	log.Error(text, "settings", restrictions)
+	return nil, fmt.Errorf("%s; all changes were applied except %s", text, strings.Join(pending, ", "))
 }
 
 // keepOldConfig keeps the current configuration, because next has failed with err. It still applies

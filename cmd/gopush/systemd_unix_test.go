@@ -104,7 +104,7 @@ func TestTheUnitReportsTheResultOfAReload(t *testing.T) {
 		{`max_connections = "many"`, "max_connections"},
 		// This file is valid. Only the running node knows that it cannot apply the change.
 		{`webhook = {url = "http://127.0.0.1:1", secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}`, "needs a restart"},
-		{`auth = "token"`, "the old one stays: auth stays off until you restart the node"},
+		{"auth = 'token'\nrules_ignore_markers = true\nmax_connections = 9", "all changes were applied except auth, rules_ignore_markers"},
 		{"console = 'off'\nloops = 3", "until you restart the node; all changes were applied except loops, console"},
 		{`max_connections = 100`, ""},
 	} {

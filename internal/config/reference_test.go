@@ -45,7 +45,8 @@ The **Reload** column of the tables below says how to apply a changed setting:
 - *certificates*: the node notices by itself when the contents of the certificate files change. To apply new file names,
   send ´SIGHUP´. To change the addresses, restart the node.
 - Empty: restart the node. After a reload, the status names these settings. If such a change restricts access,
-  ´gopush reload´ and ´systemctl reload´ fail. The other changes still apply, but beside a new ´auth = "token"´, only the API keys do.
+  ´gopush reload´ and ´systemctl reload´ fail. Changes that could open keys then wait for the restart too, such as those to namespaces, rules and hooks.
+  New API keys, secrets, JWT keys, certificates and limits still apply.
 `
 
 // Reference returns the page of the manual that lists every setting.

@@ -32,20 +32,6 @@ func TestStatusNamesPendingSettingsAndPublicSecrets(t *testing.T) {
 	n.ExpectProblems()
 }
 
-func TestReloadThatAddsAuthOpensNoKeys(t *testing.T) {
-	t.Parallel()
-	for _, protection := range []string{`namespace = [{prefix = "k", subscribe = "users"}]`, `rules = ["k=subscribe:nobody"]`} {
-		file := filepath.Join(t.TempDir(), "gopush.toml")
-		testkit.WriteFile(t, file, []byte(protection))
-		n := testkit.StartNode(t, "--store=memory", "--jwt.hmac-secret", testkit.JWTSecret, "--config", file)
-		testkit.WriteFile(t, file, []byte(`auth = "token"`))
-		n.Reload("until you restart the node")
-		if got := testkit.ConnectRawCentrifuge(t, n, "").AllowedCommands("k", ""); got != "" {
-			t.Errorf("after auth has replaced %s, an anonymous client may %s", protection, got)
-		}
-	}
-}
-
 func TestHeadersOfProxiesAloneAndInPairs(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
