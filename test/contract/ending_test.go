@@ -173,6 +173,32 @@ func (r *room) findBusyAccess(client *contract.Client, release func()) string {
 	return r.findAccess(client, client.Answer())
 }
 
+// runRacing ends the access of a user whose clients are just subscribing.
+func (e ending) runRacing(c *cell) {
+	r := c.openRoom()
+	cred := r.credential(c.kind, flaw{})
+	clients := make([]*contract.Client, 8)
+	for i := range clients {
+		clients[i] = r.client(cred)
+		clients[i].Send()
+	}
+	if !clients[0].Answer() {
+		c.t.Fatalf("a client with access is refused, and has got %s", clients[0])
+	}
+	e.end(r, cred, flaw{})
+
+	accepted := slices.DeleteFunc(clients[1:], func(client *contract.Client) bool { return !client.Answer() })
+	marker := r.push()
+	for _, client := range accepted {
+		c.check("idle", func() string { return c.findDelivery(client, marker) })
+	}
+}
+
+// racing returns the scenario of runRacing.
+func racing(kinds contract.CredentialKind, e ending) scenario {
+	return scenario{name: "racing", kinds: kinds, applies: keepsItsConnection, run: e.runRacing}
+}
+
 // runStalled ends the access of a subscriber that has stopped reading, and whose socket is full.
 func (e ending) runStalled(c *cell) {
 	r := c.openRoom()
