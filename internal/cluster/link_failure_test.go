@@ -374,3 +374,19 @@ func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 		nodes[0].wantPayloads(t, key, "0123")
 	})
 }
+
+// The owner refuses to send a key's messages until a reload has raised its max_key_bytes.
+func TestRefusedRelayTriesAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, _, nodes := startThreeNodes(t)
+		owner, relay, key := nodes[0], nodes[1], ownedKeys(nodes)[0]
+		owner.hub.SetLimits(1, 1<<20, 0)
+		relay.subscribe(t, key)
+		waitFor(t, "the owner has refused", func() bool { return relay.Cluster.Stats.Refused.Load() > 0 })
+
+		owner.hub.SetLimits(message.MaxKeyBytes, 1<<20, 0)
+		owner.push(t, key, "1", time.Hour)
+		relay.wantPayloads(t, key, "1")
+	})
+}

@@ -233,3 +233,23 @@ func TestPushWaitsUntilStartingNodeKnowsTheRing(t *testing.T) {
 		}
 	})
 }
+
+// A key moves to the node on which a push waits for it. The next push needs no forwarding, but must
+// stay behind the waiting one.
+func TestLocalPushDoesNotOvertakeWaitingPush(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes, keys, _ := startWithCutOwner(t)
+		n, key := nodes[0], keys[2]
+		first := n.startPush(storedPush(key, "1", ""))
+		synctest.Wait()
+
+		nodes[1].registry.remove()
+		nodes[2].registry.remove()
+		waitFor(t, "the key has moved", func() bool { return n.Owns(key) })
+		second := n.startPush(storedPush(key, "2", ""))
+		if a, b := (<-first)[0], (<-second)[0]; a.Err != nil || b.Err != nil || a.ID >= b.ID {
+			t.Errorf("the receipts are %+v and %+v, want increasing IDs", a, b)
+		}
+	})
+}
