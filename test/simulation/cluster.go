@@ -77,6 +77,7 @@ func (c *cluster) runNode(ctx context.Context, p *process) error {
 	c.world.trace.Printf(trace.Cluster, "%v starts, with its clock off by %v", p, offset)
 
 	program := node.Program{
+		NoSafetyNet: !s.hasSafetyNet,
 		Machine: node.Machine{
 			Listen: p.endpoint.Listen,
 			Dial:   p.endpoint.Dial,
