@@ -27,6 +27,7 @@ var errCut = errors.New("cut off")
 type world struct {
 	t          *testing.T
 	hasNoLinks bool
+	firstErr   error // the result of the store's calls in FindRunning
 
 	mu        sync.Mutex // guards the following fields, and the state of all processes
 	records   map[string]store.Lease
@@ -82,7 +83,9 @@ func (w *world) start(name, place string) *process {
 	w.change(func() { w.processes[name] = p })
 	ctx, cancel := context.WithCancel(context.Background())
 	if w.hasNoLinks {
+		w.change(func() { p.storeErr = w.firstErr })
 		p.FindRunning(ctx)
+		w.change(func() { p.storeErr = nil })
 	}
 	p.Begin(ctx)
 	var wg sync.WaitGroup
@@ -318,6 +321,18 @@ func TestNewProcessWaitsUntilTheOldOneHasNoticedIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNewProcessWaitsForTheOldOneAfterAFailedRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, records: map[string]store.Lease{}, processes: map[string]*process{}, hasNoLinks: true}
+		old := w.start("old", "here")
+		w.firstErr = errCut
+		newer := w.start("newer", "elsewhere")
+		if !newer.AwaitNotice(t.Context()) || !old.IsOverlapping() {
+			t.Error("the new process serves before the old one has noticed it")
+		}
+	})
 }
 
 func TestOverlapOutlastsAnOutageOfTheStore(t *testing.T) {

@@ -21,7 +21,9 @@ func (l *Lease) FindRunning(ctx context.Context) {
 	for deadline := time.Now().Add(l.interval * 3 / 2); ; {
 		list, err := l.cfg.Store.ListLeases(ctx)
 		if err != nil {
-			return // Run finds the other processes later.
+			// Another process cannot be ruled out, so AwaitNotice has to wait for it.
+			l.others.notePredecessor()
+			return
 		}
 		for id, r := range parseRecords(list.Leases) {
 			if counter, ok := counters[id]; ok && counter != r.Counter {
