@@ -545,6 +545,9 @@ func TestStandbyProcessTakesOver(t *testing.T) {
 		if second.Joined() || second.Owns(key) {
 			t.Fatal("the process that stands by owns keys")
 		}
+		if got := second.Peers().Members(); !slices.Equal(got, []string{"n2"}) {
+			t.Errorf("on the standby, Members() = %v, want only n2", got)
+		}
 		second.subscribe(t, key)
 		other.subscribe(t, key)
 		for i, n := range []*node{first, second, other} {

@@ -45,8 +45,8 @@ func readHolds(ctx context.Context, cfg *Config) ([]hold, error) {
 }
 
 // holdWriter stores this node's holds, the periods in which departures cause no events. A node has
-// at most one hold for each of four causes: the process has started, the node drains, its list of
-// users and keys has reached its memory limit, or it has requested a sweep.
+// at most one hold for each of five causes: the process has started, it has joined the cluster, the
+// node drains, its list of users and keys has reached its memory limit, or it has requested a sweep.
 type holdWriter struct {
 	cfg          Config
 	started      time.Time
@@ -55,8 +55,10 @@ type holdWriter struct {
 	requestedAt  atomic.Int64 // when requestSweep was last called, in Unix milliseconds
 	drain        atomic.Pointer[drain]
 
-	writing chan struct{}   // capacity 1; full during a write, and guards "written"
-	written map[string]hold // the holds that are in the store, by cause
+	writing    chan struct{}   // capacity 1; full during a write, and guards the following fields
+	written    map[string]hold // the holds that are in the store, by cause
+	wasOutside bool            // the process was no member at the last write
+	joinedAt   int64           // when it last became a member, in Unix milliseconds
 }
 
 // drain describes the node's latest drain.
@@ -93,6 +95,10 @@ func (w *holdWriter) wanted() map[string]hold {
 		// Clients back off while their node is down, so they need longer than after a page reload.
 		holds["start"] = hold{w.started.UnixMilli(), now.Add(2 * grace).UnixMilli()}
 	}
+	if at := w.joinedAt; at != 0 {
+		// If a standby has replaced a crashed process, the leader sees no change of the members.
+		holds["join"] = hold{at, at + grace.Milliseconds()}
+	}
 	if at := w.overflowedAt.Load(); at != 0 {
 		holds["overflow"] = hold{at, at + grace.Milliseconds()}
 	}
@@ -114,6 +120,13 @@ func (w *holdWriter) wanted() map[string]hold {
 func (w *holdWriter) write(ctx context.Context) error {
 	w.writing <- struct{}{}
 	defer func() { <-w.writing }()
+
+	isMember := w.cfg.isMember()
+	if isMember && w.wasOutside {
+		w.joinedAt = time.Now().UnixMilli()
+	}
+	w.wasOutside = !isMember
+
 	for cause, h := range w.wanted() {
 		if w.written[cause] == h {
 			continue

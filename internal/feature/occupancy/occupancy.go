@@ -25,6 +25,7 @@ package occupancy
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,9 @@ func (cfg *Config) label() string {
 	}
 	return "occupancy-" + cfg.Name
 }
+
+// isMember reports whether the leader asks this process about its users and keys.
+func (cfg *Config) isMember() bool { return slices.Contains(cfg.Nodes.Members(), cfg.Nodes.Self()) }
 
 // Tracker produces the events of one node's users and keys. It is safe for concurrent use.
 //

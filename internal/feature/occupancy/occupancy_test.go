@@ -87,6 +87,23 @@ func TestRestartWithoutChangeOfMembers(t *testing.T) {
 	})
 }
 
+func TestStandbyTakesOverWithoutChangeOfMembers(t *testing.T) {
+	simulate(t, func(c *cluster, _, b, _ *node) {
+		b.Online("lost")
+		b.Online("returns")
+		standby := c.start("b")
+		c.locked(func() { c.running["b"], standby.view = b, []string{"a", "d"} })
+		time.Sleep(time.Minute)
+
+		b.stop()
+		c.locked(func() { c.running["b"], standby.view = standby, nil })
+		time.Sleep(grace - time.Second)
+		standby.Online("returns")
+		c.expectAfter(grace, "online offline", "lost")
+		c.expectAfter(0, "online", "returns")
+	})
+}
+
 func TestSlowDrainCausesNoEventsForUsersWhoReturn(t *testing.T) {
 	simulate(t, func(c *cluster, a, b, _ *node) {
 		b.Online("late")

@@ -3,7 +3,6 @@ package occupancy
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"gopush/internal/feature/events"
 )
@@ -37,7 +36,7 @@ func (b *batch) isFull() bool { return len(b.changes) >= batchNames || b.bytes >
 func (t *Tracker) reportChanges(ctx context.Context) error {
 	// Do not report before this node has joined the cluster. The leader asks only members, so it
 	// would conclude that this node's users and keys have left.
-	if !t.hasDrained.Load() && !slices.Contains(t.cfg.Nodes.Members(), t.cfg.Nodes.Self()) {
+	if !t.hasDrained.Load() && !t.cfg.isMember() {
 		return nil
 	}
 	for {
