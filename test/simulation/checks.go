@@ -10,6 +10,7 @@ import (
 
 	"gopush/test/simulation/client"
 	"gopush/test/simulation/kernel"
+	"gopush/test/simulation/ledger"
 )
 
 const (
@@ -45,9 +46,10 @@ func (k *key) checkWithoutPush() {
 	w.expect(k.name, recoveryTime, k.checkSubscribed)
 	w.expect(k.name, recoveryTime, k.checkSchedules)
 	if w.scenario.hasSafetyNet {
-		w.expect(k.name, repairTime, func() error { return k.checkDelivered(allStored) })
+		k.expectDelivery(recoveryTime, isInBacklog)
+		k.expectDelivery(repairTime, anyPush)
 	} else {
-		w.expect(k.name, recoveryTime, func() error { return k.checkDelivered(onlyAcknowledged) })
+		k.expectDelivery(recoveryTime, isAcknowledged) // A push with an unknown outcome may wait.
 	}
 
 	w.expect(k.name, recoveryTime, k.checkEvents)
@@ -63,7 +65,7 @@ func (k *key) checkWithPush() {
 	if !last.IsAcknowledged {
 		w.report(k.name, errors.New("outage: pushes still fail"))
 	}
-	w.expect(k.name, recoveryTime, func() error { return k.checkDelivered(allStored) })
+	k.expectDelivery(recoveryTime, anyPush)
 	w.report(k.name, k.ledger.Check())
 }
 
@@ -89,26 +91,26 @@ func (k *key) checkSchedules() error {
 	return nil
 }
 
-// A scope says which stored messages must have arrived.
-type scope int
+// These functions select the stored messages that a subscriber must have got.
 
-const (
-	allStored        scope = iota
-	onlyAcknowledged       // Without the safety net, a push with an unknown outcome may wait.
-)
+func anyPush(*subscriber, *ledger.Push) bool { return true }
 
-func (k *key) checkDelivered(due scope) error {
-	for _, p := range k.ledger.Pushes {
-		if due == onlyAcknowledged && !p.IsAcknowledged {
-			continue
-		}
+func isAcknowledged(_ *subscriber, p *ledger.Push) bool { return p.IsAcknowledged }
+
+func isInBacklog(s *subscriber, p *ledger.Push) bool { return slices.Contains(s.backlog, p) }
+
+// expectDelivery reports a selected message that does not arrive within the limit.
+func (k *key) expectDelivery(limit time.Duration, selects func(*subscriber, *ledger.Push) bool) {
+	k.world.expect(k.name, limit, func() error {
 		for _, s := range k.subscribers {
-			if s.mustBeServed() && s.view.Awaits(p) {
-				return fmt.Errorf("late: %s still waits for push %d (acknowledged: %t)", s.name, p.Number, p.IsAcknowledged)
+			for _, p := range k.ledger.Pushes {
+				if s.mustBeServed() && selects(s, p) && s.view.Awaits(p) {
+					return fmt.Errorf("late: %s still waits for push %d (acknowledged: %t)", s.name, p.Number, p.IsAcknowledged)
+				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // checkEvents checks that the last event of each user is true.

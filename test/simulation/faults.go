@@ -29,8 +29,17 @@ func longDuration() time.Duration {
 // A fault is one kind of failure or change. Its function returns when the fault is over.
 type fault struct {
 	name   string
+	victim fate
 	inject func(incident)
 }
+
+// A fate says whether the victim's process outlasts a fault.
+type fate int
+
+const (
+	survives fate = iota
+	ends
+)
 
 // An incident is one occurrence of a fault.
 type incident struct {
@@ -41,31 +50,31 @@ type incident struct {
 }
 
 var (
-	restartFaults = []fault{{"crash", ending(crash)}, {"restart", ending(restart)}, {"power failure", ending(cutPower)}}
-	replacement   = fault{"deploy", ending(replace)}
-	memberFaults  = []fault{replacement, {"standby", ending(failOver)}, {"resize", resize}}
+	restartFaults = []fault{{"crash", ends, crash}, {"restart", ends, restart}, {"power failure", ends, cutPower}}
+	replacement   = fault{"deploy", ends, replace}
+	memberFaults  = []fault{replacement, {"standby", ends, failOver}, {"resize", ends, resize}}
 
 	linkFaults = []fault{
-		{"link reset", func(i incident) { i.network.Reset(i.victim.host, i.peer) }},
-		{"link cut", func(i incident) { i.disturb(network.Drop, i.victim.host, i.peer) }},
-		{"link cut one way", func(i incident) { i.dropOneWay(i.victim.host, i.peer) }},
-		{"link slow", func(i incident) { i.slowDown(i.victim.host, i.peer) }},
-		{"link rejected", rejectLink},
-		{"partition", func(i incident) { i.disturb(network.Drop, i.victim.host, network.AnyNode) }},
+		{"link reset", survives, func(i incident) { i.network.Reset(i.victim.host, i.peer) }},
+		{"link cut", survives, func(i incident) { i.disturb(network.Drop, i.victim.host, i.peer) }},
+		{"link cut one way", survives, func(i incident) { i.dropOneWay(i.victim.host, i.peer) }},
+		{"link slow", survives, func(i incident) { i.slowDown(i.victim.host, i.peer) }},
+		{"link rejected", survives, rejectLink},
+		{"partition", survives, func(i incident) { i.disturb(network.Drop, i.victim.host, network.AnyNode) }},
 	}
 
 	// absences take a node out of the cluster, to which it returns with its memory.
-	absences = []fault{{"freeze", freeze}, {"isolation", isolate}}
+	absences = []fault{{"freeze", survives, freeze}, {"isolation", survives, isolate}}
 
 	storeFaults = []fault{
-		{"store cut", func(i incident) { i.disturb(network.Drop, i.victim.host, network.Store) }},
-		{"store mute", func(i incident) { i.dropOneWay(network.Store, i.victim.host) }},
-		{"store slow", func(i incident) { i.slowDown(i.victim.host, network.Store) }},
-		{"store rejects", func(i incident) { i.disturb(network.Reject, i.victim.host, network.Store) }},
-		{"store flaky", func(i incident) { i.disturb(network.Flaky, i.victim.host, network.Store) }},
-		{"store flaky for all", func(i incident) { i.disturb(network.Flaky, network.AnyNode, network.Store) }},
-		{"store down for all", func(i incident) { i.disturb(network.Reject, network.AnyNode, network.Store) }},
-		{"store frozen for all", func(i incident) { i.disturb(network.Drop, network.AnyNode, network.Store) }},
+		{"store cut", survives, func(i incident) { i.disturb(network.Drop, i.victim.host, network.Store) }},
+		{"store mute", survives, func(i incident) { i.dropOneWay(network.Store, i.victim.host) }},
+		{"store slow", survives, func(i incident) { i.slowDown(i.victim.host, network.Store) }},
+		{"store rejects", survives, func(i incident) { i.disturb(network.Reject, i.victim.host, network.Store) }},
+		{"store flaky", survives, func(i incident) { i.disturb(network.Flaky, i.victim.host, network.Store) }},
+		{"store flaky for all", survives, func(i incident) { i.disturb(network.Flaky, network.AnyNode, network.Store) }},
+		{"store down for all", survives, func(i incident) { i.disturb(network.Reject, network.AnyNode, network.Store) }},
+		{"store frozen for all", survives, func(i incident) { i.disturb(network.Drop, network.AnyNode, network.Store) }},
 	}
 )
 
@@ -90,6 +99,12 @@ func (w *world) inject(f fault, d time.Duration) {
 	}
 	order := rand.Perm(len(all))
 	i := incident{world: w, victim: all[order[0]], peer: all[order[len(all)-1]].host, duration: d}
+	if f.victim == ends {
+		if !w.mayEnd(i.victim) {
+			return
+		}
+		i.victim.isLeaving = true
+	}
 
 	w.counts.faults++
 	w.trace.Printf(trace.Cluster, "fault begins: %s, %v, peer @%d, %v", f.name, i.victim, i.peer, d)
@@ -99,18 +114,11 @@ func (w *world) inject(f fault, d time.Duration) {
 	w.cluster.noteChange()
 }
 
-// ending returns a fault that ends its victim. That fault does nothing if another one is already
-// ending the victim, or if it could make more than two nodes without a cluster overlap.
-func ending(inject func(incident)) func(incident) {
-	return func(i incident) {
-		isOverlapping := i.scenario.setup == deploy && len(i.cluster.processes) > 1
-		if i.victim.isLeaving || isOverlapping {
-			i.counts.faults--
-			return
-		}
-		i.victim.isLeaving = true
-		inject(i)
-	}
+// mayEnd reports whether a fault may end p. No other fault must be ending it, and at most two nodes
+// without a cluster may overlap.
+func (w *world) mayEnd(p *process) bool {
+	isOverlapping := w.scenario.setup == deploy && len(w.cluster.processes) > 1
+	return !p.isLeaving && !isOverlapping
 }
 
 func crash(i incident) {
@@ -153,9 +161,10 @@ func (i incident) handOver(next *process) {
 // resize removes the victim from a large cluster, or adds a node to a small one.
 func resize(i incident) {
 	staying := slices.DeleteFunc(slices.Clone(i.cluster.processes), func(p *process) bool { return p.isLeaving })
-	if len(staying) > 3 {
-		ending(func(i incident) { i.cluster.stop(i.victim) })(i)
+	if len(staying) >= 3 {
+		i.cluster.stop(i.victim)
 	} else {
+		i.victim.isLeaving = false
 		i.cluster.add("")
 	}
 }

@@ -37,7 +37,7 @@ func (w *world) playRound(number int) {
 
 	w.trace.Printf(trace.Cluster, "all faults and pushes are over")
 	for _, s := range r.offline {
-		time.AfterFunc(rand.N(4*time.Second), s.stayOnline)
+		time.AfterFunc(rand.N(4*time.Second), s.comeBack)
 	}
 	time.Sleep(5 * time.Second)
 

@@ -25,6 +25,7 @@ type subscriber struct {
 	wantsConnection bool
 	conn            net.Conn // the latest connection, or nil
 	isSubscribed    bool
+	backlog         []*ledger.Push // the stored messages that the client lacked when it came back
 
 	user             string // empty for an anonymous client
 	isReportedOnline bool   // according to the events
@@ -70,6 +71,16 @@ func (s *subscriber) stayOnline() {
 		s.connect()
 		time.Sleep(kernel.Between(100*time.Millisecond, 4*time.Second) + min(attempt/8, 8)*time.Second)
 	}
+}
+
+// comeBack is like stayOnline, for a subscriber that was offline during the faults.
+func (s *subscriber) comeBack() {
+	for _, p := range s.key.ledger.Pushes {
+		if s.view.Awaits(p) {
+			s.backlog = append(s.backlog, p)
+		}
+	}
+	s.stayOnline()
 }
 
 // visit is online for the time d, and returns when the subscriber has left.
