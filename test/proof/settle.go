@@ -192,7 +192,17 @@ func (sub *subscriber) findMissingStored(history []storedMessage) (_ storedMessa
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	for _, k := range history {
-		if k.number >= 0 && !sub.received[k.number] && (k.id > sub.lastID || sub.protocol.storedOnly) {
+		if k.number < 0 || sub.received[k.number] {
+			continue
+		}
+		if k.id > sub.lastID {
+			return k, true
+		}
+
+		// The subscriber may have read past a removed message, before a fault undid the removal.
+		c := keyChecker{r: sub.r, key: sub.key}
+		mayHaveBeenAbsent := c.mayBeRestored(k.number) || c.mayHaveReappeared(k.number)
+		if sub.protocol.storedOnly && !mayHaveBeenAbsent {
 			return k, true
 		}
 	}
