@@ -17,13 +17,10 @@ func TestClusterDemoLosesNothing(t *testing.T) {
 	if code := d.wait(); code != 0 {
 		t.Fatalf("gopush cluster-demo ended with %d, want 0:\n%s", code, d.output)
 	}
-	for name, want := range map[string]int{"lost": 0, "doubled": 0, "out of order": 0, "altered": 0, "gaps": 0} {
+	for name, want := range map[string]int{"acknowledged": 240 * 6, "lost": 0, "doubled": 0, "out of order": 0, "altered": 0, "gaps": 0} {
 		if got := d.row(name); got != want {
 			t.Errorf("%s is %d, want %d:\n%s", name, got, want, d.output)
 		}
-	}
-	if acknowledged, unanswered := d.row("acknowledged"), d.row("unanswered"); acknowledged+unanswered != 240*6 {
-		t.Errorf("%d pushes were acknowledged and %d not answered, want %d together:\n%s", acknowledged, unanswered, 240*6, d.output)
 	}
 	// A third of the clients reconnect on purpose. A third of the remaining clients reconnect
 	// because their node is killed.

@@ -92,22 +92,10 @@ const killedNode = 1
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// report builds the final report. A line whose push was not acknowledged may or may not be
-// delivered, so a client that lacks this line does not count it as lost.
+// report builds the final report.
 func (c *clusterRun) report(counted Report) ClusterReport {
-	r := ClusterReport{
+	return ClusterReport{
 		Report: counted, Acknowledged: int(c.pusher.acknowledged.Load()), Refused: int(c.pusher.refused.Load()),
-		Session: c.cfg.Session, Recovered: c.pusher.recoveryTime(),
+		Unanswered: int(c.pusher.unanswered.Load()), Session: c.cfg.Session, Recovered: c.pusher.recoveryTime(),
 	}
-	for _, d := range c.clients.subscribers {
-		for _, line := range c.pusher.rooms[d.room].unanswered {
-			if !d.tally.HasReceived(line) {
-				r.Lost--
-			}
-		}
-	}
-	for _, room := range c.pusher.rooms {
-		r.Unanswered += len(room.unanswered)
-	}
-	return r
 }

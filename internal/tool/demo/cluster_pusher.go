@@ -12,21 +12,22 @@ import (
 	"gopush/internal/base/sleep"
 )
 
-// retryPause is how long a pusher waits after a refusal.
+// retryPause is how long a pusher waits after a failed attempt.
 const retryPause = 50 * time.Millisecond
 
 // clusterPusher acts as the backends of a cluster. It runs one pusher for each room. Each pusher
 // sends its lines in order, and waits for the response before it sends the next line. It uses a
-// different node for each line, regardless of which node owns the room. A push that was certainly
-// not stored is retried at the next node. A push without a response is not retried, because it may
-// have been stored.
+// different node for each line, regardless of which node owns the room. A failed push is repeated
+// at the next node, with the same idempotency key. Going on to the next line would not keep the
+// order, because a push without a response may still be stored later.
 type clusterPusher struct {
 	nodes     []*client.Publisher
 	rooms     []*roomPusher
 	lines     [][]byte
 	pushTimes *pushTimes
 
-	acknowledged, refused atomic.Int64 // counts of pushes, for the progress line and the report
+	// counts of attempts, for the progress line and the report
+	acknowledged, refused, unanswered atomic.Int64
 	// time at which the node was killed, from pushTimes.now; 0 before that
 	killedAt atomic.Int64
 }
@@ -36,9 +37,6 @@ type roomPusher struct {
 	room  int
 	lines chan int // lines to push, in order
 
-	// unanswered lists the lines whose push got no response. The pusher's goroutine owns it until
-	// that goroutine ends.
-	unanswered []int
 	// recoveredAt is the time, from pushTimes.now, of the first acknowledgment of a push that
 	// started after the node was killed. It is 0 until then.
 	recoveredAt atomic.Int64
@@ -111,8 +109,7 @@ func (p *clusterPusher) recoveryTime() (longest time.Duration) {
 	return longest
 }
 
-// pushWithRetry pushes a line, and retries until the push is acknowledged or its outcome is
-// unknown.
+// pushWithRetry pushes a line, and retries until the push is acknowledged or ctx ends.
 func (p *clusterPusher) pushWithRetry(ctx context.Context, r *roomPusher, line int) {
 	p.pushTimes.record(r.room, line)
 	for attempt := r.room + line; ctx.Err() == nil; attempt++ {
@@ -127,11 +124,11 @@ func (p *clusterPusher) pushWithRetry(ctx context.Context, r *roomPusher, line i
 			return
 		case ctx.Err() != nil:
 			return
-		case !isCertainlyNotStored(err):
-			r.unanswered = append(r.unanswered, line)
-			return
+		case isCertainlyNotStored(err):
+			p.refused.Add(1)
+		default:
+			p.unanswered.Add(1)
 		}
-		p.refused.Add(1)
 		if sleep.For(ctx, retryPause) != nil {
 			return
 		}
@@ -141,7 +138,7 @@ func (p *clusterPusher) pushWithRetry(ctx context.Context, r *roomPusher, line i
 func (p *clusterPusher) pushOnce(ctx context.Context, at *client.Publisher, room, line int) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, err := at.Push(ctx, roomKey(room), p.lines[line])
+	_, err := at.Push(ctx, roomKey(room), p.lines[line], client.IdempotencyKey(idempotencyKey(line)))
 	return err
 }
 

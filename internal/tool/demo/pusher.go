@@ -34,6 +34,9 @@ func newPusher(admin string, lines [][]byte, times *pushTimes) (*pusher, error) 
 // roomKey is the key of a room.
 func roomKey(room int) string { return fmt.Sprintf("room-%d", room) }
 
+// idempotencyKey identifies the push of a line to a room.
+func idempotencyKey(line int) string { return fmt.Sprint("line ", line) }
+
 // push pushes a line in one request to all rooms for which the line has not been acknowledged yet.
 // It returns the number of rooms that had already stored the line. It can safely be called again
 // after an error with an unknown outcome, because each push has an idempotency key.
@@ -43,7 +46,7 @@ func (p *pusher) push(ctx context.Context, line int) (duplicates int, err error)
 	for room, next := range p.next {
 		if next <= line {
 			rooms = append(rooms, room)
-			pushes = append(pushes, client.Push{Key: roomKey(room), Payload: p.lines[line], IdempotencyKey: fmt.Sprint("line ", line)})
+			pushes = append(pushes, client.Push{Key: roomKey(room), Payload: p.lines[line], IdempotencyKey: idempotencyKey(line)})
 			p.pushTimes.record(room, line)
 		}
 	}

@@ -53,11 +53,11 @@ func (l *Latency) print(t io.Writer, name, since string) {
 
 // ClusterReport is the result of RunCluster.
 type ClusterReport struct {
-	Report           // Lost counts only acknowledged lines, and Down is not set
+	Report           // Down is not set
 	Acknowledged int // acknowledged pushes
 	// attempts that were refused or reached no node, and were retried
 	Refused    int
-	Unanswered int // pushes without a response, which may or may not be stored
+	Unanswered int // attempts with an unknown outcome, which were retried too
 	// time after which an unreachable node loses its keys
 	Session time.Duration
 	// time from killing the node until every room had a push acknowledged again
@@ -70,7 +70,7 @@ func (r *ClusterReport) Print(out io.Writer) error {
 	t.row("acknowledged", r.Acknowledged, "of %s pushes: %s lines of %s to each of %s rooms, at %d nodes in turn",
 		withCommas(r.Lines*r.Rooms), withCommas(r.Lines), r.Text, withCommas(r.Rooms), clusterNodes)
 	t.row("refused", r.Refused, "attempts after kill -9 of a node, made again")
-	t.row("unanswered", r.Unanswered, "pushes whose answer was cut off by it: they may have come")
+	t.row("unanswered", r.Unanswered, "attempts without an answer, made again with the same idempotency key")
 	t.row("delivered", r.Delivered, "of %s, to %s devices on all nodes", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
 	t.row("lost", r.Lost, "were acknowledged and never came")
 	t.faultRows(r.Counts)

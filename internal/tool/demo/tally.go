@@ -55,9 +55,6 @@ func (t *Tally) Record(payload []byte) (line int, isNew bool) {
 	return line, true
 }
 
-// HasReceived reports whether a line was received.
-func (t *Tally) HasReceived(line int) bool { return t.received[line] }
-
 // find returns the number of the line that has exactly this payload.
 func (t *Tally) find(payload []byte) (line int, known bool) {
 	if t.next < len(t.pushed) && bytes.Equal(payload, t.pushed[t.next]) {
