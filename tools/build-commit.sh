@@ -8,7 +8,7 @@ trap 'rm -rf "$source"' EXIT
 git archive -o "$source/source.tar" "$1"
 tar -C "$source" -xf "$source/source.tar"
 # With -trimpath, the build cache does not depend on the name of the temporary folder.
-"${GO:-go}" -C "$source" build -trimpath -ldflags '-s -w' -o built ./cmd/gopush
+"${GO:-go}" -C "$source" build -tags "$(cat packaging/build-tags)" -trimpath -ldflags '-s -w' -o built ./cmd/gopush
 mkdir -p "$(dirname "$2")"
 mv "$source/built" "$2.$$"
 mv "$2.$$" "$2"

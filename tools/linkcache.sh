@@ -6,9 +6,9 @@
 # toolchain, the flags and all linked packages. The cache is the folder $LINKCACHE, which may be
 # deleted at any time.
 
-# "make check" links about 230 binaries, and "make check-release" about 360. The least recently used
-# ones are removed first, so with a lower limit, each run would remove what the next one needs.
-limit=400
+# "make test-all" links about 230 binaries, and "make check-release" about 490. The least recently
+# used ones are removed first, so with a lower limit, each run would remove what the next one needs.
+limit=550
 
 # Most runs of a tool end before they have allocated this much memory. They take a fifth less time
 # without collecting garbage. The limit is soft, so a tool that needs more memory still gets it.

@@ -5,22 +5,20 @@ TOOL := $(GO) tool -modfile=tools/go.mod
 # These packages have files with the build tag "proof".
 PROOF := ./internal/testkit/fault ./internal/node
 
-lint: stages ## Build the website, check the formatting, and run go vet for three operating systems, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
-	@$(STAGE) lint-format $(MAKE) --no-print-directory lint-format
-	@$(MAKE) --no-print-directory -j3 OVERLAP=1 BESIDE_LINT=$(BESIDE_LINT) stage-lint-staticcheck stage-lint-site stage-lint-package stage-lint-python
+lint: runner ## Build the website, check the formatting, and run go vet, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
+	@$(MAKE) --no-print-directory -k -j3 OVERLAP=1 stage-lint-format stage-lint-staticcheck stage-lint-site stage-lint-package stage-lint-python
 
-# Most linters use one core, so their stages overlap as far as these rules allow. "make check"
-# installs the dependencies of the tests meanwhile.
+# Most linters use one core, so their stages overlap as far as these rules allow.
 ifdef OVERLAP
 stage-lint-staticcheck: stage-lint-vet
+# gofumpt walks the folders that npm fills.
+stage-lint-deps: stage-lint-format
 stage-lint-site stage-lint-js stage-lint-python: stage-lint-deps
-# The released versions reuse the packages that go vet has compiled.
-stage-deps: stage-lint-deps stage-lint-vet
-# Packing the npm package deletes and rebuilds the files that these stages read.
-stage-lint-package: stage-lint-js $(BESIDE_LINT)
+# Packing the npm package deletes and rebuilds the files that this stage reads.
+stage-lint-package: stage-lint-js
 endif
 
-.PHONY: lint lint-format lint-vet lint-staticcheck lint-deps lint-site lint-js lint-package lint-python
+.PHONY: lint lint-format lint-vet lint-systems lint-staticcheck lint-deps lint-site lint-js lint-package lint-python
 
 lint-format:
 	@unformatted=$$($(TOOL) gofumpt -l .) && test -z "$$unformatted" || \
@@ -28,17 +26,20 @@ lint-format:
 
 lint-vet:
 	$(GO) vet ./...
-	$(GO) vet -tags proof $(PROOF)
-	for os in darwin windows; do export GOOS=$$os; \
-		$(GO) vet $$($(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit 1; \
-	done # where something differs there; what they import is compiled
+	$(GO) vet -tags $(TAGS),proof $(PROOF)
 	$(GO) -C tools vet ./...
 	$(GO) -C test/clients/phones vet .
+
+# This vets the packages that differ on other systems, and thereby compiles what they import.
+lint-systems:
+	for os in darwin windows; do export GOOS=$$os; \
+		$(GO) vet $$($(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...) || exit 1; \
+	done
 
 lint-staticcheck: export GOGC ?= 300
 lint-staticcheck:
 	$(TOOL) staticcheck ./...
-	$(TOOL) staticcheck -tags proof $(PROOF)
+	$(TOOL) staticcheck -tags $(TAGS),proof $(PROOF)
 	$(GO) -C tools tool staticcheck ./...
 	program=$$($(TOOL) -n staticcheck) && cd test/clients/phones && "$$program" .
 

@@ -22,7 +22,11 @@ func forEachVersionChange(t *testing.T, since string, test func(t *testing.T, fr
 	t.Parallel()
 	versions := server.ReleasedVersions()
 	for _, version := range versions[:slices.Index(versions, since)+1] {
-		t.Run("upgrade from "+version, func(t *testing.T) {
+		name := version
+		if version == versions[0] {
+			name = "latest"
+		}
+		t.Run("upgrade from "+name, func(t *testing.T) {
 			t.Parallel()
 			test(t, server.Release(t, version), thisVersion(t))
 		})

@@ -9,6 +9,7 @@ import (
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
+	"gopush/packaging"
 )
 
 const (
@@ -42,7 +43,7 @@ func TestDocsTestingInGo(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	dir := newCheckout(t)
-	printed := (&testkit.Terminal{T: t}).Run("go", "test", "-trimpath", "-vet=off", "-v", saveBlock(t, dir, goPage, "go routes.go"),
+	printed := (&testkit.Terminal{T: t}).Run("go", "test", "-tags", packaging.BuildTags(), "-trimpath", "-vet=off", "-v", saveBlock(t, dir, goPage, "go routes.go"),
 		saveBlock(t, dir, goPage, "go main.go"), saveBlock(t, dir, testingPage, "go routes_test.go"))
 	if !strings.Contains(printed, "--- PASS: TestOrder") {
 		t.Errorf("go test printed\n%s", printed)

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// A script takes the place of govulncheck here, so that CI need not compile it.
+// A script takes the place of govulncheck here, so that the test need not compile it.
 func TestVulncheckPassesOnlyIfAllIsChecked(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "npm")

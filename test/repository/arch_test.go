@@ -53,7 +53,7 @@ var mayImport = map[string]string{
 	"config":    "access/jwtkey namespace store/pg",
 	"node":      "access admin channel clients cluster config feature gateway namespace peers protocol store web testkit/fault",
 	"tool":      "client cluster/ring packaging wire",
-	"testkit":   "client cluster/ring tool",
+	"testkit":   "client cluster/ring packaging tool",
 
 	// These packages open what the settings name, and may import more than the rest of their group.
 	"config/jwtkeys": "access/auth",

@@ -10,10 +10,10 @@ import (
 
 // These lists say which stage tests a package, and in which order. Each entry is a folder of the
 // repository, and "/..." includes its subfolders. A package that no list names is tested by "make
-// test" and with the race detector.
+// test" and by the race detector of "make test-all".
 var (
-	// deferred has the packages that "make test" does not compile. "make test QUICK=all" and "make
-	// test-all" run their quick tests.
+	// deferred has the packages that "make test" does not compile. "make test QUICK=all" and the
+	// checks run their quick tests.
 	deferred = []string{
 		// Most tests of these packages need other programs or are slow.
 		"test/backends", "test/browser", "test/cluster", "test/contract", "test/deploy", "test/docs",
@@ -34,6 +34,13 @@ var (
 	quickFirst = []string{
 		"internal/gateway", "internal/store/pebble", "test/node", "internal/tool/bench", "test/apps",
 		"test/clients", "cmd/gopush", "test/admin", "internal/node", "test/access", "test/limits",
+	}
+
+	// core has the packages whose quick tests CI also runs with the race detector, longest first.
+	core = []string{
+		"internal/gateway/...", "internal/store/pebble", "internal/cluster", "internal/channel",
+		"internal/node", "internal/cluster/link", "internal/cluster/overlap", "internal/cluster/serving",
+		"internal/store", "internal/store/memory", "internal/clients", "internal/access/authority",
 	}
 
 	// withServers has the packages whose tests start servers, longest first. They run without the
@@ -72,10 +79,10 @@ var (
 // folders is a list of packages, each named by its folder in the repository.
 type folders []string
 
-// listPackages returns the packages with tests of the module in the current folder.
-func listPackages(goCommand string) (all folders, err error) {
+// listPackages returns the packages with tests that match patterns such as "./...".
+func listPackages(goCommand string, patterns ...string) (all folders, err error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}"
-	cmd := exec.Command(goCommand, "list", "-e", "-find", "-f", format, "./...")
+	cmd := exec.Command(goCommand, append([]string{"list", "-e", "-find", "-f", format}, patterns...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -84,11 +91,17 @@ func listPackages(goCommand string) (all folders, err error) {
 	for path := range strings.FieldsSeq(string(out)) {
 		all = append(all, strings.TrimPrefix(path, "./"))
 	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("no package with tests matches %q", patterns)
+	}
 	return all, nil
 }
 
-// quickSet is the value of the flag -packages with which "make test" runs.
-const quickSet = "quick"
+// These values of the flag -packages do more than to select packages.
+const (
+	quickSet = "quick" // The report of "make test" counts the other packages.
+	ciSet    = "ci"    // Only the tests of ci.txt run.
+)
 
 // selectSet returns the packages that a value of the flag -packages stands for, in the order in
 // which their tests begin.
@@ -98,6 +111,10 @@ func (f folders) selectSet(name string) (folders, error) {
 		return f.beginningWith(quickFirst).without(deferred), nil
 	case "all":
 		return f.beginningWith(quickFirst), nil
+	case ciSet:
+		return f.only(foldersOf(ciTests())), nil
+	case "core":
+		return f.only(core), nil
 	case "servers":
 		return f.only(slices.Concat(withServers, shortenedByRace, sequential)), nil
 	case "alone":

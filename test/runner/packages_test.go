@@ -11,7 +11,7 @@ func repositoryPackages(t *testing.T) folders {
 	t.Helper()
 	testenv.DisableCache()
 	t.Chdir("../..")
-	all, err := listPackages("go")
+	all, err := listPackages("go", "./...")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestListsNameExistingPackages(t *testing.T) {
 	t.Setenv("GOOS", "linux")
 	t.Setenv("GOFLAGS", "")
 	all := repositoryPackages(t)
-	for _, pattern := range slices.Concat(deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
+	for _, pattern := range slices.Concat(foldersOf(ciTests()), core, deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
 		if len(all.only([]string{pattern})) == 0 {
 			t.Errorf("%s matches no package with tests", pattern)
 		}

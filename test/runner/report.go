@@ -21,6 +21,11 @@ type test struct{ Package, Name string }
 
 func (t test) String() string { return t.Package + " " + t.Name }
 
+// modulePrefix precedes the folder of a package in its import path.
+const modulePrefix = "gopush/"
+
+func (t test) folder() string { return strings.TrimPrefix(t.Package, modulePrefix) }
+
 // event is a line of "go test -json". See "go doc test2json".
 type event struct {
 	Action, Package, Test, Output string
@@ -31,21 +36,23 @@ type event struct {
 type report struct {
 	mu sync.Mutex // guards all fields while showProgress runs
 
-	w        io.Writer
-	running  map[string]bool   // the packages whose tests are running
-	output   map[test][]string // output of the tests that are still running
-	passed   int
-	failed   []test
-	leftOut  map[string][]test // the tests that were left out of this run, by reason
-	skipped  map[string][]test // the skipped tests, by reason
-	deferred folders           // the packages that the quick run does not compile
-	times    times
+	w         io.Writer
+	running   map[string]bool   // the packages whose tests are running
+	output    map[test][]string // output of the tests that are still running
+	passed    int
+	hasPassed map[test]bool // by test and by package
+	failed    []test
+	leftOut   map[string][]test // the tests that were left out of this run, by reason
+	skipped   map[string][]test // the skipped tests, by reason
+	deferred  folders           // the packages that the quick run does not compile
+	times     times
 }
 
 func newReport(w io.Writer) *report {
 	return &report{
 		w: w, output: map[test][]string{}, leftOut: map[string][]test{}, skipped: map[string][]test{},
-		running: map[string]bool{}, times: times{map[string]usage{}, map[test]time.Duration{}},
+		running: map[string]bool{}, hasPassed: map[test]bool{},
+		times: times{map[string]usage{}, map[test]time.Duration{}},
 	}
 }
 
@@ -97,6 +104,7 @@ func (r *report) handle(e event) {
 		}
 	case "pass", "fail", "skip":
 		r.times.record(t, e.Elapsed)
+		r.hasPassed[t] = e.Action == "pass"
 		if t.Name == "" {
 			r.endPackage(t, e.Action)
 		} else {

@@ -80,9 +80,6 @@ func TestReportShowsFailuresTimesAndWhatDidNotRun(t *testing.T) {
 	if out.String() != printed {
 		t.Errorf("the report is\n%s\nwant\n%s", &out, printed)
 	}
-	if got, want := patternOf(r.leftOutTests()), "^TestLong$|^TestStores$/^redis$"; got != want {
-		t.Errorf("the pattern of left-out tests is %q, want %q", got, want)
-	}
 }
 
 // If a process is killed while parallel tests run, "go test -json" attributes its last output to

@@ -1,20 +1,38 @@
 package main
 
 import (
-	"encoding/json"
+	_ "embed"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// leftOutTests returns the tests and subtests that were left out, in order.
-func (r *report) leftOutTests() []test {
-	all := slices.Concat(slices.Collect(maps.Values(r.leftOut))...)
-	slices.SortFunc(all, compareTests)
+//go:embed ci.txt
+var ciList string
+
+// ciTests returns the tests and subtests of ci.txt, in order.
+func ciTests() (tests []test) {
+	for line := range strings.Lines(ciList) {
+		fields := strings.Fields(line)
+		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
+			continue
+		}
+		for _, name := range fields[1:] {
+			tests = append(tests, test{modulePrefix + fields[0], name})
+		}
+	}
+	return tests
+}
+
+// foldersOf returns the packages of the given tests, in order and without duplicates.
+func foldersOf(tests []test) (all folders) {
+	for _, t := range tests {
+		if !slices.Contains(all, t.folder()) {
+			all = append(all, t.folder())
+		}
+	}
 	return all
 }
 
@@ -25,37 +43,17 @@ func patternOf(tests []test) string {
 	for _, t := range tests {
 		alternatives = append(alternatives, "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name), "/", "$/^")+"$")
 	}
-	if len(alternatives) == 0 {
-		return "^$"
-	}
 	slices.Sort(alternatives)
 	return strings.Join(slices.Compact(alternatives), "|")
 }
 
-// checkHasRun returns an error for each of the given tests that has no result, although its package
-// has one. That happens to a subtest whose name changes from run to run.
+// checkHasRun returns an error for each of the given tests that has not passed, although its
+// package has. That happens if the test was renamed, or skips itself.
 func (r *report) checkHasRun(tests []test) (err error) {
 	for _, t := range tests {
-		_, hasPackageRun := r.times.packages[t.Package]
-		if _, hasRun := r.times.tests[t]; hasPackageRun && !hasRun {
-			err = errors.Join(err, fmt.Errorf("%v was left out earlier, and no test has that name now", t))
+		if r.hasPassed[test{Package: t.Package}] && !r.hasPassed[t] {
+			err = errors.Join(err, fmt.Errorf("test/runner/ci.txt lists %v, which has not run", t))
 		}
 	}
 	return err
-}
-
-func readJSON(file string, value any) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, value)
-}
-
-func writeJSON(file string, value any) error {
-	text, err := json.MarshalIndent(value, "", "\t")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, text, 0o644)
 }

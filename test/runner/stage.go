@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/testkit/testenv"
@@ -19,41 +21,28 @@ type stage struct {
 	command []string
 	out     io.Writer
 
-	packageSet                                    string
-	timesFile, leftOutFile, onlyFile, detailsFile string
-	limit                                         time.Duration
+	packageSet, within       string
+	resultsFile, detailsFile string
 }
 
 // run runs the command, prints its report, and writes the stage's files.
-func (s *stage) run() error {
-	var only []test
-	var flags []string
-	if s.onlyFile != "" {
-		if err := readJSON(s.onlyFile, &only); err != nil {
-			return err
-		}
-		flags = []string{"-run", patternOf(only)}
+func (s *stage) run() (err error) {
+	r, result := newReport(s.out), stageResult{Name: s.name, Began: time.Now()}
+	if s.packageSet == "" {
+		result.Used, err = execute(r, s.withFlags())
+	} else {
+		result.Used, result.Failed, err = s.testPackages(r)
 	}
-	r, began := newReport(s.out), time.Now()
-	used, err := s.execute(r, flags)
+
 	err = errors.Join(err, s.summarize(r))
 	if len(r.leftOut) > 0 {
-		fmt.Fprintln(s.out, s.hint())
+		fmt.Fprintln(s.out, hint())
 	}
-	if err == nil {
-		err = errors.Join(r.checkHasRun(only), s.checkLimit(r))
+	fmt.Fprintf(s.out, "The stage %q took %v.\n", s.name, result.Used)
+	if s.resultsFile != "" {
+		err = errors.Join(err, recordStage(s.resultsFile, result))
 	}
-	// The file is also written after a failure, so that "make -i" can run the later stages.
-	if s.leftOutFile != "" {
-		err = errors.Join(err, writeJSON(s.leftOutFile, r.leftOutTests()))
-	}
-	fmt.Fprintf(s.out, "The stage %q took %v.\n", s.name, used)
-	if s.timesFile != "" {
-		err = errors.Join(err, recordStage(s.timesFile, stageTime{s.name, began, used}))
-		if err != nil { // The checks end here, so no later command prints the table.
-			err = errors.Join(err, printStages(s.out, s.timesFile))
-		}
-	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
@@ -82,36 +71,46 @@ func (s *stage) summarize(r *report) (err error) {
 	return err
 }
 
-// execute runs the command of the stage with the given flags, and with the stage's packages.
-func (s *stage) execute(r *report, flags []string) (usage, error) {
-	argv := s.withFlags(flags...)
-	if s.packageSet == "" {
-		return execute(r, argv)
-	}
-	all, err := listPackages(argv[0])
+// testPackages runs the command of the stage with the stage's packages. It also returns the
+// packages that have not passed, including those that have no result.
+func (s *stage) testPackages(r *report) (used usage, failed folders, err error) {
+	all, err := listPackages(s.command[0], strings.Fields(cmp.Or(s.within, "./..."))...)
 	if err != nil {
-		return usage{}, err
+		return usage{}, nil, err
 	}
 	selected, err := all.selectSet(s.packageSet)
 	if err != nil {
-		return usage{}, err
+		return usage{}, nil, err
 	}
 	fmt.Fprintf(s.out, "The stage %q compiles and tests %d of %d packages.\n", s.name, len(selected), len(all))
-	if s.packageSet == quickSet {
-		r.deferred = all.without(selected)
+	if len(selected) == 0 {
+		return usage{}, nil, nil
 	}
+
+	var listed []test
+	var flags []string
+	switch s.packageSet {
+	case quickSet:
+		r.deferred = all.without(selected)
+	case ciSet:
+		listed = ciTests()
+		flags = []string{"-run", patternOf(listed)}
+	}
+
 	stop := r.showProgress(len(selected))
-	defer stop()
-	return execute(r, slices.Concat(argv, selected.arguments()))
+	used, err = execute(r, slices.Concat(s.withFlags(flags...), selected.arguments()))
+	stop()
+	if err == nil {
+		return used, nil, r.checkHasRun(listed)
+	}
+	hasPassed := func(folder string) bool { return r.hasPassed[test{Package: modulePrefix + folder}] }
+	return used, slices.DeleteFunc(selected, hasPassed), err
 }
 
-// hint says how to run the tests that the stage has left out.
-func (s *stage) hint() string {
-	switch {
-	case os.Getenv(testenv.Variable) != testenv.Quick:
+// hint says how to run the tests that a stage has left out.
+func hint() string {
+	if os.Getenv(testenv.Variable) != testenv.Quick {
 		return `"make check-release" runs the repetitions.`
-	case s.leftOutFile != "":
-		return `The next stages run the tests that were left out. Only "make check-release" runs the repetitions.`
 	}
 	return `"make test-all" runs the tests that were left out, and "make check-release" also runs the repetitions.`
 }
@@ -142,22 +141,4 @@ func execute(r *report, argv []string) (usage, error) {
 	}
 	err = errors.Join(r.read(events), cmd.Wait())
 	return usage{time.Since(began), processorTime(cmd)}, err
-}
-
-// checkLimit returns an error for each test of r that exceeds the limit of the stage. A test can
-// also be slow because others keep the machine busy, so only the time that it takes alone counts.
-func (s *stage) checkLimit(r *report) (err error) {
-	if s.limit == 0 {
-		return nil
-	}
-	for _, t := range r.times.testsSlowerThan(s.limit) {
-		alone := newReport(io.Discard)
-		_, failure := execute(alone, []string{s.command[0], "test", "-json", "-count=1", "-vet=off", "-run", patternOf([]test{t}), t.Package})
-		if took := alone.times.tests[t]; failure != nil {
-			err = errors.Join(err, fmt.Errorf("%v fails when it runs alone: %w", t, failure))
-		} else if took > s.limit {
-			err = errors.Join(err, fmt.Errorf("%v takes %v alone, and the limit is %v; make it faster, or call testenv.Slow", t, took, s.limit))
-		}
-	}
-	return err
 }

@@ -4,25 +4,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"gopush/internal/testkit/testenv"
 )
 
-// fakeGo returns a command that stands in for "go test -json". Its first run prints the first text,
-// and its later runs print the second one.
-func fakeGo(t *testing.T, first, later string) []string {
+// fakeGo returns a command that stands in for "go test -json", and prints the given events.
+func fakeGo(t *testing.T, events string) []string {
 	t.Helper()
-	dir := t.TempDir()
-	t.Chdir(dir) // The shell reads the script from the file that its first argument names.
-	script := fmt.Sprintf("if mkdir used 2>/dev/null; then echo '%s'; else echo '%s'; fi", first, later)
-	if err := os.WriteFile("test", []byte(script), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	t.Chdir(t.TempDir()) // The shell reads the script from the file that its first argument names.
+	writeFile(t, "test", "echo '"+events+"'")
 	return []string{"sh", "test"}
 }
 
@@ -38,41 +31,51 @@ func TestStageFailsIfItsCommandFails(t *testing.T) {
 	}
 }
 
-func TestLimitAppliesToTheTimeOfATestThatRunsAlone(t *testing.T) {
-	s := stage{command: fakeGo(t, passed("TestA", 30), passed("TestA", 2)), limit: 10 * time.Second, out: io.Discard}
-	if err := s.run(); err != nil {
-		t.Errorf("a test that is slow only beside others: %v, want no error", err)
-	}
-	s.command = fakeGo(t, passed("TestA", 30), passed("TestA", 11))
-	if err := s.run(); err == nil || !strings.Contains(err.Error(), "a TestA takes 11s alone") {
-		t.Errorf("a test that is slow alone: %v, want an error that names it", err)
+func TestStageFailsIfAListedTestDoesNotRun(t *testing.T) {
+	const pkg = `"Package":"gopush/test/contract"}` + "\n"
+	for event, wantError := range map[string]bool{
+		`{"Action":"pass","Test":"TestContract",`: false,
+		`{"Action":"skip","Test":"TestContract",`: true,
+		`{"Action":"pass","Test":"TestRenamed",`:  true,
+	} {
+		s := stage{command: fakeGo(t, event+pkg+`{"Action":"pass",`+pkg), packageSet: ciSet, out: io.Discard}
+		writeFile(t, "list", "echo ./test/contract")
+		if err := s.run(); strings.Contains(fmt.Sprint(err), "TestContract") != wantError {
+			t.Errorf("after %s, run = %v; want an error that names the test: %t", event, err, wantError)
+		}
 	}
 }
 
-func TestStageFailsIfALeftOutTestDoesNotRun(t *testing.T) {
-	s := stage{command: fakeGo(t, passed("TestA/port_1", 0), passed("TestA/port_2", 0)), onlyFile: "only", out: io.Discard}
-	if err := writeJSON(s.onlyFile, []test{{"a", "TestA/port_1"}, {"another package", "TestB"}}); err != nil {
-		t.Fatal(err)
+func TestPatternMatchesOnlyTheListedSubtests(t *testing.T) {
+	got := patternOf([]test{{"a", "TestStores/redis"}, {"a", "TestLong"}})
+	if want := "^TestLong$|^TestStores$/^redis$"; got != want {
+		t.Errorf("the pattern is %q, want %q", got, want)
 	}
-	if err := s.run(); err != nil {
-		t.Errorf("the test has run, and the stage fails with %v", err)
+}
+
+func TestPackagesWithoutAResultCountAsFailed(t *testing.T) {
+	s := stage{command: fakeGo(t, ""), packageSet: "all", resultsFile: "results", out: io.Discard}
+	writeFile(t, "list", "echo ./a ./b ./c")
+	writeFile(t, "test", `echo '{"Action":"pass","Package":"gopush/a"}'; echo '{"Action":"fail","Package":"gopush/b"}'; exit 1`)
+	if err := s.run(); err == nil {
+		t.Error("run returned no error")
 	}
-	if err := s.run(); err == nil || !strings.Contains(err.Error(), "TestA/port_1") {
-		t.Errorf("the test has not run, and the stage ends with %v, want an error that names it", err)
+	stages, err := readStages(s.resultsFile)
+	if err != nil || fmt.Sprint(stages[0].Failed) != "[b c]" {
+		t.Errorf("the results are %v, %v; want the failed packages b and c", stages, err)
 	}
 }
 
 func TestHintNamesWhatRunsTheRemainingTests(t *testing.T) {
 	const leftOut = `{"Action":"output","Package":"a","Test":"TestA","Output":" a_test.go:1: left out: slow"}
 {"Action":"skip","Package":"a","Test":"TestA"}`
-	for _, c := range []struct{ mode, leftOutFile, want string }{
-		{testenv.Quick, "", `"make test-all" runs`},
-		{testenv.Quick, "left-out", "The next stages run"},
-		{testenv.All, "", `"make check-release" runs`},
+	for _, c := range []struct{ mode, want string }{
+		{testenv.Quick, `"make test-all" runs`},
+		{testenv.All, `"make check-release" runs`},
 	} {
 		t.Setenv(testenv.Variable, c.mode)
 		var out strings.Builder
-		s := stage{command: fakeGo(t, leftOut, ""), leftOutFile: c.leftOutFile, out: &out}
+		s := stage{command: fakeGo(t, leftOut), out: &out}
 		if err := s.run(); err != nil || !strings.HasPrefix(out.String(), c.want) {
 			t.Errorf("%+v: run = %v, and prints\n%s", c, err, &out)
 		}
@@ -90,7 +93,7 @@ func TestPassingStageEndsWithTenLinesAndItsVerdict(t *testing.T) {
 		fmt.Fprintf(&events, `{"Action":"skip","Package":"a","Test":"Test%d"}`+"\n", i)
 	}
 	var out strings.Builder
-	s := stage{command: fakeGo(t, events.String()+passed("TestA", 3), ""), packageSet: quickSet, detailsFile: "details", out: &out}
+	s := stage{command: fakeGo(t, events.String()+passed("TestA", 3)), packageSet: quickSet, detailsFile: "details", out: &out}
 	writeFile(t, "list", "echo ./a ./test/browser") // This script stands in for "go list".
 	if err := s.run(); err != nil {
 		t.Fatal(err)
@@ -103,35 +106,5 @@ func TestPassingStageEndsWithTenLinesAndItsVerdict(t *testing.T) {
 	details, err := os.ReadFile(s.detailsFile)
 	if !regexp.MustCompile(`(?s)needs program 19.*test/browser.*Slowest tests`).Match(details) {
 		t.Errorf("the file has no complete lists (%v):\n%s", err, details)
-	}
-}
-
-func TestFailedStageReportsAllStagesAndCountsOverlapsOnce(t *testing.T) {
-	file, began := filepath.Join(t.TempDir(), "times"), time.Now()
-	for i, name := range []string{"website", "go vet"} {
-		if err := recordStage(file, stageTime{name, began.Add(-time.Duration(i) * time.Second), usage{Elapsed: time.Hour}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var out strings.Builder
-	s := stage{name: "broken", command: []string{"sh", "-c", "exit 1"}, timesFile: file, out: &out}
-	err := s.run()
-	if !regexp.MustCompile(`go vet\n.*website\n.*broken\n +3601.0s .*total\n$`).MatchString(out.String()) {
-		t.Errorf("run = %v, and prints\n%s\nwant three stages that took 3601 s in all", err, &out)
-	}
-}
-
-func TestTimesOfAllStagesAreReported(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "times")
-	for _, name := range []string{"lint", "race detector"} {
-		s := stage{name: name, command: []string{"sh", "-c", ":"}, timesFile: file, out: io.Discard}
-		if err := s.run(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var out strings.Builder
-	err := printStages(&out, file)
-	if !regexp.MustCompile(`\ds  lint\n.*\ds  race detector\n.*\ds  total\n$`).MatchString(out.String()) {
-		t.Errorf("printStages = %v, and prints\n%s\nwant both stages and their sum", err, &out)
 	}
 }

@@ -95,15 +95,16 @@ func (ts *times) print(w io.Writer) {
 	}
 }
 
-// stageTime is a line in the file of the flag -times.
-type stageTime struct {
-	Name  string
-	Began time.Time
-	Used  usage
+// stageResult is a line in the file of the flag -results.
+type stageResult struct {
+	Name   string
+	Began  time.Time
+	Used   usage
+	Failed folders // the packages that have not passed
 }
 
 // recordStage appends a stage to the file, which need not exist. Several runners may do so at once.
-func recordStage(file string, s stageTime) error {
+func recordStage(file string, s stageResult) error {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
@@ -111,22 +112,26 @@ func recordStage(file string, s stageTime) error {
 	return errors.Join(json.NewEncoder(f).Encode(s), f.Close())
 }
 
-// printStages prints the times in the file, and their total. Stages may overlap, so the total
-// elapsed time runs from the first beginning to the last end.
-func printStages(w io.Writer, file string) error {
+// readStages returns the stages that recordStage has written to the file.
+func readStages(file string) (stages []stageResult, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var stages []stageTime
 	for line := range strings.Lines(string(text)) {
-		var s stageTime
+		var s stageResult
 		if err := json.Unmarshal([]byte(line), &s); err != nil {
-			return fmt.Errorf("read %s: %w", file, err)
+			return nil, fmt.Errorf("read %s: %w", file, err)
 		}
 		stages = append(stages, s)
 	}
-	slices.SortFunc(stages, func(a, b stageTime) int { return a.Began.Compare(b.Began) })
+	return stages, nil
+}
+
+// printStages prints the times of the stages, and their total. Stages may overlap, so the total
+// elapsed time runs from the first beginning to the last end.
+func printStages(w io.Writer, stages []stageResult) {
+	slices.SortFunc(stages, func(a, b stageResult) int { return a.Began.Compare(b.Began) })
 	var total usage
 	printHeading(w, "Stages")
 	for _, s := range stages {
@@ -135,7 +140,6 @@ func printStages(w io.Writer, file string) error {
 		total.Processor += s.Used.Processor
 	}
 	printRow(w, "total", total)
-	return nil
 }
 
 func printHeading(w io.Writer, title string) {

@@ -132,8 +132,14 @@ func (r *release) build(t target) (string, error) {
 	if t.os == "windows" {
 		binary += ".exe"
 	}
+	tags, err := os.ReadFile(filepath.Join(r.source, "packaging", "build-tags"))
+	if err != nil {
+		return "", err
+	}
+
 	env := []string{"CGO_ENABLED=0", "GOOS=" + t.os, "GOARCH=" + t.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=", "GOWORK=off", "GOEXPERIMENT="}
-	_, err := outputWith(env, r.source, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s", "-o", binary, "./cmd/gopush")
+	_, err = outputWith(env, r.source, "go", "build", "-tags", strings.TrimSpace(string(tags)),
+		"-trimpath", "-buildvcs=true", "-ldflags=-s", "-o", binary, "./cmd/gopush")
 	return binary, err
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit/testenv"
+	"gopush/packaging"
 )
 
 // Each binary is built, or found to be up to date, once per test process.
@@ -114,7 +115,7 @@ func buildPackage(tag, module, pkg string) (binary string, err error) {
 	if err != nil {
 		return "", err
 	}
-	variant, args := cmp.Or(tag, "default"), []string{"-tags", tag}
+	variant, args := cmp.Or(tag, "default"), []string{"-tags", packaging.BuildTags() + "," + tag}
 	if testenv.Race {
 		variant += "-race"
 	}

@@ -42,8 +42,7 @@ const (
 )
 
 // Slow leaves the test out of the quick run. Use it for a test that takes more than about two
-// seconds of processor time, or that waits for more than about five seconds. "make test-all" fails
-// if a quick test takes more than ten seconds on its own.
+// seconds of processor time, or that waits for more than about five seconds.
 func Slow(t testing.TB) {
 	t.Helper()
 	leaveOut(t, ReasonSlow)
@@ -65,7 +64,7 @@ func RunsRepetitions() bool {
 }
 
 // RepetitionWithRace declares that the test is a [Repetition] when it runs with the race detector.
-// Use it for a test that the detector makes very slow, and that CI also runs without the detector.
+// Use it for a test that the detector makes very slow, and that also runs without the detector.
 func RepetitionWithRace(t testing.TB) {
 	t.Helper()
 	if Race {

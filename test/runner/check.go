@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// A check is a series of targets of make, each of which runs one or more stages.
+type check struct {
+	name        string   // the target that runs the whole check
+	command     []string // makes the target that is appended to it
+	resultsFile string
+	out         io.Writer
+}
+
+// run makes all targets, and prints the times of their stages. If a target has failed, the error
+// names the command that repeats the failures.
+func (c *check) run(targets []string) error {
+	var stages []stageResult
+	var failedTargets []string
+	var failedPackages folders
+	for _, target := range targets {
+		if err := os.WriteFile(c.resultsFile, nil, 0o644); err != nil {
+			return err
+		}
+		cmd := exec.Command(c.command[0], slices.Concat(c.command[1:], []string{target})...)
+		cmd.Stdout, cmd.Stderr = c.out, os.Stderr
+		hasFailed := cmd.Run() != nil
+
+		results, err := readStages(c.resultsFile)
+		if err != nil {
+			return err
+		}
+		stages = append(stages, results...)
+
+		var packages folders
+		for _, s := range results {
+			packages = append(packages, s.Failed...)
+		}
+		failedPackages = append(failedPackages, packages...)
+		if hasFailed && len(packages) == 0 {
+			failedTargets = append(failedTargets, target)
+		}
+	}
+
+	printStages(c.out, stages)
+	if len(failedTargets) == 0 && len(failedPackages) == 0 {
+		return nil
+	}
+	return fmt.Errorf("make %s has failed. This command repeats only the failures:\n\n\t%s",
+		c.name, c.repeatCommand(failedTargets, failedPackages))
+}
+
+// repeatCommand returns the command that makes the given targets as a whole, and runs the check for
+// the given packages.
+func (c *check) repeatCommand(targets []string, packages folders) string {
+	var commands []string
+	if len(targets) > 0 {
+		commands = append(commands, fmt.Sprintf("make %s STEPS='%s'", c.name, strings.Join(targets, " ")))
+	}
+	if len(packages) > 0 {
+		slices.Sort(packages)
+		patterns := slices.Compact(packages).arguments()
+		commands = append(commands, fmt.Sprintf("make %s PKG='%s'", c.name, strings.Join(patterns, " ")))
+	}
+	return strings.Join(commands, " && ")
+}
