@@ -24,17 +24,17 @@ type cell struct {
 	slot     chan struct{} // the channel in which the cell has its element; see run.slots
 	isUrgent bool          // after a pause, the cell continues without waiting for a slot
 	barriers []*barrier    // those of the events that are still to come
-	begun    func()        // is called when the cell first waits
 }
 
 func (c *cell) runIn(t *testing.T, s *scenario) {
 	c.t, c.kind = t, firstKind(c.path, s.kinds)
+	if s.isAlone {
+		c.site = c.run.startSite(t, s.settings)
+	}
+
 	c.slot = c.run.slots
 	c.slot <- struct{}{}
 	defer func() { <-c.slot }()
-	if s.isAlone {
-		c.site = startSite(t, s.settings)
-	}
 	s.run(c)
 }
 
@@ -51,7 +51,6 @@ func firstKind(p *contract.Path, kinds contract.CredentialKind) contract.Credent
 
 // leave lets the other cells go on without c.
 func (c *cell) leave() {
-	c.begun()
 	for _, b := range c.barriers {
 		b.arrived.Done()
 	}
@@ -59,7 +58,6 @@ func (c *cell) leave() {
 
 // pause lets another cell work while c waits for something that takes long.
 func (c *cell) pause(wait func()) {
-	c.begun()
 	<-c.slot
 	if c.slot = c.run.laterSlots; c.isUrgent {
 		c.slot = make(chan struct{}, 1)

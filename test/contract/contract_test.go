@@ -27,8 +27,6 @@ type scenario struct {
 	isAlone bool
 	// events affect the whole node. Each happens once, when all cells have called cell.awaitEvent.
 	events []func(*site)
-	// isLong means that the cells wait for many seconds, so they should begin early.
-	isLong bool
 	// needsQuiet means that the node has timeouts that the load of other scenarios could exceed. Such
 	// scenarios end before the others begin.
 	needsQuiet bool
@@ -43,8 +41,8 @@ type run struct {
 	// Each cell that works has an element in one of these channels. A cell uses the second one
 	// after a pause, so that it does not queue behind all the cells that have not begun.
 	slots, laterSlots chan struct{}
-	// early waits until the cells of the long scenarios have begun to wait.
-	early sync.WaitGroup
+	// sites has an element for each site that runs. The flag -parallel sets its capacity.
+	sites chan struct{}
 	// quiet waits until the scenarios with needsQuiet have ended.
 	quiet sync.WaitGroup
 
@@ -52,14 +50,19 @@ type run struct {
 	checks []string // the names of all checks so far
 }
 
-// The subtests start from goroutines instead of calling t.Parallel, because most of their time is
-// spent waiting, and the flag -parallel would let only a few of them wait at once.
+// The subtests start from goroutines instead of calling t.Parallel, because all cells of a scenario
+// must wait for its events together. The flag -parallel limits the sites instead.
 func TestContract(t *testing.T) {
 	testenv.Slow(t)
-	r := &run{slots: make(chan struct{}, maxActiveCells), laterSlots: make(chan struct{}, maxActiveCells)}
+	maxSites := flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
+	r := &run{
+		slots:      make(chan struct{}, maxActiveCells),
+		laterSlots: make(chan struct{}, maxActiveCells),
+		sites:      make(chan struct{}, maxSites),
+	}
+
 	var all sync.WaitGroup
 	r.quiet.Add(1)
-	r.early.Add(1)
 	var listed sync.WaitGroup
 	for _, p := range promises() {
 		listed.Add(1)
@@ -67,7 +70,6 @@ func TestContract(t *testing.T) {
 	}
 	listed.Wait()
 	r.quiet.Done()
-	r.early.Done()
 	all.Wait()
 
 	isComplete := !strings.Contains(flag.Lookup("test.run").Value.String(), "/") && flag.Lookup("test.skip").Value.String() == ""
@@ -77,28 +79,22 @@ func TestContract(t *testing.T) {
 	t.Logf("%d checks were made or left out", len(r.checks))
 }
 
-// runPromise runs the scenarios of p. It calls listed when it has added them to r.quiet and r.early.
+// runPromise runs the scenarios of p. It calls listed when it has added them to r.quiet.
 func (r *run) runPromise(t *testing.T, p promise, listed func()) {
 	defer listed()
 	t.Run(p.id(), func(t *testing.T) {
 		var all sync.WaitGroup
 		for _, s := range p.scenarios {
-			begun := func() {}
-			if s.isLong {
-				r.early.Add(1)
-				begun = sync.OnceFunc(r.early.Done)
-			}
 			if s.needsQuiet {
 				r.quiet.Add(1)
 			}
 			all.Go(func() {
-				defer begun()
 				if s.needsQuiet {
 					defer r.quiet.Done()
 				} else {
 					r.quiet.Wait()
 				}
-				t.Run(s.name, func(t *testing.T) { r.runScenario(t, p.id()+"/"+s.name, &s, begun) })
+				t.Run(s.name, func(t *testing.T) { r.runScenario(t, p.id()+"/"+s.name, &s) })
 			})
 		}
 		listed()
@@ -106,8 +102,8 @@ func (r *run) runPromise(t *testing.T, p promise, listed func()) {
 	})
 }
 
-// runScenario runs the cells of s and its events. It calls begun when all cells wait or have ended.
-func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) {
+// runScenario runs the cells of s and its events.
+func (r *run) runScenario(t *testing.T, name string, s *scenario) {
 	paths := slices.DeleteFunc(contract.Paths(), func(p *contract.Path) bool {
 		// Notices and deltas are options of subscriptions that have their own paths. To save time,
 		// they use only the two kinds of credential to which every ending applies.
@@ -119,31 +115,25 @@ func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) 
 	if len(paths) == 0 {
 		t.Fatal("the scenario applies to no path")
 	}
-	if !s.isLong && !s.needsQuiet {
-		r.early.Wait()
-	}
 	var shared *site
 	if !s.isAlone {
-		shared = r.startSharedSite(t, s.settings)
+		shared = r.startSite(t, s.settings)
 	}
 
-	var cells, working sync.WaitGroup
+	var cells sync.WaitGroup
 	defer cells.Wait()
 	barriers := make([]*barrier, len(s.events))
 	for i := range barriers {
 		barriers[i] = newBarrier(len(paths))
 		defer barriers[i].open() // The cells must end even if an event fails the test.
 	}
-	working.Add(len(paths))
 	for _, p := range paths {
-		c := &cell{run: r, name: name + "/" + p.Name, path: p, site: shared, barriers: barriers, begun: sync.OnceFunc(working.Done)}
+		c := &cell{run: r, name: name + "/" + p.Name, path: p, site: shared, barriers: barriers}
 		cells.Go(func() {
 			defer c.leave()
 			t.Run(p.Name, func(t *testing.T) { c.runIn(t, s) })
 		})
 	}
-	working.Wait()
-	begun()
 	for i, event := range s.events {
 		barriers[i].arrived.Wait()
 		event(shared)
@@ -151,9 +141,11 @@ func (r *run) runScenario(t *testing.T, name string, s *scenario, begun func()) 
 	}
 }
 
-func (r *run) startSharedSite(t *testing.T, s settings) *site {
-	r.slots <- struct{}{}
-	defer func() { <-r.slots }()
+// startSite waits until fewer sites run than -parallel allows, and starts a site that ends with t.
+// The caller must not hold a slot, because the cells of the running sites need the slots to end.
+func (r *run) startSite(t *testing.T, s settings) *site {
+	r.sites <- struct{}{}
+	t.Cleanup(func() { <-r.sites })
 	return startSite(t, s)
 }
 

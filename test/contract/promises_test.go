@@ -45,11 +45,11 @@ func promises() []promise {
 			// On some paths, other tests cover the refresh hooks (TestServerCallsRefreshHooks,
 			// TestHookRefreshesSubscriptionTokens).
 			scenarios: append(
-				forEachKind(contract.KeyJWT|contract.UserJWT|contract.ConnectHook|contract.SubscribeHook, scenario{run: expiry(false).run, isLong: true}),
-				scenario{name: "user-jwt-with-hook", kinds: contract.SubscribeHook, run: expiry(true).run, isLong: true},
+				forEachKind(contract.KeyJWT|contract.UserJWT|contract.ConnectHook|contract.SubscribeHook, scenario{run: expiry(false).run}),
+				scenario{name: "user-jwt-with-hook", kinds: contract.SubscribeHook, run: expiry(true).run},
 				scenario{name: "unused-token", kinds: contract.RegisteredToken, run: sendExpiredToken},
 				scenario{
-					name: "registered-token", kinds: contract.RegisteredToken, run: disuse().run, isLong: true,
+					name: "registered-token", kinds: contract.RegisteredToken, run: disuse().run,
 					// In the Centrifuge protocol, pongs renew the token.
 					applies: func(p *contract.Path) bool { return p.Protocol != contract.Centrifuge },
 				},
@@ -144,8 +144,8 @@ func promises() []promise {
 				{name: "expired-message", applies: onOrdinaryKeys(readsStoredMessages), run: letMessageExpire},
 				{name: "stream", applies: readsStoredMessages, run: endStream(false, false)},
 				{name: "forked-stream", applies: readsStoredMessages, run: endStream(false, true)},
-				{name: "expired-stream", applies: readsStoredMessages, run: endStream(true, false), isLong: true},
-				{name: "expired-forked-stream", applies: readsStoredMessages, run: endStream(true, true), isLong: true},
+				{name: "expired-stream", applies: readsStoredMessages, run: endStream(true, false)},
+				{name: "expired-forked-stream", applies: readsStoredMessages, run: endStream(true, true)},
 				waitingWakeUp(ending{end: deleteLatest}),
 				runningNotification(ending{end: deleteLatest}),
 				inFullStore(scenario{name: "all-messages", applies: onOrdinaryKeys(readsStoredMessages), run: deleteMessages(true)}),

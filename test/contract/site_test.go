@@ -108,7 +108,7 @@ func (w *site) startStoreProxy(t *testing.T, redisAddr string) {
 
 func (w *site) startCluster(t *testing.T) {
 	t.Helper()
-	flags := append(testkit.HTTP2Flags(t), "--config", w.file, "--cluster.session-timeout", "1m")
+	flags := append(testkit.HTTP2Flags(t), "--config", w.file, "--store-timeout", "2m")
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: flags, Idle: true})
 	w.startStoreProxy(t, c.Store.Addr)
 	testkit.WriteFile(t, w.file, w.configuration())

@@ -19,7 +19,7 @@ const reportTime = 45 * time.Second
 func failure(name, path string, kind contract.CredentialKind, word string, breakSystem func(*site)) scenario {
 	return scenario{
 		name: name, kinds: kind, applies: func(p *contract.Path) bool { return p.Name == path },
-		settings: settings{hasWebhook: kind == contract.Signature}, isLong: true,
+		settings: settings{hasWebhook: kind == contract.Signature},
 		run: func(c *cell) {
 			r := c.openRoom()
 			r.admit(r.client(r.credential(c.kind, flaw{})))

@@ -25,8 +25,8 @@ func deleteLatest(r *room, _ contract.Credential, _ flaw) {
 func waitingWakeUp(e ending) scenario {
 	return scenario{
 		name: "waiting-wake-up", kinds: contract.SubscribeHook | contract.Signature, run: e.runBeforeWakeUp,
-		settings: settings{hasEvents: true}, isLong: true,
-		applies: func(p *contract.Path) bool { return p.EnablesWakeUps },
+		settings: settings{hasEvents: true},
+		applies:  func(p *contract.Path) bool { return p.EnablesWakeUps },
 	}
 }
 
