@@ -16,8 +16,9 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// SessionTimeout is how long a silent node still counts as a cluster member in these tests.
-const SessionTimeout = 2 * time.Second
+// SessionTimeout is how long a silent node still counts as a member of a cluster with
+// ClusterConfig.HasFaults. It is the default of the product.
+const SessionTimeout = 6 * time.Second
 
 // Cluster is a group of nodes that form one push service, with their own store and registry.
 //
@@ -30,10 +31,11 @@ type Cluster struct {
 	Registry string           // the value of cluster.registry; a member's flags may override it
 	// config is a configuration file that sets cluster.secret, so that a test can reload the
 	// secret. If config is empty, the members get the secret from a flag.
-	config  string
-	direct  bool     // see ClusterConfig.Direct
-	Flags   []string // flags for all members
-	Members []*Member
+	config   string
+	direct   bool     // see ClusterConfig.Direct
+	timeouts []string // the flags that follow from ClusterConfig.HasFaults
+	Flags    []string // flags for all members
+	Members  []*Member
 }
 
 // Member is a node of a cluster. Its process can be stopped and restarted at the same addresses.
@@ -59,6 +61,9 @@ type ClusterConfig struct {
 	Registry func(c *Cluster) string
 	Flags    []string // flags for all nodes; a member's own flags override them
 	Idle     bool     // if true, NewCluster does not start the nodes
+	// HasFaults gives the nodes the timeouts of production, for a test in which a session or a call
+	// to the store must time out. By default, the nodes get PatientFlags.
+	HasFaults bool
 	// Direct makes the nodes advertise their own addresses instead of those of their proxies. A
 	// proxy hides a crash, because it still accepts connections. A static registry ignores Direct.
 	Direct bool
@@ -69,16 +74,14 @@ type ClusterConfig struct {
 	Postgres *server.Database
 }
 
-// FaultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
-// never waits for the store timeout, so the timeout can be longer than any delay on a busy machine.
-func FaultFreeConfig() ClusterConfig {
-	return ClusterConfig{Flags: []string{"--store-timeout", WaitTimeout.String()}}
-}
-
 // NewCluster starts a cluster and returns when all of its nodes know each other.
 func NewCluster(t *testing.T, cfg ClusterConfig) *Cluster {
 	t.Helper()
 	c := &Cluster{T: t, Postgres: cfg.Postgres, config: cfg.Config, direct: cfg.Direct, Flags: cfg.Flags}
+	c.timeouts = PatientFlags()
+	if cfg.HasFaults {
+		c.timeouts = []string{"--cluster.session-timeout", SessionTimeout.String()}
+	}
 	if c.Postgres == nil {
 		c.Store = StartStore(t)
 	}
@@ -146,9 +149,9 @@ func (m *Member) Launch() (ready func() error) {
 		"--first-packet-timeout", (2 * WaitTimeout).String(),
 		"--node", m.Name, "--public", m.Addrs[0], "--admin", m.Addrs[1], "--ops", m.Addrs[2], "--advertise-admin", advertised,
 		"--data", m.data,
-		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
+		"--cluster.registry", m.Cluster.Registry,
 		"--max-stored-per-key", "100000",
-	}, m.Cluster.storeFlags(), m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
+	}, m.Cluster.timeouts, m.Cluster.storeFlags(), m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
 	program := m.Program
 	if program == nil {
 		program = []string{cmp.Or(m.Binary, BinaryPath())}

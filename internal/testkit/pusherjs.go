@@ -77,6 +77,7 @@ func (b *PusherBackend) Settings(nodes ...*Node) string {
 func (b *PusherBackend) StartCluster(t *testing.T, cfg ClusterConfig) (settings string) {
 	t.Helper()
 	cfg.Flags = append(cfg.Flags, b.Flags()...)
+	cfg.HasFaults = true
 	m := NewCluster(t, cfg).Members
 	go func() {
 		if b.output.Scan() {

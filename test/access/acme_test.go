@@ -177,8 +177,7 @@ func newACMECluster(t *testing.T) *acmeCluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { balancer.Close() })
-	config := testkit.FaultFreeConfig()
-	config.Idle, config.Flags = true, append(config.Flags, "--cluster.session-timeout", "1m")
+	config := testkit.ClusterConfig{Idle: true}
 	c := &acmeCluster{Cluster: testkit.NewCluster(t, config), entrance: testkit.NewFaultProxy(t, balancer.Addr().String()), addrs: testkit.FreeAddresses(t)}
 	c.ca = testkit.StartCA(t, c.entrance.Addr())
 	for i, m := range c.Members {

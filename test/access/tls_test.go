@@ -268,7 +268,7 @@ func TestClusterLinksWithClientCertificates(t *testing.T) {
 	for _, m := range c.Members {
 		m.Addrs[1] = testkit.TLSListener(m.Addrs[1], cert, key, ca.File)
 	}
-	c.Flags = append(testkit.FaultFreeConfig().Flags, "--cluster.tls", "--cluster.tls-ca", ca.File, "--cluster.tls-cert", cert, "--cluster.tls-key", key)
+	c.Flags = []string{"--cluster.tls", "--cluster.tls-ca", ca.File, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
 	outsider := c.Members[2]
 	outsider.Flags = append(outsider.Flags, "--cluster.tls-cert", foreignCert, "--cluster.tls-key", foreignKey)
 	for _, m := range c.Members {

@@ -211,7 +211,7 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 		testkit.WriteFile(t, file, fmt.Appendf(nil, "%s\napi_keys = ['web:a-secret-of-web']\ncluster.secret = %q", lines, testkit.ClusterSecret))
 	}
 	write("")
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Config: file, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Config: file})
 	subscriber, key := c.Members[0], c.KeyOf(c.Members[1])
 	listening := testkit.Dial(t, subscriber.Admin[0])
 	listening.Send(testkit.EncodeCommand("SUBSCRIBE", key))

@@ -42,7 +42,7 @@ func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 // healthy, each dashboard panel has data, both for a cluster and for a single node.
 func TestClusterAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 2})
 	first, second, single := c.Members[0], c.Members[1], testkit.StartNode(t)
 	healthy := []scrape{scrapeMetrics(first.Node), scrapeMetrics(second.Node), scrapeMetrics(single)}
 	mergeHistories(recordedHistory("n1", healthy[0]), recordedHistory("n2", healthy[1]), recordedHistory("single", healthy[2])).expect(t, panelQueries(t, "59m")...)

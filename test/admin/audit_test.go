@@ -83,7 +83,7 @@ func TestAuditLogSurvivesKill(t *testing.T) {
 // respond.
 func TestAuditLogCoversCluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true})
 	for _, m := range c.Members {
 		m.Flags = []string{"--data", t.TempDir()}
 	}

@@ -12,7 +12,7 @@ import (
 // nodes that do not respond.
 func TestConnectionListCoversCluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	var clients []*testkit.RawConn
 	want := ""
 	for i, m := range c.Members {

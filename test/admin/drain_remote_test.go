@@ -14,7 +14,7 @@ import (
 // received the request records it in its audit log.
 func TestDrainAnotherNode(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	asked, other := c.Members[0], c.Members[2]
 	drain := func(method, query string) (v struct{ Node, Phase string }) {
 		t.Helper()
@@ -54,7 +54,7 @@ func TestDrainAnotherNode(t *testing.T) {
 func TestDrainAReleasedNode(t *testing.T) {
 	t.Parallel()
 	old := server.Released(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true})
 	c.Members[1].Binary = old
 	c.StartAll()
 	if a := testkit.DoHTTP(t, "POST", c.Members[0].AdminURL("/v1/drain?node=n2"), ""); a.Status != http.StatusOK {
@@ -65,7 +65,7 @@ func TestDrainAReleasedNode(t *testing.T) {
 
 func TestDrainOfAnUnreachableNodeSaysWhatToDo(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true})
 	c.Members[0].Start()
 	if a := testkit.DoHTTP(t, "POST", c.Members[0].AdminURL("/v1/drain?node=n2"), ""); a.Status != http.StatusBadGateway || !strings.Contains(a.Body, "its own admin listener") {
 		t.Errorf("draining an unreachable node: %d %s, want 502 and what to do", a.Status, a.Body)

@@ -133,7 +133,7 @@ func TestBusiestKeys(t *testing.T) {
 // Any node of a cluster lists the keys of all nodes.
 func TestKeyListCoversCluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	want := []string{"both:3:1", "live:3:0"}
 	for i, m := range c.Members {
 		m.Subscribe("live")

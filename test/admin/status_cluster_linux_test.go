@@ -15,7 +15,7 @@ import (
 // slow clients, one is drained, and one is killed.
 func TestStatusOfACluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags("--max-memory-bytes", "16MiB", "--max-pending-bytes", "16MiB")})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--max-memory-bytes", "16MiB", "--max-pending-bytes", "16MiB"}})
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 	healthy := "working; n1 serving; n2 serving; n3 serving"
 	for _, m := range c.Members {

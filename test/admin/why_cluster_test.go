@@ -11,7 +11,7 @@ import (
 // respond, the outcome is "unknown".
 func TestWhyInCluster(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	p := n2.SubscribeFrom("127.0.0.2", "k", "", "")
 	first := n1.PushID("k", "1", "")
@@ -36,7 +36,7 @@ func TestWhyInCluster(t *testing.T) {
 // after the killed node is back and reports the old connection.
 func TestWhyCountsMovedClientOnce(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeysOf(n1, 1)[0]
 	n2.SubscribeFrom("127.0.0.2", key, "", "")

@@ -110,6 +110,7 @@ func TestDevicesMoveBetweenNodes(t *testing.T) {
 
 func testDevicesMoveBetweenNodes(t *testing.T, cfg testkit.ClusterConfig) {
 	cfg.Flags = deviceFlags()
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	a, b, doomed := c.Members[0].Node, c.Members[1].Node, c.Members[2].Node
 	js, golang := sdkTransport{testkit.CentrifugeSDKNamed("js-protobuf"), "websocket"}, sdkTransport{testkit.CentrifugeSDKNamed("go-json"), "websocket"}

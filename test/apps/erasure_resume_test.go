@@ -110,7 +110,8 @@ func (a *personalApp) openStore() store.Items {
 func newErasureCluster(t *testing.T, flags []string) (a *personalApp, leader, other *testkit.Member) {
 	t.Helper()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{
-		Nodes: 2, Idle: true, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" },
+		HasFaults: true,
+		Nodes:     2, Idle: true, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" },
 	})
 	i := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Name == testkit.RingOf(c.Members).Owner(eventsKey) })
 	a = &personalApp{redis: c.Store.Addr, proxy: testkit.NewFaultProxy(t, c.Store.Addr)}

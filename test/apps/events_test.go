@@ -211,6 +211,7 @@ func expectSigned(t *testing.T, secret string, want bool, requests ...webhookReq
 // startEventsCluster returns the member that owns the key of the events, and the two others.
 func startEventsCluster(t *testing.T, r *webhookReceiver, cfg testkit.ClusterConfig) (leader *testkit.Member, others []*testkit.Member) {
 	cfg.Flags = r.flags("3s")
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	i := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Name == testkit.RingOf(c.Members).Owner(eventsKey) })
 	return c.Members[i], slices.Delete(slices.Clone(c.Members), i, i+1)

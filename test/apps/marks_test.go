@@ -75,7 +75,7 @@ func TestMarksOnOneNode(t *testing.T) {
 
 func TestMarksAcrossNodes(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags(userNodeFlags()...)})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: userNodeFlags()})
 	// Notices are not repeated, so they need the link from the start.
 	testkit.Eventually(t, "the nodes are linked", func() bool { return strings.Count(callAPI(c.Members[0].Node, "/info", "{}"), `"uid"`) == 2 })
 	checkMarks(t, c.Members[0].Node, c.Members[1].Node)

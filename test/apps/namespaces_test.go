@@ -102,8 +102,7 @@ func TestNamespaceSetsRetentionOnEveryPath(t *testing.T) {
 
 func TestNamespacesApplyOnEveryNodeOfACluster(t *testing.T) {
 	t.Parallel()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Flags = append(cfg.Flags, "--namespace", retentionNamespaces, "--max-stored-per-key", "2")
+	cfg := testkit.ClusterConfig{Flags: []string{"--namespace", retentionNamespaces, "--max-stored-per-key", "2"}}
 	c := testkit.NewCluster(t, cfg)
 	expectNamespaceRetention(t, c.Members[0].Node)
 	for i, m := range c.Members {

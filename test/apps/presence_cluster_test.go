@@ -11,7 +11,7 @@ import (
 
 func startPresenceCluster(t *testing.T, withEtcd bool, flags ...string) *testkit.Cluster {
 	t.Helper()
-	cfg := testkit.ClusterConfig{Flags: append(presenceFlags(), flags...)}
+	cfg := testkit.ClusterConfig{HasFaults: true, Flags: append(presenceFlags(), flags...)}
 	if withEtcd {
 		cfg.Registry = func(*testkit.Cluster) string { return testkit.StartEtcd(t).Setting() }
 	}

@@ -34,7 +34,7 @@ func pushToAll(n *testkit.Node, keys []string, options string) {
 func newPriorityCluster(t *testing.T, r *webhookReceiver) *testkit.Cluster {
 	return testkit.NewCluster(t, testkit.ClusterConfig{
 		Nodes: 2, Idle: true, Direct: true, Registry: func(*testkit.Cluster) string { return "store" },
-		Flags: slices.Concat(testkit.FaultFreeConfig().Flags, r.flags("5s"), []string{"--cluster.session-timeout", "10s", "--namespace", wakeNamespace}),
+		Flags: slices.Concat(r.flags("5s"), []string{"--cluster.session-timeout", "10s", "--namespace", wakeNamespace}),
 	})
 }
 

@@ -130,6 +130,7 @@ func TestPusherWebhooksSurviveTheDeathOfTheLeader(t *testing.T) {
 		b := newAppBackend(t, "1")
 		hook := b.startWebhook()
 		cfg.Flags = []string{"--pusher", b.settings(fmt.Sprintf(`,"webhook_url":%q`, hook.url))}
+		cfg.HasFaults = true
 		c := testkit.NewCluster(t, cfg)
 		owner, err := c.Members[0].OwnerOf("$gopush:events")
 		at := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Public[0] == owner })

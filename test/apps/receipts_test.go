@@ -186,6 +186,7 @@ func TestReceiptsAcrossThreeNodes(t *testing.T) {
 
 func testReceiptsAcrossThreeNodes(t *testing.T, cfg testkit.ClusterConfig) {
 	cfg.Flags = receiptFlags()
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	a, b, last := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeysOf(a, 1, c.Members...)[0]

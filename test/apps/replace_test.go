@@ -87,7 +87,7 @@ func TestEditKeepsSenderAndExpiry(t *testing.T) {
 
 func TestReplacingOnANodeThatRelaysTheKey(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		cfg.Nodes, cfg.Flags = 2, testkit.PatientFlags()
+		cfg.Nodes = 2
 		c := testkit.NewCluster(t, cfg)
 		key, relay := c.KeyOf(c.Members[0]), c.Members[1].Node
 		first := relay.PushID(key, "1", "?replace=a")
@@ -110,7 +110,7 @@ func TestReplacingOnANodeThatRelaysTheKey(t *testing.T) {
 func TestResumingDuringConstantReplacing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2})
 	key := c.KeyOf(c.Members[0])
 	var writers sync.WaitGroup
 	t.Cleanup(writers.Wait)

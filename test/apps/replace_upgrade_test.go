@@ -60,7 +60,7 @@ func TestReplacingWhileAReleasedNodeLeavesAndRejoins(t *testing.T) {
 	testenv.Slow(t)
 	release := server.Released(t)
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		cfg.Nodes, cfg.Idle, cfg.Flags = 2, true, testkit.PatientFlags()
+		cfg.Nodes, cfg.Idle = 2, true
 		c := testkit.NewCluster(t, cfg)
 		stays, changes := c.Members[0], c.Members[1]
 		changes.Binary = release

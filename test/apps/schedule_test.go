@@ -132,7 +132,7 @@ func TestSchedulesSurviveKilledLeader(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	// The test waits for the end of the leader's session, but a stall must not end it earlier.
-	flags := append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", "10s")
+	flags := []string{"--cluster.session-timeout", "10s"}
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" }})
 	leader, other := c.Members[0], c.Members[1]
 	if testkit.RingOf(c.Members).Owner("$gopush:events") != leader.Name {

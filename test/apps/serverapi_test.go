@@ -153,8 +153,7 @@ func connectAPIUser(t *testing.T, sdk testkit.CentrifugeSDK, n *testkit.Node) (*
 
 func TestServerAPIActsOnTheConnectionsOfAllNodes(t *testing.T) {
 	t.Parallel()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Flags = append(cfg.Flags, serverAPIFlags...)
+	cfg := testkit.ClusterConfig{Flags: serverAPIFlags}
 	cluster := testkit.NewCluster(t, cfg)
 	api := cluster.Members[0].Node
 	sdks := testkit.CentrifugeSDKs()

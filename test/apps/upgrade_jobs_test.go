@@ -23,7 +23,7 @@ func TestSchedulesAreStoredOnceDuringAnUpgrade(t *testing.T) {
 		t.Run(fmt.Sprint("old leader=", isLeaderOld), func(t *testing.T) {
 			t.Parallel()
 			testenv.Slow(t)
-			flags := append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", "10s")
+			flags := []string{"--cluster.session-timeout", "10s"}
 			c := testkit.NewCluster(t, testkit.ClusterConfig{
 				Nodes: 2, Idle: true, Direct: true, Flags: flags, Registry: func(*testkit.Cluster) string { return "store" },
 			})
@@ -84,14 +84,14 @@ func TestWaitingCampaignSurvivesAChangeOfVersion(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	services := testkit.StartPhoneServices(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(testkit.FaultFreeConfig().Flags, userNodeFlags(), services.Flags())})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(userNodeFlags(), services.Flags())})
 	items, err := redis.Open(redis.Config{Addresses: []string{c.Store.Addr}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer items.Close()
 	member := c.Members[0]
-	for round, next := range []string{server.Released(t), "", server.Release(t, "0.6.0"), "", server.Release(t, "0.5.0"), ""} {
+	for round, next := range []string{server.Released(t), "", server.Release(t, "0.7.0"), "", server.Release(t, "0.6.0"), "", server.Release(t, "0.5.0"), ""} {
 		n, user := phoneNode{member.Node, services}, fmt.Sprint("user", round)
 		phone := n.newPhone("expo", user)
 		services.Fail(phone.token, 503, "Unavailable")

@@ -12,9 +12,10 @@ import (
 func TestSendersAndTagsCrossAClusterWithTheReleasedVersion(t *testing.T) {
 	t.Parallel()
 	released := server.Released(t)
-	cfg := testkit.FaultFreeConfig()
-	cfg.Nodes, cfg.Idle = 2, true
-	cfg.Flags = append(cfg.Flags, "--jwt.hmac-secret", testkit.JWTSecret, "--rules", "room:=subscribe:users publish:users")
+	cfg := testkit.ClusterConfig{
+		Nodes: 2, Idle: true,
+		Flags: []string{"--jwt.hmac-secret", testkit.JWTSecret, "--rules", "room:=subscribe:users publish:users"},
+	}
 	c := testkit.NewCluster(t, cfg)
 	current, old := c.Members[0], c.Members[1]
 	old.Binary = released

@@ -146,7 +146,7 @@ func TestPongDoesNotBringBackARemovedPosition(t *testing.T) {
 func TestNodeThatMissedARemovalDoesNotBringBackThePosition(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	cluster := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: removalFlags()})
+	cluster := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 2, Flags: removalFlags()})
 	asked, cutOff := cluster.Members[0], cluster.Members[1]
 	c := awaitPingAfterMessage(cutOff.Node, "in:a", "bob")
 	cutOff.Proxy.Cut()

@@ -181,6 +181,7 @@ func TestUsersOfClusterWithKilledNode(t *testing.T) {
 
 func testUsersOfClusterWithKilledNode(t *testing.T, cfg testkit.ClusterConfig) {
 	cfg.Flags = userNodeFlags()
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	asked, killed := c.Members[0], c.Members[2]
 	users := make([]string, 10_000)
@@ -231,7 +232,7 @@ func testUsersOfClusterWithKilledNode(t *testing.T, cfg testkit.ClusterConfig) {
 
 func TestRevocationReachesNodeThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: userNodeFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 2, Flags: userNodeFlags()})
 	asked, cutOff := c.Members[0], c.Members[1]
 	token := signUserJWT(t, "42")
 	conn := testkit.ConnectRawCentrifuge(t, cutOff.Node, token)

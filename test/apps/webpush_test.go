@@ -221,6 +221,7 @@ func testWebPushOfClusterWithKilledSender(t *testing.T, cfg testkit.ClusterConfi
 	s := testkit.StartPushService(t, nil)
 	s.RespondWith(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	cfg.Flags = webPushFlags(s)
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	at := slices.IndexFunc(c.Members, func(m *testkit.Member) bool { return m.Name == testkit.RingOf(c.Members).Owner(eventsKey) })
 	sender, others := c.Members[at], slices.Delete(slices.Clone(c.Members), at, at+1)

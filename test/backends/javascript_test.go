@@ -106,7 +106,7 @@ func TestListsDownloadMissedMessagesOnce(t *testing.T) {
 
 func TestListsReconnectToNodesWithoutBriefLists(t *testing.T) {
 	t.Parallel()
-	checkReconnects(t, server.Released(t), false)
+	checkReconnects(t, server.Release(t, "0.7.0"), false)
 }
 
 func checkReconnects(t *testing.T, binary string, hasBriefLists bool) {
@@ -178,7 +178,8 @@ func TestServerEntrySurvivesKilledNode(t *testing.T) {
 	t.Parallel()
 	needPackage(t)
 	c := testkit.NewCluster(t, testkit.ClusterConfig{
-		Nodes: 2, Direct: true, Flags: secretFlags(t), Registry: func(*testkit.Cluster) string { return "store" },
+		HasFaults: true,
+		Nodes:     2, Direct: true, Flags: secretFlags(t), Registry: func(*testkit.Cluster) string { return "store" },
 	})
 	var nodes []any
 	for _, m := range c.Members {

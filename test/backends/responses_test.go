@@ -60,7 +60,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 
 func TestOpenAPIMatchesResponsesOfCluster(t *testing.T) {
 	t.Parallel()
-	cluster := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags(secretFlags(t)...)})
+	cluster := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: secretFlags(t)})
 	c := newChecker(t, cluster.Members[0].Node)
 	c.call("getCluster", request{})
 	c.call("getOwner", request{query: "key=a"})

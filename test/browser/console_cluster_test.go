@@ -9,7 +9,7 @@ import (
 // The console of any node shows the clients of all nodes, explains what another node did with a
 // message, and gives advice when a node is killed.
 func consoleCluster(t *testing.T, b *browser) {
-	c := testkit.NewCluster(t, testkit.ClusterConfig{})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true})
 	first, second := c.Members[0], c.Members[1]
 	for _, m := range c.Members {
 		subscribeWithoutHeartbeats(m.Node, "client-of-"+m.Name)

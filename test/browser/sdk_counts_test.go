@@ -55,9 +55,7 @@ func TestSDKInboxesRecoverFromBrokenLinks(t *testing.T) {
 }
 
 func countWithBrokenLinks(t *testing.T, module string) {
-	cfg := testkit.FaultFreeConfig()
-	cfg.Nodes = 2
-	cfg.Flags = slices.Concat(cfg.Flags, sdkFlags(t, sdkSecret), []string{"--namespace", countsNamespaces})
+	cfg := testkit.ClusterConfig{Nodes: 2, Flags: slices.Concat(sdkFlags(t, sdkSecret), []string{"--namespace", countsNamespaces})}
 	c := testkit.NewCluster(t, cfg)
 	first, second := c.Members[0], c.Members[1]
 	links := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,7 @@ import (
 // node that holds the stream.
 func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags("--rules", "chat:=subscribe:everybody publish:everybody")})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
 	stream, other := c.Members[0], c.Members[1]
 	expectNoSession(other, t, stream.Name, "nobody")
 	for encoding, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {

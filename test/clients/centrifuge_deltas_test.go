@@ -165,7 +165,7 @@ func TestCentrifugeDeltasAfterDroppedMessages(t *testing.T) {
 func TestCentrifugeDeltasAfterChangeOfOwner(t *testing.T) {
 	t.Parallel()
 	const namespace = `[{"prefix":"","deltas":true}]`
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags("--namespace", namespace)})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: []string{"--namespace", namespace}})
 	relay, owner := c.Members[0], c.Members[1]
 	d := connectDeltaClients(t, relay.Addrs[0], c.KeyOf(owner))
 	const size = 4000

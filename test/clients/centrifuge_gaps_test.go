@@ -216,7 +216,7 @@ func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 // position does not cause a gap notice.
 func TestNewClusterReportsNoFalseGap(t *testing.T) {
 	t.Parallel()
-	n := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: testkit.PatientFlags()}).Members[0].Node
+	n := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1}).Members[0].Node
 	s := testkit.OpenStream(t, n.Public[0], "/v1/sub/k")
 	position := testkit.ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"empty"}`).Subscribe.Offset
 	n.Push("k", "1", "")

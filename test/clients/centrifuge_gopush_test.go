@@ -119,7 +119,7 @@ func TestCentrifugeManyTokens(t *testing.T) {
 // A stopping node disconnects its clients, and they resume on another node without losing messages.
 func TestCentrifugeResumesOnOtherNode(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags()})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2})
 	first, second := c.Members[0], c.Members[1]
 	r := testkit.NewSwitchProxy(t, first.Public[0])
 	clients := connectAllCentrifuge(t, r, "stops")

@@ -15,8 +15,7 @@ import (
 // must accept the positions that any node reports from then on, but no position from before.
 func TestCentrifugeResumesAfterRedisWasEmptied(t *testing.T) {
 	t.Parallel()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Nodes = 2
+	cfg := testkit.ClusterConfig{Nodes: 2}
 	c := testkit.NewCluster(t, cfg)
 	owner, other, key := c.Members[0].Node, c.Members[1].Node, c.KeyOf(c.Members[0])
 	testkit.ConnectWire(t, owner, "{}").Ask("subscribe", `{"channel":%q}`, key)

@@ -146,7 +146,7 @@ func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, first %v", name, first), func(t *testing.T) {
 				repeatsOnZooKeeper(t, name)
 				t.Parallel()
-				c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true})
+				c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Registry: registry, Idle: true})
 				wrong, good := c.Members[0], c.Members[1:]
 				other := *c
 				other.Store = testkit.StartStore(t)

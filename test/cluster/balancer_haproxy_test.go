@@ -135,7 +135,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 		}
 	}
 	store := func(*testing.T) (testkit.ClusterConfig, func(*testkit.Cluster) func()) {
-		return testkit.ClusterConfig{}, func(c *testkit.Cluster) func() {
+		return testkit.ClusterConfig{HasFaults: true, Flags: []string{sessionFlag(shortSession)}}, func(c *testkit.Cluster) func() {
 			c.Store.Kill()
 			return c.Store.MustRestart
 		}

@@ -9,7 +9,7 @@ import (
 const (
 	// shortSession is the session timeout in tests that let a session expire, and also check that
 	// the other sessions stay alive. It is longer than a stall of a busy machine.
-	shortSession = 4 * time.Second
+	shortSession = testkit.SessionTimeout
 	// longSession is the session timeout in tests that let no session expire.
 	longSession = time.Minute
 )
@@ -23,8 +23,5 @@ func sessionFlag(timeout time.Duration) string {
 // neither the store timeout nor a session should run out. A nil registry means a static list. The
 // flags may override these settings.
 func faultFree(registry func(*testkit.Cluster) string, flags ...string) testkit.ClusterConfig {
-	cfg := testkit.FaultFreeConfig()
-	cfg.Registry = registry
-	cfg.Flags = testkit.PatientFlags(flags...)
-	return cfg
+	return testkit.ClusterConfig{Registry: registry, Flags: flags}
 }

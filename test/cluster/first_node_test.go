@@ -95,7 +95,7 @@ func TestClusterRejectedNodeDoesNotTakeOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			repeatsOnZooKeeper(t, name)
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true, Nodes: 2})
+			c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Registry: registry, Idle: true, Nodes: 2})
 			wrong, good := c.Members[0], c.Members[1]
 			other := *c
 			other.Store = testkit.StartStore(t)

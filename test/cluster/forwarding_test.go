@@ -22,7 +22,7 @@ import (
 // receive every message, including unstored ones.
 func TestClusterAnyNodeAcceptsAnyRequest(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.FaultFreeConfig()), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
 	var keys []string
 	var clients []*testClient
 	for _, owner := range c.Members {
@@ -47,7 +47,7 @@ func TestClusterAnyNodeAcceptsAnyRequest(t *testing.T) {
 // that owns none of the keys.
 func TestClusterKeepsPushOrder(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.FaultFreeConfig()), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
 	const count = 500
 	owner, wrong := c.Members[0], c.Members[1]
 	keys := c.KeysOf(owner, 2)
@@ -167,7 +167,7 @@ func pushBatches(t *testing.T, a *pushLog, at *testkit.Member, keys []string, co
 // All nodes report the same subscriber count, stored messages and owner for a key.
 func TestClusterNodesReportSameKeyState(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.FaultFreeConfig()), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
 	key := c.KeyOf(c.Members[2])
 	for _, m := range c.Members {
 		for range 2 {

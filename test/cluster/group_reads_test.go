@@ -19,7 +19,7 @@ type lateRead struct {
 
 func newLateRead(t *testing.T, cfg testkit.ClusterConfig, storeTimeout time.Duration) *lateRead {
 	cfg.Nodes, cfg.Idle = 2, true
-	cfg.Flags = append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", "30s")
+	cfg.Flags = []string{"--cluster.session-timeout", "30s"}
 	c := testkit.NewCluster(t, cfg)
 	r := &lateRead{t: t, healthy: c.Members[0], slow: c.Members[1]}
 	ready := r.healthy.Launch()

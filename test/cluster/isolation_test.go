@@ -12,7 +12,7 @@ func TestOnlyOneOfTwoNodesWithoutANetworkIsReady(t *testing.T) {
 	for _, order := range []string{"one after the other", "together"} {
 		t.Run(order, func(t *testing.T) {
 			t.Parallel()
-			flags := append(testkit.FaultFreeConfig().Flags, "--cluster.session-timeout", testkit.WaitTimeout.String())
+			flags := []string{"--cluster.session-timeout", testkit.WaitTimeout.String()}
 			c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Registry: storeRegistry, Idle: true, Flags: flags})
 			owner, newcomer := c.Members[0], c.Members[1]
 			owner.Proxy.Ln.Close()

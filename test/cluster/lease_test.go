@@ -20,6 +20,7 @@ import (
 func startWithUsers(t *testing.T, cfg testkit.ClusterConfig, prepare func(c *testkit.Cluster, last *testkit.Member)) *testkit.Cluster {
 	t.Helper()
 	cfg.Nodes, cfg.Idle, cfg.Flags = 2, true, append(cfg.Flags, "--jwt.hmac-secret", testkit.JWTSecret, sessionFlag(shortSession))
+	cfg.HasFaults = true
 	c := testkit.NewCluster(t, cfg)
 	first, last := c.Members[0], c.Members[1]
 	ready := first.Launch()

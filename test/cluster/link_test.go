@@ -41,7 +41,7 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 // disconnected.
 func TestClusterSurvivesBrokenLinks(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registries()["etcd"]}), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Registry: registries()["etcd"]}), newPushLog()
 	keys := c.KeysOfAll(c.Members...)
 	clients := startClients(c, resumingProtocols(), keys, c.Members...)
 	load := startTraffic(c, a, storingAPIs(), 6, keys, c.Members...)
@@ -63,7 +63,7 @@ func TestClusterSurvivesBrokenLinks(t *testing.T) {
 // reachable again, every client receives every message.
 func TestClusterSurvivesUnreachableNode(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registries()["etcd"]}), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Registry: registries()["etcd"]}), newPushLog()
 	owner, other := c.Members[0], c.Members[1]
 	key := c.KeyOf(owner)
 	clients := startClients(c, resumingProtocols(), []string{key}, c.Members...)

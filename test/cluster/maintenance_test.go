@@ -93,7 +93,8 @@ func newOperations(t *testing.T) *operations {
 	o.next, o.trusted = filepath.Dir(next), pool
 	pool.AppendCertsFromPEM(o.read(next))
 	c := testkit.NewCluster(t, testkit.ClusterConfig{
-		Idle: true, Config: o.file("gopush.toml"), Registry: func(*testkit.Cluster) string { return o.registry.Setting() },
+		HasFaults: true,
+		Idle:      true, Config: o.file("gopush.toml"), Registry: func(*testkit.Cluster) string { return o.registry.Setting() },
 		Flags: []string{"--drain-delay", "1s", "--drain-rate", "100"},
 	})
 	for _, m := range c.Members {

@@ -75,7 +75,7 @@ func forEachRegistry(t *testing.T, cfg testkit.ClusterConfig, test func(t *testi
 // timeout, other nodes own its keys. Its clients resume on other nodes, and no other client is
 // disconnected.
 func TestClusterKill(t *testing.T) {
-	forEachRegistry(t, testkit.ClusterConfig{}, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, testkit.ClusterConfig{HasFaults: true}, func(t *testing.T, c *testkit.Cluster) {
 		a, victim, rest := newPushLog(), c.Members[1], []*testkit.Member{c.Members[0], c.Members[2]}
 		keys := c.KeysOfAll(c.Members...)
 		clients := startClients(c, resumingProtocols(), keys, c.Members...)
@@ -164,7 +164,7 @@ func TestClusterLeave(t *testing.T) {
 // hanging node continues, it briefly believes that it still owns these keys. Clients must not
 // notice.
 func TestClusterSurvivesHangingNode(t *testing.T) {
-	forEachRegistry(t, testkit.ClusterConfig{}, func(t *testing.T, c *testkit.Cluster) {
+	forEachRegistry(t, testkit.ClusterConfig{HasFaults: true}, func(t *testing.T, c *testkit.Cluster) {
 		a, victim, rest := newPushLog(), c.Members[0], c.Members[1:]
 		keys := c.KeysOfAll(c.Members...)
 		clients := startClients(c, resumingProtocols(), keys, c.Members...)
@@ -195,7 +195,7 @@ func TestClusterStandby(t *testing.T) {
 	for _, kind := range []string{"zookeeper", "etcd"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Registry: registries()[kind], Flags: []string{sessionFlag(shortSession)}})
+			c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 2, Registry: registries()[kind], Flags: []string{sessionFlag(shortSession)}})
 			a, first := newPushLog(), c.Members[1]
 			standby := &testkit.Member{Cluster: c, Name: first.Name, Addrs: testkit.FreeAddresses(t)}
 			standby.Proxy = testkit.NewFaultProxy(t, standby.Addrs[1])
@@ -224,7 +224,7 @@ func TestClusterStandby(t *testing.T) {
 // than all IDs that clients have seen.
 func TestClusterRestart(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true}), newPushLog()
 	keys := c.KeysOfAll(c.Members...)
 	clients := startClients(c, resumingProtocols(), keys, c.Members...)
 	load := startTraffic(c, a, pushAPIs(), 5, keys, c.Members...)
@@ -243,7 +243,7 @@ func TestClusterRestart(t *testing.T) {
 // reordered message.
 func TestClusterSurvivesMembershipChurn(t *testing.T) {
 	t.Parallel()
-	c, a := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 4, Registry: registries()["zookeeper"]}), newPushLog()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 4, Registry: registries()["zookeeper"]}), newPushLog()
 	keys := c.KeysOfAll(c.Members...)
 	clients := startClients(c, resumingProtocols(), keys, c.Members...)
 	load := startTraffic(c, a, storingAPIs(), 6, keys, c.Members...)

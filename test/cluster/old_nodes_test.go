@@ -53,7 +53,7 @@ func TestNewNodeWaitsUntilOldNodesAreUpgraded(t *testing.T) {
 		expectAdviceToUpgrade(current, "the cluster does not admit it")
 		expectOneRing(t, old)
 
-		restartWithBinary(old, server.Released(t))
+		restartWithBinary(old, server.Release(t, "0.7.0"))
 		expectOneRing(t, old, current)
 	})
 }
@@ -82,7 +82,7 @@ func TestOldNodeIsRefusedAndStopsNoRunningNode(t *testing.T) {
 func TestNodeThatStartsAfterACrashStoresTags(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{
-		Idle: true, Direct: true, Registry: storeRegistry, Flags: testkit.PatientFlags("--cluster.session-timeout", "1m"),
+		Idle: true, Direct: true, Registry: storeRegistry,
 	})
 	survivor, crashing, late := c.Members[0], c.Members[1], c.Members[2]
 	survivor.Start()

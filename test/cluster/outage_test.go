@@ -65,7 +65,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
+			c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true}), newPushLog()
 			a.allowOvertaking = true
 			keys := c.KeysOfAll(c.Members...)
 			clients := startClients(c, subscribeProtocols()[:5], keys, c.Members...)
@@ -137,7 +137,7 @@ func TestClusterTwoOwners(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
 			late := testkit.NewFaultProxy(t, srv.Addr) // the first node's connection to the registry
-			c, a := testkit.NewCluster(t, testkit.ClusterConfig{Registry: func(*testkit.Cluster) string { return srv.Setting() }, Idle: true}), newPushLog()
+			c, a := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Registry: func(*testkit.Cluster) string { return srv.Setting() }, Idle: true}), newPushLog()
 			first, second, third := c.Members[0], c.Members[1], c.Members[2]
 			// The first node must stay registered while the third starts, however long that takes.
 			c.Flags = []string{sessionFlag(longSession)}

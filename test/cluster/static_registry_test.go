@@ -106,7 +106,7 @@ func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1,
 		t.Run("released: "+old, func(t *testing.T) {
 			t.Parallel()
 			testenv.Slow(t)
-			c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true})
+			c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Idle: true})
 			for _, m := range c.Members {
 				if strings.Contains(old, m.Name) {
 					m.Binary = server.Released(t)

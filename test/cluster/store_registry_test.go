@@ -27,7 +27,8 @@ type storeCluster struct {
 func forEachSharedStore(t *testing.T, nodes int, test func(t *testing.T, c *storeCluster)) {
 	t.Parallel()
 	cfg := testkit.ClusterConfig{
-		Nodes: nodes, Registry: storeRegistry,
+		HasFaults: true,
+		Nodes:     nodes, Registry: storeRegistry,
 		Flags: []string{"--cluster.secret=", "--advertise-admin=", sessionFlag(shortSession), "--store-timeout", "10s", "--log-level", "debug"},
 	}
 	for name, start := range map[string]func(*testing.T, testkit.ClusterConfig) *storeCluster{"redis": startOnRedis, "postgres": startOnPostgres} {
@@ -224,8 +225,7 @@ func expectHidden(t *testing.T, m *testkit.Member, secrets ...string) {
 // starts serving automatically when they have stopped. The stored messages are preserved.
 func TestSwitchToStoreRegistry(t *testing.T) {
 	t.Parallel()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Nodes = 2
+	cfg := testkit.ClusterConfig{Nodes: 2}
 	c, a := testkit.NewCluster(t, cfg), newPushLog()
 	early, last, keys := c.Members[0], c.Members[1], c.KeysOfAll(c.Members...)
 	load := startTraffic(c, a, storingAPIs(), 3, keys, last)

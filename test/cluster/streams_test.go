@@ -15,6 +15,7 @@ func askStream(m *testkit.Member, method, key, body string, header ...string) te
 
 func TestProducerIsKnownToTheNextOwner(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
+		cfg.HasFaults = true
 		c := testkit.NewCluster(t, cfg)
 		owner, others := c.Members[0], c.Members[1:]
 		key := c.KeyOf(owner)

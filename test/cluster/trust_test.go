@@ -62,7 +62,7 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 // when the first process ends.
 func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 2})
 	first := c.Members[0]
 	second := &testkit.Member{Cluster: c, Name: first.Name, Addrs: testkit.FreeAddresses(t), Proxy: testkit.NewFaultProxy(t, first.Addrs[1])}
 	second.Start()

@@ -60,7 +60,7 @@ type appCluster struct {
 
 func startAppCluster(t *testing.T, cfg testkit.ClusterConfig, binary string) *appCluster {
 	phones := testkit.StartPhoneServices(t)
-	cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, testkit.PatientFlags(phones.Flags()...)
+	cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, phones.Flags()
 	c := &appCluster{upgradedCluster: &upgradedCluster{Cluster: testkit.NewCluster(t, cfg), phones: phones}}
 	if c.Postgres == nil {
 		c.useReleasedRedisUser()

@@ -57,7 +57,7 @@ func newUpgradedCluster(t *testing.T, cfg testkit.ClusterConfig) *upgradedCluste
 	if cfg.Postgres != nil {
 		testenv.Repetition(t)
 	}
-	cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, testkit.PatientFlags("--events")
+	cfg.Registry, cfg.Idle, cfg.Flags = storeRegistry, true, []string{"--events"}
 	phones := testkit.StartPhoneServices(t)
 	return &upgradedCluster{Cluster: testkit.NewCluster(t, cfg), phones: phones}
 }

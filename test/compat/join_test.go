@@ -25,7 +25,7 @@ func TestGopushJoinsAGopushClusterAndLeavesIt(t *testing.T) {
 	time.Sleep(each)
 	load.checkStored("without gopush")
 
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: testkit.PatientFlags("--legacy-rpc", "on"), Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() }})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Idle: true, Flags: []string{"--legacy-rpc", "on"}, Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() }})
 	one, two := c.Members[0], c.Members[1]
 	one.Start()
 	web.awaitNodes(2, "comet1", "comet2", "n1")

@@ -26,7 +26,8 @@ func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	testkit.Eventually(t, "the comet process knows its ring", func() bool { return web.push("k", `"before"`, 600) == retOK })
 
 	c := testkit.NewCluster(t, testkit.ClusterConfig{
-		Nodes: 2, Idle: true, Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() },
+		HasFaults: true,
+		Nodes:     2, Idle: true, Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() },
 		Flags: []string{"--legacy-rpc", "on", "--cluster.registry-username", "gopush", "--cluster.registry-password", "of the registry"},
 	})
 	c.Members[0].Start()

@@ -22,7 +22,7 @@ type cometEntry struct {
 func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 	t.Parallel()
 	zooKeeper := testkit.StartZooKeeper(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags("--legacy-rpc", "on"), Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() }})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: []string{"--legacy-rpc", "on"}, Registry: func(*testkit.Cluster) string { return zooKeeper.Setting() }})
 	web := newOriginals(t, zooKeeper.Addr, "/test").startWeb()
 	web.awaitNodes(3, "n1", "n2", "n3")
 

@@ -239,7 +239,7 @@ func TestShareEndsWithItsData(t *testing.T) {
 func TestShareHoldsInAClusterAndAfterARestart(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: testkit.PatientFlags(spaceFlags()...), Idle: true})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: spaceFlags(), Idle: true})
 	c.Store = startSmallRedis(t)
 	c.StartAll()
 	first, second := c.Members[0], c.Members[1]

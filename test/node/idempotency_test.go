@@ -262,7 +262,7 @@ func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
 
 func testRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T, cfg testkit.ClusterConfig) {
 	// The owner's session must expire, but a stall must not expire the other sessions.
-	cfg.Flags = testkit.PatientFlags("--cluster.session-timeout", "4s")
+	cfg.Flags = []string{"--cluster.session-timeout", testkit.SessionTimeout.String()}
 	c := testkit.NewCluster(t, cfg)
 	owner, one, other := c.Members[0], c.Members[1], c.Members[2]
 	key := c.KeyOf(owner)

@@ -17,7 +17,7 @@ import (
 func TestNodeIsNotReadyBeforeJoining(t *testing.T) {
 	t.Parallel()
 	srv := testkit.StartEtcd(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Idle: true, Registry: func(*testkit.Cluster) string { return srv.Setting() }})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{HasFaults: true, Nodes: 1, Idle: true, Registry: func(*testkit.Cluster) string { return srv.Setting() }})
 	srv.Kill()
 	m := c.Members[0]
 	m.Start()

@@ -13,7 +13,7 @@ import (
 
 // startOnServers starts a cluster of two nodes whose URL names the primary and the standby.
 func startOnServers(t *testing.T, primary, standby *server.Postgres) *testkit.Cluster {
-	return startCluster(t, primary.Database, 2, "--postgres.url", server.PostgresURL(primary, standby))
+	return startCluster(t, primary.Database, 2, expiringSessions(), "--postgres.url", server.PostgresURL(primary, standby))
 }
 
 // pushUntilStored repeats a push with one idempotency key until it is acknowledged, as a backend

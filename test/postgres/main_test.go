@@ -19,7 +19,8 @@ func startNode(t *testing.T, db *server.Database, flags ...string) *testkit.Node
 // a busy machine, unless the flags say so.
 func startCluster(t *testing.T, db *server.Database, nodes int, flags ...string) *testkit.Cluster {
 	t.Helper()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Postgres, cfg.Nodes, cfg.Flags = db, nodes, append(cfg.Flags, flags...)
-	return testkit.NewCluster(t, cfg)
+	return testkit.NewCluster(t, testkit.ClusterConfig{Postgres: db, Nodes: nodes, Flags: flags})
 }
+
+// expiringSessions returns the flag with which the session of a failed node ends during a test.
+func expiringSessions() string { return "--cluster.session-timeout=" + testkit.SessionTimeout.String() }

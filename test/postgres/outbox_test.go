@@ -145,12 +145,12 @@ func TestOutboxSurvivesChangeOfLeader(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) {
 		t.Parallel()
 		db := server.SharedPostgres(t)
-		killOutboxReader(t, db, startCluster(t, db, 3, "--postgres.outbox"))
+		killOutboxReader(t, db, startCluster(t, db, 3, expiringSessions(), "--postgres.outbox"))
 	})
 	t.Run("redis", func(t *testing.T) {
 		t.Parallel()
 		db := server.SharedPostgres(t)
-		killOutboxReader(t, db, startCluster(t, nil, 3, "--postgres.outbox", "--postgres.url", db.URL(), "--postgres.schema", db.Schema))
+		killOutboxReader(t, db, startCluster(t, nil, 3, expiringSessions(), "--postgres.outbox", "--postgres.url", db.URL(), "--postgres.schema", db.Schema))
 	})
 }
 

@@ -89,7 +89,7 @@ func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 // whichever node receives the push.
 func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
-	c := testkit.NewCluster(t, testkit.FaultFreeConfig())
+	c := testkit.NewCluster(t, testkit.ClusterConfig{})
 	var clients []*redis.Client
 	for _, m := range c.Members {
 		clients = append(clients, testkit.NewBlockingClient(t, m.Node))

@@ -248,8 +248,7 @@ func TestPipelinedCommandsOfOneKeyKeepTheirOrder(t *testing.T) {
 // just because it is answering many others.
 func TestManyRevocationsAtOnceInACluster(t *testing.T) {
 	t.Parallel()
-	cfg := testkit.FaultFreeConfig()
-	cfg.Nodes, cfg.Flags = 2, append(cfg.Flags, "--auth", "token")
+	cfg := testkit.ClusterConfig{Nodes: 2, Flags: []string{"--auth", "token"}}
 	m := testkit.NewCluster(t, cfg).Members[0]
 	var callers []*testkit.RawConn
 	for range 300 {

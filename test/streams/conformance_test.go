@@ -50,7 +50,7 @@ func TestConformance(t *testing.T) {
 func TestConformanceOfAClusterWithRequestsToRandomNodes(t *testing.T) {
 	t.Parallel()
 	node := needSuite(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: testkit.PatientFlags(conformanceFlags...)})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: conformanceFlags})
 	proxy := httptest.NewServer(&httputil.ReverseProxy{FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0), Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "http", c.Members[rand.N(len(c.Members))].Admin[0]
 	}})

@@ -59,7 +59,7 @@ func TestStreamsSurviveTheUpgradeAndTheReturn(t *testing.T) {
 
 func TestStreamsOfEarlierReleasesSurviveTheUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"0.4.0", "0.5.0", "0.6.0"} {
+	for _, version := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
 		t.Run(version, func(t *testing.T) { checkStreamsSurviveTheUpgrade(t, server.Release(t, version)) })
 	}
 }
@@ -87,7 +87,7 @@ func TestStreamsAreRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 // Each node of a cluster with both versions serves the streams that the other node owns.
 func TestStreamsInAClusterWithTheReleasedVersion(t *testing.T) {
 	testkit.ForEachSharedStore(t, func(t *testing.T, cfg testkit.ClusterConfig) {
-		cfg.Nodes, cfg.Idle, cfg.Flags = 2, true, testkit.PatientFlags()
+		cfg.Nodes, cfg.Idle = 2, true
 		c := testkit.NewCluster(t, cfg)
 		c.Members[0].Binary = server.Released(t)
 		c.StartAll()
