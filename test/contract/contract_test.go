@@ -50,17 +50,20 @@ type run struct {
 	checks []string // the names of all checks so far
 }
 
-// The subtests start from goroutines instead of calling t.Parallel, because all cells of a scenario
-// must wait for its events together. The flag -parallel limits the sites instead.
-func TestContract(t *testing.T) {
-	testenv.Slow(t)
+func newRun() *run {
 	maxSites := flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
-	r := &run{
+	return &run{
 		slots:      make(chan struct{}, maxActiveCells),
 		laterSlots: make(chan struct{}, maxActiveCells),
 		sites:      make(chan struct{}, maxSites),
 	}
+}
 
+// The subtests start from goroutines instead of calling t.Parallel, because all cells of a scenario
+// must wait for its events together. The flag -parallel limits the sites instead.
+func TestContract(t *testing.T) {
+	testenv.Slow(t)
+	r := newRun()
 	var all sync.WaitGroup
 	r.quiet.Add(1)
 	var listed sync.WaitGroup

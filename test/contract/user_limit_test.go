@@ -11,7 +11,7 @@ import (
 func TestConnectionsOfOneUserAreLimitedOnEveryPath(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	r := &run{slots: make(chan struct{}, maxActiveCells), laterSlots: make(chan struct{}, maxActiveCells)}
+	r := newRun()
 	for _, s := range forEachKind(allKinds&^contract.PublishHook, scenario{
 		run: exceedUserLimit, settings: settings{lines: "max_connections_per_user = 2"},
 		applies: func(p *contract.Path) bool {
@@ -19,7 +19,7 @@ func TestConnectionsOfOneUserAreLimitedOnEveryPath(t *testing.T) {
 			return p.Kind == contract.Subscription && p.Name != "pusher-anonymous" && p.Name != "pusher-presence"
 		},
 	}) {
-		t.Run(s.name, func(t *testing.T) { r.runScenario(t, s.name, &s, func() {}) })
+		t.Run(s.name, func(t *testing.T) { r.runScenario(t, s.name, &s) })
 	}
 }
 
