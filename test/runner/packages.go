@@ -17,7 +17,7 @@ var (
 	deferred = []string{
 		// Most tests of these packages need other programs or are slow.
 		"test/backends", "test/browser", "test/cluster", "test/contract", "test/deploy", "test/docs",
-		"test/limits", "test/links", "test/packages", "test/postgres", "test/proof/...",
+		"test/limits", "test/links", "test/packages", "test/postgres", "test/proof/...", "test/simulation/...",
 		"internal/cluster/etcd", "internal/cluster/instore", "internal/cluster/zookeeper",
 		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
 		"internal/feature/outbox", "internal/feature/simulation",
