@@ -72,6 +72,9 @@ func (l *Lease) readRecords(ctx context.Context) error {
 		return err
 	}
 	records := parseRecords(list.Leases)
+	if l.lastRead.IsZero() && l.firstRecords != nil {
+		l.noteRunning(records)
+	}
 	if records[own].Ended && own == *l.id.Load() {
 		l.ends.Store(0) // Another process has dropped the record.
 	}

@@ -59,7 +59,8 @@ type Lease struct {
 	origin   time.Time // the zero of the fields "began" and "ends"
 	others   watchlist
 
-	foundRunning string // the ID of the record that FindRunning saw change
+	foundRunning string            // the ID of the record that FindRunning saw change
+	firstRecords map[string]record // the unended records that FindRunning first read, or nil
 
 	began, ends atomic.Int64           // the current or last lease, in nanoseconds
 	id          atomic.Pointer[string] // the ID of the own record

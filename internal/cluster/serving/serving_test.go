@@ -25,9 +25,10 @@ var errCut = errors.New("cut off")
 
 // world is a store and the processes that use it. Its time is that of a synctest bubble.
 type world struct {
-	t          *testing.T
-	hasNoLinks bool
-	firstErr   error // the result of the store's calls in FindRunning
+	t           *testing.T
+	hasNoLinks  bool
+	beforeBegin func() // runs once, between FindRunning and Begin
+	firstErr    error  // the result of the store's calls in FindRunning
 
 	mu        sync.Mutex // guards the following fields, and the state of all processes
 	records   map[string]store.Lease
@@ -86,6 +87,10 @@ func (w *world) start(name, place string) *process {
 		w.change(func() { p.storeErr = w.firstErr })
 		p.FindRunning(ctx)
 		w.change(func() { p.storeErr = nil })
+	}
+	if f := w.beforeBegin; f != nil {
+		w.beforeBegin = nil
+		f()
 	}
 	p.Begin(ctx)
 	var wg sync.WaitGroup
@@ -331,6 +336,18 @@ func TestNewProcessWaitsForTheOldOneAfterAFailedRead(t *testing.T) {
 		newer := w.start("newer", "elsewhere")
 		if !newer.AwaitNotice(t.Context()) || !old.IsOverlapping() {
 			t.Error("the new process serves before the old one has noticed it")
+		}
+	})
+}
+
+func TestNewProcessWaitsForOneThatHasOvertakenItsStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, records: map[string]store.Lease{}, processes: map[string]*process{}, hasNoLinks: true}
+		var fast *process
+		w.beforeBegin = func() { fast = w.start("fast", "here") }
+		slow := w.start("slow", "elsewhere")
+		if !slow.AwaitNotice(t.Context()) || !fast.IsOverlapping() {
+			t.Error("the slow process serves before the fast one has noticed it")
 		}
 	})
 }

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +18,6 @@ import (
 func (l *Lease) FindRunning(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	counters := map[string]uint64{}
 	for deadline := time.Now().Add(l.interval * 3 / 2); ; {
 		list, err := l.cfg.Store.ListLeases(ctx)
 		if err != nil {
@@ -25,18 +25,27 @@ func (l *Lease) FindRunning(ctx context.Context) {
 			l.others.notePredecessor()
 			return
 		}
-		for id, r := range parseRecords(list.Leases) {
-			if counter, ok := counters[id]; ok && counter != r.Counter {
-				l.foundRunning = id
-				l.others.notePredecessor()
-				return
-			}
-			if !r.Ended {
-				counters[id] = r.Counter
-			}
+		records := parseRecords(list.Leases)
+		if l.firstRecords == nil {
+			maps.DeleteFunc(records, func(_ string, r record) bool { return r.Ended })
+			l.firstRecords = records
 		}
-		if len(counters) == 0 || time.Now().After(deadline) || sleep.For(ctx, l.interval/8) != nil {
+		l.noteRunning(records)
+
+		isSettled := l.IsOverlapping() || len(l.firstRecords) == 0 || time.Now().After(deadline)
+		if isSettled || sleep.For(ctx, l.interval/8) != nil {
 			return
+		}
+	}
+}
+
+// noteRunning begins an overlap if another process has written one of the records since FindRunning
+// first read them.
+func (l *Lease) noteRunning(records map[string]record) {
+	for id, r := range records {
+		if !r.Ended && r.Counter != l.firstRecords[id].Counter {
+			l.foundRunning = id
+			l.others.notePredecessor()
 		}
 	}
 }
