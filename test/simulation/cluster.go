@@ -37,6 +37,7 @@ type process struct {
 
 	hasStarted bool
 	isLeaving  bool // a fault is ending or replacing the process
+	silence    silence
 }
 
 func (p *process) String() string { return fmt.Sprintf("%s@%d", p.name, p.host) }
@@ -53,6 +54,7 @@ func (c *cluster) start(name string, h network.Host) *process {
 	p := &process{name: name, host: h, endpoint: c.world.network.Attach(h), terminate: terminate}
 	p.Jitter = c.world.scenario.jitter
 	c.processes = append(c.processes, p)
+	c.world.exception.noteStart(p)
 
 	go func() {
 		var err error
@@ -97,6 +99,9 @@ func (c *cluster) runNode(ctx context.Context, p *process) error {
 }
 
 func (c *cluster) kill(p *process) {
+	if !p.IsDead() {
+		c.world.exception.endSilence(p)
+	}
 	p.Kill()
 	p.endpoint.Close()
 	c.processes = slices.DeleteFunc(c.processes, func(other *process) bool { return other == p })

@@ -61,6 +61,15 @@ func (o *storeObserver) OnAppend(from network.Host, e store.Entry, err error) {
 	}
 	p := k.ledger.Pushes[number]
 	p.StoredIDs = append(p.StoredIDs, e.ID)
+	o.world.exception.noteStored(p)
+}
+
+func (o *storeObserver) OnLease(from network.Host) {
+	for _, p := range o.world.cluster.processes {
+		if p.host == from {
+			o.world.exception.endSilence(p)
+		}
+	}
 }
 
 // recordEvent checks that the events of each user alternate.

@@ -42,15 +42,16 @@ type Options struct {
 
 // world has the parts of a simulation that outlast a round.
 type world struct {
-	scenario scenario
-	trace    *trace.Trace
-	network  *network.Network
-	database *database.Server
-	observer *storeObserver
-	cluster  *cluster
-	backend  *backend
+	scenario  scenario
+	trace     *trace.Trace
+	network   *network.Network
+	database  *database.Server
+	observer  *storeObserver
+	cluster   *cluster
+	backend   *backend
+	exception *deployException
 
-	counts    struct{ faults, pushes, deliveries, gaps, bans, events int }
+	counts    struct{ faults, pushes, deliveries, gaps, bans, events, excused int }
 	violation error // the first one
 }
 
@@ -70,6 +71,7 @@ func Run(o Options) (summary string, err error) {
 	w.database = database.NewServer(w.network, w.observer)
 	w.cluster = &cluster{world: w}
 	w.backend = newBackend(w)
+	w.exception = &deployException{world: w}
 
 	for range s.nodes {
 		w.cluster.add("")

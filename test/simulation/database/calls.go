@@ -187,6 +187,7 @@ func (c *conn) ListLeases(ctx context.Context) (store.LeaseList, error) {
 func (c *conn) RenewLease(ctx context.Context, l store.Lease, ttl time.Duration) error {
 	return c.write(ctx, func(context.Context) error {
 		c.server.leases.renew(l, ttl)
+		c.server.observer.OnLease(c.host)
 		return nil
 	})
 }

@@ -21,6 +21,8 @@ type Observer interface {
 	OnAppend(from network.Host, e store.Entry, err error)
 	// OnRead reports that the named call has returned the last ID of a key.
 	OnRead(from network.Host, call, key string, last int64, err error)
+	// OnLease reports a write of a lease.
+	OnLease(from network.Host)
 }
 
 // A Server has the data of the store.

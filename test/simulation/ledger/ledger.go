@@ -16,7 +16,8 @@ type Push struct {
 	AcknowledgedID int64 // 0 if the answer has no ID, as for a scheduled push
 	IsRefused      bool  // every attempt has certainly failed, or the push was cancelled
 
-	StoredIDs []int64 // what the store has really appended
+	StoredIDs   []int64 // what the store has really appended
+	MayBeMissed bool    // an exception of the guarantees applies
 }
 
 // A Key has the pushes to one key, and the views of its clients.

@@ -55,7 +55,7 @@ func (v *View) Awaits(p *Push) bool {
 // findMissing reports whether the client is owed the stored message of p, and has received neither
 // that message nor a gap notice for it. It also returns how many deliveries precede the message.
 func (v *View) findMissing(p *Push) (place int, isMissing bool) {
-	if len(p.StoredIDs) == 0 {
+	if len(p.StoredIDs) == 0 || p.MayBeMissed {
 		return 0, false
 	}
 	for _, d := range v.deliveries {
