@@ -149,3 +149,16 @@ func TestPositionAllowsForTheOtherClockDuringAnOverlap(t *testing.T) {
 		}
 	})
 }
+
+// A process that was cut off may not have noticed the other one. If it took a client's ID for one
+// that nobody has assigned, it would send that client old messages again.
+func TestHighestIDCoversUnnoticedProcess(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := startDeploy(t, false)
+		time.Sleep(time.Minute)
+		if r := publish(t, d.newer, push("k", "", time.Hour))[0]; r.Err != nil || r.ID > d.old.HighestID() {
+			t.Errorf("HighestID = %d, and the other process has stored %+v", d.old.HighestID(), r)
+		}
+	})
+}

@@ -66,9 +66,10 @@ func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)
 // its ID limit (the highest ID that it may assign). The result of Position then stays near (limit -
 // limitReserve), but messages may still get IDs up to the limit itself.
 //
-// During an overlap (see WatchOverlap), the bound also covers the IDs of the other process.
+// With a shared store, the bound also covers the IDs of other processes, even if this node has not
+// noticed them.
 func (h *Hub) HighestID() int64 {
-	if h.clock.isOverlapping() {
+	if h.shared != nil {
 		return max(h.clock.highestAssigned(), h.clock.clusterUpperBound())
 	}
 	return h.clock.highestAssigned()
