@@ -26,9 +26,8 @@ type Sink interface {
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
 	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed
 	// a stored message. The clients then resume, and get either the message or a notice that it no
-	// longer exists. Connections that wait in XREAD BLOCK stay open, because the server reads the
-	// store for them when the next message arrives. DisconnectForGap is called with the key's
-	// bucket locked, so it must neither block nor call the hub.
+	// longer exists. Connections that wait in XREAD BLOCK stay open; see ReadSink. DisconnectForGap
+	// is called with the key's bucket locked, so it must neither block nor call the hub.
 	DisconnectForGap(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
@@ -185,6 +184,8 @@ func (c *Channel) ensureExtra() *extra {
 
 // hasWaitingPushes reports whether the queue of c contains any pushes.
 func (c *Channel) hasWaitingPushes() bool { return c.extra != nil && len(c.extra.queue) > 0 }
+
+func (c *Channel) hasBlockingReads() bool { return c.extra != nil && c.extra.blockingReads > 0 }
 
 // isIdle reports whether c has no queued pushes and no loader or appender is scheduled for it. Only
 // then can a message that is never stored be emitted at once, without overtaking an earlier

@@ -42,6 +42,8 @@ type sink struct {
 	postedBeforeKick []int // for each entry of s.kicked, the number of messages posted before it
 	isDiscarding     bool  // if true, Post does not record messages
 
+	wakeUps atomic.Int64 // calls of WakeReads
+
 	onFlush func() // called by Flush, unless nil
 }
 
@@ -64,6 +66,8 @@ func (s *sink) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 func (s *sink) DisconnectForGap(c *channel.Channel, ref uint32) {
 	s.Kick(c, ref, nil, make(chan int, 1))
 }
+
+func (s *sink) WakeReads(*channel.Channel, uint32) { s.wakeUps.Add(1) }
 
 func (s *sink) Flush() {
 	if s.onFlush != nil {

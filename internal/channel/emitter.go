@@ -244,13 +244,32 @@ func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 // they resume, they get that message, or a gap notice if it no longer exists. The caller holds the
 // bucket's lock.
 func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
+	touched = e.wakeReads(c)
 	if c.receivers() == 0 {
-		return 0
+		return touched
 	}
 	e.stats.GapDisconnects.Add(1)
 	c.eachSlot(func(s slot) {
 		e.sinks[s.sink].DisconnectForGap(c, s.ref)
 		touched.add(s.sink)
+	})
+	return touched
+}
+
+// ReadSink is implemented by a Sink that has blocking reads; see Hub.Follow.
+type ReadSink interface {
+	// WakeReads makes the blocking reads of ch query the store, which may have a message that was not
+	// posted. It is called with the bucket locked, and must not block.
+	WakeReads(ch *Channel, ref uint32)
+}
+
+// wakeReads calls ReadSink.WakeReads for c. The caller holds the bucket's lock.
+func (e *emitter) wakeReads(c *Channel) (touched SinkSet) {
+	c.eachSlot(func(s slot) {
+		if sink, ok := e.sinks[s.sink].(ReadSink); ok && c.hasBlockingReads() {
+			sink.WakeReads(c, s.ref)
+			touched.add(s.sink)
+		}
 	})
 	return touched
 }

@@ -186,8 +186,8 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 			return 0, 0, 0, err
 		}
 		h.noteInfo(key, info)
-		upTo, last, known := r.cachedBounds(h, key, info.Last)
 		h.net.compare(h, key, info.Last, info.Since)
+		upTo, last, known := r.cachedBounds(h, key, info.Last)
 		if !known && r.awaitUnclaimed(ctx, h, key) {
 			continue
 		}

@@ -64,8 +64,8 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	if err != nil {
 		return Page{}, err
 	}
-	upTo, last, ok := h.reader.resumeBoundsFrom(h, key, b.Last, before)
 	h.net.compare(h, key, b.Last, b.Since)
+	upTo, last, ok := h.reader.resumeBoundsFrom(h, key, b.Last, before)
 	if !ok {
 		return Page{}, ErrNotShort
 	}

@@ -61,12 +61,16 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 	defer n.isRunning.Store(false)
 
 	scan := keyScan{endedAt: time.Now()}
+	if e := h.clock.epoch; e != nil && e.abandonedUntil.Load() > 0 {
+		// Any key may still get an append of the previous process.
+		scan.neededUntil = time.Now().Add(maxAppendDelay)
+	}
 	for sleep.For(ctx, netInterval) == nil {
 		n.repairOverdue(h)
 
 		nodes := countNodes()
 		hasOverflowed := n.unknown.hasOverflowed.Swap(false)
-		if nodes > 1 || hasOverflowed {
+		if nodes > 1 || h.clock.isOverlapping() || hasOverflowed {
 			scan.neededUntil = time.Now().Add(maxAppendDelay)
 		}
 
@@ -126,7 +130,9 @@ func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	m := storedID{key, last}
 	at := h.table.lock(key)
 	isMissing := at.channel.lacks(last)
+	touched := n.loadForReads(h, at.channel, last)
 	at.bucket.mu.Unlock()
+	h.Flush(touched)
 	if !isMissing {
 		return
 	}
@@ -136,6 +142,18 @@ func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	if _, isKnown := n.missing[m]; !isKnown && len(n.missing) < maxNetKeys {
 		n.missing = with(n.missing, m, time.Now())
 	}
+}
+
+// loadForReads handles a cold channel with blocking reads. Those query the store themselves, so the
+// channel does not know whether they have seen the message with the ID "last". They query once
+// more, and later checks compare with that ID. The caller holds the bucket's lock.
+func (n *safetyNet) loadForReads(h *Hub, c *Channel, last int64) SinkSet {
+	isCold := c != nil && c.state&(loaded|relayed|scheduled|needsSync) == 0
+	if !isCold || !c.hasBlockingReads() || c.lacks(last) {
+		return 0
+	}
+	c.markLoaded(last)
+	return h.emitter.wakeReads(c)
 }
 
 // repairOverdue repairs the channels that have lacked a message for repairDelay.

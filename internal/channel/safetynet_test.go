@@ -176,3 +176,52 @@ func TestSafetyNetFindsLateAppend(t *testing.T) {
 		})
 	}
 }
+
+// An append of the node's previous process reaches the store after a client has resumed.
+func TestSafetyNetFindsAppendOfPreviousProcess(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend := newFaultyStore()
+		previous, _ := openHub(t, minuteLateStore{backend}, 1, useDefaultTimeout)
+		time.Sleep(time.Second)
+		publish(t, previous, push("k", "late", time.Hour))
+
+		h, sinks := openHub(t, backend, 1, useDefaultTimeout)
+		runNet(t, h, 1)
+		subscribe(t, h, sinks[0], "k", 1)
+		h.Resume(t.Context(), "k", 0, true)
+		time.Sleep(6 * time.Minute)
+		if n := h.Stats.Repairs.Load(); n != 1 {
+			t.Errorf("the net made %d repairs, want 1", n)
+		}
+	})
+}
+
+// The late message's ID is below the high-water mark, so the message cannot be posted.
+func TestLateAppendWakesBlockingRead(t *testing.T) {
+	t.Parallel()
+	for _, hasSubscriber := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			backend := newFaultyStore()
+			h, sinks := openHub(t, minuteLateStore{backend}, 1, useDefaultTimeout)
+			runNet(t, h, 1)
+			time.Sleep(time.Second)
+			publish(t, h, push("k", "late", time.Hour))
+			time.Sleep(10 * time.Second)
+			h.Follow(sinks[0].id, "k", 1)
+			if hasSubscriber {
+				subscribe(t, h, sinks[0], "k", 1)
+				h.Resume(t.Context(), "k", 0, true)
+			}
+
+			sinks[0].wakeUps.Store(0)
+			backend.failInfo.Store(true)
+			time.Sleep(time.Minute)
+			backend.failInfo.Store(false)
+			time.Sleep(time.Minute)
+			if n := sinks[0].wakeUps.Load(); n != 1 {
+				t.Errorf("the read was woken %d times, want once (with a subscriber: %t)", n, hasSubscriber)
+			}
+		})
+	}
+}

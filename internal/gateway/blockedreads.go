@@ -373,6 +373,15 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 	clear(br.found)
 }
 
+// Wake makes the current or next blocking read of c query the store.
+func (br *blockedReads) Wake(l *loop, c *conn) {
+	read := c.aux.blockedRead
+	read.hasNewMessages = true
+	if read.state == blocked {
+		br.query(l, c, read)
+	}
+}
+
 // storedAfter appends to dst the messages that are stored and have an ID above messageID. It
 // skips the control messages of streams.
 func storedAfter(dst, messages []*message.Message, messageID int64) []*message.Message {

@@ -252,3 +252,24 @@ func TestNextBlockedReadGetsOnlyNewMessages(t *testing.T) {
 		m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed, ", ", between, " was pushed to before"))
 	}
 }
+
+func TestWokenReadFindsMessageThatWasNotPosted(t *testing.T) {
+	t.Parallel()
+	for cmd, id := range map[string]string{"XREAD": "0", "XREADGROUP GROUP g c": ">"} {
+		m := newPushRace(t, 1, 1)
+		c := m.dial()
+		m.send(c, "XGROUP CREATE s0 g 0 MKSTREAM")
+		m.runJobs()
+		m.startRead(c, cmd, id)
+		m.turn()
+		m.runJobs()
+
+		m.putUnseen("s0", message.IDAt(time.Now()))
+		m.WakeReads(m.subs.Set(c.first.ref).channel, c.first.ref)
+		m.turn()
+		m.runJobs()
+		if got := m.got[c.fd].String(); !strings.Contains(got, "old") {
+			t.Errorf("%s got %q, want the message", cmd, got)
+		}
+	}
+}

@@ -25,13 +25,36 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 // between would resume after that message, and never learn of the gap.
 func (l *loop) DisconnectForGap(ch *channel.Channel, ref uint32) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
-		next := func(from uint32) uint32 { return l.subs.FindSet(ch, ref).next(from) }
-		for at := next(1); at != 0; at = next(at + 1) {
-			if c := l.conns.At(at); !c.hasEnded() && l.subs.BySet(c, ref).kinds&^markFlags != follows {
+		l.eachSubscriber(ch, ref, func(c *conn, s *subscription) {
+			if s.kinds&^markFlags != follows {
 				l.disconnect(c, MissedMessage, 0)
 			}
-		}
+		})
 	}})
+}
+
+var _ channel.ReadSink = (*loop)(nil)
+
+// WakeReads implements channel.ReadSink.
+func (l *loop) WakeReads(ch *channel.Channel, ref uint32) {
+	l.inbox.put(inboxItem{do: func(l *loop) {
+		l.eachSubscriber(ch, ref, func(c *conn, s *subscription) {
+			if s.kinds&follows != 0 {
+				l.blockedReads.Wake(l, c)
+			}
+		})
+	}})
+}
+
+// eachSubscriber calls f for each connection in the subscriber set with index ref, in one step. The
+// function may close the connection.
+func (l *loop) eachSubscriber(ch *channel.Channel, ref uint32, f func(*conn, *subscription)) {
+	next := func(from uint32) uint32 { return l.subs.FindSet(ch, ref).next(from) }
+	for at := next(1); at != 0; at = next(at + 1) {
+		if c := l.conns.At(at); !c.hasEnded() {
+			f(c, l.subs.BySet(c, ref))
+		}
+	}
 }
 
 // DisconnectMoved implements channel.MovedKeySink. It disconnects the subscribers of a key that
