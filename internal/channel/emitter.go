@@ -184,6 +184,8 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 	c := at.channel
 	if hasGap || c.isAfterEarlyResume(last) {
 		touched |= e.disconnectForGap(c)
+	} else if c.state&(loaded|hasEmitted) == 0 && last > 0 {
+		touched |= e.wakeReads(c) // The message may have been stored after their query.
 	}
 	c.lastStored = max(c.lastStored, last)
 	c.highWater = max(c.highWater, last)

@@ -94,7 +94,7 @@ func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) 
 	c.extra.queue = slices.DeleteFunc(c.extra.queue, func(p *pendingPush) bool {
 		switch {
 		case p.isDuplicate:
-			h.acknowledgeDuplicate(c, p)
+			touched |= h.acknowledgeDuplicate(c, p)
 		case p.isStored() || hasSubscribers && !h.clock.isSoleWriter():
 			p.fail(err)
 		default:

@@ -50,7 +50,8 @@ func (h *Hub) ResyncAll(ctx context.Context) error {
 // It finds them by reading their last IDs in batches.
 func (h *Hub) ResyncChanged(ctx context.Context, keys []string) error {
 	return h.readInfos(ctx, keys, func(key string, info store.Info) {
-		if h.needsResync(key, info.Last) {
+		isBehind, isSyncing := h.compareLast(key, info.Last)
+		if isBehind && !isSyncing {
 			h.Resync(key)
 		}
 	})
@@ -73,13 +74,25 @@ func (h *Hub) readInfos(ctx context.Context, keys []string, f func(string, store
 	return err
 }
 
-// needsResync reports whether the channel of key has yet to emit the stored message with the given
-// ID, and is not about to read the store anyway.
-func (h *Hub) needsResync(key string, last int64) bool {
+// compareLast reports whether the channel of key has yet to emit the stored message with the ID
+// "last", and whether it is about to read the store anyway.
+//
+// Blocking reads query the store themselves, so a cold channel does not know whether they have seen
+// that message. compareLast makes them query once more, and loads the channel for later calls.
+func (h *Hub) compareLast(key string, last int64) (isBehind, isSyncing bool) {
+	var touched SinkSet
 	at := h.table.lock(key)
-	defer at.bucket.mu.Unlock()
-	c := at.channel
-	return c.lacks(last) && c.state&needsSync == 0
+	if c := at.channel; c != nil {
+		isBehind, isSyncing = c.lacks(last), c.state&needsSync != 0
+		isCold := c.state&(loaded|relayed|scheduled|needsSync) == 0
+		if isCold && !isBehind && c.hasBlockingReads() {
+			c.markLoaded(last)
+			touched = h.emitter.wakeReads(c)
+		}
+	}
+	at.bucket.mu.Unlock()
+	h.Flush(touched)
+	return isBehind, isSyncing
 }
 
 // lacks reports whether c has yet to emit the stored message with the given ID. The result is false

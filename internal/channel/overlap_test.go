@@ -162,3 +162,33 @@ func TestHighestIDCoversUnnoticedProcess(t *testing.T) {
 		}
 	})
 }
+
+// A blocking read begins while a slow append of the other process is on its way. The message's ID is
+// below the cold channel's high-water mark, so the message is not posted.
+func TestSlowAppendWakesBlockingReadOfColdChannel(t *testing.T) {
+	t.Parallel()
+	p := push("k", "slow", time.Hour)
+	p.IdemKey = []byte("once")
+	for name, learn := range map[string]func(*testing.T, *channel.Hub){
+		"poll":         func(t *testing.T, h *channel.Hub) { h.ResyncAll(t.Context()) },
+		"notification": func(_ *testing.T, h *channel.Hub) { h.Resync("k") },
+		"duplicate":    func(t *testing.T, h *channel.Hub) { publish(t, h, p) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				backend := newFaultyStore()
+				other, _ := openHub(t, minuteLateStore{backend}, 1, useDefaultTimeout)
+				publish(t, other, p)
+				h, sinks := openHub(t, backend, 1, useDefaultTimeout)
+				h.Follow(sinks[0].id, "k", 1)
+				time.Sleep(time.Minute)
+
+				learn(t, h)
+				time.Sleep(time.Second)
+				if sinks[0].wakeUps.Load() == 0 {
+					t.Error("the read was not woken")
+				}
+			})
+		})
+	}
+}

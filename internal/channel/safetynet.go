@@ -127,33 +127,17 @@ func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	if !n.isRunning.Load() || last == since {
 		return
 	}
-	m := storedID{key, last}
-	at := h.table.lock(key)
-	isMissing := at.channel.lacks(last)
-	touched := n.loadForReads(h, at.channel, last)
-	at.bucket.mu.Unlock()
-	h.Flush(touched)
-	if !isMissing {
+	isBehind, _ := h.compareLast(key, last)
+	if !isBehind {
 		return
 	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	m := storedID{key, last}
 	if _, isKnown := n.missing[m]; !isKnown && len(n.missing) < maxNetKeys {
 		n.missing = with(n.missing, m, time.Now())
 	}
-}
-
-// loadForReads handles a cold channel with blocking reads. Those query the store themselves, so the
-// channel does not know whether they have seen the message with the ID "last". They query once
-// more, and later checks compare with that ID. The caller holds the bucket's lock.
-func (n *safetyNet) loadForReads(h *Hub, c *Channel, last int64) SinkSet {
-	isCold := c != nil && c.state&(loaded|relayed|scheduled|needsSync) == 0
-	if !isCold || !c.hasBlockingReads() || c.lacks(last) {
-		return 0
-	}
-	c.markLoaded(last)
-	return h.emitter.wakeReads(c)
 }
 
 // repairOverdue repairs the channels that have lacked a message for repairDelay.
