@@ -120,12 +120,18 @@ func (l *Lease) Err() error {
 // reach a process that has given up its lease.
 func (l *Lease) SetSuspended(on bool) { l.isSuspended.Store(on) }
 
-// Begin takes the first lease, before the process has clients. It does so even if the store fails,
-// because the process is then in the same position as one that started just before the failure.
+// Begin takes the first lease, before the process has clients. If the store fails, the process
+// could miss a ban without being named as missing. It then gets no lease until Run takes one.
 func (l *Lease) Begin(ctx context.Context) {
 	l.ends.Store(l.now() + int64(l.cfg.Timeout))
-	if l.renew(ctx) == nil {
-		_ = l.catchUp(ctx) // The process has read the revocations moments ago, and keeps reading them.
+	err := l.renew(ctx)
+	if err == nil {
+		err = l.catchUp(ctx)
+	}
+	if err != nil {
+		l.hasEnded = true
+		l.ends.Store(0)
+		l.cfg.Log.Warn("this node takes no clients until the store answers", "err", err)
 	}
 }
 

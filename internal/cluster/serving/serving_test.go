@@ -184,6 +184,27 @@ func TestProcessWithoutStoreStopsAndCatchesUp(t *testing.T) {
 	})
 }
 
+func TestFirstLeaseNeedsARecordAndTheRevocations(t *testing.T) {
+	for name, fail := range map[string]func(*process){
+		"without a record":        func(p *process) { p.storeErr = errCut },
+		"without the revocations": func(p *process) { p.catchErr = errCut },
+	} {
+		inWorld(t, func(w *world, a, _, _ *process) {
+			w.beforeBegin = func() { w.change(func() { fail(w.processes["d"]) }) }
+			d := w.start("d", "d")
+			if d.IsHeld() {
+				t.Errorf("a new process serves %s", name)
+			}
+
+			w.change(func() { d.storeErr, d.catchErr = nil, nil })
+			time.Sleep(timeout / 2)
+			if !d.IsHeld() || !a.lists(d) {
+				t.Errorf("after a start %s, d says %v, and a lists d: %v", name, d.Err(), a.lists(d))
+			}
+		})
+	}
+}
+
 func TestOutageForAllEndsNoLease(t *testing.T) {
 	for name, during := range map[string]func(w *world, c *process){
 		"nothing else":     func(*world, *process) {},
