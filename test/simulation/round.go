@@ -20,15 +20,20 @@ const (
 // A round uses new keys during a few overlapping faults.
 type round struct {
 	*world
-	keys    []*key
-	offline []*subscriber  // These return only after the faults.
-	active  sync.WaitGroup // the faults, pushes and visits
+	keys      []*key
+	mixedKeys int            // One in so many keys also gets unstored messages.
+	offline   []*subscriber  // These return only after the faults.
+	active    sync.WaitGroup // the faults, pushes and visits
 }
 
 func (w *world) playRound(number int) {
 	w.trace.Forget()
 	w.trace.Printf(trace.Cluster, "round %d begins with %v", number, w.cluster.processes)
-	r := &round{world: w}
+	if w.scenario.setup == deploy && kernel.OneIn(2) {
+		w.age()
+	}
+
+	r := &round{world: w, mixedKeys: kernel.Pick(1, 3, 10)}
 	for i := range keysPerRound {
 		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
 	}
@@ -52,6 +57,16 @@ func (w *world) playRound(number int) {
 	}
 }
 
+// age lets enough time pass for a single node to stop expecting late appends. The node is frozen
+// meanwhile, because that costs no CPU time.
+func (w *world) age() {
+	const d = 21 * time.Minute
+	for _, p := range w.cluster.processes {
+		p.Freeze(d)
+	}
+	time.Sleep(d + 20*time.Second)
+}
+
 func (r *round) forEachKey(f func(*key)) {
 	var wg sync.WaitGroup
 	for _, k := range r.keys {
@@ -70,6 +85,9 @@ func (r *round) after(d time.Duration, f func()) {
 
 func (r *round) startFaults() {
 	faults := r.scenario.setup.faults()
+	if kernel.OneIn(2) { // Some races need one kind of fault, and other kinds would hide them.
+		faults = []fault{kernel.Pick(faults...), kernel.Pick(faults...)}
+	}
 	shortFaults := kernel.Pick(1, 2, 3, 5, 8, 12)
 
 	if kernel.OneIn(6) {
@@ -130,7 +148,7 @@ func (r *round) startKey(name string) {
 }
 
 func (r *round) startPushes(k *key, b burst) {
-	hasUnstored, pushesEach := kernel.OneIn(3), kernel.Pick(1, 1, 2, 3)
+	hasUnstored, pushesEach := kernel.OneIn(r.mixedKeys), kernel.Pick(1, 1, 2, 3)
 	if isBusy := kernel.OneIn(20); isBusy && b.spread < time.Second {
 		pushesEach = 20
 	}
