@@ -34,6 +34,7 @@ func (w *world) playRound(number int) {
 	}
 
 	r := &round{world: w, mixedKeys: kernel.Pick(1, 3, 10)}
+	r.startEarlyFault()
 	for i := range keysPerRound {
 		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
 	}
@@ -81,6 +82,21 @@ func (r *round) after(d time.Duration, f func()) {
 		time.Sleep(d)
 		f()
 	})
+}
+
+// startEarlyFault sometimes starts a fault and waits, so that the round's pushes meet a deploy that
+// has settled, or a node that returns.
+func (r *round) startEarlyFault() {
+	lead := kernel.Between(12*time.Second, 40*time.Second)
+	switch {
+	case r.scenario.setup == deploy && kernel.OneIn(2):
+		r.active.Go(func() { r.inject(replacement, lead+activeTime) })
+	case kernel.OneIn(8):
+		r.active.Go(func() { r.inject(kernel.Pick(absences...), lead+rand.N(activeTime)) })
+	default:
+		return
+	}
+	time.Sleep(lead)
 }
 
 func (r *round) startFaults() {
