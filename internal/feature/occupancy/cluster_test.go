@@ -47,9 +47,10 @@ type node struct {
 	stop         func()
 
 	// c.mu guards the following fields.
-	delays bool // calls fail, and are kept in "late"
-	late   []func()
-	view   []string // if it is not nil, it replaces the members for this node
+	frozenUntil time.Time // Leads waits until then
+	delays      bool      // calls fail, and are kept in "late"
+	late        []func()
+	view        []string // if it is not nil, it replaces the members for this node
 }
 
 func newCluster(t *testing.T, names ...string) (*cluster, []*node) {
@@ -160,7 +161,13 @@ func (c *cluster) expectAfter(d time.Duration, want string, users ...string) {
 
 func (n *node) Self() string         { return n.name }
 func (n *node) Leader(string) string { return n.Members()[0] }
-func (n *node) Leads(string) bool    { return n.Members()[0] == n.name }
+
+func (n *node) Leads(string) bool {
+	var until time.Time
+	n.c.locked(func() { until = n.frozenUntil })
+	time.Sleep(time.Until(until))
+	return n.Members()[0] == n.name
+}
 
 func (n *node) Members() (names []string) {
 	n.c.locked(func() {

@@ -104,6 +104,19 @@ func TestStandbyTakesOverWithoutChangeOfMembers(t *testing.T) {
 	})
 }
 
+func TestLeaderThatWasFrozenCorrectsAnInterimLeader(t *testing.T) {
+	simulate(t, func(c *cluster, a, b, _ *node) {
+		c.locked(func() { a.view = []string{"a"} }) // As in a deploy, it knows of no other node.
+		a.Online("u")
+		time.Sleep(2 * grace)
+
+		c.locked(func() { a.frozenUntil, b.view = time.Now().Add(3*grace), []string{"b"} })
+		c.expectAfter(2*grace, "online offline", "u")
+		b.stop()
+		c.expectAfter(2*grace, "online offline online", "u")
+	})
+}
+
 func TestSlowDrainCausesNoEventsForUsersWhoReturn(t *testing.T) {
 	simulate(t, func(c *cluster, a, b, _ *node) {
 		b.Online("late")

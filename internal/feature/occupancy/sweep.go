@@ -19,6 +19,9 @@ const (
 	// maxSweepInterval is the longest time between two sweeps. These regular sweeps repair damage
 	// that nothing signals, for example after the store has lost data.
 	maxSweepInterval = 10 * time.Minute
+	// maxAbsence is how long a leader may be frozen or cut off without sweeping afterwards. Another
+	// process may have led meanwhile, and may have ended before it could request a sweep.
+	maxAbsence = 5 * time.Second
 )
 
 // schedule has the times from which the next sweep is derived. It needs no lock.
@@ -52,7 +55,9 @@ func (d *decider) sweepIfDue(ctx context.Context) error {
 		return err
 	}
 	hasHoldEnded := slices.ContainsFunc(ended, func(h hold) bool { return !slices.Contains(s.ended, h) })
-	if !d.needsSweep.Swap(false) && !hasHoldEnded && now.Sub(s.swept) < maxSweepInterval {
+	isOverdue := now.Sub(s.checked) > maxAbsence || now.Sub(s.swept) >= maxSweepInterval
+	isRequested := d.needsSweep.Swap(false)
+	if !isRequested && !hasHoldEnded && !isOverdue {
 		s.checked = now
 		return nil
 	}
@@ -60,7 +65,7 @@ func (d *decider) sweepIfDue(ctx context.Context) error {
 		d.needsSweep.Store(true)
 		return err
 	}
-	s.checked, s.swept, s.ended = now, now, ended
+	s.checked, s.swept, s.ended = time.Now(), now, ended
 	return nil
 }
 
