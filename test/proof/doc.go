@@ -138,6 +138,13 @@
 //     round trip of 1 ms.
 //   - "many keys, two versions" has one Redis server, and a round trip of 1 ms.
 //
+// # Runs with long faults
+//
+// In the runs "long faults", each fault lasts about a minute, and so outlasts the nodes' timeouts
+// and their memory of recent appends. These runs also have quiet keys, which get only two pushes.
+// Most of their subscribers are offline at the second push, and resume when the load has ended. They
+// must then get the message without another push.
+//
 // # Runs with PostgreSQL
 //
 // In these runs, three nodes use PostgreSQL as their store and as their registry. The database has

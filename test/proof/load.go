@@ -15,6 +15,8 @@ type Load struct {
 	// ColdKeys is the number of additional keys that are seldom pushed to and mostly have no
 	// subscriber. They have their own pushers and subscribers.
 	ColdKeys int
+	// QuietKeys is the number of additional keys that have one subscriber and get only two pushes.
+	QuietKeys int
 }
 
 func (l Load) withDefaults() Load {

@@ -42,7 +42,25 @@ func networkCases() (all []testCase) {
 			return cfg, nil
 		}})
 	}
-	return slices.Concat(all, manyKeysCases(), takeoverCases(), firewallCases())
+	return slices.Concat(all, manyKeysCases(), takeoverCases(), firewallCases(), longPartitionCases())
+}
+
+// longPartitionCases returns the runs in which a node is cut off for a minute.
+func longPartitionCases() []testCase {
+	all := []testCase{
+		longFaultCase("postgres", startWithFirewalls("postgres")),
+		longFaultCase("etcd", func(_ *testing.T, binary, dir string) (proof.Config, error) {
+			cluster, err := network.New(network.Setup{Binary: binary, Dir: dir, Registry: network.Etcd})
+			if err != nil {
+				return proof.Config{}, err
+			}
+			return proof.Config{Topology: cluster.Topology, Faults: ownerFaults(cluster)}, nil
+		}),
+	}
+	for i := range all {
+		all[i].unavailable = lab.CheckPrerequisites()
+	}
+	return all
 }
 
 // firewallCases returns the runs that end the access of users while a node is cut off.

@@ -73,6 +73,7 @@ func (r *run) addSubscribers() {
 	}
 	r.randomSubscribers = len(r.subscribers)
 	r.prepareScenarios()
+	r.addQuietKeys()
 }
 
 // addSubscriber adds a subscriber to the run. The subscriber is not connected.
@@ -97,6 +98,9 @@ func (r *run) loadKeys() []*keyLog { return r.ledger.keys[:r.cfg.Load.Keys] }
 func (r *run) startSubscribers(ctx context.Context) (wait func()) {
 	for _, sub := range r.subscribers[:r.randomSubscribers] {
 		r.listening.Go(func() { sub.run(ctx) })
+	}
+	for _, q := range r.quietKeys {
+		r.listening.Go(func() { q.listen(ctx) })
 	}
 	return r.listening.Wait
 }
@@ -125,5 +129,6 @@ func (r *run) runPushers(ctx context.Context) {
 	}
 	all.Go(func() { r.runTrimmer(ctx) })
 	all.Go(func() { r.pushToColdKeys(ctx) })
+	all.Go(func() { r.pushToQuietKeys(ctx) })
 	all.Wait()
 }

@@ -45,6 +45,8 @@ type testCase struct {
 	restores bool
 	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
 	scenarioInterval time.Duration
+	// minDuration is the shortest load that has room for one of the run's faults.
+	minDuration time.Duration
 
 	programs []string // programs that the run starts besides gopush
 	start    startFunc
@@ -96,7 +98,7 @@ func testCases() []testCase {
 				powerLoss, proof.FailDisk(), proof.FillDisk(), proof.SlowDisk(), proof.StallDisk(), proof.SetClock(time.Minute), proof.ExhaustDescriptors(),
 			}}, err
 		}},
-	}, networkCases(), postgresCases(), redisLossCases(), accessCases(), twoVersionCases(), overlapCases())
+	}, networkCases(), postgresCases(), redisLossCases(), accessCases(), twoVersionCases(), overlapCases(), longFaultCases())
 }
 
 // TestProof checks that the guarantees in docs/reference/guarantees.md hold while faults are
@@ -139,6 +141,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 		cfg.Duration, cfg.Load.Subscribers = cmp.Or(*loadDuration, 8*time.Second), cmp.Or(cfg.Load.Subscribers, 8)
 		tc.scenarioInterval = max(tc.scenarioInterval, 8*time.Second)
 	}
+	cfg.Duration = max(cfg.Duration, tc.minDuration)
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
 	cfg.LosesData = tc.losesMessages || tc.restores
 	// Older nodes know neither Pusher nor streams.

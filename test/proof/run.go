@@ -24,8 +24,10 @@ type run struct {
 	channels []*keyLog   // the keys of the Pusher app; empty without cfg.Pusher
 	streams  *streamLoad // nil without cfg.Streams
 
+	quietKeys []quietKey
+
 	// randomSubscribers is the number of subscribers at the start of the list that connect and
-	// disconnect at random. Scenarios control the remaining subscribers.
+	// disconnect at random. Scenarios and quiet keys control the remaining subscribers.
 	randomSubscribers int
 	scenarioRuns      []*scenarioRun // one for each of cfg.Scenarios.
 	listening         sync.WaitGroup // counts the goroutines of the subscribers.
