@@ -19,7 +19,7 @@ import (
 
 var (
 	seed         = flag.Uint64("proof.seed", 1, "seed of the first run; each later run adds 1")
-	loadDuration = flag.Duration("proof.run", 0, "duration of the load of each run; 0 means 12 s, and 8 s in make check")
+	loadDuration = flag.Duration("proof.run", 0, "duration of the load of each run; 0 means 12 s, and 8 s in make check and make test-all")
 	hours        = flag.Float64("proof.hours", 0, "hours for which TestProof repeats its runs; 0 means one run of each kind")
 	only         = flag.String("proof.only", "", "make only the runs of TestProof whose names match this regular expression")
 	resultsFile  = flag.String("proof.results", "", "file that the reports of the runs are added to, as JSON lines")
@@ -167,7 +167,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	recordReport(t, report)
 }
 
-// isLight reports whether this is "make check", whose runs have a lighter load.
+// isLight reports whether this is "make check" or "make test-all", whose runs have a lighter load.
 func isLight() bool { return *only == "" && *hours == 0 && os.Getenv(testenv.Variable) == testenv.All }
 
 // isAtLeast reports whether all nodes have at least the version 0.minor.

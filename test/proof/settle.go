@@ -107,7 +107,7 @@ func (r *run) findSubscriberBehind(histories [][]storedMessage) (_ *subscriber, 
 
 // reportLateMessages adds a finding for each subscriber that lacks an acknowledged stored message.
 // It must run before the probes, because their pushes would deliver the message. Only a push with
-// an unknown outcome may wait for the next push.
+// an unknown outcome may wait, because the safety net can take longer than the run.
 func (r *run) reportLateMessages(histories [][]storedMessage) {
 	for _, sub := range r.subscribers {
 		mayWait := func(m storedMessage) bool { return m.number < 0 || !r.mustBeDelivered(sub.key.pushes[m.number]) }
