@@ -129,15 +129,15 @@ type node struct {
 	kill     func()
 }
 
-func (b *fakeRegistry) start(t *testing.T, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) start(t *testing.T, shared store.Store, name string, configure func(*cluster.Config)) *node {
 	t.Helper()
-	return b.startAt(t, b.network.listen(), shared, name, configure, clients...)
+	return b.startAt(t, b.network.listen(), shared, name, configure)
 }
 
 // startAt is like start, but uses an existing address.
-func (b *fakeRegistry) startAt(t *testing.T, addr string, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) startAt(t *testing.T, addr string, shared store.Store, name string, configure func(*cluster.Config)) *node {
 	t.Helper()
-	n := b.startWithoutJoin(t, addr, shared, name, configure, clients...)
+	n := b.startWithoutJoin(t, addr, shared, name, configure)
 	if err := n.Join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func (b *fakeRegistry) startAt(t *testing.T, addr string, shared store.Store, na
 }
 
 // startWithoutJoin is like startAt, but does not call Join.
-func (b *fakeRegistry) startWithoutJoin(t *testing.T, addr string, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) startWithoutJoin(t *testing.T, addr string, shared store.Store, name string, configure func(*cluster.Config)) *node {
 	t.Helper()
 	n := &node{
 		name: name, addr: addr, sink: newSink(),
@@ -174,9 +174,6 @@ func (b *fakeRegistry) startWithoutJoin(t *testing.T, addr string, shared store.
 	n.links = n.Serve(n.hub)
 	n.Keys = n.Cluster.Keys
 	n.sink.id = n.Attach(n.sink)
-	for _, d := range clients {
-		d.id = n.Attach(d)
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { n.hub.Run(ctx) })

@@ -101,5 +101,6 @@
 // # Tests
 //
 // The tests run in simulated time (testing/synctest) over a network in memory. So no lock may be
-// held during a wait, because that would stop the clock.
+// held during a wait, because that would stop the clock. Random failures are left to
+// test/simulation.
 package cluster
