@@ -58,7 +58,7 @@ func (k *key) checkWithoutPush() {
 	}
 }
 
-// checkWithPush pushes once more, which reveals skipped messages, and checks the key's whole history.
+// checkWithPush pushes once more, which reveals skipped messages, and checks the key's history.
 func (k *key) checkWithPush() {
 	w := k.world
 	last := k.push(maxAttempts)

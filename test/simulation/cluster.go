@@ -111,7 +111,8 @@ func (c *cluster) kill(p *process) {
 func (c *cluster) stop(p *process) {
 	c.world.trace.Printf(trace.Cluster, "%v is told to stop", p)
 	p.terminate()
-	if !await(stopTimeout, p.IsDead) {
+	hasStopped := await(stopTimeout, p.IsDead)
+	if !hasStopped {
 		c.world.report(trace.NodeLog, fmt.Errorf("hang: %v does not stop", p))
 		c.kill(p)
 	}

@@ -165,8 +165,8 @@ func (r *round) startKey(name string) {
 
 func (r *round) startPushes(k *key, b burst) {
 	hasUnstored, pushesEach := kernel.OneIn(r.mixedKeys), kernel.Pick(1, 1, 2, 3)
-	if isBusy := kernel.OneIn(20); isBusy && b.spread < time.Second {
-		pushesEach = 20
+	if kernel.OneIn(20) && b.spread < time.Second {
+		pushesEach = 20 // A few keys are busy.
 	}
 	for range kernel.Pick(1, 1, 2, 3) {
 		r.active.Go(func() {
@@ -213,7 +213,9 @@ func (r *round) startSubscriber(s *subscriber, b burst, isOffline bool) {
 		for range kernel.Pick(0, 0, 0, 1, 3) {
 			s.visit(kernel.Between(100*time.Millisecond, 8*time.Second))
 		}
-		if leavesForGood := s.user != "" && kernel.OneIn(3); leavesForGood {
+
+		leavesForGood := s.user != "" && kernel.OneIn(3)
+		if leavesForGood {
 			s.visit(time.Second + rand.N(activeTime))
 		} else {
 			go s.stayOnline()

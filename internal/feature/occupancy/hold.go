@@ -46,7 +46,8 @@ func readHolds(ctx context.Context, cfg *Config) ([]hold, error) {
 
 // holdWriter stores this node's holds, the periods in which departures cause no events. A node has
 // at most one hold for each of five causes: the process has started, it has joined the cluster, the
-// node drains, its list of users and keys has reached its memory limit, or it has requested a sweep.
+// node drains, its list of users and keys has reached its memory limit, or it has requested a
+// sweep.
 type holdWriter struct {
 	cfg          Config
 	started      time.Time

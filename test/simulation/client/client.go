@@ -25,7 +25,8 @@ type Subscription struct {
 // A Protocol is a way to subscribe.
 type Protocol struct {
 	Name string
-	// Read subscribes, and returns why the subscription has ended. The caller closes the connection.
+	// Read subscribes, and returns why the subscription has ended. The caller closes the
+	// connection.
 	Read func(*Subscription, net.Conn) error
 }
 

@@ -15,8 +15,8 @@ import (
 // patchedRuntime is what the command simulate adds to Go's runtime.
 type patchedRuntime interface {
 	// Start derives all further random choices from the seed, including those of math/rand/v2. The
-	// runtime calls onRun whenever a goroutine of a process wakes up or reads the clock. That may be
-	// inside a select statement, so onRun may block only by sleeping.
+	// runtime calls onRun whenever a goroutine of a process wakes up or reads the clock. That may
+	// be inside a select statement, so onRun may block only by sleeping.
 	Start(seed uint64, onRun func(process any))
 	// SwapProcess moves the current goroutine into a process, or into none if the argument is nil.
 	// New goroutines and the functions of timers inherit the process.

@@ -21,8 +21,8 @@ type delivery struct {
 	number int
 }
 
-// A gap is a gap notice. It covers the messages between the deliveries before and after it, if their
-// pushes had begun.
+// A gap is a gap notice. It covers the messages between the deliveries before and after it, if
+// their pushes had begun.
 type gap struct{ deliveries, pushes int }
 
 // NewView adds the view of a client that has not subscribed yet.
@@ -32,7 +32,7 @@ func (k *Key) NewView(client string) *View {
 	return v
 }
 
-// Subscribe records that a node has confirmed the subscription. The client is owed all later pushes.
+// Subscribe records that the subscription is confirmed. The client is owed all later pushes.
 func (v *View) Subscribe() { v.firstOwed = min(v.firstOwed, len(v.key.Pushes)) }
 
 // SubscribeFromStart records that the client is owed all pushes.

@@ -20,7 +20,7 @@ const (
 
 func main() {
 	var s search
-	goCommand := flag.String("go", "go", "the go `command`")
+	flag.StringVar(&s.goCommand, "go", "go", "the go `command`")
 	flag.Uint64Var(&s.first, "seed", 1, "the first seed")
 	flag.Uint64Var(&s.maxSeeds, "seeds", 0, "the number of seeds; 0 means no limit")
 	flag.DurationVar(&s.maxCPU, "cpu", 10*time.Minute, "begin no further seed after this much CPU time")
@@ -31,7 +31,7 @@ func main() {
 		s.jobs = runtime.GOMAXPROCS(0)
 	}
 
-	err := build(*goCommand)
+	err := build(s.goCommand)
 	if err == nil {
 		err = s.run()
 	}

@@ -15,11 +15,12 @@ const seedTimeout = 5 * time.Minute
 
 // A search runs consecutive seeds until it reaches one of its limits.
 type search struct {
-	first    uint64
-	maxSeeds uint64 // 0 means no limit
-	maxCPU   time.Duration
-	jobs     int
-	args     []string // for the simulation
+	goCommand string
+	first     uint64
+	maxSeeds  uint64 // 0 means no limit
+	maxCPU    time.Duration
+	jobs      int
+	args      []string // for the simulation
 }
 
 // outcome is the result of one seed.
@@ -53,8 +54,8 @@ func (s *search) run() error {
 		os.Stdout.Write(o.output)
 		if o.err != nil {
 			failed = append(failed, o.seed)
-			fmt.Printf("FAIL seed %d (%v). To repeat it:\n\tmake simulate SEED=%d SEEDS=1 ARGS='%s'\n",
-				o.seed, o.err, o.seed, strings.Join(s.args, " "))
+			fmt.Printf("FAIL seed %d (%v). To repeat it:\n\tmake simulate GO=%s SEED=%d SEEDS=1 ARGS='%s'\n",
+				o.seed, o.err, s.goCommand, o.seed, strings.Join(s.args, " "))
 		}
 		if finished%20 == 0 || finished == started && !hasMore() {
 			fmt.Printf("%d seeds from %d in %v of CPU time, %d failed\n", finished, s.first, cpu.Round(time.Second), len(failed))
