@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/sleep"
@@ -16,34 +17,54 @@ import (
 // A node that was frozen, or has lost the registry together with a link, may also have lost its
 // keys for a while without any change of its own ring. The interim owners report only their recent
 // messages, so such a node compares all its channels with the store.
+//
+// So does a node that loses a link just after keys have moved. The other node may have stored
+// messages for its former keys, and may have crashed before it could report them.
 
-const unlinkedPollInterval = time.Second // the pause between two passes over the keys
+const (
+	unlinkedPollInterval = time.Second // the pause between two passes over the keys
+	// moveTime is how long after a change of the ring a former owner may have unreported messages.
+	moveTime = 15 * time.Second
+)
 
 // unlinkedOwners finds the running nodes to which this node has no link.
 type unlinkedOwners struct {
 	topology  *topology
 	processes Processes // may be nil
-	hub       *channel.Hub
+
+	movedAt       atomic.Pointer[time.Time] // when the ring last changed
+	mayLackReport atomic.Bool               // a link has broken within moveTime after that
+}
+
+// noteMove records that keys have changed their owners.
+func (u *unlinkedOwners) noteMove() { u.movedAt.Store(new(time.Now())) }
+
+// noteBreak records that a link has ended without notice.
+func (u *unlinkedOwners) noteBreak() {
+	if at := u.movedAt.Load(); at != nil && time.Since(*at) < moveTime {
+		u.mayLackReport.Store(true)
+	}
 }
 
 // poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
-func (u *unlinkedOwners) poll(ctx context.Context) {
+func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	if u.processes == nil {
 		return
 	}
 	// Errors are not logged here, because the store reports its own failures.
-	lastPoll, wasAbsent := time.Now(), false
+	lastPoll, mustCompareAll := time.Now(), false
 	for sleep.For(ctx, unlinkedPollInterval) == nil {
 		now := time.Now()
 		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0
-		wasAbsent = wasAbsent || isAbsent || !u.processes.IsHeldSince(lastPoll)
+		mayLackReport := u.mayLackReport.Swap(false)
+		mustCompareAll = mustCompareAll || mayLackReport || isAbsent || !u.processes.IsHeldSince(lastPoll)
 		lastPoll = now
 
-		if wasAbsent && u.processes.Err() == nil {
-			err := u.hub.ResyncAll(ctx)
-			wasAbsent = isAbsent || err != nil
+		if mustCompareAll && u.processes.Err() == nil {
+			err := hub.ResyncAll(ctx)
+			mustCompareAll = isAbsent || err != nil
 		} else {
-			_ = u.hub.ResyncChanged(ctx, u.keys())
+			_ = hub.ResyncChanged(ctx, u.keys(hub))
 		}
 	}
 }
@@ -60,12 +81,12 @@ func (u *unlinkedOwners) names() (names []string) {
 
 // keys returns the keys with listeners that an unlinked node may own. With a static
 // list, such a node has a ring of its own, and may own any key.
-func (u *unlinkedOwners) keys() []string {
+func (u *unlinkedOwners) keys(hub *channel.Hub) []string {
 	names, v := u.names(), u.topology.view.Load()
 	if len(names) == 0 {
 		return nil
 	}
-	keys := u.hub.KeysWithListeners()
+	keys := hub.KeysWithListeners()
 	if u.topology.list.isUsed() {
 		return keys
 	}

@@ -54,3 +54,21 @@ func TestAbsentOwnerFindsMessagesOfInterimOwner(t *testing.T) {
 		})
 	}
 }
+
+func TestNewOwnerFindsMessageOfOldOwnerThatCrashes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+		old := b.start(t, shared, "n1", nil)
+		waitFor(t, "the old owner has joined", old.Joined)
+		old.registry.setReporting(false)
+		owner := b.start(t, shared, "n2", func(cfg *cluster.Config) { cfg.Processes = new(fakeLease) })
+		waitFor(t, "the new owner has joined", owner.Joined)
+		key := ownedKeys([]*node{owner})[0]
+		owner.subscribe(t, key)
+
+		old.push(t, key, "1", time.Hour)
+		old.kill()
+		owner.wantPayloads(t, key, "1")
+	})
+}
