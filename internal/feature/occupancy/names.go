@@ -32,10 +32,11 @@ type shard struct {
 type entry struct {
 	arrived, left int64 // in Unix milliseconds
 	// the end of the grace period, relative to nameList.started; valid if count is 0
-	graceEnds  time.Duration
-	count      int32 // arrivals minus departures
-	isAdmitted bool  // a client has paid for the visit
-	isReported bool  // the leader has confirmed the arrival
+	graceEnds   time.Duration
+	count       int32 // arrivals minus departures
+	isAdmitted  bool  // a client has paid for the visit
+	isReported  bool  // the leader has confirmed the arrival
+	missedSweep bool  // markUnreported was called during the grace period
 }
 
 // maxLeftBytes limits the memory that a shard uses for names that have left. All shards together
@@ -92,6 +93,9 @@ func (nl *nameList) arrive(name string) {
 	}
 	if !exists || e.isGone(nl.now()) {
 		e = entry{arrived: time.Now().UnixMilli()}
+	}
+	if e.missedSweep {
+		e.isReported, e.missedSweep = false, false
 	}
 	e.count++
 	s.entries[name] = e
@@ -224,7 +228,7 @@ func (nl *nameList) confirm(changes []change) {
 	}
 }
 
-// markUnreported makes the node report all connected names again.
+// markUnreported makes the node report all connected names again, and the others if they return.
 func (nl *nameList) markUnreported() {
 	for i := range nl.shards {
 		s := &nl.shards[i]
@@ -232,9 +236,11 @@ func (nl *nameList) markUnreported() {
 		for name, e := range s.entries {
 			if e.count > 0 {
 				e.isReported = false
-				s.entries[name] = e
 				s.unsettle(name)
+			} else {
+				e.missedSweep = true
 			}
+			s.entries[name] = e
 		}
 		s.mu.Unlock()
 	}

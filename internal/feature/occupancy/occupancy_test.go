@@ -107,13 +107,19 @@ func TestStandbyTakesOverWithoutChangeOfMembers(t *testing.T) {
 func TestLeaderThatWasFrozenCorrectsAnInterimLeader(t *testing.T) {
 	simulate(t, func(c *cluster, a, b, _ *node) {
 		c.locked(func() { a.view = []string{"a"} }) // As in a deploy, it knows of no other node.
-		a.Online("u")
+		a.Online("stays")
+		a.Online("reconnects")
 		time.Sleep(2 * grace)
 
 		c.locked(func() { a.frozenUntil, b.view = time.Now().Add(3*grace), []string{"b"} })
-		c.expectAfter(2*grace, "online offline", "u")
+		c.expectAfter(2*grace, "online offline", "stays", "reconnects")
 		b.stop()
-		c.expectAfter(2*grace, "online offline online", "u")
+
+		time.Sleep(grace - time.Second)
+		a.Offline("reconnects")
+		time.Sleep(2 * time.Second) // The leader returns meanwhile.
+		a.Online("reconnects")
+		c.expectAfter(grace, "online offline online", "stays", "reconnects")
 	})
 }
 
