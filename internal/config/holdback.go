@@ -13,7 +13,7 @@ import (
 func HoldBack(running, next Config) Config {
 	result := next
 	for _, s := range settings() {
-		if s.canOpenKeys(&next) {
+		if s.canOpenKeys(&running, &next) {
 			s.value(&result).Set(s.value(&running))
 		}
 	}
@@ -24,8 +24,9 @@ func HoldBack(running, next Config) Config {
 	return result
 }
 
-// canOpenKeys reports whether the setting's value in next can admit clients without a new secret.
-func (s setting) canOpenKeys(next *Config) bool {
+// canOpenKeys reports whether the setting's value in next can admit further clients, other than by
+// replacing a secret.
+func (s setting) canOpenKeys(running, next *Config) bool {
 	switch s.Tag.Get("group") {
 	case "namespaces":
 		return true
@@ -35,11 +36,15 @@ func (s setting) canOpenKeys(next *Config) bool {
 	case "hooks":
 		return !strings.HasPrefix(s.name, "hooks.secret") && s.name != "hooks.static_headers"
 	case "jwt":
+		// The first signing key would admit its users under the old rules. Without any signing key,
+		// the marker "#" would no longer protect a key.
+		if !running.HasJWT() || !next.HasJWT() {
+			return true
+		}
 		// A new check must apply together with a new signing key, so only its removal waits.
-		// Without any signing key, the marker "#" no longer protects a key.
 		_, name, _ := strings.Cut(s.name, ".")
 		isCheck := name == "audience" || name == "issuer" || name == "require_user"
-		return isCheck && s.value(next).IsZero() || !next.HasJWT()
+		return isCheck && s.value(next).IsZero()
 	}
 	return false
 }

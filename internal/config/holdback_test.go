@@ -29,6 +29,7 @@ func TestHoldBackKeepsProtectionsAndReplacesSecrets(t *testing.T) {
 		{jwt + " --client-tokens=checked", jwt, ""},
 		{jwt + " --jwt.audience=a --jwt.issuer=i --jwt.require-user", jwt, ""},
 		{jwt, "", ""},
+		{"--rules=k=subscribe:users", jwt + " --rules=k=subscribe:nobody", ""},
 		{hook, "", ""},
 		{hook, hook + " --hooks.connect-default=anonymous", ""},
 		{app(leaked), "", ""},
