@@ -28,11 +28,9 @@ func TestHoldBackKeepsProtectionsAndReplacesSecrets(t *testing.T) {
 		{jwt + " --personal-key-prefix=#", jwt, ""},
 		{jwt + " --client-tokens=checked", jwt, ""},
 		{jwt + " --jwt.audience=a --jwt.issuer=i --jwt.require-user", jwt, ""},
-		{jwt, "", ""},
 		{"--rules=k=subscribe:users", jwt + " --rules=k=subscribe:nobody", ""},
 		{hook, "", ""},
 		{hook, hook + " --hooks.connect-default=anonymous", ""},
-		{app(leaked), "", ""},
 		{apiKey + " --api-keys-on-loopback", apiKey, ""},
 		{public + a + "&tls_client_ca=" + certFileOf(a), public + a, ""},
 
@@ -49,5 +47,25 @@ func TestHoldBackKeepsProtectionsAndReplacesSecrets(t *testing.T) {
 		if !slices.Equal(applied, strings.Fields(row.applied)) {
 			t.Errorf("from %q to %q, HoldBack applies %q, want %q", row.running, row.next, applied, row.applied)
 		}
+	}
+}
+
+func TestHoldBackWithdrawsRemovedSecrets(t *testing.T) {
+	t.Parallel()
+	const leaked = "0123456789abcdef0123456789abcdef"
+	running := load(t, []string{
+		"--jwt.hmac-secret=" + leaked, "--jwt.jwks-url=http://127.0.0.1:1", "--subscription-jwt.hmac-secret=" + leaked,
+		`--pusher=[{"id":"1","key":"k","secret":"` + leaked + `","old_secret":"` + leaked + `0"}]`,
+	})
+	got := config.HoldBack(running, load(t, nil))
+
+	if !got.HasJWT() || len(got.Pusher) != 1 {
+		t.Fatal("the marker # or the Pusher app no longer protects its keys")
+	}
+	if got.JWTSecret == leaked || got.SubJWTSecret != "" || got.JWKSURL != "" {
+		t.Error("a removed JWT key is still valid")
+	}
+	if app := got.Pusher[0]; *app.Key == "k" || *app.Secret == leaked || app.OldSecret != nil {
+		t.Error("the credentials of a removed Pusher app are still valid")
 	}
 }

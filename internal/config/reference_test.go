@@ -46,7 +46,7 @@ The **Reload** column of the tables below says how to apply a changed setting:
   send ´SIGHUP´. To change the addresses, restart the node.
 - Empty: restart the node. After a reload, the status names these settings. If such a change restricts access,
   ´gopush reload´ and ´systemctl reload´ fail. Changes that could open keys then wait for the restart too, such as those to namespaces, rules and hooks.
-  You can still change API keys and limits, and replace secrets, JWT keys and certificates.
+  You can still change API keys and limits, and replace secrets, JWT keys and certificates. A removed JWT key or Pusher app stops working at once.
 `
 
 // Reference returns the page of the manual that lists every setting.
