@@ -351,7 +351,8 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not use its new configuration'
           description: >-
-            The new configuration has an error. Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.
+            If "gopush top" says that the node needs a restart, restart it. Otherwise the new configuration has an error.
+            Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.
           manual: docs/operate/run.md#configure
 
   - name: gopush-cluster

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -130,7 +129,6 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 	}
 
 	const text = "access is not restricted until you restart the node"
-	n.ReportReloadFailure(errors.New(text))
 	log.Error(text, "settings", restrictions)
 	return nil, fmt.Errorf("%s; all changes were applied except %s", text, strings.Join(pending, ", "))
 }

@@ -53,13 +53,14 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 func (n *Node) ReportReloadFailure(reason error) { n.settings.reloadErr.Store(&reason) }
 
 // ReportPendingSettings makes the status name the changed settings that need a restart. Each call
-// replaces the previous list.
+// replaces the previous list. If one of them restricts access, the metrics report a failed reload.
 func (n *Node) ReportPendingSettings(names []string, restrictsAccess bool) {
 	var problem *health.Problem
 	if len(names) > 0 {
 		problem = new(health.RestartNeeded(time.Now(), names, restrictsAccess))
 	}
 	n.settings.pending.Store(problem)
+	n.settings.isRestrictionPending.Store(restrictsAccess)
 }
 
 // SetAPIKeys applies only the API keys of a new configuration, so that a removed API key stops

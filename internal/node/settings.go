@@ -35,7 +35,8 @@ type settings struct {
 	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it succeeded
 	reloadedAt atomic.Int64          // time of the last successful reload in Unix milliseconds, or 0
 
-	pending atomic.Pointer[health.Problem] // names the settings that need a restart, or is nil
+	pending              atomic.Pointer[health.Problem] // names the settings that need a restart, or is nil
+	isRestrictionPending atomic.Bool                    // one of those settings restricts access
 
 	logRefusedOrigin sync.Once // logs only the first refused origin
 }

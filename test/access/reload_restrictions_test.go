@@ -7,6 +7,29 @@ import (
 	"gopush/internal/testkit"
 )
 
+// The file has no error, so the status must not send the operator to look for one.
+func TestPendingRestrictionAlertsAndAsksOnlyForRestart(t *testing.T) {
+	t.Parallel()
+	const failed = "gopush_config_reload_failed"
+	file := filepath.Join(t.TempDir(), "gopush.toml")
+	testkit.WriteFile(t, file, nil)
+	n := testkit.StartNode(t, "--store=memory", "--config", file)
+
+	testkit.WriteFile(t, file, []byte(`console = "off"`))
+	n.Reload("until you restart the node")
+	n.ExpectProblems("restart_needed")
+	if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Body != "ok\n" {
+		t.Errorf("/readyz says %q, want no error", a.Body)
+	}
+	if got := n.MetricText(failed); got != "1" {
+		t.Errorf("%s is %s, want 1", failed, got)
+	}
+
+	testkit.WriteFile(t, file, nil)
+	n.Reload(`msg="configuration reloaded"`)
+	testkit.Eventually(t, "the alert ends", func() bool { return n.MetricText(failed) == "0" })
+}
+
 // Each reload removes the protection of a key, and adds a restriction that needs a restart.
 func TestReloadWithPendingRestrictionOpensNoKeys(t *testing.T) {
 	t.Parallel()
