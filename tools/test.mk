@@ -21,13 +21,17 @@ check-release: STEPS := lint stage-lint-systems $(ALL_STEPS) test-portable test-
 race: ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 race: STEPS := build stage-deps test-faults test-tools race-all race-shortened
 
-# These steps cannot be limited to packages, so PKG leaves them out.
-ifneq ($(PKG),./...)
+# A variable of the environment must not narrow a check, so PKG counts only on the command line. It
+# then leaves out the steps that cannot be limited to packages, unless the user has named them.
+WITHIN := $(if $(filter command,$(origin PKG)),$(PKG),./...)
+OMITTED_STEPS :=
+ifneq ($(WITHIN),./...)
 OMITTED_STEPS := lint stage-lint-systems test-faults test-tools
 endif
+CHOSEN_STEPS = $(if $(filter command,$(origin STEPS)),$(STEPS),$(filter-out $(OMITTED_STEPS),$(STEPS)))
 
 check test-all check-release race: runner
-	@$(STAGE) -targets '$(filter-out $(OMITTED_STEPS),$(STEPS))' $@ $(MAKE_STEP) CHECK=$@ QUICK=all
+	@$(STAGE) -targets '$(or $(CHOSEN_STEPS),$(error STEPS names no step))' $@ $(MAKE_STEP) CHECK=$@ QUICK=all
 
 # "make -n" would run a recipe that names MAKE itself.
 MAKE_STEP = $(MAKE) --no-print-directory
@@ -39,7 +43,7 @@ ATONCE   ?= 4
 
 # STAGE runs a command under a name, and reports its time; see "go doc ./test/runner". The checks
 # use no cached results, so that every test runs and has a time.
-STAGE  := bin/runner -results bin/stages.json -within '$(PKG)'
+STAGE  := bin/runner -results bin/stages.json -within '$(WITHIN)'
 GOTEST  = $(GO) test -json -count=1 -vet=off -timeout $(PACKAGE_TIMEOUT) -p $(PACKAGES) -parallel $(ATONCE)
 
 # The checks reuse linked binaries whose input has not changed; see tools/linkcache.sh. Code that
