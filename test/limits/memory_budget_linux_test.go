@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strings"
@@ -226,8 +227,10 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 	expectBoundedMemory(t, func(n *testkit.Node) {
 		const peers, keys = 20, 10000
+		var served sync.WaitGroup
 		for i := range peers {
 			p := testkit.Dial(n.T, n.Public[len(n.Public)-1])
+			p.SetDeadline(time.Now().Add(10 * testkit.WaitTimeout))
 			for from := 0; from < keys; from += 100 {
 				names := []string{"SUBSCRIBE"}
 				for k := range 100 {
@@ -236,8 +239,17 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 				// The node may have closed the connection already.
 				io.WriteString(p, testkit.EncodeCommand(names...))
 			}
-			go io.Copy(io.Discard, p)
+			served.Go(func() {
+				lastReply := fmt.Sprint(":", keys)
+				for lines := bufio.NewScanner(p); lines.Scan(); {
+					if lines.Text() == lastReply {
+						return
+					}
+				}
+			})
 		}
+		// On a busy machine, the node needs longer for these commands than Eventually waits.
+		served.Wait()
 		testkit.Eventually(n.T, "the connections that use the most memory are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
 		testkit.Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	})
