@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/sleep"
@@ -17,33 +16,15 @@ import (
 // A node that was frozen, or has lost the registry together with a link, may also have lost its
 // keys for a while without any change of its own ring. The interim owners report only their recent
 // messages, so such a node compares all its channels with the store.
-//
-// So does a node that loses a link just after keys have moved. The other node may have stored
-// messages for its former keys, and may have crashed before it could report them.
+// So does a node that may lack the report of a former owner (former_owners.go).
 
-const (
-	unlinkedPollInterval = time.Second // the pause between two passes over the keys
-	// moveTime is how long after a change of the ring a former owner may have unreported messages.
-	moveTime = 15 * time.Second
-)
+const unlinkedPollInterval = time.Second // the pause between two passes over the keys
 
 // unlinkedOwners finds the running nodes to which this node has no link.
 type unlinkedOwners struct {
 	topology  *topology
 	processes Processes // may be nil
-
-	movedAt       atomic.Pointer[time.Time] // when the ring last changed
-	mayLackReport atomic.Bool               // a link has broken within moveTime after that
-}
-
-// noteMove records that keys have changed their owners.
-func (u *unlinkedOwners) noteMove() { u.movedAt.Store(new(time.Now())) }
-
-// noteBreak records that a link has ended without notice.
-func (u *unlinkedOwners) noteBreak() {
-	if at := u.movedAt.Load(); at != nil && time.Since(*at) < moveTime {
-		u.mayLackReport.Store(true)
-	}
+	former    formerOwners
 }
 
 // poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
@@ -56,7 +37,7 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	for sleep.For(ctx, unlinkedPollInterval) == nil {
 		now := time.Now()
 		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0
-		mayLackReport := u.mayLackReport.Swap(false)
+		mayLackReport := u.former.check(u.processes, now)
 		mustCompareAll = mustCompareAll || mayLackReport || isAbsent || !u.processes.IsHeldSince(lastPoll)
 		lastPoll = now
 

@@ -72,3 +72,47 @@ func TestNewOwnerFindsMessageOfOldOwnerThatCrashes(t *testing.T) {
 		owner.wantPayloads(t, key, "1")
 	})
 }
+
+// endingLease is a cluster.Processes with one other process, until the field is set to nil.
+type endingLease struct {
+	fakeLease
+	other atomic.Pointer[cluster.Process]
+}
+
+func (l *endingLease) ActiveSince(time.Time) []cluster.Process { return l.Active() }
+
+func (l *endingLease) Active() []cluster.Process {
+	if p := l.other.Load(); p != nil {
+		return []cluster.Process{*p}
+	}
+	return nil
+}
+
+func TestNewOwnerFindsMessageOfUnlinkedOwnerThatCrashes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+		lease, dialer := new(endingLease), newFaultyDialer()
+		old := b.start(t, shared, "n1", nil)
+		owner := b.start(t, shared, "n2", func(cfg *cluster.Config) {
+			cfg.Processes = lease
+			dialer.install(cfg)
+		})
+		time.Sleep(time.Minute)
+		hello, _ := owner.links.To("n1").Hello()
+		lease.other.Store(&cluster.Process{Name: "n1", Instance: hello.Instance})
+		key := ownedKeys([]*node{old})[0]
+
+		dialer.cut(old)
+		time.Sleep(time.Second)
+		old.registry.setReporting(false)
+		old.registry.remove()
+		time.Sleep(5 * time.Second)
+		owner.subscribe(t, key)
+
+		old.push(t, key, "1", time.Hour)
+		old.kill()
+		lease.other.Store(nil)
+		owner.wantPayloads(t, key, "1")
+	})
+}
