@@ -28,7 +28,7 @@ func summarizeInbox(t *testing.T, body string) (text string) {
 	}
 	when := func(ok bool, s string) string { return map[bool]string{true: s}[ok] }
 	for _, m := range page.Messages {
-		text += fmt.Sprintf("%.8s%.8s%s%s ", m.Payload, m.Data, when(m.Read, "r"), when(m.Archived, "a"))
+		text += fmt.Sprintf("%.8s%.8s%s%s ", string(m.Payload), string(m.Data), when(m.Read, "r"), when(m.Archived, "a"))
 	}
 	return strings.TrimSpace(fmt.Sprintf("%s%s%d/%d %s", text, when(page.Next != "", "… "), page.Unread, page.Unseen, page.MutedUntil))
 }
