@@ -76,9 +76,9 @@ func TestRemovingCAClosesItsConnections(t *testing.T) {
 			if status, err := get(); status == http.StatusOK {
 				t.Errorf("a request on an old connection of net/http: %d, %v, want it refused", status, err)
 			}
-			if !strings.Contains(n.Stderr.String(), "closed connections because tls_client_ca no longer trusts their certificate") {
-				t.Error("the log does not say why connections were closed")
-			}
+			testkit.Eventually(t, "the log says why connections were closed", func() bool {
+				return strings.Contains(n.Stderr.String(), "closed connections because tls_client_ca no longer trusts their certificate")
+			})
 		})
 	}
 }

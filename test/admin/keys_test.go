@@ -96,14 +96,17 @@ func TestBusiestKeys(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
 	const awkward = "<i>\u202e"
-	for range 20 {
-		n.Push("busy", "1", "")
-		n.Push("live", "1", "?expire=0")
-	}
-	for range 5 {
+	// The node halves its counts at fixed times, so a busier key must not get its pushes earlier.
+	n.Push("quiet", "1", "")
+	for range 4 {
 		n.Push(awkward, "1", "?expire=0")
 	}
-	n.Push("quiet", "1", "")
+	for range 9 {
+		n.Push("live", "1", "?expire=0")
+	}
+	for range 20 {
+		n.Push("busy", "1", "")
+	}
 	want := []string{"busy", "live", awkward, "quiet"}
 	for _, limit := range []string{"1000", "3", "1"} {
 		var got []string

@@ -31,7 +31,18 @@ func exceedUserLimit(c *cell) {
 			return len(c.node().Connections("?key="+r.key+"&user="+userOf(cred), "").Connections) == want
 		})
 	}
-	first, second := r.admit(r.client(cred)), r.admit(r.client(cred))
+	// Another connection of the same device may have acknowledged the stored message already.
+	admitAgain := func() *contract.Client {
+		client := r.client(cred)
+		if !c.path.IsDevice {
+			return r.admit(client)
+		}
+		if !client.Ask() {
+			c.t.Fatalf("a device with access is refused, and has got %s", client)
+		}
+		return client
+	}
+	first, second := r.admit(r.client(cred)), admitAgain()
 	awaitConnections(2)
 
 	refused := r.client(cred)
@@ -45,7 +56,7 @@ func exceedUserLimit(c *cell) {
 
 	first.Disconnect()
 	awaitConnections(1)
-	successor := r.admit(r.client(cred))
+	successor := admitAgain()
 	awaitConnections(2)
 	stored, live := r.latest, r.push()
 	for _, client := range []*contract.Client{second, otherUser, successor} {

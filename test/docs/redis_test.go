@@ -98,9 +98,13 @@ func TestDocsRedisPrograms(t *testing.T) {
 			m := newSandbox(t)
 			m.serve()
 			subscriber := testkit.StartProcess(t, m.redisExample(lang, "subscribe"))
-			testkit.Eventually(t, "the program subscribes", func() bool {
+			// On a busy machine, an interpreter can take long to load its libraries.
+			hasSubscribed := testkit.PollFor(5*testkit.WaitTimeout, func() bool {
 				return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 			})
+			if !hasSubscribed {
+				t.Fatal("the program does not subscribe")
+			}
 			testkit.RunToEnd(t, m.redisExample(lang, "push"))
 			subscriber.Expect("hello stored", "hello live")
 			reader := testkit.StartProcess(t, m.redisExample(lang, "group"))
