@@ -13,6 +13,7 @@ import (
 type check struct {
 	name        string   // the target that runs the whole check
 	command     []string // makes the target that is appended to it
+	within      string   // the patterns of the packages to which the user has limited the check
 	resultsFile string
 	out         io.Writer
 }
@@ -21,7 +22,7 @@ type check struct {
 // names the command that repeats the failures.
 func (c *check) run(targets []string) error {
 	var stages []stageResult
-	var failedTargets []string
+	var failedTargets, targetsOfPackages []string
 	var failedPackages folders
 	for _, target := range targets {
 		if err := os.WriteFile(c.resultsFile, nil, 0o644); err != nil {
@@ -42,30 +43,36 @@ func (c *check) run(targets []string) error {
 			packages = append(packages, s.Failed...)
 		}
 		failedPackages = append(failedPackages, packages...)
-		if hasFailed && len(packages) == 0 {
+		if len(packages) > 0 {
+			targetsOfPackages = append(targetsOfPackages, target)
+		} else if hasFailed {
 			failedTargets = append(failedTargets, target)
 		}
 	}
 
 	printStages(c.out, stages)
-	if len(failedTargets) == 0 && len(failedPackages) == 0 {
+
+	var commands []string
+	if len(failedTargets) > 0 {
+		commands = append(commands, c.repeatCommand(failedTargets, c.within))
+	}
+	if len(failedPackages) > 0 {
+		slices.Sort(failedPackages)
+		patterns := strings.Join(slices.Compact(failedPackages).arguments(), " ")
+		commands = append(commands, c.repeatCommand(targetsOfPackages, patterns))
+	}
+	if len(commands) == 0 {
 		return nil
 	}
 	return fmt.Errorf("make %s has failed. This command repeats only the failures:\n\n\t%s",
-		c.name, c.repeatCommand(failedTargets, failedPackages))
+		c.name, strings.Join(commands, " && "))
 }
 
-// repeatCommand returns the command that makes the given targets as a whole, and runs the check for
-// the given packages.
-func (c *check) repeatCommand(targets []string, packages folders) string {
-	var commands []string
-	if len(targets) > 0 {
-		commands = append(commands, fmt.Sprintf("make %s STEPS='%s'", c.name, strings.Join(targets, " ")))
+// repeatCommand returns the command that makes the targets for the packages that match patterns.
+func (c *check) repeatCommand(targets []string, patterns string) string {
+	command := fmt.Sprintf("make %s STEPS='%s'", c.name, strings.Join(targets, " "))
+	if patterns == "" || patterns == "./..." {
+		return command
 	}
-	if len(packages) > 0 {
-		slices.Sort(packages)
-		patterns := slices.Compact(packages).arguments()
-		commands = append(commands, fmt.Sprintf("make %s PKG='%s'", c.name, strings.Join(patterns, " ")))
-	}
-	return strings.Join(commands, " && ")
+	return fmt.Sprintf("%s PKG='%s'", command, patterns)
 }

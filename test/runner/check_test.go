@@ -18,8 +18,8 @@ func TestCheckGoesOnAfterFailuresAndSaysHowToRepeatThem(t *testing.T) {
 	for targets, want := range map[string]string{
 		"last":            "<nil>",
 		"lint last":       "\tmake check STEPS='lint'",
-		"quick race last": "\tmake check PKG='./a ./b'",
-		"quick lint last": "\tmake check STEPS='lint' && make check PKG='./b'",
+		"quick race last": "\tmake check STEPS='quick race' PKG='./a ./b'",
+		"quick lint last": "\tmake check STEPS='lint' && make check STEPS='quick' PKG='./b'",
 	} {
 		var out strings.Builder
 		c := check{name: "check", command: []string{"sh"}, resultsFile: "results", out: &out}

@@ -40,7 +40,7 @@ func main() {
 	case len(args) < 2:
 		err = errors.New("want the name of a stage and its command")
 	case *targets != "":
-		c := check{name: args[0], command: args[1:], resultsFile: s.resultsFile, out: os.Stdout}
+		c := check{name: args[0], command: args[1:], within: s.within, resultsFile: s.resultsFile, out: os.Stdout}
 		err = c.run(strings.Fields(*targets))
 	default:
 		s.name, s.command, s.out = args[0], args[1:], os.Stdout

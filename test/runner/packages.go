@@ -79,10 +79,22 @@ var (
 // folders is a list of packages, each named by its folder in the repository.
 type folders []string
 
-// listPackages returns the packages with tests that match patterns such as "./...".
+// listPackages returns the packages with tests that match patterns such as "./...". It fails if a
+// pattern matches none.
 func listPackages(goCommand string, patterns ...string) (all folders, err error) {
+	for _, pattern := range patterns {
+		matches, err := listMatches(goCommand, pattern)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, matches.without(all)...)
+	}
+	return all, nil
+}
+
+func listMatches(goCommand, pattern string) (all folders, err error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}"
-	cmd := exec.Command(goCommand, append([]string{"list", "-e", "-find", "-f", format}, patterns...)...)
+	cmd := exec.Command(goCommand, "list", "-e", "-find", "-f", format, pattern)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -92,7 +104,7 @@ func listPackages(goCommand string, patterns ...string) (all folders, err error)
 		all = append(all, strings.TrimPrefix(path, "./"))
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("no package with tests matches %q", patterns)
+		return nil, fmt.Errorf("no package with tests matches %q", pattern)
 	}
 	return all, nil
 }

@@ -56,3 +56,9 @@ func TestQuickSetHasTheCoreAndEveryProtocol(t *testing.T) {
 	protocols := folders{"test/node", "test/clients", "test/redis", "test/pusher", "test/streams", "test/compat"}
 	expectInSets(t, repositoryPackages(t), slices.Concat(core, protocols), quickSet)
 }
+
+func TestMistypedPackageIsAnError(t *testing.T) {
+	if all, err := listPackages("go", ".", "./mistyped"); err == nil {
+		t.Errorf("listPackages = %q, want an error", all)
+	}
+}
