@@ -130,7 +130,8 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 
 	const text = "access is not restricted until you restart the node"
 	log.Error(text, "settings", restrictions)
-	return nil, fmt.Errorf("%s; all changes were applied except %s", text, strings.Join(pending, ", "))
+	return nil, fmt.Errorf("%s; all changes were applied except %s. The old rules of access stay, because the change of %s needs that restart",
+		text, strings.Join(pending, ", "), strings.Join(restrictions, ", "))
 }
 
 // keepOldConfig keeps the current configuration, because next has failed with err. It still applies

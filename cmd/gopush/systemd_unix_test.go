@@ -105,7 +105,7 @@ func TestTheUnitReportsTheResultOfAReload(t *testing.T) {
 		// This file is valid. Only the running node knows that it cannot apply the change.
 		{`webhook = {url = "http://127.0.0.1:1", secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}`, "needs a restart"},
 		{"auth = 'token'\nrules_ignore_markers = true\nmax_connections = 9", "all changes were applied except auth, rules_ignore_markers"},
-		{"console = 'off'\nloops = 3", "until you restart the node; all changes were applied except loops, console"},
+		{"console = 'off'\nloops = 3", "until you restart the node; all changes were applied except loops, console. The old rules of access stay, because the change of console needs"},
 		{`max_connections = 100`, ""},
 	} {
 		write(step.config)

@@ -45,7 +45,7 @@ The **Reload** column of the tables below says how to apply a changed setting:
 - *certificates*: the node notices by itself when the contents of the certificate files change. To apply new file names,
   send ´SIGHUP´. To change the addresses, restart the node.
 - Empty: restart the node. After a reload, the status names these settings. If such a change restricts access,
-  ´gopush reload´ and ´systemctl reload´ fail. Changes that could open keys then wait for the restart too, such as those to namespaces, rules and hooks.
+  ´gopush reload´ and ´systemctl reload´ fail. Settings that can open keys, such as namespaces, rules, hooks and ´client_tokens´, then wait too, even if they become stricter.
   You can still change API keys and limits, and replace secrets, JWT keys and certificates. A removed JWT key or Pusher app stops working at once.
 `
 
