@@ -67,7 +67,7 @@ func chooseScenario(o Options) (scenario, error) {
 }
 
 func (s scenario) String() string {
-	return fmt.Sprintf("setup %s, nodes %d, net %t", s.setup, s.nodes, s.hasSafetyNet)
+	return fmt.Sprintf("setup %s, nodes %d, safety net %t", s.setup, s.nodes, s.hasSafetyNet)
 }
 
 // config returns the settings of a node. All timeouts keep their defaults.

@@ -62,6 +62,7 @@ func build(goCommand string) error {
 		return err
 	}
 
+	fmt.Println("Building the simulation. The first build takes several minutes.")
 	cmd := exec.Command(goCommand, "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", binary, "./test/simulation")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
