@@ -239,7 +239,10 @@ func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 			}
 		}
 	}
-	if !strings.HasPrefix(refusal, "-ERR ") || !strings.Contains(n.Stderr.String(), "too many open files") {
+	logs := func(text string) bool {
+		return testkit.Poll(func() bool { return strings.Contains(n.Stderr.String(), text) })
+	}
+	if !strings.HasPrefix(refusal, "-ERR ") || !logs("too many open files") {
 		t.Errorf("after %d messages were stored without a descriptor one is refused with %q, want an error, and too many open files in the log:\n%s", kept, refusal, n.Stderr)
 	}
 	for range 10 {
@@ -250,7 +253,7 @@ func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 
 	limit(was)
 	waiting.Expect("+h\r\n")
-	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 {
+	if !logs("accept failed") {
 		t.Errorf("the failed accepts are not logged:\n%s", n.Stderr)
 	}
 	testkit.Eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
