@@ -40,7 +40,7 @@ var (
 	core = []string{
 		"internal/gateway/...", "internal/store/pebble", "internal/cluster", "internal/channel",
 		"internal/node", "internal/cluster/link", "internal/cluster/overlap", "internal/cluster/serving",
-		"internal/store", "internal/store/memory", "internal/clients", "internal/access/authority",
+		"internal/store", "internal/store/memory", "internal/access/authority",
 	}
 
 	// withServers has the packages whose tests start servers, longest first. They run without the
