@@ -163,8 +163,8 @@ func TestHighestIDCoversUnnoticedProcess(t *testing.T) {
 	})
 }
 
-// A blocking read begins while a slow append of the other process is on its way. The message's ID is
-// below the cold channel's high-water mark, so the message is not posted.
+// A blocking read begins while a slow append of the other process is on its way. The message's ID
+// is below the cold channel's high-water mark, so the message is not posted.
 func TestSlowAppendWakesBlockingReadOfColdChannel(t *testing.T) {
 	t.Parallel()
 	p := push("k", "slow", time.Hour)

@@ -14,7 +14,7 @@ import (
 //
 // If other processes use the store, their clocks may be behind, so the result is an ID from about a
 // second ago. It goes back no further than the store's creation, because a client that resumes from
-// an earlier time is told that it may have missed messages.
+// an earlier time gets a gap notice.
 func (h *Hub) Position() int64 {
 	if !h.clock.hasOtherWriters() {
 		return h.localPosition()

@@ -157,8 +157,8 @@ func (n *safetyNet) repairOverdue(h *Hub) {
 	}
 }
 
-// repair makes a channel read the store if it still lacks m. It returns false if the caller must try
-// again later, because the channel is waiting for the store and may yet find m itself.
+// repair makes a channel read the store if it still lacks m. It returns false if the caller must
+// try again later, because the channel is waiting for the store and may yet find m itself.
 func (n *safetyNet) repair(h *Hub, m storedID) (done bool) {
 	at := h.table.lock(m.key)
 	c := at.channel

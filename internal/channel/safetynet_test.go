@@ -20,8 +20,8 @@ func runNet(t *testing.T, h *channel.Hub, nodes int) {
 	synctest.Wait()
 }
 
-// openWithNet opens a hub of a cluster with two nodes, which has had a subscriber of the key "k" for
-// a while.
+// openWithNet opens a hub of a cluster with two nodes, which has had a subscriber of the key "k"
+// for a while.
 func openWithNet(t *testing.T, backend store.Store, isOwner bool) (h *channel.Hub, received func() string) {
 	h, sinks := openHub(t, backend, 1, func(c *channel.Config) {
 		useDefaultTimeout(c)

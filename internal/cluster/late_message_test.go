@@ -148,8 +148,8 @@ func testLateAppend(t *testing.T, subscriberNode int, isCached bool) {
 	subscriber.wantPayloads(t, key, "?")
 }
 
-// The owner finds that it has missed a message that no longer exists. The subscribers on other nodes
-// must be disconnected too, so that they get their gap notice without another push.
+// The owner finds that it has missed a message that no longer exists. The subscribers on other
+// nodes must be disconnected too, so that they get their gap notice without another push.
 func TestGapAtOwnerReachesRelays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -142,8 +142,8 @@
 //
 // In the runs "long faults", each fault lasts about a minute, and so outlasts the nodes' timeouts
 // and their memory of recent appends. These runs also have quiet keys, which get only two pushes.
-// Most of their subscribers are offline at the second push, and resume when the load has ended. They
-// must then get the message without another push.
+// Most of their subscribers are offline at the second push, and resume when the load has ended.
+// They must then get the message without another push.
 //
 // # Runs with PostgreSQL
 //

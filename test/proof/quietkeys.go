@@ -12,8 +12,8 @@ import (
 )
 
 // A quiet key is like the mailbox of one device. It gets one message at the start of a run, and one
-// at a random time. On a busy key, the next push would deliver a message that a node has overlooked.
-// Here the message is still missing when the load has ended.
+// at a random time. On a busy key, the next push would deliver a message that a node has
+// overlooked. Here the message is still missing when the load has ended.
 
 // maxQuietLead is the longest time between the departure of a quiet key's subscriber and the key's
 // last push.

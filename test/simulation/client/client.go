@@ -4,7 +4,7 @@ package client
 
 import "net"
 
-// A Handler is told what a subscription receives.
+// A Handler receives the events of a subscription.
 type Handler interface {
 	OnSubscribed()
 	OnMessage(id int64, payload int)
