@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-// rowOptions is the content of the column "tags"; see sql/revised/25-options.sql.
+// rowOptions is the content of the column "tags"; see sql/25-options.revised.sql.
 type rowOptions struct {
 	Tags     map[string]string
 	Replace  string

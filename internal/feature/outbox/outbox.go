@@ -20,9 +20,10 @@ var sqlFiles embed.FS
 
 // Part returns the migration that creates the tables and functions of the outbox.
 func Part() pg.Part {
+	once, revised := pg.JoinSQL(sqlFiles)
 	part := pg.Part{
-		Name: "outbox", Format: 1, SQL: pg.JoinSQL(sqlFiles, "sql"),
-		Revision: 3, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
+		Name: "outbox", Format: 1, SQL: once,
+		Revision: 3, RevisedSQL: pg.RaiseSequenceSQL + revised,
 	}
 	for _, payload := range []string{"text", "json", "jsonb", "bytea"} {
 		for _, f := range []struct{ name, options string }{

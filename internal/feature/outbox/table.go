@@ -22,7 +22,7 @@ const (
 	pageBytes = 4 << 20
 )
 
-// table calls the SQL functions in sql/revised, where they are described.
+// table calls the SQL functions in the directory sql, where they are described.
 type table struct{ db *pg.DB }
 
 // snapshot is a PostgreSQL snapshot: it records which transactions had ended at some moment. In the

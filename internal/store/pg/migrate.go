@@ -39,19 +39,27 @@ type Part struct {
 	AppFunctions []string
 }
 
-// JoinSQL returns the contents of the SQL files in the directory dir, in the order of their names.
-// It is meant for embedded files, and panics if a file cannot be read.
-func JoinSQL(files fs.FS, dir string) string {
-	paths, _ := fs.Glob(files, dir+"/*.sql") // The pattern is valid.
-	var texts []string
-	for _, path := range paths {
+// JoinSQL returns the scripts for Part.SQL and Part.RevisedSQL. The files named *.revised.sql form
+// the second script, and all others form the first. Each script has the files of the directory sql
+// in the order of their names, followed by those of sql/superseded.
+//
+// JoinSQL is meant for embedded files, and panics if a file cannot be read.
+func JoinSQL(files fs.FS) (once, revised string) {
+	current, _ := fs.Glob(files, "sql/*.sql") // The patterns are valid.
+	superseded, _ := fs.Glob(files, "sql/superseded/*.sql")
+
+	for _, path := range append(current, superseded...) {
 		text, err := fs.ReadFile(files, path)
 		if err != nil {
 			panic(err)
 		}
-		texts = append(texts, string(text))
+		if strings.HasSuffix(path, ".revised.sql") {
+			revised += string(text) + "\n"
+		} else {
+			once += string(text) + "\n"
+		}
 	}
-	return strings.Join(texts, "\n")
+	return once, revised
 }
 
 // Migrate creates or migrates the parts. Several nodes may call it at once. If all parts are

@@ -86,7 +86,7 @@ func (s *Store) append(ctx context.Context, call *appendCall, items []store.Item
 }
 
 // appendReply holds the OUT parameters of append_v2. They are documented in
-// sql/revised/51-append.sql.
+// sql/14-append.revised.sql.
 type appendReply struct {
 	stored                        []int32
 	prevs, lockedOutBy, originals []int64

@@ -15,7 +15,7 @@ import (
 // noLimit stands for a missing limit on messages or bytes. Sums with it do not overflow.
 const noLimit = math.MaxInt64 / 2
 
-// appendCall holds the arguments of append_v2, which sql/revised/51-append.sql documents. The node
+// appendCall holds the arguments of append_v2, which sql/14-append.revised.sql documents. The node
 // computes everything that does not depend on stored data, because the server's CPU time is the
 // scarcer resource. Indexes that are sent to the server start at 1.
 //

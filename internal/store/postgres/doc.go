@@ -8,9 +8,11 @@
 // such a function. As a result, a method takes one round trip, a node that freezes holds no locks,
 // and the server keeps its query plans even behind a connection pooler. The functions take arrays,
 // and handle all keys of a batch in a few statements. Their names end in a version, so that old and
-// new nodes can run side by side during an upgrade. The files in sql run once, and the files in
-// sql/revised run again for each revision; see [pg.Part]. Times come from the node's clock, except
-// those of leases, announcements and terms, which come from the server's clock.
+// new nodes can run side by side during an upgrade. Times come from the node's clock, except those
+// of leases, announcements and terms, which come from the server's clock.
+//
+// The directory sql/superseded has the functions that only old nodes call. The files named
+// *.revised.sql run again for each revision, and the others run once; see [pg.Part].
 //
 // Hosting providers charge for a database's traffic, so the statements that an idle node repeats
 // have small replies: they return few columns with short names, and leave out what the node already

@@ -24,10 +24,11 @@ import (
 //	      └─────────────────────────────────────────────────────────────────────┘
 //
 // A term is a period in which the same server process holds the data with the same replication
-// mode. The file sql/31-terms.sql defines terms, and sql/revised/31-terms.sql has the rules that
-// decide whether data was lost. The data alone cannot show that a promoted standby is complete. So
-// each node remembers its latest acknowledged commit, and the new server must have that commit.
-// An asynchronous standby needs the confirmation of all nodes; see sql/revised/34-switchovers.sql.
+// mode. The file sql/50-terms.sql defines terms, and sql/53-enter-term.revised.sql has the rules
+// that decide whether data was lost. The data alone cannot show that a promoted standby is
+// complete. So each node remembers its latest acknowledged commit, and the new server must have
+// that commit. An asynchronous standby needs the confirmation of all nodes; see
+// sql/56-switchovers.revised.sql.
 //
 // These rules err in a few cases:
 //

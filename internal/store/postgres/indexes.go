@@ -37,7 +37,7 @@ func (s *Store) changeIndexes(ctx context.Context) {
 	changes := []indexChange{
 		// This index guarantees that no two keys share their messages.
 		newIndex("keys_id", "CREATE UNIQUE INDEX CONCURRENTLY keys_id ON gopush.keys (id)", "SELECT gopush.repair_ids()"),
-		// The file sql/revised/90-item-index.sql explains the next two changes.
+		// The file sql/90-item-index.revised.sql explains the next two changes.
 		newIndex("items_queued", "CREATE INDEX CONCURRENTLY items_queued ON gopush.items (set_name, creator) WHERE gopush.may_be_queue_v1(set_name)"),
 		{
 			action: "drop items_creator", isDoneSQL: "to_regclass('gopush.items_creator') IS NULL",

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/store/pg"
 )
 
-// The version of the tables and functions; see pg.Part. Raise the revision after each change to the
-// directory sql/revised.
+// The version of the tables and functions; see pg.Part. Raise the revision after each change to a
+// file named *.revised.sql.
 const format, revision = 1, 8
 
 //go:embed sql
@@ -25,9 +25,10 @@ var sqlFiles embed.FS
 
 // Part returns the tables and functions of the store.
 func Part() pg.Part {
+	once, revised := pg.JoinSQL(sqlFiles)
 	return pg.Part{
-		Name: "store", Format: format, SQL: pg.JoinSQL(sqlFiles, "sql"),
-		Revision: revision, RevisedSQL: pg.RaiseSequenceSQL + pg.JoinSQL(sqlFiles, "sql/revised"),
+		Name: "store", Format: format, SQL: once,
+		Revision: revision, RevisedSQL: pg.RaiseSequenceSQL + revised,
 	}
 }
 

@@ -54,20 +54,6 @@ LANGUAGE sql STABLE AS $$
     OFFSET 0
 $$;
 
--- info_v1 returns the store.Info of each key, in order.
-CREATE FUNCTION gopush.info_v1(p_keys bytea[], p_now bigint)
-RETURNS TABLE (first bigint, last bigint, length bigint, added bigint, since bigint,
-               present boolean)
-LANGUAGE plpgsql STABLE
-SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-    RETURN QUERY
-    SELECT i.first, i.last, i.length, i.added, i.since, i.present
-    FROM unnest(p_keys) WITH ORDINALITY k(key, n), gopush.info_of_v1(k.key, p_now) i
-    ORDER BY k.n;
-END $$;
-
 -- lock_keys_v1 locks the rows of the given keys, which must be distinct, until the transaction
 -- ends. It creates the missing rows, but a new row does not make its key exist: the column
 -- "present" stays false. The first sweep of a new row is due at the key's element of p_sweep_at, or

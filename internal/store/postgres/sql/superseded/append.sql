@@ -1,7 +1,5 @@
--- append_v2 implements store.Store.Append. The entries are grouped by key. For each key, the
--- function stores the entries up to the first one that it must refuse, and returns how many it has
--- stored. Unlike append_v1, which remains for nodes of version 0.3.0, it knows streams.
-CREATE OR REPLACE FUNCTION gopush.append_v2(
+-- Only nodes of version 0.3.0 call append_v1. It is append_v2 without streams.
+CREATE FUNCTION gopush.append_v1(
     p_now bigint,
     p_idempotency_expires bigint,
 
@@ -29,7 +27,7 @@ CREATE OR REPLACE FUNCTION gopush.append_v2(
     p_min_ids bigint[],
     p_names uuid[],          -- idempotency keys; the array is null if no entry has one
 
-    OUT stored integer[],       -- for each key, how many entries were stored; see c_wrong_kind
+    OUT stored integer[],       -- for each key, how many entries were stored
     OUT prevs bigint[],         -- for each key, the Prev of the first stored entry
     OUT locked_out_by bigint[], -- for each key, the result of locked_out_by_v1
     OUT originals bigint[]      -- for each name, the ID of the message that has used it, or 0
@@ -37,11 +35,6 @@ CREATE OR REPLACE FUNCTION gopush.append_v2(
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    c_begin CONSTANT integer := 1; c_end CONSTANT integer := 3; -- values of message.StreamKind
-    c_never CONSTANT bigint := 1099511627776000; -- message.Never
-    -- c_wrong_kind is the element of "stored" if the first entry does not fit the kind of its key.
-    c_wrong_kind CONSTANT integer := -1;
-    v_ended bytea[]; -- the streams that have to be deleted
     v_meta gopush.meta;
     -- The records of the keys.
     v_ids bigint[]; v_added bigint[]; v_firsts bigint[]; v_lengths bigint[]; v_latest bigint[];
@@ -50,20 +43,6 @@ DECLARE
     -- The keys that have to be trimmed.
     v_full bytea[]; v_keeps bigint[]; v_min_ids bigint[];
 BEGIN
-    IF cardinality(p_mids) = 1 AND p_counts[1] = 1 AND p_expires[1] < c_never
-        AND gopush.stream_kind_v1(p_metas[1]) = 0
-    THEN
-        prevs := ARRAY[gopush.append_one_v1(
-            p_now, p_idempotency_expires, p_keys[1], p_prevs[1], p_earliest[1], p_owners[1],
-            p_epochs[1], p_generations[1], p_mids[1], p_expires[1], p_gids[1], p_sizes[1],
-            p_forms[1], p_payloads[1], p_metas[1], p_keeps[1], p_min_ids[1], p_names[1])];
-        IF prevs[1] IS NOT NULL THEN
-            stored := '{1}';
-            locked_out_by := '{0}';
-            RETURN;
-        END IF;
-    END IF;
-
     PERFORM gopush.lock_keys_v1(p_keys, p_now, p_earliest);
     SELECT * INTO STRICT v_meta FROM gopush.meta WHERE one;
 
@@ -82,11 +61,9 @@ BEGIN
            array_agg(d.earliest) FILTER (WHERE d.sweeps_late AND d.stored > 0),
            array_agg(d.key) FILTER (WHERE t.needed),
            array_agg(p_keeps[d.start + d.stored - 1]) FILTER (WHERE t.needed),
-           array_agg(p_min_ids[d.start + d.stored - 1]) FILTER (WHERE t.needed),
-           array_agg(d.key) FILTER (
-               WHERE d.stored > 0 AND gopush.stream_kind_v1(p_metas[d.start + d.stored - 1]) = c_end)
+           array_agg(p_min_ids[d.start + d.stored - 1]) FILTER (WHERE t.needed)
     INTO stored, prevs, locked_out_by, v_ids, v_added, v_firsts, v_lengths, v_latest,
-         v_early_rows, v_early_times, v_full, v_keeps, v_min_ids, v_ended
+         v_early_rows, v_early_times, v_full, v_keeps, v_min_ids
     FROM (
         SELECT k.key, k.start, k.earliest, r.id, r.key_row, r.added, r.length, r.latest,
                r.locked_out_by,
@@ -94,11 +71,7 @@ BEGIN
                CASE r.length WHEN 0 THEN p_mids[k.start] ELSE r.first END AS first,
                r.sweep_at > k.earliest + 60000 AS sweeps_late,
                CASE
-                   WHEN r.locked_out_by > 0 THEN 0
-                   WHEN CASE gopush.stream_kind_v1(p_metas[k.start])
-                       WHEN 0 THEN r.is_stream WHEN c_begin THEN r.length > 0 ELSE NOT r.is_stream
-                   END THEN c_wrong_kind
-                   WHEN p_mids[k.start] <= r.last THEN 0
+                   WHEN r.locked_out_by > 0 OR p_mids[k.start] <= r.last THEN 0
                    -- Prev must be the key's last ID, unless the store has dropped the key's record
                    -- and the writer still remembers an ID from that record.
                    WHEN k.prev <> -1 AND k.prev <> r.last
@@ -116,11 +89,7 @@ BEGIN
                         gopush.last_after_loss_v1(r.last, r.since, v_meta.lost) AS last,
                         CASE k.epoch WHEN 0 THEN 0 ELSE gopush.locked_out_by_v1(
                             r.owner, r.epoch, r.generation, k.owner, k.epoch, k.generation,
-                            v_meta.lost_epoch) END AS locked_out_by,
-                        -- The messages of a stream never expire, so most keys need no lookup.
-                        CASE WHEN r.length = 0 OR r.latest < c_never THEN false ELSE (
-                            SELECT gopush.stream_kind_v1(m.meta) > 0 FROM gopush.messages m
-                            WHERE m.key_id = r.id ORDER BY m.mid DESC LIMIT 1) END AS is_stream
+                            v_meta.lost_epoch) END AS locked_out_by
                  FROM gopush.records r WHERE r.key = k.key OFFSET 0
              ) r
         ORDER BY k.n OFFSET 0
@@ -158,9 +127,5 @@ BEGIN
 
     IF v_full IS NOT NULL THEN
         PERFORM gopush.cut_v1(v_full, v_keeps, v_min_ids, p_now, p_after_append => true);
-    END IF;
-
-    IF v_ended IS NOT NULL THEN
-        PERFORM gopush.delete_keys_v1(v_ended, p_now);
     END IF;
 END $$;

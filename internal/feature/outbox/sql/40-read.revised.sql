@@ -6,7 +6,7 @@ RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     tags jsonb := o.tags;
 BEGIN
-    -- The node checks the other options in such an array; see 25-options.sql.
+    -- The node checks the other options in such an array; see 25-options.revised.sql.
     IF (tags -> 0 ?| ARRAY['replace', 'at', 'cancel'] OR tags -> 1 ? 'priority')
         AND octet_length(tags::text) < 1048576 THEN
         tags := nullif(tags -> 0 -> 'tags', 'null');

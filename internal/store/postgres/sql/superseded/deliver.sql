@@ -1,18 +1,9 @@
--- deliver_v2 is like deliver_v1, but a read delivers nothing if its consumer was seen after the
--- read's time in p_as_of. If the group has new messages, such a read gets one row with the outcome
--- 'overtaken' and the time at which the consumer was seen.
---
--- The result has the columns of a message instead of a value of the table's type. With that type in
--- the signature, pg_restore could not drop the table to restore the dump of an earlier version.
-CREATE OR REPLACE FUNCTION gopush.deliver_v2(
+-- Only old nodes call deliver_v1. It is deliver_v2 without the check for overtaken reads.
+CREATE FUNCTION gopush.deliver_v1(
     p_keys bytea[], p_names bytea[], p_consumers bytea[], p_counts bigint[], p_max_bytes bigint[],
-    p_no_acks boolean[], p_as_of bigint[], p_whole boolean, p_overhead bigint,
-    p_inline_bytes bigint, p_max_consumers bigint, p_max_stored bigint, p_now bigint
-) RETURNS TABLE (
-    n bigint, outcome text, seen bigint, extent bigint[],
-    o_mid bigint, o_prev bigint, o_expires bigint, o_gid bigint, o_form smallint,
-    o_payload bytea, o_meta bytea
-)
+    p_no_acks boolean[], p_whole boolean, p_overhead bigint, p_inline_bytes bigint,
+    p_max_consumers bigint, p_max_stored bigint, p_now bigint
+) RETURNS TABLE (n bigint, outcome text, extent bigint[], message gopush.messages)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -27,8 +18,8 @@ BEGIN
     PERFORM gopush.use_groups_v1(p_keys, p_names, p_now);
     <<reads>>
     FOR q IN
-        SELECT * FROM unnest(p_keys, p_names, p_consumers, p_counts, p_max_bytes, p_no_acks, p_as_of)
-            WITH ORDINALITY u (key, name, consumer, count, max_bytes, no_ack, as_of, n)
+        SELECT * FROM unnest(p_keys, p_names, p_consumers, p_counts, p_max_bytes, p_no_acks)
+            WITH ORDINALITY u (key, name, consumer, count, max_bytes, no_ack, n)
         ORDER BY u.key
     LOOP
         -- A read that finds no new message takes no lock and writes nothing.
@@ -39,10 +30,8 @@ BEGIN
             SELECT * INTO r FROM gopush.records WHERE key = q.key;
         END IF;
         n := q.n;
-        seen := NULL;
         extent := NULL;
-        o_mid := 0; o_prev := 0; o_expires := 0; o_gid := 0; o_form := 0;
-        o_payload := NULL; o_meta := NULL;
+        message := NULL;
         IF g.id IS NULL THEN
             outcome := gopush.missing_group_v1(q.key);
             RETURN NEXT;
@@ -53,14 +42,6 @@ BEGIN
             CONTINUE;
         END IF;
         CONTINUE WHEN g.last >= r.last;
-
-        SELECT c.seen INTO seen FROM gopush.consumers c
-        WHERE c.group_id = g.id AND c.name_hash = sha256(q.consumer) AND c.seen > q.as_of;
-        IF FOUND THEN
-            outcome := 'overtaken';
-            RETURN NEXT;
-            CONTINUE;
-        END IF;
 
         v_messages := '{}';
         v_mids := '{}';
@@ -92,27 +73,9 @@ BEGIN
             RETURN NEXT;
         ELSE
             p_inline_bytes := p_inline_bytes - v_bytes;
-            FOREACH m IN ARRAY v_messages LOOP
-                o_mid := m.mid; o_prev := m.prev; o_expires := m.expires; o_gid := m.gid;
-                o_form := m.form; o_payload := m.payload; o_meta := m.meta;
+            FOREACH message IN ARRAY v_messages LOOP
                 RETURN NEXT;
             END LOOP;
         END IF;
     END LOOP;
-END $$;
-
--- see_consumer_v1 records the activity of a consumer, which it creates if the group has room. It
--- waits for a delivery in progress, and does nothing if the group does not exist.
-CREATE OR REPLACE FUNCTION gopush.see_consumer_v1(
-    p_key bytea, p_name bytea, p_consumer bytea, p_max_consumers bigint, p_now bigint
-) RETURNS void
-LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    v_group bigint;
-BEGIN
-    SELECT id INTO v_group FROM gopush.groups WHERE key = p_key AND name_hash = sha256(p_name)
-    FOR NO KEY UPDATE;
-    IF FOUND AND gopush.has_room_v1(v_group, p_consumer, p_max_consumers) THEN
-        PERFORM gopush.touch_consumer_v1(v_group, p_consumer, p_now);
-    END IF;
 END $$;

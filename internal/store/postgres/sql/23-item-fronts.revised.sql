@@ -57,18 +57,6 @@ BEGIN
     END IF;
 END $$;
 
--- Nodes up to 0.6.0 call this function. Its first version needed the index items_creator.
-CREATE OR REPLACE FUNCTION gopush.find_front_v1(
-    p_set bytea, p_front bytea, p_snapshot pg_snapshot, p_server text,
-    OUT front bytea, OUT snapshot pg_snapshot, OUT server text
-)
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    snapshot := pg_current_snapshot();
-    server := gopush.server_run_v1();
-    front := gopush.find_front_v2(p_set, '', '', p_front, CASE WHEN p_server = server THEN p_snapshot END);
-END $$;
-
 -- poll_items_v1 is like read_items_v1, but begins each span at a front. The arrays from p_lows on
 -- describe the known fronts, whose ranges may begin before their spans. Each result consists of the
 -- index of a span in four bytes, a letter, and data:

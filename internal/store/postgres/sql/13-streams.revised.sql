@@ -28,7 +28,7 @@ BEGIN
     RETURN gopush.is_stream_v1(p_key);
 END $$;
 
--- info_v2 is info_v1 with the column is_stream.
+-- info_v2 returns the store.Info of each key, in order.
 CREATE OR REPLACE FUNCTION gopush.info_v2(p_keys bytea[], p_now bigint)
 RETURNS TABLE (first bigint, last bigint, length bigint, added bigint, since bigint,
                present boolean, is_stream boolean)

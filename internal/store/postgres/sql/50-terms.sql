@@ -1,7 +1,7 @@
 -- A term is a period in which the same server process holds the data, and synchronous replication
 -- stays either on or off. Every transaction of a node first checks that the term which the node
 -- knows is still current. So a node notices a restart, a failover or a restore before it uses any
--- answer from the new server. It then calls enter_term_v2, which decides whether data was lost.
+-- answer from the new server. It then calls enter_term_v3, which decides whether data was lost.
 --
 -- A WAL position is a pg_lsn as a number. The table keeps the last 100 terms.
 CREATE TABLE gopush.terms (
@@ -27,7 +27,7 @@ SELECT ARRAY[oid, 'gopush.terms'::regclass::oid] AS oids,
 FROM pg_database WHERE datname = current_database();
 
 -- The view current_term has the term that matches the running server. It is empty after the server
--- has changed, until a node calls enter_term_v2 and begins a new term.
+-- has changed, until a node calls enter_term_v3 and begins a new term.
 CREATE VIEW gopush.current_term AS
 SELECT t.* FROM gopush.terms t JOIN gopush.this_server USING (oids, started, synchronous)
 WHERE t.ended IS NULL;
