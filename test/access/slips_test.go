@@ -3,9 +3,7 @@ package access
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -127,29 +125,23 @@ func TestOutageShowsTheStoreOnlyToBackends(t *testing.T) {
 	}
 }
 
-func TestBackendVariablesSurviveByteOrderMark(t *testing.T) {
+func TestShellsAndNodeReadTheBackendVariables(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "node")
 	testenv.Program(t, "bash")
-	file := filepath.Join(t.TempDir(), "backend.env")
-	testkit.RunCommand(t, "", "init", "--dir", filepath.Dir(file))
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, mark := range []string{"", "\ufeff"} {
-		testkit.WriteFile(t, file, append([]byte(mark), text...))
-		for _, script := range []string{
-			`node --env-file backend.env -p 'Object.entries(process.env).map((pair) => pair.join("=")).join("\n")'`,
-			"set -a; . ./backend.env; env", "export $(cat backend.env); env", "env $(cat backend.env) env",
-		} {
-			shell := exec.Command("bash", "-c", script)
-			shell.Dir = filepath.Dir(file)
-			output := "\n" + testkit.RunToEnd(t, shell)
-			for _, name := range []string{"GOPUSH_URL", "GOPUSH_API_KEY", "GOPUSH_JWT_HMAC_SECRET"} {
-				if !strings.Contains(output, "\n"+name+"=") {
-					t.Errorf("with the mark %q, %s loses %s", mark, script, name)
-				}
+	dir := t.TempDir()
+	testkit.RunCommand(t, "", "init", "--dir", dir)
+
+	for _, script := range []string{
+		`node --env-file backend.env -p 'Object.entries(process.env).map((pair) => pair.join("=")).join("\n")'`,
+		"set -a; . ./backend.env; env", "export $(cat backend.env); env", "env $(cat backend.env) env",
+	} {
+		shell := exec.Command("bash", "-c", script)
+		shell.Dir = dir
+		output := "\n" + testkit.RunToEnd(t, shell)
+		for _, name := range []string{"GOPUSH_URL", "GOPUSH_API_KEY", "GOPUSH_JWT_HMAC_SECRET"} {
+			if !strings.Contains(output, "\n"+name+"=") {
+				t.Errorf("%s loses %s", script, name)
 			}
 		}
 	}

@@ -10,17 +10,12 @@ import (
 	"gopush/internal/base/charset"
 )
 
-// firstVariable is the first line of backend.env. If an editor adds a byte-order mark, Node.js and
-// shells lose the first variable, so that variable must be unused. A comment would break
-// "env $(cat backend.env)", and an empty line does not help in Node.js 20.
-const firstVariable = "UNUSED_FIRST_LINE=in-case-an-editor-adds-a-byte-order-mark\n"
-
 // secretFiles returns the files that stay out of version control.
 func (p *Plan) secretFiles() []file {
 	return []file{
 		{p.JWTSecretFile, p.jwtSecret + "\n", 0o600},
 		{p.APIKeysFile, "backend:" + p.APIKey + "\n", 0o600},
-		{p.VariablesFile, firstVariable + p.Variables(), 0o600},
+		{p.VariablesFile, p.Variables(), 0o600},
 	}
 }
 
