@@ -12,6 +12,7 @@ import (
 )
 
 type checkConfigCmd struct {
+	helpAllFlags `embed:""`
 	config.Flags
 	Example bool `xor:"output" help:"Print an example file with every setting and its default, instead of checking the configuration."`
 	Connect bool `xor:"output" help:"Try the configured Redis or PostgreSQL instead of printing the settings. The trial changes no data, and is safe beside running nodes. The exit code is 1 if gopush cannot work there."`

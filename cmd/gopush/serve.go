@@ -19,6 +19,7 @@ import (
 )
 
 type serveCmd struct {
+	helpAllFlags `embed:""`
 	config.Flags
 }
 

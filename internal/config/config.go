@@ -24,7 +24,7 @@ import (
 //	help      what it does, its unit, and what 0 or an empty value means
 //	oneof     the allowed values
 //	min, max  the inclusive range
-//	group     the section of --help, the example file and the manual
+//	group     the section of --help-all, the example file and the manual
 //	reload    "yes": SIGHUP applies it to a running node; "tls": only certificates may change
 type Config struct {
 	// Listeners. Each kind trusts its clients differently; see package web for the rules.

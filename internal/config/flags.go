@@ -29,7 +29,7 @@ func Options(environ []string) []kong.Option {
 	}
 }
 
-// groups returns the sections of --help and of the printed file. Their keys match the group tag.
+// groups returns the sections of the help and of the printed file. Their keys match the group tag.
 func groups() []kong.Group {
 	return []kong.Group{
 		{Key: "listen", Title: "Listeners:"},
