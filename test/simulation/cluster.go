@@ -100,7 +100,7 @@ func (c *cluster) runNode(ctx context.Context, p *process) error {
 
 func (c *cluster) kill(p *process) {
 	if !p.IsDead() {
-		c.world.exception.endSilence(p)
+		c.world.exception.noteEnd(p)
 	}
 	p.Kill()
 	p.endpoint.Close()

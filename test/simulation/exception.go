@@ -6,6 +6,7 @@ import (
 
 	"gopush/test/simulation/kernel"
 	"gopush/test/simulation/ledger"
+	"gopush/test/simulation/network"
 	"gopush/test/simulation/trace"
 )
 
@@ -19,11 +20,14 @@ const (
 
 // deployException applies this exception of docs/reference/guarantees.md: if one instance of a
 // deploy was frozen or cut off from the store when the other started, or for longer than its lease,
-// a client can miss a message that is stored in the first seconds after its return.
+// a client can miss a message that is stored in the first seconds after its return, or by a
+// write that arrives after the instance has ended.
 type deployException struct {
 	world  *world
 	recent []storedPush // those of the last returnTime
 	until  time.Duration
+
+	endedCutOff []network.Host // the hosts of the instances that ended while they were cut off
 }
 
 type storedPush struct {
@@ -43,6 +47,14 @@ func (e *deployException) noteStart(p *process) {
 		other.silence.hadOverlap, other.silence.hadStart = true, true
 	}
 	e.beginSilence(p)
+	e.endedCutOff = slices.DeleteFunc(e.endedCutOff, func(h network.Host) bool { return h == p.host })
+}
+
+func (e *deployException) noteEnd(p *process) {
+	wasCutOff := e.endSilence(p)
+	if wasCutOff {
+		e.endedCutOff = append(e.endedCutOff, p.host)
+	}
 }
 
 func (e *deployException) beginSilence(p *process) {
@@ -54,21 +66,28 @@ func (e *deployException) beginSilence(p *process) {
 	}
 }
 
-// endSilence is called when p writes its lease or ends.
-func (e *deployException) endSilence(p *process) {
+// endSilence is called when p writes its lease or ends. It reports whether the exception applies.
+func (e *deployException) endSilence(p *process) bool {
 	s, now := p.silence, kernel.Elapsed()
 	e.beginSilence(p)
 
 	length := now - s.began
 	wasCutOff := s.hadStart && length > maxPause || s.hadOverlap && length > leaseTime
-	if e.world.scenario.setup == deploy && wasCutOff {
-		e.world.trace.Printf(trace.Cluster, "%v was silent for %v, so clients may miss messages", p, length)
-		e.until = now + returnTime
-		e.excuseRecent()
+	if e.world.scenario.setup != deploy || !wasCutOff {
+		return false
 	}
+
+	e.world.trace.Printf(trace.Cluster, "%v was silent for %v, so clients may miss messages", p, length)
+	e.until = now + returnTime
+	e.excuseRecent()
+	return true
 }
 
-func (e *deployException) noteStored(p *ledger.Push) {
+func (e *deployException) noteStored(from network.Host, p *ledger.Push) {
+	if slices.Contains(e.endedCutOff, from) {
+		e.excuse(p)
+		return
+	}
 	e.recent = append(e.recent, storedPush{p, kernel.Elapsed()})
 	e.excuseRecent()
 }
@@ -81,8 +100,12 @@ func (e *deployException) excuseRecent() {
 		return
 	}
 	for _, p := range e.recent {
-		p.MayBeMissed = true
-		e.world.counts.excused++
+		e.excuse(p.Push)
 	}
 	e.recent = nil
+}
+
+func (e *deployException) excuse(p *ledger.Push) {
+	p.MayBeMissed = true
+	e.world.counts.excused++
 }

@@ -61,7 +61,7 @@ func (o *storeObserver) OnAppend(from network.Host, e store.Entry, err error) {
 	}
 	p := k.ledger.Pushes[number]
 	p.StoredIDs = append(p.StoredIDs, e.ID)
-	o.world.exception.noteStored(p)
+	o.world.exception.noteStored(from, p)
 }
 
 func (o *storeObserver) OnLease(from network.Host) {
