@@ -100,29 +100,50 @@ func (g *garbageLimiter) notePressure() {
 // system within 10 s. The Go runtime would keep that memory for minutes.
 const (
 	memoryCheckInterval = 2 * time.Second
-	// releaseAfterConnections is how many connections must have been opened or closed before memory
-	// is returned to the operating system again.
-	releaseAfterConnections = 500
-	// A burst is over when at most calmChurn connections are opened or closed per
-	// memoryCheckInterval.
-	calmChurn = 100
+	// An interval belongs to a burst if at least burstChurn connections are opened or closed in it,
+	// and ends the burst if at most calmChurn are. The two are far apart, so that clients that come
+	// and go at a steady rate never cause both.
+	burstChurn, calmChurn = 250, 100
+	// Bursts must add up to minBurst connections, and to 1/burstDivisor of all connections, because
+	// a garbage collection visits them all.
+	minBurst, burstDivisor = 500, 4
 )
+
+// burstDetector finds the ends of bursts of new or closed connections.
+type burstDetector struct {
+	total int64 // the connections that bursts have opened or closed since the last reported end
+}
+
+// observe takes the number of connections that were opened or closed in an interval, and the number
+// of open ones. It reports whether a burst has ended.
+func (b *burstDetector) observe(churn, open int64) bool {
+	if churn >= burstChurn {
+		b.total += churn
+	}
+	if churn > calmChurn || b.total < max(minBurst, open/burstDivisor) {
+		return false
+	}
+
+	b.total = 0
+	return true
+}
 
 // watchMemory returns memory to the operating system after bursts, until ctx ends. It also logs
 // when the connection limit is reached.
 func (p Program) watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog.Logger) {
+	var bursts burstDetector
 	last := connectionChurn(g)
-	atLastRelease := last
 	connections := newConnectionLimitWatch(g, s, log)
 	for range sleep.Ticks(ctx, memoryCheckInterval) {
 		connections.check()
+
 		now := connectionChurn(g)
-		if p.FreesMemory && now-atLastRelease >= releaseAfterConnections && now-last <= calmChurn {
+		hasEnded := bursts.observe(now-last, int64(g.Connections()))
+		if hasEnded && p.FreesMemory {
 			// Collect garbage twice (FreeOSMemory collects, too), because only the second
 			// collection empties a sync.Pool.
 			runtime.GC()
 			debug.FreeOSMemory()
-			atLastRelease = now
 		}
 		last = now
 	}
