@@ -22,6 +22,7 @@ type Positions interface {
 	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
 	Position(ctx context.Context, g grant.Grant, h message.Holder) (int64, error)
 	Confirm(key string, h message.Holder, id int64)
+	Renew(key string, h message.Holder, id int64)
 	Flush(ctx context.Context) error
 }
 
@@ -85,7 +86,7 @@ func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 	}
 	if !j.Restored {
 		// This registers the device, so that it is woken even if it never acknowledges a message.
-		l.g.cfg.Positions.Confirm(j.Key, *j.holder, 0)
+		l.g.cfg.Positions.Renew(j.Key, *j.holder, 0)
 	}
 	if !j.Pongs {
 		return
@@ -95,7 +96,9 @@ func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 	// of a gap that the answer reports. The client can send any ID, so the acknowledged ID is
 	// limited to the stored messages of the key.
 	if j.Check && (j.HasGap || !j.Restored && j.After > 0) {
-		d.setSent(l, sub, min(s.seen, j.first.upto))
+		sub.hasOnlyResumed = !j.HasGap
+		sub.setSent(min(s.seen, j.first.upto))
+		d.schedule(l, sub.conn)
 	}
 }
 

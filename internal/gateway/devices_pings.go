@@ -78,6 +78,9 @@ type pingedSubscription struct {
 	sent      int64           // ID of the last stored message that was queued for the client
 	isChanged bool            // the subscription is in pingedConn.changed
 	hasEnded  bool
+	// hasOnlyResumed means that the field "sent" is the ID from which the client has resumed. The
+	// client has probably acknowledged that ID on its previous connection.
+	hasOnlyResumed bool
 }
 
 // pingMark says what a future pong acknowledges in one subscription.
@@ -90,7 +93,11 @@ type pingMark struct {
 // confirm moves the positions of the mark's subscription.
 func (m *pingMark) confirm(l *loop) {
 	sub := m.sub
-	if sub.holder != (message.Holder{}) {
+	switch {
+	case sub.holder == message.Holder{}:
+	case sub.hasOnlyResumed:
+		l.g.cfg.Positions.Renew(sub.key, sub.holder, m.id)
+	default:
 		l.g.cfg.Positions.Confirm(sub.key, sub.holder, m.id)
 	}
 	if sub.temporary != nil {
@@ -145,31 +152,60 @@ func (d *devices) Leave(c *conn, s *subscription) {
 // Sent is called when those of the given messages of s whose IDs are at most s.seen have been
 // queued for c. The caller must have checked c.isPinged.
 func (d *devices) Sent(l *loop, c *conn, s *subscription, messages ...*message.Message) {
-	for _, m := range slices.Backward(messages) {
-		if m.ID <= s.seen && m.Stored() {
-			if sub := d.subs[subscriptionID{c.index, s.ref}]; sub != nil {
-				d.setSent(l, sub, m.ID)
-			}
-			return
-		}
+	if pc := d.recordSent(c, s, messages); pc != nil {
+		d.schedule(l, pc)
 	}
 }
 
+// SentLast is like Sent, for a caller that has finished its output to c. If a ping is due, it
+// shares the write and the packet of the messages.
+func (d *devices) SentLast(l *loop, c *conn, s *subscription, messages ...*message.Message) {
+	pc := d.recordSent(c, s, messages)
+	if pc != nil && pc.needsPing() && !c.isClosing() {
+		d.ping(l, c, pc)
+	}
+}
+
+// recordSent lets the next ping cover the messages. It returns the state of c, or nil if pongs
+// acknowledge none of them.
+func (d *devices) recordSent(c *conn, s *subscription, messages []*message.Message) *pingedConn {
+	sub := d.subs[subscriptionID{c.index, s.ref}]
+	if sub == nil {
+		return nil
+	}
+
+	for _, m := range slices.Backward(messages) {
+		if m.ID <= s.seen && m.Stored() {
+			sub.hasOnlyResumed = false
+			sub.setSent(m.ID)
+			return sub.conn
+		}
+	}
+	return nil
+}
+
 // setSent records that the next ping follows the stored message with the given ID.
-func (d *devices) setSent(l *loop, sub *pingedSubscription, id int64) {
+func (sub *pingedSubscription) setSent(id int64) {
 	if id <= sub.sent {
 		return
 	}
-	if sub.sent = id; !sub.isChanged {
-		sub.isChanged, sub.conn.changed = true, append(sub.conn.changed, sub)
-		d.schedule(l, sub.conn)
+
+	sub.sent = id
+	if !sub.isChanged {
+		sub.isChanged = true
+		sub.conn.changed = append(sub.conn.changed, sub)
 	}
+}
+
+// needsPing reports whether the connection has something to acknowledge, and may be pinged now.
+func (pc *pingedConn) needsPing() bool {
+	return !pc.isQueued && len(pc.changed) > 0 && !pc.isOverdue()
 }
 
 // schedule queues a ping for pc if it needs one. The ping is sent by a task, because the caller may
 // be in the middle of the connection's output.
 func (d *devices) schedule(l *loop, pc *pingedConn) {
-	if pc.isQueued || len(pc.changed) == 0 || pc.isOverdue() {
+	if !pc.needsPing() {
 		return
 	}
 	if pc.isQueued, d.ready = true, append(d.ready, pc); !d.isRunning {

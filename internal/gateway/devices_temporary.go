@@ -41,7 +41,8 @@ func (j *Join) isResumed() bool { return j.Resume && !j.Now && (j.Restored || !j
 func (d *devices) joinTemporary(l *loop, c *conn, s *subscription, j *Join) {
 	sub := d.track(l, c, s, *j.holder)
 	if sub.confirmed = j.After; j.HasGap {
-		d.setSent(l, sub, s.seen) // The next pong acknowledges the gap, so that it is reported once.
+		sub.setSent(s.seen) // The next pong acknowledges the gap, so that it is reported once.
+		d.schedule(l, sub.conn)
 	}
 	if j.DefaultDevice {
 		Session{l, c}.Subscription(j.Key).UseDefaultDevice()
@@ -72,7 +73,7 @@ func (s Subscription) UseDefaultDevice() {
 	} else {
 		s.l.devices.track(s.l, s.c, sub, holder)
 	}
-	s.l.g.cfg.Positions.Confirm(s.key, holder, 0) // This registers the device, as in devices.Join.
+	s.l.g.cfg.Positions.Renew(s.key, holder, 0) // This registers the device, as in devices.Join.
 }
 
 // RenewPositions keeps the positions of a temporary device from expiring while it is connected. The

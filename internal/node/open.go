@@ -107,7 +107,7 @@ func openCore(ctx context.Context, cfg *config.Config, p *process) (*core, error
 		return nil, err
 	}
 	devices := n.openDevices(pushServices, quota, users, access)
-	positions := n.openPositions(cfg, quota, devices)
+	positions := n.openPositions(cfg, quota, devices, users)
 	gateway, err := n.openGateway(access.guard, users, positions, records)
 	if err != nil {
 		return nil, err

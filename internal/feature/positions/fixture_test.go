@@ -27,6 +27,7 @@ type fixture struct {
 	service *Service
 	stop    func()
 
+	written             atomic.Int64 // the number of items that were passed to PutItems
 	elapsed, highWater  atomic.Int64
 	failsWrites, isFull atomic.Bool
 }
@@ -70,6 +71,7 @@ func (f *fixture) PutItems(ctx context.Context, items []store.Item) error {
 	if f.failsWrites.Load() {
 		return message.ErrUnavailable
 	}
+	f.written.Add(int64(len(items)))
 	return f.Store.PutItems(ctx, items)
 }
 

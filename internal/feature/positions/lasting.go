@@ -35,29 +35,45 @@ func mutedSet(user string) string {
 
 func (c *Config) isInbox(key string) bool { return c.Access().Namespaces.For(key).IsInbox }
 
-// keepOf returns how long a position is kept at least after its last use.
+// renewalPeriod returns the age at which a position is written again when its client reconnects.
+// Positions and marks last that much longer than Limits.Keep, so a skipped write never makes them
+// expire early.
+func (c *Config) renewalPeriod() time.Duration { return min(c.Limits().Keep/90, 24*time.Hour) }
+
+// keep returns how long the position of a device lasts after it was written.
+func (c *Config) keep() time.Duration { return c.Limits().Keep + c.renewalPeriod() }
+
+// keepOf returns how long a position lasts at least after it was written.
 func (c *Config) keepOf(at slot) time.Duration {
 	switch {
 	case !at.holder.IsReadMarker():
-		return c.Limits().Keep
+		return c.keep()
 	case at.holder.User != "" && c.Access().IsSharedInbox(at.key):
-		return max(c.Limits().Keep+devices.PhoneKeep, c.keepOfMarks(at.key))
+		return max(c.keep()+devices.PhoneKeep, c.keepOfMarks(at.key))
 	}
 	return c.keepOfMarks(at.key)
 }
 
-// LongestKeep returns how long an unused position can last, unless messages extend its life.
-func (s *Service) LongestKeep() time.Duration {
-	return s.cfg.Limits().Keep + devices.PhoneKeep + checkPeriod
+// isStale reports whether a stored position is due for renewal. The positions of a recently erased
+// user always are, because only a write tells EraseUnused that the user has returned to a key.
+func (c *Config) isStale(at slot, r record) bool {
+	due := c.Now().Add(-c.renewalPeriod())
+	wasErased := c.ErasedAt != nil && c.ErasedAt(at.holder.User).After(due)
+	return wasErased || r.expires.Before(due.Add(c.keepOf(at)))
 }
 
-// keepOfMarks returns how long the marks that concern a whole key are kept at least after their
-// last use. In an inbox, that covers the usual lifetime of a message.
+// LongestKeep returns how long an unused position can last, unless messages extend its life.
+func (s *Service) LongestKeep() time.Duration {
+	return s.cfg.keep() + devices.PhoneKeep + checkPeriod
+}
+
+// keepOfMarks returns how long the marks that concern a whole key last at least after they were
+// written. In an inbox, that covers the usual lifetime of a message.
 func (c *Config) keepOfMarks(key string) time.Duration {
 	if policy := c.Access().Namespaces.For(key); policy.IsInbox {
-		return max(c.Limits().Keep, policy.Expire)
+		return max(c.keep(), policy.Expire+c.renewalPeriod())
 	}
-	return c.Limits().Keep
+	return c.keep()
 }
 
 // lastingKeyItem returns the item that lists a key in mutedSet until the given Unix millisecond.

@@ -207,7 +207,7 @@ func (r *registry) saveMarks(ctx context.Context, at slot, marker position, mark
 // freshUntil returns a time in Unix milliseconds. A mark that lasts until that time needs no
 // renewal.
 func (r *registry) freshUntil() int64 {
-	keep := r.cfg.Limits().Keep
+	keep := r.cfg.keep()
 	return r.cfg.Now().Add(keep - keep/16).UnixMilli()
 }
 

@@ -3,6 +3,7 @@
 // package also keeps the marks that belong to a read marker (marks.go). It reads no messages.
 // Package inbox combines them with the positions and marks.
 //
+//	reconnects ─── Renew ────────┐
 //	pongs, XACK ── Confirm ──> writer ── twice a second ──┐
 //	HTTP, rpc ──── Acknowledge ───────────────────────────┼──> store ──> Position, List, Highest
 //	subscription ─ Position (a new device) ───────────────┘
@@ -84,6 +85,8 @@ type Config struct {
 	// also stops the user's present subscriptions from calling Confirm. Both fields may be nil.
 	Detach   func(ctx context.Context, key, user string) error
 	Removals *grant.Removals
+	// ErasedAt returns when user was last erased, or the zero time. It may be nil.
+	ErasedAt func(user string) time.Time
 
 	Now func() time.Time // nil means time.Now
 	Log *slog.Logger     // nil disables logging
@@ -192,7 +195,7 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 			return 0, ended // Queuing the position now could undo a removal.
 		}
 		if err != nil {
-			s.writer.add(at, current) // The writer tries again, and reports what fails.
+			s.writer.add(at, current, renewal) // The writer tries again, and reports what fails.
 		}
 	}
 	s.renew(at, owned)
@@ -206,7 +209,14 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 // of a message of key. Confirm never blocks, and the position is written within a second.
 func (s *Service) Confirm(key string, h message.Holder, id int64) {
 	s.stats.confirmed.Add(1)
-	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()})
+	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()}, receipt)
+}
+
+// Renew is like Confirm for a device that has subscribed, and probably has the position id or a
+// higher one already. The position is read first, and is written only if it is new, moves, or is
+// due for renewal.
+func (s *Service) Renew(key string, h message.Holder, id int64) {
+	s.writer.add(slot{key, h}, position{id: id, time: s.cfg.Now().UnixMilli()}, renewal)
 }
 
 // loadGranted is like load, but fails if g has ended by the time the store responds. Before it
@@ -255,22 +265,16 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 // that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
 	for h, r := range owned {
-		if (h == at.holder || h.IsReadMarker()) && s.isStale(slot{at.key, h}, r) {
-			s.writer.add(slot{at.key, h}, r.position)
+		if (h == at.holder || h.IsReadMarker()) && s.cfg.isStale(slot{at.key, h}, r) {
+			s.writer.add(slot{at.key, h}, r.position, renewal)
 		}
 	}
-}
-
-// isStale reports whether a stored position is due for renewal.
-func (s *Service) isStale(at slot, r record) bool {
-	keep := s.cfg.keepOf(at)
-	return r.expires.Before(s.cfg.Now().Add(keep - min(keep/16, time.Hour)))
 }
 
 // mayHaveStaleMarks reports whether the marks of a read marker may be due for renewal. If messages
 // have extended the marker's life, its expiry does not tell when it was last used.
 func (s *Service) mayHaveStaleMarks(at slot, marker record) bool {
-	return s.isStale(at, marker) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
+	return s.cfg.isStale(at, marker) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
 }
 
 // Sync returns when the positions that any node has accepted before the call are in the store. It

@@ -95,7 +95,7 @@ func TestOnlyUnusedPositionsExpire(t *testing.T) {
 		f.expectPosition("k", device("ann", "used"), 1)
 	}
 	f.expectList("k", "ann/=1 ann/used=1")
-	f.advance(testKeep)
+	f.advance(testKeep + f.service.cfg.renewalPeriod())
 	f.expectList("k", "")
 }
 

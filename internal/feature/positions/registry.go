@@ -58,9 +58,6 @@ func (r *registry) fingerprint(at slot, now time.Time) (*atomic.Uint64, uint64) 
 }
 
 func (r *registry) isChecked(at slot, now time.Time) bool {
-	if at.holder.IsTemporary() {
-		return true // Service.createTemporary has written it, and no limit removes it.
-	}
 	entry, want := r.fingerprint(at, now)
 	return entry.Load() == want
 }

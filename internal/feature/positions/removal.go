@@ -103,7 +103,7 @@ func distinctNames(index []store.Item) []string {
 // used again.
 func (s *Service) KeptUntil(ctx context.Context, user string) (time.Time, error) {
 	// Positions live longer than Limits.Keep if that setting has been lowered; see also lasting.go.
-	until := s.cfg.Now().Add(s.cfg.Limits().Keep + checkPeriod)
+	until := s.cfg.Now().Add(s.cfg.keep() + checkPeriod)
 	index, err := s.listKeysAndMutes(ctx, user)
 	for i := range index {
 		if index[i].Expires.After(until) {

@@ -42,7 +42,7 @@ func (s *Service) temporaryPosition(ctx context.Context, at slot) (int64, error)
 	case found[0] == nil:
 		return unwritten.id, nil
 	case fresh.Expires.Sub(found[0].Expires) > temporaryRenewal:
-		s.writer.add(at, position{id: found[0].Version})
+		s.writer.add(at, position{id: found[0].Version}, renewal)
 	}
 	return max(found[0].Version, unwritten.id), nil
 }

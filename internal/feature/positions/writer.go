@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
-	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -18,14 +17,6 @@ import (
 const (
 	// writeInterval is how long a position waits to be written, unless somebody needs it earlier.
 	writeInterval = 500 * time.Millisecond
-	// maxUnwritten limits the positions in writer.pending, for example during an outage of the store.
-	// Further positions are dropped, and their devices get some messages again.
-	maxUnwritten = 250_000
-	// Writing a position is expensive if it is unchecked, that is, not known to exist in the store.
-	// So that one user cannot delay other users, at most maxUnchecked such positions of a user or
-	// token are queued, and at most maxChecksPerWrite of them are handled in one write. The rest
-	// wait for the next write.
-	maxUnchecked, maxChecksPerWrite = 10_000, 256
 	// batchSize is the number of positions that must be written within one store timeout.
 	batchSize = 2048
 	// maxStoreCalls is how many calls of the store one operation makes concurrently, so that their
@@ -43,17 +34,11 @@ type writer struct {
 	isFailing  bool // owned by run
 
 	mu        sync.Mutex
-	pending   map[slot]position      // nil if it is empty, so that a burst leaves no large map behind
-	writing   map[slot]position      // the positions of the write in progress; never modified
-	unchecked map[message.Holder]int // the number of unchecked positions in pending, by slot.owner
-	discarded []removal              // the removals that concern the write in progress
-	written   chan struct{}          // closed when that write has ended
-	late      []latePosition         // positions of slow writes; only run changes the length
-}
-
-type update struct {
-	slot
-	position
+	pending   queue
+	writing   queue          // the positions of the write in progress; never modified
+	discarded []removal      // the removals that concern the write in progress
+	written   chan struct{}  // closed when that write has ended
+	late      []latePosition // positions of slow writes; only run changes the length
 }
 
 func newWriter(cfg *Config, st *stats, r *registry, log *removalLog) *writer {
@@ -61,40 +46,31 @@ func newWriter(cfg *Config, st *stats, r *registry, log *removalLog) *writer {
 }
 
 // add queues a position.
-func (w *writer) add(at slot, p position) {
+func (w *writer) add(at slot, p position, why reason) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.addLocked(at, p)
+	w.addLocked(update{at, p, why})
 }
 
-func (w *writer) addLocked(at slot, p position) {
-	if w.pending == nil {
-		w.pending, w.unchecked = map[slot]position{}, map[message.Holder]int{}
-	}
-	if old, isQueued := w.pending[at]; isQueued || w.reserve(at) {
-		w.pending[at] = old.merge(p)
-	} else {
+func (w *writer) addLocked(u update) {
+	if !w.pending.add(u, w.isChecked(&u, w.cfg.Now())) {
 		w.stats.dropped.Add(1)
 	}
 }
 
-// reserve reports whether a slot may be added to the queue. The caller holds w.mu.
-func (w *writer) reserve(at slot) bool {
-	switch {
-	case len(w.pending) >= maxUnwritten:
-		return false
-	case w.registry.isChecked(at, w.cfg.Now()):
-		return true
+// isChecked reports whether u can be written without reading the stored position first.
+func (w *writer) isChecked(u *update, now time.Time) bool {
+	if u.holder.IsTemporary() {
+		return true // Service.createTemporary has written it, and no limit removes it.
 	}
-	w.unchecked[at.owner()]++
-	return w.unchecked[at.owner()] <= maxUnchecked
+	return u.reason == receipt && w.registry.isChecked(u.slot, now)
 }
 
 // lookup returns the position of a slot that has not been written yet, or the zero value.
 func (w *writer) lookup(at slot) position {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.writing[at].merge(w.pending[at])
+	return w.writing.find(at).merge(w.pending.find(at))
 }
 
 // discard drops the queued positions that r includes, and forgets that any such positions are
@@ -104,13 +80,13 @@ func (w *writer) discard(r removal) (written <-chan struct{}) {
 	w.registry.generations.counter(cmp.Or(r.User, r.Key)).Add(1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.pending, func(at slot, _ position) bool { return r.includes(at) })
+	maps.DeleteFunc(w.pending.updates, func(at slot, _ *update) bool { return r.includes(at) })
 	for i := range w.late {
 		if r.includes(w.late[i].slot) {
 			w.late[i].isRemoved = true
 		}
 	}
-	for at := range w.writing {
+	for at := range w.writing.updates {
 		if r.includes(at) {
 			w.discarded = append(w.discarded, r)
 			return w.written
@@ -129,11 +105,11 @@ func (w *writer) isDiscarded(u update) bool {
 func (w *writer) unwritten() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.pending) + len(w.writing)
+	return len(w.pending.updates) + len(w.writing.updates)
 }
 
 // flush returns when the positions that were queued before the call have been written. The only
-// exception is a user with more than maxChecksPerWrite new positions.
+// exception is a user with more than maxChecksPerWrite unchecked positions.
 func (w *writer) flush(ctx context.Context) error {
 	if w.unwritten() == 0 {
 		return nil
@@ -178,7 +154,7 @@ func (w *writer) report(err error) {
 func (w *writer) writeAll(ctx context.Context) (err error) {
 	w.mu.Lock()
 	taken := w.pending
-	w.pending, w.unchecked, w.writing, w.written = nil, nil, taken, make(chan struct{})
+	w.pending, w.writing, w.written = queue{}, taken, make(chan struct{})
 	w.mu.Unlock()
 
 	checked, unchecked, postponed := w.classify(taken)
@@ -195,14 +171,15 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 	}
 	// Write these positions first, because the unchecked ones take longer.
 	writeBatches(checked, w.write)
-	writeBatches(unchecked, w.checkAndWrite)
+	writeBatches(unchecked[receipt], w.checkAndWrite)
+	writeBatches(unchecked[renewal], w.checkAndWrite)
 	if err == nil && len(w.late) > 0 {
 		err = w.applyRemovals(ctx)
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.writing, w.discarded = nil, nil
+	w.writing, w.discarded = queue{}, nil
 	close(w.written)
 	return err
 }
@@ -229,17 +206,18 @@ func (w *writer) writeBatch(ctx context.Context, batch []update, write func(cont
 
 // classify divides positions into those that are known to be registered, those that are checked in
 // this write, and those whose check must wait.
-func (w *writer) classify(all map[slot]position) (checked, unchecked, postponed []update) {
-	checks, now := map[message.Holder]int{}, w.cfg.Now()
-	for at, p := range all {
+func (w *writer) classify(q queue) (checked []update, unchecked [reasons][]update, postponed []update) {
+	checks, now := map[share]int{}, w.cfg.Now()
+	checked = make([]update, 0, q.admitted[receipt])
+	for _, u := range q.updates {
 		switch {
-		case w.registry.isChecked(at, now):
-			checked = append(checked, update{at, p})
-		case checks[at.owner()] < maxChecksPerWrite:
-			checks[at.owner()]++
-			unchecked = append(unchecked, update{at, p})
+		case w.isChecked(u, now):
+			checked = append(checked, *u)
+		case checks[u.share()] < maxChecksPerWrite:
+			checks[u.share()]++
+			unchecked[u.reason] = append(unchecked[u.reason], *u)
 		default:
-			postponed = append(postponed, update{at, p})
+			postponed = append(postponed, *u)
 		}
 	}
 	return checked, unchecked, postponed
@@ -250,7 +228,7 @@ func (w *writer) requeue(batch []update) {
 	defer w.mu.Unlock()
 	for _, u := range batch {
 		if !w.isDiscarded(u) {
-			w.addLocked(u.slot, u.position)
+			w.addLocked(u)
 		}
 	}
 }
@@ -268,35 +246,51 @@ func (w *writer) write(ctx context.Context, batch []update) error {
 	return w.cfg.Store.PutItems(ctx, items)
 }
 
-// checkAndWrite writes positions, and registers those that are not in the store.
+// checkAndWrite reads the stored positions in one call. It writes the positions of batch, except
+// for renewals that would change nothing, and registers those that are not in the store.
 func (w *writer) checkAndWrite(ctx context.Context, batch []update) error {
-	isStored := make([]bool, len(batch))
-	err := parallel.Each(len(batch), maxStoreCalls, func(i int) error {
-		u := &batch[i]
-		owned, err := w.registry.loadOwned(ctx, u.slot)
-		if err != nil {
+	spans := make([]store.Span, len(batch))
+	for i, u := range batch {
+		spans[i].Set = keySet(u.key)
+		spans[i].From, spans[i].To = ownerRange(u.holder)
+	}
+	owned, err := w.cfg.Store.ReadItems(ctx, spans)
+	if err != nil {
+		return err
+	}
+
+	var items []store.Item
+	var written, missing []int // indexes in batch
+	now := w.cfg.Now()
+	for i, u := range batch {
+		stored, isStored := recordsOf(owned[i])[u.holder]
+		switch {
+		case !isStored:
+			missing = append(missing, i)
+		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, stored):
+			items = w.registry.appendItems(items, u.slot, stored.merge(u.position), now)
+			written = append(written, i)
+		}
+	}
+
+	// Write before registering, which may evict some of these positions. A skipped position stays
+	// unchecked, because its next write must also renew the user's list of keys.
+	if len(items) > 0 {
+		if err := w.cfg.Store.PutItems(ctx, items); err != nil {
 			return err
 		}
-		if r, ok := owned[u.holder]; ok {
-			isStored[i], u.position = true, r.merge(u.position)
-			return nil
-		}
-		if err = w.registry.register(ctx, u.slot, u.position, len(owned) == 0); errors.Is(err, ErrNoRoom) {
+	}
+	for _, i := range written {
+		w.registry.markChecked(batch[i].slot, now)
+	}
+
+	return parallel.Each(len(missing), maxStoreCalls, func(n int) error {
+		i := missing[n]
+		err := w.registry.register(ctx, batch[i].slot, batch[i].position, len(owned[i]) == 0)
+		if errors.Is(err, ErrNoRoom) {
 			w.stats.dropped.Add(1)
 			return nil
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	var items []store.Item
-	now := w.cfg.Now()
-	for i, u := range batch {
-		if isStored[i] {
-			items = w.registry.appendItems(items, u.slot, u.position, now)
-			w.registry.markChecked(u.slot, now)
-		}
-	}
-	return w.cfg.Store.PutItems(ctx, items)
 }

@@ -25,8 +25,7 @@ func (w *writer) markLate(batch []update) {
 		if u.holder.IsTemporary() {
 			continue // Removals do not delete these positions.
 		}
-		// Take the position as it was queued, because checkAndWrite merges the stored one into u.
-		w.late = append(w.late, latePosition{update{u.slot, w.writing[u.slot]}, w.isDiscarded(u)})
+		w.late = append(w.late, latePosition{u, w.isDiscarded(u)})
 	}
 }
 
