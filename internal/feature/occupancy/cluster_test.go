@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +27,7 @@ var errFault = errors.New("injected fault")
 type cluster struct {
 	t *testing.T
 	store.Items
+	traffic atomic.Int64 // the bytes of all requests and answers between nodes
 
 	mu      sync.Mutex
 	members []string
@@ -47,10 +49,12 @@ type node struct {
 	stop         func()
 
 	// c.mu guards the following fields.
-	frozenUntil time.Time // Leads waits until then
-	delays      bool      // calls fail, and are kept in "late"
-	late        []func()
-	view        []string // if it is not nil, it replaces the members for this node
+	frozenUntil  time.Time // Leads waits until then
+	delays       bool      // calls fail, and are kept in "late"
+	late         []func()
+	view         []string      // if it is not nil, it replaces the members for this node
+	latency      time.Duration // the time that its answers take to arrive
+	unknownTopic string        // a topic that it refuses, as an older version does
 }
 
 func newCluster(t *testing.T, names ...string) (*cluster, []*node) {
@@ -193,5 +197,16 @@ func (n *node) Call(ctx context.Context, name, topic, request string) ([]string,
 	if other == nil {
 		return nil, errFault
 	}
-	return other.handlers[topic](ctx, request)
+
+	var latency time.Duration
+	var isUnknown bool
+	n.c.locked(func() { latency, isUnknown = other.latency, topic == other.unknownTopic })
+	if isUnknown {
+		return nil, errFault
+	}
+
+	texts, err := other.handlers[topic](ctx, request)
+	n.c.traffic.Add(int64(len(request) + len(strings.Join(texts, ""))))
+	time.Sleep(latency)
+	return texts, err
 }

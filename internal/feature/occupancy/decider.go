@@ -18,9 +18,10 @@ import (
 // decider decides whether a user or key has appeared in the cluster or disappeared from it, and
 // appends the event for that. It works only on the leader.
 type decider struct {
-	cfg  Config
-	ask  peers.Procedure[question, []bool]
-	turn chan struct{} // capacity 1; full while a batch is decided, so that batches do not overlap
+	cfg   Config
+	local *nameList // the list of this node
+	ask   peers.Procedure[question, []bool]
+	turn  chan struct{} // capacity 1; full while a batch is decided, so that batches do not overlap
 	// needsSweep means that the event for a departure may be missing, so all stored names must be
 	// checked again; see decider.sweep.
 	needsSweep atomic.Bool
@@ -31,10 +32,13 @@ type decider struct {
 	mu           sync.Mutex // guards the following fields
 	members      []string   // the names of the cluster's nodes, as observeMembers last saw them
 	memberChange hold       // the hold that began when that list of nodes last changed
+	inquiries    []*inquiry // the inquiries whose batches are not decided yet
 }
 
-func newDecider(cfg Config, answer func(context.Context, question) ([]bool, error)) *decider {
-	return &decider{cfg: cfg, ask: peers.NewProcedure(cfg.Nodes, cfg.label()+".ask", answer), turn: make(chan struct{}, 1)}
+func newDecider(cfg Config, local *nameList, answer func(context.Context, question) ([]bool, error)) *decider {
+	cfg.Nodes.Handle(cfg.censusTopic(), local.answerCensus)
+	ask := peers.NewProcedure(cfg.Nodes, cfg.label()+".ask", answer)
+	return &decider{cfg: cfg, local: local, ask: ask, turn: make(chan struct{}, 1)}
 }
 
 // observeMembers returns the cluster's nodes, and the hold that began when they last changed.
@@ -63,6 +67,9 @@ func (d *decider) handleReport(ctx context.Context, changes []change) (struct{},
 // confirm the departures, for example because a node does not answer, it still processes the
 // arrivals, and returns the cause in the result "undecided".
 func (d *decider) decide(ctx context.Context, changes []change) (undecided, err error) {
+	in := d.inquire(ctx, changes)
+	defer d.endInquiry(in)
+
 	select {
 	case d.turn <- struct{}{}:
 		defer func() { <-d.turn }()
@@ -73,26 +80,26 @@ func (d *decider) decide(ctx context.Context, changes []change) (undecided, err 
 		return nil, events.ErrNotLeader
 	}
 	defer d.hasDecided.Store(true)
+
+	d.noteArrivals(changes)
 	records, err := d.load(ctx, changes)
 	if err != nil {
 		return nil, err
 	}
-	var arrivals []record
-	var departures []departure
+
+	var next []record
 	for i, c := range changes {
 		switch r := records[i]; {
 		case c.IsPresent && !r.isPresent():
-			arrivals = append(arrivals, r.first(d.origin).next(c.Time))
-		case !c.IsPresent && r.isPresent():
-			departures = append(departures, departure{r, c.Time})
+			next = append(next, r.first(d.origin).next(c.Time))
+		case r.isPresent() && d.hasLeft(in, r):
+			next = append(next, r.next(c.Time))
 		}
 	}
-	gone, undecided := d.confirmDepartures(ctx, departures)
-	next := append(arrivals, gone...)
 	if err := d.save(ctx, next); err != nil {
-		return undecided, err
+		return in.err, err
 	}
-	return undecided, d.complete(ctx, next)
+	return in.err, d.complete(ctx, next)
 }
 
 // load returns the stored record for each change. If the event of a record is still pending, load
@@ -170,67 +177,4 @@ func (d *decider) save(ctx context.Context, records []record) error {
 		return fmt.Errorf("write to the store: %w", err)
 	}
 	return nil
-}
-
-// departure is a user or key that may have left the cluster, and whose last event is an arrival.
-type departure struct {
-	record
-	left int64 // when it left, in Unix milliseconds; 0 if that is unknown
-}
-
-// confirmDepartures returns a pending record for each user or key that has really left: no node has
-// it, and no hold delays its departure.
-func (d *decider) confirmDepartures(ctx context.Context, departures []departure) (gone []record, err error) {
-	if len(departures) == 0 {
-		return nil, nil
-	}
-	q := question{Names: make([][]byte, len(departures))}
-	for i := range departures {
-		q.Names[i] = []byte(departures[i].name)
-	}
-	asked := time.Now().UnixMilli()
-	members, memberChange := d.observeMembers()
-	isPresent, err := d.askAll(ctx, members, q)
-	if err != nil {
-		return nil, err
-	}
-	// A node stores its hold before it answers, so the holds must be read after the answers.
-	holds, err := readHolds(ctx, &d.cfg)
-	if err != nil {
-		return nil, err
-	}
-	holds = append(holds, memberChange)
-	for i, dep := range departures {
-		if !isPresent[i] && !slices.ContainsFunc(holds, func(h hold) bool { return h.covers(dep.time, asked) }) {
-			gone = append(gone, dep.next(dep.left))
-		}
-	}
-	return gone, nil
-}
-
-// askAll asks the given nodes about the users and keys in q, and reports for each whether any node
-// has it. It fails unless all nodes answer.
-func (d *decider) askAll(ctx context.Context, members []string, q question) ([]bool, error) {
-	// Leave most of the timeout for processing the arrivals.
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout/4)
-	defer cancel()
-	answers, errs := make([][]bool, len(members)), make([]error, len(members))
-	var wg sync.WaitGroup
-	for i, member := range members {
-		wg.Go(func() { answers[i], errs[i] = d.ask.Call(ctx, member, q) })
-	}
-	wg.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return nil, err
-	}
-	isPresent := make([]bool, len(q.Names))
-	for i, answer := range answers {
-		if len(answer) != len(isPresent) {
-			return nil, fmt.Errorf("node %s has answered for %d of %d names", members[i], len(answer), len(isPresent))
-		}
-		for j, has := range answer {
-			isPresent[j] = isPresent[j] || has
-		}
-	}
-	return isPresent, nil
 }

@@ -228,12 +228,41 @@ func (nl *nameList) confirm(changes []change) {
 	}
 }
 
-// markUnreported makes the node report all connected names again, and the others if they return.
-func (nl *nameList) markUnreported() {
+// present yields the names that count as present on this node. It holds no lock meanwhile.
+func (nl *nameList) present() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i := range nl.shards {
+			for _, name := range nl.shards[i].present(nl.now()) {
+				if !yield(name) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s *shard) present(now time.Duration) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names := make([]string, 0, len(s.entries))
+	for name, e := range s.entries {
+		if !e.isGone(now) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// markUnreported makes the node report the selected names again: the connected names at once, and
+// the others if they return.
+func (nl *nameList) markUnreported(selects func(name string) bool) {
 	for i := range nl.shards {
 		s := &nl.shards[i]
 		s.mu.Lock()
 		for name, e := range s.entries {
+			if !selects(name) {
+				continue
+			}
 			if e.count > 0 {
 				e.isReported = false
 				s.unsettle(name)

@@ -16,7 +16,8 @@
 //
 // A node that dies reports nothing. The decider therefore sweeps over all stored names after each
 // change of the members, and after each restart or drain. A hold delays that sweep, and all other
-// departures, until the clients have had time to return.
+// departures, until the clients have had time to return. The nodes send only hashes of their names
+// for a sweep; see census.go.
 //
 // The decider stores the next event of a name before it appends that event, with an ID that is
 // derived from a counter. So neither a crash nor a second leader loses or repeats an event.
@@ -92,7 +93,7 @@ type Tracker struct {
 // New returns a Tracker. It must be called before the node runs.
 func New(cfg Config) *Tracker {
 	t := &Tracker{cfg: cfg, names: newNameList(cfg.Grace), holds: newHoldWriter(cfg)}
-	t.decider = newDecider(cfg, t.answer)
+	t.decider = newDecider(cfg, t.names, t.answer)
 	t.report = peers.NewProcedure(cfg.Nodes, cfg.label()+".report", t.decider.handleReport)
 	return t
 }

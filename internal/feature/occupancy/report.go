@@ -3,6 +3,7 @@ package occupancy
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"gopush/internal/feature/events"
 )
@@ -78,6 +79,16 @@ func (t *Tracker) send(ctx context.Context, changes []change) error {
 type question struct {
 	Names     [][]byte // the answer says for each of them whether the nameList has it
 	ReportAll bool     // the node must report all its names again
+
+	// The node must report the names with these sorted hashes again; see census.go.
+	Missing []uint64 `json:",omitempty"`
+	Salt    string   `json:",omitempty"`
+}
+
+// wantsReport reports whether the node must report name again.
+func (q question) wantsReport(name string) bool {
+	_, isMissing := slices.BinarySearch(q.Missing, hashName(q.Salt, name))
+	return q.ReportAll || isMissing
 }
 
 var errStarting = errors.New("the node has only just started")
@@ -89,8 +100,8 @@ func (t *Tracker) answer(_ context.Context, q question) ([]bool, error) {
 	if !t.holds.hasWrittenStart() {
 		return nil, errStarting
 	}
-	if q.ReportAll {
-		t.names.markUnreported()
+	if q.ReportAll || len(q.Missing) > 0 {
+		t.names.markUnreported(q.wantsReport)
 	}
 	has := make([]bool, len(q.Names))
 	for i, name := range q.Names {

@@ -81,18 +81,25 @@ func (d *decider) endedHolds(ctx context.Context, memberChange hold, now time.Ti
 }
 
 // sweep compares the stored records with the lists of all nodes. To find missed departures, it
-// treats each stored name as if a node had reported its departure. To find missed arrivals, it then
-// tells all nodes to report their names again, because a node may have been considered dead while
-// it kept its clients.
-func (d *decider) sweep(ctx context.Context) (err error) {
+// treats each stored name that is in no list as if a node had reported its departure. To find
+// missed arrivals, it then tells the nodes to report the names that the store lacks, because a node
+// may have been considered dead while it kept its clients.
+func (d *decider) sweep(ctx context.Context) error {
+	// The sweep is repeated until all members answer, so find that out before the costly steps.
+	members, _ := d.observeMembers()
+	_, err := d.askAll(ctx, members, question{})
+	if err != nil {
+		return err
+	}
+
+	c := d.takeCensus(ctx, members)
 	for from := lowestName; from != ""; {
-		if from, err = d.sweepPage(ctx, from); err != nil {
+		from, err = d.sweepPage(ctx, from, c)
+		if err != nil {
 			return err
 		}
 	}
-	members, _ := d.observeMembers()
-	_, err = d.askAll(ctx, members, question{ReportAll: true})
-	return err
+	return d.requestMissing(ctx, c)
 }
 
 // lowestName sorts before or equal to every name, so a sweep starts there.
@@ -101,23 +108,28 @@ const lowestName = min(userPrefix, keyPrefix, memberPrefix)
 // sweepPage checks one page of the stored users and keys for departures. The page starts at the
 // name in the parameter "from". It returns the name at which the next page starts, or "" after the
 // last page.
-func (d *decider) sweepPage(ctx context.Context, from string) (next string, err error) {
+func (d *decider) sweepPage(ctx context.Context, from string, c census) (next string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
 	defer cancel()
 	items, err := d.cfg.Items.ListItems(ctx, d.cfg.recordSet(), from, "", batchNames)
 	if err != nil {
 		return "", fmt.Errorf("read from the store: %w", err)
 	}
+	if len(items) == 0 {
+		return "", nil
+	}
+
 	var b batch
 	for i := 0; i < len(items) && !b.isFull(); i++ {
-		if r := parseRecord(items[i].Name, &items[i]); r.isPresent() || !r.isAppended {
+		r := parseRecord(items[i].Name, &items[i])
+		mayHaveLeft := r.isPresent() && !c.markStored(r.name)
+		if mayHaveLeft || !r.isAppended {
 			b.add(change{Name: []byte(r.name)})
 		}
 		next = store.NameAfter(items[i].Name)
 	}
-	if len(b.changes) == 0 {
-		return next, nil
-	}
+
+	// Even an empty batch checks that this node still leads, and that the store has kept its data.
 	undecided, err := d.decide(ctx, b.changes)
 	return next, cmp.Or(err, undecided)
 }
