@@ -34,6 +34,7 @@ func (n *Node) Run(ctx context.Context) error {
 		cluster.Go(func() { n.member.cluster.Run(clusterCtx) })
 		n.drain.joinUnlessDraining() // join only now, when the node is already serving
 		n.member.waitUntilOwner(ctx)
+		n.notices.Check()
 	}
 	close(n.ready)
 
@@ -46,11 +47,15 @@ func (n *Node) Run(ctx context.Context) error {
 	n.gateway.StopAccepting()
 	// Give requests only half of the timeout, so that there is time to disconnect the remaining
 	// clients even if a request hangs.
-	n.finishRequests(deadline, timeout/2)
+	hasFinished := n.finishRequests(deadline, timeout/2)
 	n.gateway.DisconnectAll(deadline)
 	stopGateway()
 	gateway.Wait()
 	servers.Wait()
+	// An unfinished request may still change the store, and its notice would then be lost.
+	if hasFinished {
+		n.sendLastNotices(ctx, timeout/4)
+	}
 	endLease()
 	stopCluster()
 	cluster.Wait()
@@ -60,8 +65,8 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // finishRequests waits for the requests in progress, both in the event loops and in net/http. After
-// timeout, it closes the connections of unfinished requests.
-func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) {
+// timeout, it closes the connections of unfinished requests. It reports whether all have finished.
+func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -77,6 +82,15 @@ func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) {
 		wg.Go(func() { closeRPC(ctx, n.rpc) })
 	}
 	wg.Wait()
+	return ctx.Err() == nil
+}
+
+// sendLastNotices keeps the end of this process from reloading the pages of the other nodes. It has
+// a timeout of its own, because a client that does not read can use up shutdown_timeout.
+func (n *Node) sendLastNotices(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	n.notices.Leave(ctx)
 }
 
 // closeRPC closes the net/rpc connections. It stops waiting when ctx ends; the remaining calls

@@ -46,7 +46,9 @@ type Service struct {
 
 // New returns a Service. Call it before the cluster runs.
 func New(nodes peers.Nodes, notices *notices.Service, notify Notify) *Service {
-	s := &Service{nodes: nodes, notices: notices, notify: notify, local: newQueue(), remote: newQueue()}
+	s := &Service{nodes: nodes, notices: notices, notify: notify}
+	// Only the remote queue delays a stop, because the other nodes keep filling the local one.
+	s.local, s.remote = newQueue(func(int) {}), newQueue(notices.AddPending)
 	nodes.Handle(topic, s.receive)
 	return s
 }

@@ -23,13 +23,16 @@ const (
 
 // queue holds the deletions that wait to be sent, and combines those of the same key.
 type queue struct {
-	isFilled chan struct{} // capacity 1; signaled when byKey gets its first entry
+	addPending func(int)     // counts each batch as pending until it has been sent
+	isFilled   chan struct{} // capacity 1; signaled when byKey gets its first entry
 
 	mu    sync.Mutex
 	byKey map[string][]int64 // the value is message.Deletion.IDs; nil if the queue is empty
 }
 
-func newQueue() *queue { return &queue{isFilled: make(chan struct{}, 1)} }
+func newQueue(addPending func(int)) *queue {
+	return &queue{addPending: addPending, isFilled: make(chan struct{}, 1)}
+}
 
 // add queues a deletion, and reports whether there was room for it.
 func (q *queue) add(key string, ids []int64) bool {
@@ -37,6 +40,7 @@ func (q *queue) add(key string, ids []int64) bool {
 	defer q.mu.Unlock()
 	if q.byKey == nil {
 		q.byKey = map[string][]int64{}
+		q.addPending(1)
 		q.isFilled <- struct{}{} // This cannot block: run receives the signal before it calls take.
 	}
 	queued, isQueued := q.byKey[key]
@@ -71,6 +75,7 @@ func (q *queue) run(ctx context.Context, send func(context.Context, []message.De
 		select {
 		case <-q.isFilled:
 			send(ctx, q.take())
+			q.addPending(-1)
 		case <-ctx.Done():
 			return
 		}

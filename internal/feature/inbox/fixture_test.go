@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/access/quota"
+	"gopush/internal/feature/notices"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/webpush"
 	"gopush/internal/feature/positions"
@@ -58,7 +59,7 @@ func newService(s store.Backend, now func() time.Time, isFull *atomic.Bool, limi
 	})
 	return New(Config{
 		Nodes: nodes, Positions: p, Store: s, Messages: s, Now: now, StoreTimeout: time.Minute,
-		MaxStored: func(string) int { return 0 },
+		Notices: notices.New(nodes, nil), MaxStored: func(string) int { return 0 },
 	})
 }
 

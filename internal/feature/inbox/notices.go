@@ -48,11 +48,13 @@ func (s *Service) OnRead(notify func(context.Context, message.ReadMarker)) { s.m
 
 func (m *markers) announce(ctx context.Context, marker message.ReadMarker) {
 	if m.queue != nil {
+		m.notices.AddPending(1)
 		select {
 		case m.queue <- &marker:
 		default:
 			m.dropped.Add(1)
 			m.notices.ReloadRemote()
+			m.notices.AddPending(-1)
 		}
 	}
 	// The other connections need the notice even if the one that made the change has closed.
@@ -66,20 +68,22 @@ func (m *markers) run(ctx context.Context) {
 	for {
 		select {
 		case first := <-m.queue:
-			m.notices.Send(ctx, markersTopic, m.takeBatch(first))
+			request, count := m.takeBatch(first)
+			m.notices.Send(ctx, markersTopic, request)
+			m.notices.AddPending(-count)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// takeBatch returns a JSON array of the given marker and of some that are queued.
-func (m *markers) takeBatch(marker *message.ReadMarker) string {
+// takeBatch returns a JSON array of the given marker and of some that are queued, and its length.
+func (m *markers) takeBatch(marker *message.ReadMarker) (array string, count int) {
 	batch := []byte{'['}
-	for {
+	for count = 1; ; count++ {
 		text, _ := json.Marshal(marker) // Strings and numbers can always be encoded.
 		if batch = append(batch, text...); len(batch) > maxMarkersBytes || len(m.queue) == 0 {
-			return string(append(batch, ']'))
+			return string(append(batch, ']')), count
 		}
 		batch, marker = append(batch, ','), <-m.queue
 	}

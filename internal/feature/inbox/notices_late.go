@@ -41,10 +41,13 @@ func (s *Service) announceIfInterrupted(err error, key string, h message.Holder,
 	if h.User == "" || !h.IsReadMarker() || !isInterrupted(err) {
 		return
 	}
+
+	s.cfg.Notices.AddPending(1)
 	select {
 	case s.late <- &lateNotice{strings.Clone(key), strings.Clone(h.User), ids, time.Now().Add(lateNoticeDelay)}:
 	default:
 		s.hasDroppedLate.Store(true)
+		s.cfg.Notices.AddPending(-1)
 	}
 }
 
@@ -65,6 +68,7 @@ func (s *Service) sendLateNotices(ctx context.Context) {
 			s.cfg.Notices.ReloadLocal()
 			s.cfg.Notices.ReloadRemote()
 		}
+		s.cfg.Notices.AddPending(-1)
 	}
 }
 

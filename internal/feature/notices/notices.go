@@ -7,9 +7,10 @@
 //
 //	Send ──> other node confirms? ── no ──> count of missed notices <── asked every two seconds
 //
-// A node reloads its pages if such a count has changed, or if another node has restarted or left,
-// because that node may have had unsent notices. A link that breaks without losing a notice
-// therefore costs nothing, and a node that is merely slow to answer the question causes no load.
+// A node reloads its pages if such a count has grown, or if another process has ended without a
+// last report, because that process may have had unsent notices. A clean stop therefore costs
+// nothing. Neither does a link that breaks without losing a notice, or a node that is merely slow
+// to answer the question.
 package notices
 
 import (
@@ -17,8 +18,8 @@ import (
 	"crypto/rand"
 	"iter"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"gopush/internal/peers"
 )
@@ -33,6 +34,10 @@ type Service struct {
 	pages       Pages
 	process     string        // distinguishes this process from an earlier one of the same name
 	needsReload chan struct{} // capacity 1
+	needsCheck  chan struct{} // capacity 1
+	report      peers.Procedure[report, struct{}]
+	senders     senderList
+	pending     atomic.Int64 // see AddPending
 
 	mu        sync.Mutex
 	total     int64            // the requests with notices that were sent or dropped
@@ -41,8 +46,12 @@ type Service struct {
 
 // New returns a Service. Call it before the cluster runs.
 func New(nodes peers.Nodes, pages Pages) *Service {
-	s := &Service{nodes: nodes, pages: pages, process: rand.Text(), needsReload: make(chan struct{}, 1)}
-	nodes.Handle(missedTopic, s.reportMissed)
+	s := &Service{
+		nodes: nodes, pages: pages, process: rand.Text(),
+		needsReload: make(chan struct{}, 1), needsCheck: make(chan struct{}, 1),
+	}
+	nodes.Handle(missedTopic, s.answerMissed)
+	s.report = peers.NewProcedure(nodes, reportTopic, s.receiveReport)
 	return s
 }
 
@@ -84,12 +93,4 @@ func (s *Service) ReloadRemote() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total++
-}
-
-// reportMissed answers with the ID of this process, and with the number of its requests that the
-// asking node has missed.
-func (s *Service) reportMissed(_ context.Context, node string) ([]string, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return []string{s.process, strconv.FormatInt(s.total-s.confirmed[node], 10)}, nil
 }

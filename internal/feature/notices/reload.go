@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// timePerList spreads the reloads, so that the pages of a node load 250 lists per second.
+	// timePerList spreads the reloads, so that the pages of a cluster load 250 lists per second.
 	timePerList = 4 * time.Millisecond
 	// maxListsPerPause limits the pause after one connection, so that a client with very many
 	// subscriptions cannot delay the other clients.
@@ -33,9 +33,12 @@ func (s *Service) reloadOnDemand(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
+		// After a crash, all nodes reload at once, and read from the same store.
+		pause := timePerList * time.Duration(len(s.nodes.Others())+1)
 		began := time.Now()
 		for lists := range s.pages(ctx) {
-			if sleep.For(ctx, time.Duration(min(lists, maxListsPerPause))*timePerList) != nil {
+			if sleep.For(ctx, time.Duration(min(lists, maxListsPerPause))*pause) != nil {
 				return
 			}
 		}
