@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"time"
 
@@ -14,7 +15,27 @@ import (
 //
 //	pacer ── quota ──> loop: disconnects that many, in index order ── done ──> pacer pauses
 //
-// Connections that are not subscribers, such as backends, stay open until DisconnectAll.
+// Connections that are not subscribers, such as backends, stay open until DisconnectAll. HTTP
+// clients are asked to leave earlier; see SetKeepAlive.
+
+// SetKeepAlive sets whether HTTP connections stay open after a response, as they do at first. If
+// not, responses have the header "Connection: close", which becomes GOAWAY in HTTP/2. The pool of a
+// backend thus moves to other nodes without a failed request. Unlike with
+// http.Server.SetKeepAlivesEnabled, idle connections stay, because a request may be on its way.
+func (g *Gateway) SetKeepAlive(isOn bool) { g.endsKeepAlive.Store(!isOn) }
+
+// KeepsAlive reports whether an HTTP connection may stay open after its next response.
+func (s Session) KeepsAlive() bool { return !s.l.g.endsKeepAlive.Load() }
+
+// WithKeepAlive applies SetKeepAlive to the responses of a handler.
+func (g *Gateway) WithKeepAlive(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if g.endsKeepAlive.Load() {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
 
 // drainer is the part of a loop that disconnects clients when the node drains or shuts down. It
 // records how far the drain or shutdown has got.

@@ -23,6 +23,8 @@ type Gateway struct {
 	connsByProtocol [256]atomic.Int64                       // connections, by the number of their protocol
 	protocolName    func(p Protocol, webSocket bool) string // see NameProtocols; set before Run
 
+	endsKeepAlive atomic.Bool // see SetKeepAlive
+
 	spare poll.SpareDescriptor
 	// wg counts the goroutines and connections of the net.Conn engine, and the connections that are
 	// on their way to a loop.

@@ -20,7 +20,7 @@ import (
 // A drain disconnects all subscribers of a node, before a shutdown or at an operator's request. It
 // has these phases, named as in GET /v1/drain:
 //
-//	waiting   /readyz fails for drain_delay, so that load balancers notice; nothing else changes
+//	waiting   /readyz fails for drain_delay, so that load balancers notice; HTTP keep-alive ends
 //	leaving   new subscribers are rejected with a retry time; other nodes take over the keys
 //	telling   drain_rate subscribers per second get a disconnect notice, all within drain_timeout
 //	drained   pushes, reads and links continue until the process stops or the drain is cancelled
@@ -100,6 +100,7 @@ func (d *drain) startLocked() {
 	d.cancel, d.done = cancel, done
 	d.phase, d.startedAt, d.noticesAtStart = phaseWaiting, time.Now(), d.gateway.Stats.Drained.Load()
 	d.remaining, d.rate = 0, d.settings.config().DrainRate
+	d.gateway.SetKeepAlive(false)
 	// the goroutine ends when the drain is complete or cancelled; stopGoroutine waits for it
 	go func() {
 		defer close(done)
@@ -118,6 +119,7 @@ func (d *drain) Cancel() bool {
 	if !d.stopGoroutine() {
 		return true
 	}
+	d.gateway.SetKeepAlive(true)
 	d.gateway.RejectSubscribers(nil)
 	if d.member != nil {
 		d.member.lease.SetSuspended(false)

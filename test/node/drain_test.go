@@ -198,3 +198,47 @@ func TestDrainDelay(t *testing.T) {
 		t.Error("a second SIGTERM ended it with 0: it should end at once")
 	}
 }
+
+// A balancer moves only new connections, so a backend must be asked to reconnect before the node
+// stops. No connection may be closed without that notice, because a request may be on its way.
+func TestBackendsLeaveAtTheStartOfADrain(t *testing.T) {
+	const push = " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n1"
+	requests := []string{
+		"POST /v1/push/k?expire=60" + push,
+		"POST /v1/push/k?expire=0" + push,
+		"POST /1/admin/push/private?key=k&expire=60" + push,
+		"POST /v1/push/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n1\r\n0\r\n\r\n",
+		"GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n",
+	}
+	flags := append(testkit.HTTP2Flags(t), "--drain-delay", "1h")
+	testkit.ForEachEngine(t, flags, func(t *testing.T, n *testkit.Node) {
+		expect := func(conn *testkit.RawConn, request string, wantClose bool) {
+			t.Helper()
+			resp, body := conn.RoundTrip(request)
+			if resp.StatusCode != http.StatusOK || resp.Close != wantClose {
+				t.Fatalf("%.40q gets %s %s with close = %v, want 200 and %v", request, resp.Status, body, resp.Close, wantClose)
+			}
+		}
+		defer n.Kill() // A stop would wait for the delay.
+
+		var pool []*testkit.RawConn
+		for i, request := range requests {
+			pool = append(pool, testkit.Dial(t, n.Admin[0]))
+			expect(pool[i], request, false)
+		}
+		h2 := testkit.DialHTTP2(t, testkit.HTTP2Transport(), n.Public[1])
+
+		n.Drain("POST", http.StatusAccepted)
+		for i, request := range requests {
+			expect(pool[i], request, true)
+			pool[i].ExpectEnd("")
+		}
+		h2.Do("GET", "/1/time/get", "").Body.Close()
+		testkit.Eventually(t, "the HTTP/2 connection ends", func() bool { return h2.Err() != nil })
+
+		n.Drain("DELETE", http.StatusOK)
+		for _, request := range requests {
+			expect(testkit.Dial(t, n.Admin[0]), request, false)
+		}
+	})
+}

@@ -106,6 +106,9 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		do.HandOver = true
 		return 0
 	}
+	if !s.KeepsAlive() {
+		closeAfterAnswer(do)
+	}
 	if now := s.Now(); now >= c.nextProof {
 		s.ProveBackend()
 		c.nextProof = now + proofInterval
@@ -113,6 +116,13 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	s.SetDue(min(p.idleTimeout(s), s.IdleTimeout()))
 	p.Requests.Add(1)
 	return n
+}
+
+// closeAfterAnswer makes the response to a request the last one on its connection.
+func closeAfterAnswer(do *gateway.Step) {
+	answer := do.Answer
+	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte { return answer(dst, receipts, true) }
+	do.Close = gateway.Draining
 }
 
 // Due closes a connection that is idle, has stalled within a request, or does not read its
