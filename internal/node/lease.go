@@ -36,6 +36,9 @@ func (n *process) newLease(cfg *config.Config, s *storage, self cluster.Process)
 			return n.later.users.AwaitRevocations(ctx)
 		},
 	}
+	if pool, ok := s.store.(poolOwner); ok {
+		lc.OnCount = pool.ShareConnections
+	}
 	if cfg.ClusterRegistry != "" {
 		lc.Ask = func(ctx context.Context, p cluster.Process, query string) ([]string, error) {
 			return n.later.member.cluster.Peers().AskProcess(ctx, p, serving.Topic, query)

@@ -38,7 +38,10 @@ type (
 	metricsOwner interface{ RegisterMetrics(prometheus.Registerer) }
 
 	// poolOwner is a store that has a pool of connections to PostgreSQL.
-	poolOwner interface{ DB() *pg.DB }
+	poolOwner interface {
+		DB() *pg.DB
+		ShareConnections(nodes int)
+	}
 
 	// evicter is a store whose server may be configured to delete data when it is short of memory.
 	evicter interface{ MayEvict() bool }

@@ -94,6 +94,9 @@ func (l *Lease) readRecords(ctx context.Context) error {
 	}
 	l.compareRules(l.others.update(records, l.lastRead))
 	l.lastRead = l.readAt
+	if l.cfg.OnCount != nil {
+		l.cfg.OnCount(len(l.others.all()) + 1)
+	}
 	return nil
 }
 

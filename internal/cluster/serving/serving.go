@@ -48,6 +48,9 @@ type Config struct {
 	// must not block.
 	Rules        func() string
 	OnOtherRules func()
+	// OnCount gets the number of running processes, including this one, after each read of the
+	// records. It may be nil, and must not block.
+	OnCount func(processes int)
 
 	Log *slog.Logger
 }

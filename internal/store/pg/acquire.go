@@ -186,6 +186,11 @@ func (db *DB) shrink(refusal error) {
 		db.config.Log.Warn("postgres admits no further connections, so this node uses fewer for a minute: lower postgres.max_connections",
 			"connections", db.gate.currentWidth(), "err", oneLine{refusal})
 	}
+	db.closeSurplus()
+}
+
+// closeSurplus closes the idle connections that exceed the width of the gate.
+func (db *DB) closeSurplus() {
 	for _, conn := range db.pool.AcquireAllIdle(context.Background()) {
 		db.putBack(conn)
 	}

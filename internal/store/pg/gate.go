@@ -23,13 +23,16 @@ type gate struct {
 	waited atomic.Int64  // the total time.Duration for which calls have waited
 
 	mu        sync.Mutex
+	size      int       // the width while the server refuses no connection
 	width     int       // the number of slots that calls may use
 	withheld  int       // slots kept from use; grows to cap(slots) - width as calls end
 	narrowed  time.Time // when the width was last reduced
 	succeeded time.Time // when a call last ended without an error
 }
 
-func newGate(width int) *gate { return &gate{slots: make(chan struct{}, width), width: width} }
+func newGate(width int) *gate {
+	return &gate{slots: make(chan struct{}, width), size: width, width: width}
+}
 
 // enter waits for a slot. If it returns nil, the caller must call leave.
 func (g *gate) enter(ctx context.Context) error {
@@ -64,11 +67,43 @@ func (g *gate) leave(err error) {
 		g.succeeded = now
 	}
 	if now.Sub(g.narrowed) > narrowPeriod {
-		g.width = cap(g.slots)
+		g.width = g.size
 	}
-	for g.withheld++; g.withheld > cap(g.slots)-g.width; g.withheld-- {
+	g.withheld++
+	g.applyWidth()
+}
+
+// applyWidth frees or withholds slots, as far as they are not in use. The caller holds g.mu.
+func (g *gate) applyWidth() {
+	for ; g.withheld > cap(g.slots)-g.width; g.withheld-- {
 		<-g.slots
 	}
+	for g.withheld < cap(g.slots)-g.width && g.tryEnter() {
+		g.withheld++
+	}
+}
+
+// resize sets the size, and reports whether it has changed. A pool that was recently narrowed does
+// not become wider yet.
+func (g *gate) resize(size int) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if size == g.size {
+		return false
+	}
+
+	g.size = size
+	if size < g.width || time.Since(g.narrowed) > narrowPeriod {
+		g.width = size
+	}
+	g.applyWidth()
+	return true
+}
+
+func (g *gate) currentSize() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.size
 }
 
 // narrow halves a pool that has the given number of connections, and reports whether its width has
@@ -81,9 +116,7 @@ func (g *gate) narrow(connections int) bool {
 	}
 	g.width = max(min(g.width, connections)/2, 1)
 	g.narrowed = time.Now()
-	for g.withheld < cap(g.slots)-g.width && g.tryEnter() {
-		g.withheld++
-	}
+	g.applyWidth()
 	return true
 }
 

@@ -107,8 +107,15 @@ func (db *DB) Separate(n int) (*DB, error) {
 	return separate, err
 }
 
-// Reduce lowers the size of the pool to n. It must not run at the same time as any other call.
-func (db *DB) Reduce(n int) { db.gate = newGate(n) }
+// Resize sets the size of the pool to n, which must be between 1 and Config.MaxConnections, and
+// reports whether the size has changed. Surplus connections are closed as soon as they are idle.
+func (db *DB) Resize(n int) bool {
+	hasChanged := db.gate.resize(n)
+	if hasChanged {
+		db.closeSurplus()
+	}
+	return hasChanged
+}
 
 // Close waits for the calls in progress, and closes all connections.
 func (db *DB) Close() { db.pool.Close() }
@@ -134,7 +141,7 @@ func (db *DB) Stats() Stats {
 	s := db.pool.Stat()
 	return Stats{
 		InUse:  int(s.AcquiredConns()),
-		Max:    cap(db.gate.slots),
+		Max:    db.gate.currentSize(),
 		Opened: db.state.opened.Load(),
 		Waited: s.EmptyAcquireWaitTime() + time.Duration(db.gate.waited.Load()),
 	}

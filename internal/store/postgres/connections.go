@@ -32,27 +32,41 @@ func (c Config) extraConnections() int {
 // they must during a deploy. The result may be below minPoolSize.
 func (c Config) fittingPoolSize(limit int) int { return limit/2 - c.extraConnections() }
 
-// poolSize returns the size of the pool on a server with the given limit. Only the default size is
+// poolSize returns the size of the pool for each of the nodes that share a server with the given
+// limit. More than two nodes leave a third of the connections to the app. Only the default size is
 // reduced, so an operator can still choose a larger pool.
-func (c Config) poolSize(limit int) int {
+func (c Config) poolSize(limit, nodes int) int {
 	size := cmp.Or(c.DB.MaxConnections, pg.DefaultMaxConnections)
 	if size != pg.DefaultMaxConnections {
 		return size
 	}
-	return min(size, max(c.fittingPoolSize(limit), minPoolSize))
+
+	share := c.fittingPoolSize(limit)
+	if nodes > 2 {
+		share = limit*2/3/nodes - c.extraConnections()
+	}
+	return min(size, max(share, minPoolSize))
 }
 
-// fitPool reduces the pool if the server admits few connections. It does nothing if the server does
-// not reveal its limit.
-func fitPool(ctx context.Context, db *pg.DB, cfg Config) {
-	var limit int
-	if db.Read(ctx, pg.Into(&limit), connectionLimitSQL) != nil {
+// ShareConnections fits the pool to the number of nodes that use the server, including this one. It
+// does nothing if the server has not revealed its limit.
+func (s *Store) ShareConnections(nodes int) {
+	if s.connectionLimit == 0 {
 		return
 	}
-	if size := cfg.poolSize(limit); size < db.Stats().Max {
-		db.Reduce(size)
-		cfg.Log.Info("postgres admits few connections, so this node uses a smaller pool", "limit", limit, "pool", size)
+
+	size := s.cfg.poolSize(s.connectionLimit, nodes)
+	hasChanged := s.db.Resize(size)
+	if hasChanged {
+		s.cfg.Log.Info("this node has fitted its pool to the connections that postgres admits",
+			"limit", s.connectionLimit, "nodes", nodes, "pool", size)
 	}
+}
+
+// readConnectionLimit returns how many connections the server admits, or 0 if it does not say.
+func readConnectionLimit(ctx context.Context, db *pg.DB) (limit int) {
+	_ = db.Read(ctx, pg.Into(&limit), connectionLimitSQL)
+	return limit
 }
 
 // checkConnectionLimit returns an error if one node does not fit into the server's limit, and a
@@ -62,7 +76,7 @@ func (c Config) checkConnectionLimit(limit int) ([]store.Finding, error) {
 	if limit <= extra {
 		return nil, fmt.Errorf("PostgreSQL admits only %d connections, and a node needs %d; raise the limit", limit, extra+1)
 	}
-	perNode := c.poolSize(limit) + extra
+	perNode := c.poolSize(limit, 2) + extra
 	if 2*perNode <= limit {
 		return nil, nil
 	}

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"gopush/internal/store/pg"
 	"gopush/internal/store/postgres"
 	"gopush/internal/testkit/server"
@@ -50,4 +52,51 @@ func TestDefaultPoolLeavesRoomForASecondNode(t *testing.T) {
 		}
 		s.Close()
 	}
+}
+
+func TestNodesShareTheConnectionsOfTheServer(t *testing.T) {
+	t.Parallel()
+	db := server.SharedPostgres(t)
+	role, schema := db.NewRole("secret"), pg.Schema(db.Schema)
+	db.Exec(pg.Script{Schema: schema, Parts: []pg.Part{postgres.Part()}, NodeRoles: []string{role}}.String())
+	db.Exec("ALTER ROLE " + role + " CONNECTION LIMIT 97")
+
+	nodes := []int{3, 5, 10, 30, 4}
+	for setting, pools := range map[int][]int{pg.DefaultMaxConnections: {16, 9, 3, 2, 13}, 5: {5, 5, 5, 5, 5}} {
+		s, err := postgres.Open(postgres.Config{DB: pg.Config{URL: db.URLFor(role, "secret"), Schema: schema, MaxConnections: setting}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, want := range pools {
+			s.ShareConnections(nodes[i])
+			if got := s.DB().Stats().Max; got != want {
+				t.Fatalf("with the setting %d and %d nodes, the pool has the size %d, want %d", setting, nodes[i], got, want)
+			}
+			// The store has up to two connections besides its pool, because it holds no lease.
+			db.WaitFor("SELECT count(*) <= $2 FROM pg_stat_activity WHERE usename = $1", role, want+2)
+			useConnections(t, s.DB(), want)
+		}
+		s.Close()
+	}
+}
+
+// useConnections returns when n calls have each had a connection at the same time.
+func useConnections(t *testing.T, db *pg.DB, n int) {
+	var calls, connected sync.WaitGroup
+	connected.Add(n)
+	for range n {
+		calls.Go(func() {
+			done := sync.OnceFunc(connected.Done)
+			defer done()
+			err := db.Read(t.Context(), func(pgx.Rows) error {
+				done()
+				connected.Wait()
+				return nil
+			}, "SELECT 1")
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	calls.Wait()
 }

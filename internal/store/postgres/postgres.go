@@ -67,6 +67,7 @@ type Store struct {
 	closing context.Context // ends when Close is called
 	cancel  context.CancelFunc
 	leases
+	connectionLimit int // the result of readConnectionLimit
 
 	// The settings that can be reloaded.
 	maxStored, maxGroups atomic.Int64
@@ -108,6 +109,8 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s.db = s.guardedDB()
 	s.closing, s.cancel = context.WithCancel(context.Background())
+	s.connectionLimit = readConnectionLimit(s.closing, db)
+	s.ShareConnections(1)
 	s.Rules = groups.NewRules(s.beginGroup)
 	s.itemStore = newItemStore(s)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
@@ -126,7 +129,6 @@ func prepare(db *pg.DB, seen *witness, cfg Config) (*serverWatch, error) {
 		return nil, err
 	}
 	db.WarnOfSearchPath(ctx)
-	fitPool(ctx, db, cfg)
 	return watchServer(ctx, db, seen, cfg)
 }
 
