@@ -91,7 +91,7 @@ func (d *decider) decide(ctx context.Context, changes []change) (undecided, err 
 	for i, c := range changes {
 		switch r := records[i]; {
 		case c.IsPresent && !r.isPresent():
-			next = append(next, r.first(d.origin).next(c.Time))
+			next = append(next, r.first(d.origin, c.Time).next(c.Time))
 		case r.isPresent() && d.hasLeft(in, r):
 			next = append(next, r.next(c.Time))
 		}

@@ -94,3 +94,18 @@ func TestEventsContinueAfterOnlyTheRecordsWereLost(t *testing.T) {
 		c.expectAfter(0, "lost", events.StoreLoss)
 	})
 }
+
+func TestArrivalThatIsDecidedInTwoPeriodsCausesOneEvent(t *testing.T) {
+	simulate(t, func(c *cluster, a, b, _ *node) {
+		const period = 10 * time.Minute
+		b.Online("earlier")
+		time.Sleep(time.Until(time.Now().Truncate(period).Add(period - time.Second)))
+		before := c.records()
+		b.Online("u")
+		time.Sleep(2 * time.Second)
+
+		c.replaceRecords(before) // A second leader has read the store before the first one wrote.
+		a.Recheck()
+		c.expectAfter(grace, "online", "u")
+	})
+}

@@ -55,7 +55,8 @@ type record struct {
 // two requirements:
 //
 //   - Two nodes that both act as the leader must choose the same number. So the starting number
-//     changes only once in each numberPeriod.
+//     changes only once in each numberPeriod, and depends on the time of the arrival instead of
+//     that of the decision, unless they are more than maxArrivalAge apart.
 //   - The number must exceed all earlier numbers of that user or key, or the store would take new
 //     events for repeats. So a record is kept for longer than one period, and numbersPerPeriod is
 //     more than the events that a user or key can have in one period.
@@ -66,7 +67,8 @@ const (
 	numberPeriod      = 10 * time.Minute
 	numbersPerPeriod  = 1 << 20
 	departureLifetime = numberPeriod + time.Minute
-	originName        = "!origin" // sorts before lowestName, so sweeps do not see it
+	maxArrivalAge     = 30 * time.Second // half of the margin in departureLifetime
+	originName        = "!origin"        // sorts before lowestName, so sweeps do not see it
 )
 
 // numberAt returns an even number that grows by numbersPerPeriod in each numberPeriod.
@@ -100,10 +102,12 @@ func (r record) item(set string) store.Item {
 func (r record) isPresent() bool { return r.number&1 == 1 }
 
 // first returns r, or the record that precedes the first event if the name has no record. The
-// argument is the Version of the item originName.
-func (r record) first(origin int64) record {
+// arguments are the Version of the item originName, and the time of the arrival.
+func (r record) first(origin, arrived int64) record {
 	if r.number == 0 {
-		r.number = max(numberAt(time.Now().Truncate(numberPeriod)), origin&^1)
+		now := time.Now().UnixMilli()
+		at := time.UnixMilli(min(max(arrived, now-maxArrivalAge.Milliseconds()), now))
+		r.number = max(numberAt(at.Truncate(numberPeriod)), origin&^1)
 	}
 	return r
 }
