@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,4 +76,37 @@ func TestWaitingDeletionsAreLimited(t *testing.T) {
 	if len(got) != 16_384 || reloads != 1 {
 		t.Errorf("20,000 deletions in different keys caused %d notices and %d reloads, want 16,384 and 1", len(got), reloads)
 	}
+}
+
+// slowCluster takes a second to send a request to the other nodes.
+type slowCluster struct {
+	peers.Single
+	sent *atomic.Int64 // the notices that have been sent
+}
+
+func (c slowCluster) Ask(_ context.Context, _, _, request string, _ func([]string) error) []string {
+	time.Sleep(time.Second)
+	c.sent.Add(int64(strings.Count(request, "my-key")))
+	return nil
+}
+
+func TestStopWaitsForQueuedDeletions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := slowCluster{sent: new(atomic.Int64)}
+		carrier := notices.New(nodes, nil)
+		s := deletions.New(nodes, carrier, func(context.Context, message.Deletion) (int, error) { return 0, nil })
+		go s.Run(t.Context())
+		for i := range 3 {
+			s.Report("my-key" + strconv.Itoa(i))
+			synctest.Wait()
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		carrier.Leave(ctx)
+		if sent := nodes.sent.Load(); sent != 3 || ctx.Err() != nil {
+			t.Errorf("Leave returned after %d of 3 notices, and its context has the error %v", sent, ctx.Err())
+		}
+	})
 }

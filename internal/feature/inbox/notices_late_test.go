@@ -8,9 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/feature/notices"
 	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
+	"gopush/internal/peers"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -52,6 +54,44 @@ func TestInterruptedChangeIsAnnounced(t *testing.T) {
 			}
 		case <-time.After(time.Minute):
 			t.Error("the user's other pages got no notice")
+		}
+	})
+}
+
+// slowCluster takes a second to send a request to the other nodes.
+type slowCluster struct {
+	peers.Single
+	sent *atomic.Int64 // the notices that have been sent
+}
+
+func (c slowCluster) Ask(_ context.Context, _, _, request string, _ func([]string) error) []string {
+	time.Sleep(time.Second)
+	c.sent.Add(int64(strings.Count(request, "my-key")))
+	return nil
+}
+
+func TestStopWaitsForQueuedAndLateNotices(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := slowCluster{sent: new(atomic.Int64)}
+		carrier := notices.New(nodes, nil)
+		backend := memory.New(memory.Config{})
+		defer backend.Close()
+		cfg := newService(backend, time.Now, new(atomic.Bool), positions.Limits{Keep: testKeep}).cfg
+		cfg.Nodes, cfg.Notices = nodes, carrier
+		s := New(cfg)
+
+		s.markers.announce(t.Context(), message.ReadMarker{Key: "my-key"})
+		s.markers.announce(t.Context(), message.ReadMarker{Key: "my-key"})
+		s.announceIfInterrupted(context.Canceled, "my-key", message.Holder{User: "ada"}, nil)
+		go cfg.Positions.Run(t.Context())
+		go s.Run(t.Context())
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		carrier.Leave(ctx)
+		if sent := nodes.sent.Load(); sent != 3 || ctx.Err() != nil {
+			t.Errorf("Leave returned after %d of 3 notices, and its context has the error %v", sent, ctx.Err())
 		}
 	})
 }

@@ -73,8 +73,5 @@ func (s *Service) Leave(ctx context.Context) {
 			return
 		}
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, peers.AnswerTimeout)
-	defer cancel()
 	s.sendReports(ctx, true)
 }
