@@ -27,6 +27,19 @@ func TestGracePeriodFitsDrain(t *testing.T) {
 	}
 }
 
+// Kubernetes stops the next pod as soon as a new one has been ready for minReadySeconds.
+func TestUpdateDrainsOnePodAtATime(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{nil, {"--set", "drain.timeoutSeconds=900"}} {
+		m := render(t, args...)
+		spec, grace := m["Deployment"][0].Spec, m.pod().GracePeriod
+		if spec.MinReady < grace || spec.ProgressDeadline <= spec.MinReady {
+			t.Errorf("with %q, the grace period, minReadySeconds and the deadline are %d, %d and %d, want them to ascend",
+				args, grace, spec.MinReady, spec.ProgressDeadline)
+		}
+	}
+}
+
 // Some platforms evict a pod that uses more disk space than it has requested.
 func TestPodRequestsRoomForItsRecords(t *testing.T) {
 	t.Parallel()

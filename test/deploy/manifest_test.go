@@ -22,9 +22,11 @@ type object struct {
 	Metadata metadata
 	Data     map[string]string // of a ConfigMap
 	Spec     struct {
-		Replicas int
-		Selector map[string]any
-		Template struct {
+		Replicas         int
+		MinReady         int `yaml:"minReadySeconds"`
+		ProgressDeadline int `yaml:"progressDeadlineSeconds"`
+		Selector         map[string]any
+		Template         struct {
 			Metadata metadata
 			Spec     podSpec
 		}

@@ -6,6 +6,10 @@ metadata:
     {{- include "gopush.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
+  # Kubernetes does not wait for a stopping pod, so all nodes would otherwise drain together.
+  minReadySeconds: {{ include "gopush.gracePeriod" . }}
+  # Kubernetes refuses a deadline that does not exceed minReadySeconds. Its default is 600.
+  progressDeadlineSeconds: {{ add (include "gopush.gracePeriod" .) 600 }}
   # An old node stops only after its replacement has joined the cluster.
   strategy:
     type: RollingUpdate
