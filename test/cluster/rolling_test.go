@@ -262,7 +262,8 @@ func (r *rollingLoad) post(backend *http.Client, at, key string, number int, hea
 	if resp.StatusCode != http.StatusOK {
 		return newStatusError(resp)
 	}
-	return nil
+	_, err = io.Copy(io.Discard, resp.Body) // Otherwise the connection cannot be reused.
+	return err
 }
 
 // statusError is an HTTP response whose status is not 200.

@@ -27,6 +27,8 @@ func TestDrain(t *testing.T) {
 		reader.Expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
 		backend.Send("PING\r\n")
 		backend.Expect("+PONG\r\n")
+		reused := n.DialPublic()
+		reused.ExpectPlainRequest()
 
 		if v := n.DrainAndWait(); v.Told != 4 || v.Left != 0 || v.Rate != 1000 {
 			t.Errorf("drained: %+v, want 4 of 4 notified, at a rate of 1000", v)
@@ -46,7 +48,7 @@ func TestDrain(t *testing.T) {
 		if got := n.MetricValue("gopush_draining"); got != 1 {
 			t.Errorf("gopush_draining is %v, want 1", got)
 		}
-		expectSubscribersRejected(n)
+		expectSubscribersRejected(n, reused)
 		n.Push("k", `"stored"`, "?expire=60")
 		backend.Send("SUBSCRIBE k\r\nPING\r\n")
 		backend.ExpectMatch(`^-TRYAGAIN the node is draining, connect again in \d+ ms\r\n\+PONG\r\n$`, 2)
@@ -64,8 +66,9 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-// expectSubscribersRejected checks that the node rejects a new subscription in each protocol.
-func expectSubscribersRejected(n *testkit.Node) {
+// expectSubscribersRejected checks that the node rejects a new subscription in each protocol. The
+// connection "reused" has had a request, so net/http handles its handshake.
+func expectSubscribersRejected(n *testkit.Node, reused *testkit.RawConn) {
 	t := n.T
 	t.Helper()
 	p := testkit.Dial(t, n.Public[0])
@@ -80,14 +83,8 @@ func expectSubscribersRejected(n *testkit.Node) {
 	p = testkit.Dial(t, n.Public[0])
 	p.Send(testkit.WSHandshake("k", ""))
 	p.ExpectMatchAndEnd(`(?s)^HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
-	// Send another request first, so that net/http handles the handshake.
-	p = testkit.Dial(t, n.Public[0])
-	p.Send("GET /1/time/get HTTP/1.1\r\nHost: x\r\n\r\n")
-	if _, err := http.ReadResponse(p.Reader, nil); err != nil {
-		t.Fatal(err)
-	}
-	p.Send(testkit.WSHandshake("k", ""))
-	p.ExpectMatchAndEnd(`(?s)HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
+	reused.Send(testkit.WSHandshake("k", ""))
+	reused.ExpectMatchAndEnd(`(?s)HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
 }
 
 // disconnection records when a client was disconnected and which messages it had received.
@@ -207,7 +204,7 @@ func TestBackendsLeaveAtTheStartOfADrain(t *testing.T) {
 		"POST /v1/push/k?expire=60" + push,
 		"POST /v1/push/k?expire=0" + push,
 		"POST /1/admin/push/private?key=k&expire=60" + push,
-		"POST /v1/push/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n1\r\n0\r\n\r\n",
+		"POST /v1/push/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 40000\r\n\r\n" + strings.Repeat("1", 40000),
 		"GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	}
 	flags := append(testkit.HTTP2Flags(t), "--drain-delay", "1h")
@@ -227,14 +224,18 @@ func TestBackendsLeaveAtTheStartOfADrain(t *testing.T) {
 			expect(pool[i], request, false)
 		}
 		h2 := testkit.DialHTTP2(t, testkit.HTTP2Transport(), n.Public[1])
+		browser := n.DialPublic()
+		browser.ExpectPlainRequest()
 
-		n.Drain("POST", http.StatusAccepted)
+		n.Drain("POST", http.StatusOK)
 		for i, request := range requests {
 			expect(pool[i], request, true)
 			pool[i].ExpectEnd("")
 		}
 		h2.Do("GET", "/1/time/get", "").Body.Close()
 		testkit.Eventually(t, "the HTTP/2 connection ends", func() bool { return h2.Err() != nil })
+		browser.Send(testkit.WSHandshake("k", "")) // Subscribers are still accepted.
+		browser.ReadUpgrade()
 
 		n.Drain("DELETE", http.StatusOK)
 		for _, request := range requests {
