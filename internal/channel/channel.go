@@ -147,6 +147,9 @@ type extra struct {
 	// remoteSubscribers counts the subscribers on the other nodes to which this node sends the
 	// key's messages. They are also counted in slot.count of the sink that sends to those nodes.
 	remoteSubscribers int
+	// estimatedFeeds has the sinks whose feeds began at an estimated ID, because the store could
+	// not be read; see emitter.restartEstimatedFeeds.
+	estimatedFeeds SinkSet
 
 	// unknownIDs is the range of message IDs in appends with an unknown outcome: those messages may
 	// or may not be stored. It is valid while the outcomeUnknown bit is set in Channel.state.

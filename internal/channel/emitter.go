@@ -200,7 +200,25 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 	if c.state&relayed != 0 {
 		c.state |= positioned
 	}
+	touched |= e.restartEstimatedFeeds(c)
 	return touched | e.emitHeld(c, math.MaxInt64), false
+}
+
+// restartEstimatedFeeds makes the relays read the store if their feeds began before c could read
+// it. A late append may have added a message below the start of those feeds, after the clients of
+// the relays had read the store. The caller holds the bucket's lock.
+func (e *emitter) restartEstimatedFeeds(c *Channel) (touched SinkSet) {
+	if c.extra == nil {
+		return 0
+	}
+	c.eachSlot(func(s slot) {
+		if c.lastStored > 0 && c.extra.estimatedFeeds.has(s.sink) {
+			e.sinks[s.sink].DisconnectForGap(c, s.ref)
+			touched.add(s.sink)
+		}
+	})
+	c.extra.estimatedFeeds = 0
+	return touched
 }
 
 // emitFromFeed emits m, which was received from the node that owns the key. It skips m if messages
@@ -215,6 +233,10 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	// node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
+	} else if c.state&loaded == 0 && m.Prev > 0 && !m.Stored() {
+		// The message m.Prev may have been stored after the query of a blocking read. Such reads
+		// skip unstored messages, so they would not notice.
+		touched = e.wakeReads(c)
 	}
 	posted, _ := e.emitToKey(c, m)
 	c.lastStored = max(c.lastStored, m.Prev)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/message"
 	"gopush/internal/store/memory"
 )
 
@@ -85,5 +86,23 @@ func TestFollowRejectsInvalidKey(t *testing.T) {
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	if _, _, _, _, err := h.Follow(sinks[0].id, "", 1); err == nil {
 		t.Error("Follow of the empty key: no error")
+	}
+}
+
+// The first message of a feed tells the relay the key's last stored ID. A blocking read may have
+// queried the store before a late append added that message.
+func TestFirstUnstoredMessageOfFeedWakesBlockingRead(t *testing.T) {
+	t.Parallel()
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) {
+		c.Owns = func(string) bool { return false }
+	})
+	h.StartRelay("k")
+	h.BeginFeed("k", 100)
+	follow(t, h, sinks[0], "k", 1)
+
+	h.Flush(h.Feed(&message.Message{Key: "k", ID: 200, Prev: 40}))
+	h.Flush(h.Feed(&message.Message{Key: "k", ID: 300, Prev: 40}))
+	if got := sinks[0].wakeUps.Load(); got != 1 {
+		t.Errorf("the read was woken %d times, want once", got)
 	}
 }

@@ -11,8 +11,9 @@ type SinkSet uint64
 // pushesWaiting is the bit of a SinkSet that means that pushes are waiting to be stored.
 const pushesWaiting SinkSet = 1 << MaxSinks
 
-func (s *SinkSet) add(id SinkID) { *s |= 1 << id }
-func (s SinkSet) len() int       { return bits.OnesCount64(uint64(s)) }
+func (s *SinkSet) add(id SinkID)     { *s |= 1 << id }
+func (s SinkSet) has(id SinkID) bool { return s&(1<<id) != 0 }
+func (s SinkSet) len() int           { return bits.OnesCount64(uint64(s)) }
 
 // Flush calls Sink.Flush for each sink in the given set. If the set records that pushes are
 // waiting, Flush also starts storing them. Storing begins only here, so that the pushes of several

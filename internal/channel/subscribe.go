@@ -128,19 +128,27 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
 	}
-	// Ignore the error: the node that is subscribing gets new messages even if the store cannot be
-	// read.
-	_ = h.Load(ctx, key)
+
+	loadErr := h.Load(ctx, key)
 	at := h.table.lockOpen(key)
 	c = at.channel
 	h.prepareListener(at.bucket, c)
+	x := c.ensureExtra()
+
+	// The node that is subscribing gets new messages even if the store cannot be read.
+	hasFailedRead := loadErr != nil || x.isRetryPending
+	if hasFailedRead && c.state&(loaded|relayed) == 0 {
+		x.estimatedFeeds.add(sink)
+		h.loader.requestSync(c)
+	}
 	if id > c.newestID() {
 		at.bucket.lastID = max(at.bucket.lastID, min(id, h.clock.clusterUpperBound()))
 		if !h.isRemote(key) {
 			h.loader.requestSync(c)
 		}
 	}
-	c.ensureExtra().remoteNodes++
+
+	x.remoteNodes++
 	ref, highWater = h.addListener(c, sink, spare), c.highWater
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()

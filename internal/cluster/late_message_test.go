@@ -163,3 +163,58 @@ func TestGapAtOwnerReachesRelays(t *testing.T) {
 		waitFor(t, "the subscriber is disconnected", func() bool { return relay.hub.Stats.GapDisconnects.Load() > 0 })
 	})
 }
+
+// unreadableStore fails to report the last IDs of keys while isDown is set.
+type unreadableStore struct {
+	sharedStore
+	isDown atomic.Bool
+}
+
+func (s *unreadableStore) Info(ctx context.Context, key string) (store.Info, error) {
+	if s.isDown.Load() {
+		return store.Info{}, store.ErrUnavailable
+	}
+	return s.Store.Info(ctx, key)
+}
+
+// An owner that cannot read the store begins a feed at an estimated ID. A client on the relay reads
+// the store, and then a late append adds a message below the estimate. The client must be asked to
+// read again, whether the append arrives before or after the owner's first read.
+func TestLateAppendBelowEstimatedFeedReachesRelay(t *testing.T) {
+	t.Parallel()
+	for _, ownerReadsFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+			failing := &unreadableStore{sharedStore: shared}
+			nodes := []*node{b.start(t, failing, "n1", nil), b.start(t, shared, "n2", nil)}
+			waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
+			owner, relay, key := nodes[0], nodes[1], ownedKeys(nodes)[0]
+
+			late := message.Message{Key: key, ID: message.IDAt(time.Now()), Expires: time.Now().Add(time.Hour)}
+			time.Sleep(time.Minute)
+			owner.push(t, key, "raises the estimate", 0)
+			time.Sleep(time.Minute)
+			owner.hub.Resync(key) // The owner forgets the key's last ID.
+
+			failing.isDown.Store(true)
+			relay.subscribe(t, key)
+			if _, err := relay.Resume(t.Context(), key, 0, true); err != nil {
+				t.Fatal(err)
+			}
+			if ownerReadsFirst {
+				failing.isDown.Store(false)
+				time.Sleep(time.Minute)
+			}
+			if err := shared.Append(t.Context(), []store.Entry{{Message: late}})[0]; err != nil {
+				t.Fatal(err)
+			}
+
+			failing.isDown.Store(false)
+			owner.hub.Resync(key)
+			time.Sleep(time.Minute)
+			if relay.hub.Stats.GapDisconnects.Load() == 0 {
+				t.Errorf("the subscriber was not asked to resume; the owner read first: %t", ownerReadsFirst)
+			}
+		})
+	}
+}

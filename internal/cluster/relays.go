@@ -49,6 +49,8 @@ type relayShard struct {
 type relay struct {
 	owner string // the node that was asked for the key's messages; "" if none
 	live  bool   // the owner is sending the key's messages
+	// wasDropped is set from the time when the owner stops sending until it begins again.
+	wasDropped bool
 	// ready is closed when the owner confirms that it sends the key's messages, or when the request
 	// fails. It is nil if no goroutine waits for that.
 	ready chan struct{}
@@ -140,6 +142,7 @@ func (rs *relays) sendFollow(r *relay, key, owner string, l *link.Link) {
 			old.Unfollow(key)
 		}
 	}
+	r.wasDropped = r.wasDropped && r.owner == owner
 	r.owner, r.live = owner, false
 	lastEmitted := rs.hub.StartRelay(key)
 	if l != nil && l.Up() {
@@ -226,6 +229,13 @@ func (rs *relays) Followed(name, key string, lastEmitted int64) {
 	rs.withRelay(name, key, func(r *relay) {
 		r.live = true
 		rs.hub.BeginFeed(key, lastEmitted)
+		if r.wasDropped {
+			// The owner may have found a message that it could not send in order. The ID of such a
+			// message is below lastEmitted, so BeginFeed cannot notice it.
+			r.wasDropped = false
+			rs.hub.Resync(key)
+		}
+
 		r.wakeWaiters()
 		if l := rs.view.Load().links[name]; l != nil {
 			if subscribers, _ := rs.hub.CountListeners(key); subscribers > 0 {
@@ -237,7 +247,10 @@ func (rs *relays) Followed(name, key string, lastEmitted int64) {
 
 // Dropped requests the messages of key again after the named node has stopped sending them.
 func (rs *relays) Dropped(name, key string) {
-	rs.withRelay(name, key, func(r *relay) { rs.sendFollow(r, key, name, rs.view.Load().links[name]) })
+	rs.withRelay(name, key, func(r *relay) {
+		r.wasDropped = true
+		rs.sendFollow(r, key, name, rs.view.Load().links[name])
+	})
 }
 
 // Refused handles the named node's refusal to send the messages of key, and schedules a retry.
