@@ -106,6 +106,44 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 	return pass, err
 }
 
+// verifyToken is like Authorize, but also accepts a connection token that lists the key. It puts the
+// result into c, and returns the options that useConnection returns.
+func (g *Guard) verifyToken(ctx context.Context, c *grant.Claim, token string) (_ auth.Options, err error) {
+	if g.IsConnectionToken(token) {
+		connection, err := g.JWT.Connection(ctx, token)
+		identified := *c
+		options := g.useConnection(&identified, &connection)
+		if err == nil && g.Verdict(identified) == auth.Allowed {
+			*c = identified
+			return options, nil
+		}
+
+		// Tell the client to get a new token, unless the key is open. Authorize decides all other
+		// cases.
+		if errors.Is(err, auth.ErrExpired) && !g.Allows(c.Key, message.VerifiedToken{}) {
+			return auth.Options{}, err
+		}
+	}
+
+	c.IsListed = false
+	c.Pass, err = g.Authorize(ctx, c.Key, token)
+	g.readOverride(c, token)
+	return auth.Options{}, err
+}
+
+// useConnection makes a connection token, or an answer of the connect hook, the credential of c. If
+// only its list of keys admits the client, the options in that list apply, and are returned.
+func (g *Guard) useConnection(c *grant.Claim, connection *auth.Connection) (options auth.Options) {
+	c.Pass = g.JWT.IdentityPassFor(connection, c.Key)
+	c.IsListed = c.Pass.IsListed()
+
+	if c.IsListed && !g.Allows(c.Key, c.Pass) {
+		options = connection.Subs[c.Key]
+	}
+	c.ForceRecovery = options.Override.ForceRecovery
+	return options
+}
+
 // isForeign reports whether err means that a token does not belong to the key. It returns false for
 // an expired, revoked or forged token.
 func isForeign(err error) bool {

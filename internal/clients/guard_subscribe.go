@@ -31,7 +31,10 @@ func (g *Guard) Verify(ctx context.Context, j *gateway.Join) (message.VerifiedTo
 	if j.Secret {
 		return g.AuthorizeSecret(ctx, j.Key, j.Token)
 	}
-	return g.Authorize(ctx, j.Key, j.Token)
+
+	options, err := g.verifyToken(ctx, &j.Claim, j.Token)
+	describeMember(j, &options)
+	return j.Claim.Pass, err
 }
 
 // MayBeRevoked implements gateway.Access.
@@ -85,7 +88,8 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 	}
 }
 
-// Allows reports whether a client with the given pass may subscribe to key without a hook.
+// Allows reports whether a client with the given pass may subscribe to key without a hook, and
+// without a backend's list of keys.
 func (g *Guard) Allows(key string, pass message.VerifiedToken) bool {
 	return g.Verdict(grant.Claim{Key: key, Need: grant.Subscribe, Pass: pass}) == auth.Allowed
 }
@@ -214,7 +218,7 @@ func (g *Guard) ask(s gateway.Session, joins []gateway.Join, needsConnect bool) 
 		if needsConnect {
 			q.connectKeys = append(q.connectKeys, j.Key)
 		}
-		if needsConnect || !g.Allows(j.Key, j.Claim.Pass) {
+		if needsConnect || g.Verdict(j.Claim) != auth.Allowed {
 			j.Ask = q.ask
 		}
 	}

@@ -2,9 +2,7 @@ package clients
 
 import (
 	"context"
-	"errors"
 	"net/http"
-	"slices"
 
 	"gopush/internal/access/auth"
 	"gopush/internal/access/authority"
@@ -113,28 +111,13 @@ func (h *HTTP) question(r *http.Request, token string) authority.Question {
 
 // identifyClient checks the client's token, or asks the connect hook, and puts the result into c.
 func (g *Guard) identifyClient(ctx context.Context, c *grant.Claim, q authority.Question) (err error) {
-	use := func(connection *auth.Connection) {
-		c.Pass, c.IsListed = g.JWT.IdentityPass(connection), slices.Contains(connection.Channels, c.Key)
-	}
 	if q.Token == "" && g.connectHookDecides(c.Key, q.From) {
 		connection, err := g.askConnect(ctx, q.From, c.Key)
-		use(connection)
+		g.useConnection(c, connection)
 		return err
 	}
-	if g.IsConnectionToken(q.Token) {
-		connection, err := g.JWT.Connection(ctx, q.Token)
-		if use(&connection); err == nil && g.Verdict(*c) == auth.Allowed {
-			return nil
-		}
-		// Tell the client to get a new token, unless the key is open. Authorize decides all other
-		// cases.
-		if errors.Is(err, auth.ErrExpired) && !g.Allows(c.Key, message.VerifiedToken{}) {
-			return err
-		}
-	}
-	c.IsListed = false
-	c.Pass, err = g.Authorize(ctx, c.Key, q.Token)
-	g.readOverride(c, q.Token)
+
+	_, err = g.verifyToken(ctx, c, q.Token)
 	return err
 }
 

@@ -42,6 +42,7 @@ func (g *Guard) rights(c grant.Claim) (stays, getsNotices bool) {
 // claimOfSubscriber describes a subscription of a client that sends a credential with each key.
 func claimOfSubscriber(s gateway.Session, sub gateway.Subscriber) grant.Claim {
 	c := grant.Claim{Key: sub.Key, Need: grant.Subscribe, Pass: s.Subscription(sub.Key).Pass(), IsSubscribed: true}
+	c.IsListed = c.Pass.IsListed()
 	if sub.Reads {
 		c.Need |= grant.History
 	}

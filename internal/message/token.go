@@ -56,11 +56,12 @@ const (
 )
 
 // A subscription keeps only the tag of its token, so the first half of the tag holds the Proof.
-// Two values are reserved, and all others mean TokenProof. One token in two billion has a reserved
+// Three values are reserved, and all others mean TokenProof. One token in a billion has a reserved
 // value by chance, and is then refused.
 const (
 	identityTag = 0xffffffff
 	backendTag  = 0xfffffffe
+	listedTag   = 0xfffffffd // an IdentityProof; see MarkListed
 )
 
 // ProofOf returns the Proof of the VerifiedToken with the given tag.
@@ -68,7 +69,7 @@ func ProofOf(tag uint64) Proof {
 	switch {
 	case tag == 0:
 		return NoProof
-	case tag>>32 == identityTag:
+	case tag>>32 == identityTag, tag>>32 == listedTag:
 		return IdentityProof
 	case tag>>32 == backendTag:
 		return BackendProof
@@ -87,3 +88,9 @@ func (p Proof) Mark(hash *[32]byte) {
 	}
 	binary.BigEndian.PutUint32(hash[:], tag)
 }
+
+// MarkListed is like IdentityProof.Mark, for a credential that also lists the client's key.
+func MarkListed(hash *[32]byte) { binary.BigEndian.PutUint32(hash[:], listedTag) }
+
+// IsListed reports whether MarkListed has marked the hash of p.
+func (p VerifiedToken) IsListed() bool { return p.Tag()>>32 == listedTag }

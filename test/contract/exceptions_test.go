@@ -10,11 +10,14 @@ type exception struct {
 	checks      []*regexp.Regexp
 }
 
+// serverSide matches the paths on which a backend lists the key for the client.
+const serverSide = `(centrifuge-connect|centrifuge-refresh|[a-z-]+-listed)`
+
 var exceptions = []exception{
 	{
 		text: "A server-side subscription ignores the namespace.",
 		page: "reference/centrifuge.md", quote: "The node subscribes a client to these channels when the client connects, whatever their namespace allows",
-		checks: checks(`rights/stranger/centrifuge-(connect|refresh)/other-rights-only`, `rights/markers/centrifuge-(connect|refresh)/.*`, `reload/.*/centrifuge-(connect|refresh)/.*`),
+		checks: checks(`rights/stranger/`+serverSide+`/other-rights-only`, `rights/markers/`+serverSide+`/.*`, `reload/.*/`+serverSide+`/.*`),
 	},
 	{
 		text: "Web Push and phones outlast a credential that only names the user.",

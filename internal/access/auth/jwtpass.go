@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"gopush/internal/message"
@@ -72,6 +73,23 @@ func OnlyBearer(pass message.VerifiedToken) message.VerifiedToken {
 func (j *JWT) IdentityPass(c *Connection) message.VerifiedToken {
 	var hash [sha256.Size]byte
 	message.IdentityProof.Mark(&hash)
+	return j.connectionPass(hash, c)
+}
+
+// IdentityPassFor is like IdentityPass, but the pass also says whether c lists key. It must not be
+// used for another key.
+func (j *JWT) IdentityPassFor(c *Connection, key string) message.VerifiedToken {
+	if !slices.Contains(c.Channels, key) {
+		return j.IdentityPass(c)
+	}
+
+	var hash [sha256.Size]byte
+	message.MarkListed(&hash)
+	return j.connectionPass(hash, c)
+}
+
+// connectionPass completes the pass for c, whose hash is already marked.
+func (j *JWT) connectionPass(hash [sha256.Size]byte, c *Connection) message.VerifiedToken {
 	binary.BigEndian.PutUint32(hash[passSignerOffset:], uint32(c.Signer))
 	pass := jwtPass(hash, c.Expires, j.now())
 	pass.Bearer = &message.Bearer{Identity: c.Identity(), Meta: string(c.Meta)}

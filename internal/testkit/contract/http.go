@@ -16,9 +16,11 @@ func httpPaths() []*Path {
 		{
 			Name: "json-lines", Start: AfterPosition, Accepts: tokensAndCookies, gap: gap,
 			Covers: []string{"GET /v1/sub/{key}", "package protocol/sse"},
-			ask: func(c *Client) bool {
-				return c.request("GET", fmt.Sprintf("/v1/sub/%s?after=%d", c.escapedKey(), c.After.ID), "").isSuccess()
-			},
+			ask:    resumeJSONLines,
+		},
+		{
+			Name: "json-lines-listed", Start: AfterPosition, IsServerSide: true, Accepts: UserJWT, gap: gap,
+			ask: resumeJSONLines,
 		},
 		{
 			Name: "json-lines-device", Start: Stored, Accepts: tokensAndCookies, gap: gap, IsDevice: true, EnablesWakeUps: true,
@@ -79,6 +81,10 @@ func httpPaths() []*Path {
 			},
 		},
 	}
+}
+
+func resumeJSONLines(c *Client) bool {
+	return c.request("GET", fmt.Sprintf("/v1/sub/%s?after=%d", c.escapedKey(), c.After.ID), "").isSuccess()
 }
 
 // legacyHistory returns a path of gopush-cluster, which reports a refusal in the body.
