@@ -111,10 +111,19 @@ func shortenKey(key string) string {
 	return longWord.ReplaceAllString(fmt.Sprintf("%.255s", key), "$1...")
 }
 
+// LogParameter is like LogMistake, but logs a warning if the client loses messages without a notice.
+func (rl *refusalLog) LogParameter(m wire.Mistake, peer string) {
+	if !m.LosesMessages {
+		rl.LogMistake(m.Text, peer)
+	} else if rl.mistakes.Allow(m.Text) {
+		rl.log.Warn("mistake of a client", "cause", m.Text, "peer", peer)
+	}
+}
+
 // LogIgnoredParameters logs the parameters of r, a request that subscribes, which have no effect.
 func (g *Gateway) LogIgnoredParameters(r *http.Request) {
-	for _, cause := range wire.QueryMistakes(r.URL) {
-		g.refusals.LogMistake(cause, g.ClientOf(r).String())
+	for _, mistake := range wire.QueryMistakes(r.URL) {
+		g.refusals.LogParameter(mistake, g.ClientOf(r).String())
 	}
 }
 

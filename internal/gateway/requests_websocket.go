@@ -190,8 +190,8 @@ func closeReason(why Reason, retry time.Duration, detail string) string {
 // CallOpened calls the Opened method of the protocol p with r, the WebSocket handshake request of
 // c, and performs the resulting Step.
 func (rq *requests) CallOpened(l *loop, c *conn, p WebSocket, r *http.Request) {
-	for _, cause := range wire.QueryMistakes(r.URL) {
-		l.g.refusals.LogMistake(cause, l.peers.AddrText(l, c))
+	for _, mistake := range wire.QueryMistakes(r.URL) {
+		l.g.refusals.LogParameter(mistake, l.peers.AddrText(l, c))
 	}
 	from, do := len(rq.Answers), &rq.step
 	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}

@@ -72,11 +72,21 @@ func findRoute(path string) route {
 	return route{}
 }
 
+// positionParameters are the names that the routes have for the position from which to resume.
+var positionParameters = []string{"mid", "after", "offset", "lastEventId", "device"}
+
+// A Mistake describes a parameter that has no effect.
+type Mistake struct {
+	Text string
+	// LosesMessages means that the client has asked to resume, but gets only new messages.
+	LosesMessages bool
+}
+
 // QueryMistakes describes the parameters that have no effect in u, the URL of a subscription: those
 // that belong to another route, are repeated or cannot be decoded. It passes over names that no
 // route knows, because they may be meant for a proxy. It is not for /v1/sub, which refuses
 // mistakes.
-func QueryMistakes(u *url.URL) (mistakes []string) {
+func QueryMistakes(u *url.URL) (mistakes []Mistake) {
 	const maxMistakes = 8
 	own := findRoute(u.Path)
 	if own.path == "" {
@@ -102,13 +112,19 @@ func QueryMistakes(u *url.URL) (mistakes []string) {
 			seen = append(seen, name)
 			continue
 		}
-		mistakes = append(mistakes, fmt.Sprintf("the parameter %s is ignored, because %s", name, why))
+
+		m := Mistake{Text: fmt.Sprintf("the parameter %s is ignored, because %s", name, why)}
+		m.LosesMessages = own.takes("mid") && slices.Contains(positionParameters, name) && u.Query().Get("mid") == ""
+		if m.LosesMessages {
+			m.Text += "; without mid, the client gets no missed messages"
+		}
+		mistakes = append(mistakes, m)
 		if len(mistakes) == maxMistakes {
 			break
 		}
 	}
 	if own.takes("cf_connect") && u.RawQuery == "" {
-		mistakes = append(mistakes, "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY")
+		mistakes = append(mistakes, Mistake{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"})
 	}
 	return mistakes
 }

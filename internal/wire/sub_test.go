@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"bytes"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -190,7 +191,7 @@ func FuzzQueryMistakes(f *testing.F) {
 	f.Add("/SECRET/app/SECRET", strings.Repeat("mid=1&", 20))
 	f.Fuzz(func(t *testing.T, path, query string) {
 		mistakes := wire.QueryMistakes(&url.URL{Path: path, RawQuery: query})
-		if text := strings.Join(mistakes, "\n"); len(text) > 1200 || strings.Contains(text, "SECRET") {
+		if text := fmt.Sprint(mistakes); len(text) > 1600 || strings.Contains(text, "SECRET") {
 			t.Errorf("%s?%s: got %q, want a short text without the client's input", path, query, text)
 		}
 	})

@@ -232,6 +232,22 @@ func TestParametersOfOtherRoutesAreNamed(t *testing.T) {
 	}
 }
 
+func TestIgnoredPositionCausesWarning(t *testing.T) {
+	t.Parallel()
+	for query, level := range map[string]string{
+		"&after=0": "WARN", "&offset=0": "WARN", "&lastEventId=0": "WARN", "&device=d": "WARN", "&after=0&mid=0": "INFO",
+	} {
+		n := testkit.StartNode(t)
+		n.SubscribeWS("k", query)
+		expectLogged(n, " is ignored")
+		for line := range strings.Lines(n.Stderr.String()) {
+			if strings.Contains(line, " is ignored") && !strings.Contains(line, level) {
+				t.Errorf("%s causes the line %q, want the level %s", query, line, level)
+			}
+		}
+	}
+}
+
 func TestCorrectRequestsAreNoMistakes(t *testing.T) {
 	t.Parallel()
 	n := startNodeWithStream(t)
