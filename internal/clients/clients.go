@@ -11,7 +11,7 @@
 //   - A client identifies itself once, and then acts on many keys. Service serves these clients.
 //     The files are named after the actions, such as identify.go, subscribe.go and publish.go.
 //   - A client sends a credential together with each key, and only reads. Guard admits these
-//     clients; see guard.go.
+//     clients; see guard.go. Receipts stores their acknowledgements.
 //   - A protocol verifies signatures of its own, and keeps its clients within its own keys. Service
 //     serves these clients, too; see confined.go.
 //

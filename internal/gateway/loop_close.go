@@ -41,13 +41,22 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	}
 	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
-		waits := len(p.calls) > 0 && !(c.kind() == Public && why.endsDelivery())
+		waits := len(p.calls) > 0 && p.calls[0].delaysClose(c, why)
 		if l.setReading(c, !p.inputEnded && !waits); waits {
 			return
 		}
 	}
 	l.sendDisconnectNotice(c, why, retry, "")
 	l.closeGracefully(c, why)
+}
+
+// delaysClose reports whether c, which is disconnected for the given reason, stays open until the
+// call is answered.
+func (call *call) delaysClose(c *conn, why Reason) bool {
+	if call.isBackground {
+		return why == Draining || why == Shutdown
+	}
+	return c.kind() != Public || !why.endsDelivery()
 }
 
 // sendDisconnectNotice sends the disconnect notice to c, unless it has already been sent.

@@ -46,6 +46,8 @@ type call struct {
 	done      bool  // the result is available in the field "receipts" or "reply"
 	isAside   bool  // the call is in requestState.aside
 
+	isBackground bool // see Step.Background
+
 	key      string    // see Step.Key
 	deadline time.Time // the end of Step.MaxWait, or zero
 
@@ -280,7 +282,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 // n bytes.
 func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
 	reply := rq.Answers[from:]
-	if p := c.requestState(); p == nil || len(p.calls) == 0 || len(reply) == 0 {
+	if p := c.requestState(); p == nil || len(p.calls) == 0 || p.calls[0].isBackground || len(reply) == 0 {
 		return
 	}
 	call := rq.newCall(l)
@@ -321,14 +323,21 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	rq.addCall(c, call)
 }
 
+// maxBackgroundCalls limits the unanswered calls of a connection that have Step.Background. At the
+// limit, the connection's next request has to wait.
+const maxBackgroundCalls = 16
+
 // queueWork schedules do.Work or do.Ask, which may block. No other request of c starts until it has
-// finished.
+// finished, unless do.Background is set.
 func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	rq.effort += effortPerPush
 	call := rq.newCall(l)
 	call.conn = c.id
 	call.bytes = n
-	call.exclusive = true
+	call.exclusive, call.isBackground = !do.Background, do.Background
+	if do.Background {
+		call.pushes = maxPushesInProgress / maxBackgroundCalls
+	}
 	call.rereads = n == 0
 	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
 	if do.MaxWait > 0 {
@@ -342,7 +351,8 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	}
 	rq.addCall(c, call)
 	p := c.aux.requests
-	if p.exclusive = true; p.calls[0] == call {
+	p.exclusive = call.exclusive
+	if p.calls[0] == call {
 		rq.startOldestWork(l, p)
 	}
 }

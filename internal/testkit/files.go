@@ -8,7 +8,7 @@ import (
 )
 
 // WriteFile writes a file that only its owner can read.
-func WriteFile(t *testing.T, name string, data []byte) {
+func WriteFile(t testing.TB, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, data, 0o600); err != nil {
 		t.Fatal(err)

@@ -107,13 +107,13 @@ func HasTrustedCertificate(addr string, pool *x509.CertPool) bool {
 
 // SelfSigned writes a self-signed certificate for 127.0.0.1 and hosts, and its private key, into
 // dir.
-func SelfSigned(t *testing.T, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
+func SelfSigned(t testing.TB, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	return SelfSignedUntil(t, time.Now().Add(time.Hour), dir, hosts...)
 }
 
 // SelfSignedUntil is like SelfSigned, but the certificate expires at the given time.
-func SelfSignedUntil(t *testing.T, end time.Time, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
+func SelfSignedUntil(t testing.TB, end time.Time, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -4,6 +4,7 @@
 //
 //	["sub" "k" "30" …] ── ParseSub ──┐
 //	/sub?key=k&…  ── ParseSubQuery ──┴─> Sub
+//	ack MID DEVICE ── ParseAck ──> Ack
 //	Message ── Variant.Append ──> bytes, shared by all subscribers of the Variant
 //
 // The format is described in docs/reference/protocol.md.

@@ -1,8 +1,8 @@
 // Package gopushcluster implements the subscriber protocol, which originated in gopush-cluster. It
 // runs over TCP, with commands in RESP syntax, and over WebSocket. Each connection subscribes to
 // one key. The server confirms the subscription with "+h" and then sends the messages. The client
-// sends "h" as a heartbeat, which the server also answers with "+h". docs/reference/protocol.md
-// describes the format.
+// sends "h" as a heartbeat, which the server also answers with "+h". It may also send receipts,
+// which the server answers when they are stored. docs/reference/protocol.md describes the format.
 //
 //	["sub" "k" "30" …]  ─┐
 //	GET /sub?key=k&… ────┴─> subscribe ─> "+h", then messages
@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/clients"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 	"gopush/internal/wire"
@@ -29,6 +30,7 @@ import (
 // Protocol implements gateway.WebSocket. It also serves plain TCP connections.
 type Protocol struct {
 	Heartbeats *atomic.Int64 // counts the answered heartbeats
+	Receipts   clients.Receipts
 }
 
 const (
@@ -54,17 +56,16 @@ func (Protocol) Name(isWebSocket bool) string {
 	return "tcp"
 }
 
-// Read handles the subscribe command, and after that the heartbeats.
+// Read handles the subscribe command, and after that the heartbeats and receipts.
 func (p Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	switch {
 	case s.IsWebSocket():
 		p.readMessage(s, in, do)
+		return len(in)
 	case s.Subscriptions() == 0:
 		return p.readCommand(s, in, do)
-	default:
-		p.readHeartbeats(s, in, do)
 	}
-	return len(in)
+	return p.readStream(s, in, do)
 }
 
 func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) int {
@@ -212,41 +213,54 @@ func extendDeadline(s gateway.Session) {
 	s.SetDue(time.Duration(s.Period()&^(resumedFlag|beatingFlag))*time.Second + heartbeatGracePeriod)
 }
 
-// readHeartbeats handles the input of a TCP subscriber. It answers each "h", ignores line endings,
-// and closes the connection on any other byte.
-func (p Protocol) readHeartbeats(s gateway.Session, in []byte, do *gateway.Step) {
-	beats := 0
-	for _, b := range in {
-		switch b {
-		case 'h':
-			beats++
-			do.Reply = append(do.Reply, wire.TextHeartbeat...)
-		case '\r', '\n':
-		default:
-			s.LogMistake("", "after sub, a client may send only the single byte h, as its heartbeat")
-			do.Close = gateway.BadHeartbeat
-			p.countHeartbeats(s, beats)
-			return
-		}
+// readStream handles the input of a TCP subscriber: either a series of heartbeats and line endings,
+// or one receipt. It closes the connection on any other input.
+func (p Protocol) readStream(s gateway.Session, in []byte, do *gateway.Step) (used int) {
+	if used = len(in) - len(bytes.TrimLeft(in, "h\r\n")); used > 0 {
+		p.answerHeartbeats(s, bytes.Count(in[:used], []byte("h")), do)
+		return used
 	}
-	p.countHeartbeats(s, beats)
+
+	ack, used, err := wire.ParseAckLine(in)
+	if err != nil {
+		s.LogMistake("", err.Error())
+		do.Close = gateway.BadHeartbeat
+		return len(in)
+	}
+	if used > 0 {
+		p.Receipts.Acknowledge(s, ack.Device, ack.ID, ack.AppendAnswer, do)
+	}
+	return used
 }
 
-func (p Protocol) countHeartbeats(s gateway.Session, beats int) {
-	if beats > 0 {
-		p.Heartbeats.Add(int64(beats))
-		s.SetPeriod(s.Period() | beatingFlag)
-		extendDeadline(s)
-	}
-}
-
+// readMessage handles a message of a WebSocket subscriber, which is one heartbeat or one receipt.
 func (p Protocol) readMessage(s gateway.Session, in []byte, do *gateway.Step) {
-	if string(bytes.TrimRight(in, "\r\n")) != "h" {
+	text := bytes.TrimRight(in, "\r\n")
+	if string(text) == "h" {
+		p.answerHeartbeats(s, 1, do)
+		return
+	}
+
+	ack, err := wire.ParseAck(text)
+	if err != nil {
+		s.LogMistake("", err.Error())
 		refuse(do, gateway.BadHeartbeat, "")
 		return
 	}
-	p.countHeartbeats(s, 1)
-	do.Reply = append(do.Reply, wire.TextHeartbeat...)
+	p.Receipts.Acknowledge(s, ack.Device, ack.ID, ack.AppendAnswer, do)
+}
+
+func (p Protocol) answerHeartbeats(s gateway.Session, beats int, do *gateway.Step) {
+	if beats == 0 {
+		return
+	}
+	for range beats {
+		do.Reply = append(do.Reply, wire.TextHeartbeat...)
+	}
+
+	p.Heartbeats.Add(int64(beats))
+	s.SetPeriod(s.Period() | beatingFlag)
+	extendDeadline(s)
 }
 
 // Gap handles messages that the client has missed and can no longer get. A client that subscribed
@@ -269,6 +283,11 @@ func (Protocol) Ended(_ gateway.Session, dst []byte, _ string, reason gateway.Re
 
 // Due closes a connection whose client was silent for too long.
 func (Protocol) Due(s gateway.Session, do *gateway.Step) {
+	if s.Subscriptions() > 0 && s.IsInputHeld() {
+		s.SetDue(heartbeatGracePeriod) // The heartbeat may be waiting behind many receipts.
+		return
+	}
+
 	do.Close = gateway.HeartbeatTimeout
 	switch {
 	case s.Subscriptions() == 0:
