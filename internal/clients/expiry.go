@@ -50,6 +50,12 @@ func (c *Client) SchedulePing(s gateway.Session, after time.Duration) {
 	c.schedule(s)
 }
 
+// PostponePing adds d to the time that SchedulePing has set. The timer stays as it is, because
+// Service.Due sets it again if it fires early.
+func (*Client) PostponePing(s gateway.Session, d time.Duration) {
+	s.SetPeriod(s.Period() + uint32(d/time.Second))
+}
+
 // schedule sets the connection's timer.
 func (c *Client) schedule(s gateway.Session) {
 	wait := time.Duration(int64(s.Period())-int64(s.Now())) * time.Second

@@ -220,6 +220,7 @@ type Config struct {
 	MaxConnectionsPerAddress      int             `group:"limits" default:"0" min:"0" reload:"yes" help:"Maximum number of connections to public listeners from one IPv4 address or IPv6 /64 network. Loopback and trusted_proxies are exempt. 0 means no limit."`
 	MaxHandshakesPerAddress       int             `group:"limits" default:"0" min:"0" reload:"yes" help:"Maximum number of new connections per second to public listeners from one IPv4 address or IPv6 /64 network. 0 means no limit."`
 	MinHeartbeat                  Duration        `group:"limits" default:"30s" min:"1s" max:"1d" reload:"yes" help:"Shortest heartbeat interval that a subscriber may choose."`
+	CentrifugePingInterval        Duration        `group:"limits" default:"25s" min:"25s" max:"1h" help:"Time between the pings that keep the WebSocket of a Centrifuge client alive. A longer time saves battery, but a lost connection is noticed later, and proxies must allow that much silence."`
 	StoreTimeout                  Duration        `group:"limits" default:"2s" min:"1ms" max:"1h" help:"How long the node waits for the store to make a message durable. After this time, the push fails."`
 
 	// Limits for messages that clients publish. They do not apply to backends.

@@ -39,6 +39,7 @@ func (n *features) openCentrifuge(clients *clients.Service) *centrifuge.Protocol
 		Positions: n.hub,
 		Receipts:  n.inbox,
 		Streams:   n.streamService,
+		Ping:      time.Duration(n.settings.config().CentrifugePingInterval),
 		Node:      n.name,
 		Log:       partLogger(n.log, "centrifuge"),
 	}

@@ -55,7 +55,7 @@ type Config struct {
 	Receipts  Receipts
 	Streams   *streams.Service
 
-	Ping time.Duration // time between pings; 0 means 25 s
+	Ping time.Duration // time between pings over WebSocket; at least 25 s
 	Node string        // this node's name in the cluster
 	Log  *slog.Logger  // nil: nothing is logged
 
@@ -73,9 +73,7 @@ type Protocol struct {
 
 // New returns a Protocol that uses cfg, with defaults for Ping and Log.
 func New(cfg Config) *Protocol {
-	if cfg.Ping == 0 {
-		cfg.Ping = pingInterval
-	}
+	cfg.Ping = max(cfg.Ping, minPingInterval)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -83,8 +81,8 @@ func New(cfg Config) *Protocol {
 }
 
 const (
-	pingInterval  = 25 * time.Second
-	maxUnreadTime = 5 * time.Minute // how long a client may leave its output unread
+	minPingInterval = 25 * time.Second // also the time within which a pong is due
+	maxUnreadTime   = 5 * time.Minute  // how long a client may leave its output unread
 	// Epoch is sent with every position. In the Centrifuge protocol, offsets are comparable only
 	// within one epoch. Message IDs never restart, so the epoch never changes.
 	Epoch = "g"
@@ -213,7 +211,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	case cmd.PresenceStats != nil:
 		return nil, p.presence(s, id, cmd.PresenceStats.Channel, readStats, do)
 	case *cmd == command{}: // An empty command is the client's answer to a ping.
-		c.handlePong(s)
+		p.handlePong(s, c)
 	}
 	return nil, nil
 }

@@ -38,10 +38,12 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		// The SDKs hide unknown members of the answer, so a notice before it confirms the option.
 		do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Message: &messagePush{[]byte(`{"` + streamsOption + `":true}`)}}})
 	}
-	c.SchedulePing(s, rand.N(p.cfg.Ping)+time.Second) // The random delay spreads pings over time.
+	// The random delay spreads pings over time. It is always short, because centrifuge-js resets its
+	// reconnect delay only at the first ping.
+	c.SchedulePing(s, rand.N(minPingInterval)+time.Second)
 	answer.Connect = &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(identity.Data),
-		Ping: uint32(p.cfg.Ping / time.Second), Pong: !request.NoPongs,
+		Ping: uint32(p.pingInterval(c) / time.Second), Pong: !request.NoPongs,
 	}
 	answer.Connect.Expires, answer.Connect.TTL = ttlUntil(refreshAt)
 	if c.stream() != nil {

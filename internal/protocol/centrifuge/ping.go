@@ -2,6 +2,7 @@ package centrifuge
 
 import (
 	"math"
+	"time"
 
 	"gopush/internal/clients"
 	"gopush/internal/gateway"
@@ -42,6 +43,15 @@ func (p *Protocol) keepAliveFor(c *client, r *clients.ConnectRequest, identity *
 	return alwaysPing
 }
 
+// pingInterval returns the time between the pings that keep the connection of c alive. Over HTTP,
+// pongs have no deadline, so only frequent writes reveal that a client has gone.
+func (p *Protocol) pingInterval(c *client) time.Duration {
+	if c.format.isFrame() {
+		return p.cfg.Ping
+	}
+	return minPingInterval
+}
+
 // Due sends a ping if it is time for one. It closes the connection if the client has not answered
 // the previous ping, unless that ping may still be on its way.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
@@ -52,7 +62,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	// While the connection's input is held, the answer to the last ping may be among that input.
 	isLate := c.pinged && !s.IsInputHeld()
 	if isLate && s.IsReceiving() {
-		c.SchedulePing(s, min(p.cfg.Ping, gateway.RecheckInterval))
+		c.SchedulePing(s, gateway.RecheckInterval)
 		return
 	}
 	if isLate || s.UnreadFor() > maxUnreadTime {
@@ -70,7 +80,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	} else {
 		do.Reply = c.appendPing(do.Reply)
 	}
-	c.SchedulePing(s, p.cfg.Ping)
+	c.SchedulePing(s, minPingInterval) // The pong adds the rest of a longer interval.
 }
 
 // appendPing appends a ping, and counts it.
@@ -92,8 +102,13 @@ func (*Protocol) AppendPing(s gateway.Session, dst []byte) (ping []byte, unanswe
 
 // handlePong handles the answer to the oldest unanswered ping. If there is none, the pong only
 // shows that the client is alive.
-func (c *client) handlePong(s gateway.Session) {
-	if c.pinged = false; c.keepAlive == pingOnce {
+func (p *Protocol) handlePong(s gateway.Session, c *client) {
+	if c.pinged {
+		c.pinged = false
+		c.PostponePing(s, p.pingInterval(c)-minPingInterval)
+	}
+
+	if c.keepAlive == pingOnce {
 		c.keepAlive = emptyPush
 	}
 	if c.unanswered > 0 {

@@ -22,6 +22,7 @@ func (t *translation) translateLimits() {
 	if n := t.number("client.queue_max_size"); n > 0 {
 		b.set("max_pending_bytes", clamp(t, n, 1, 1<<30, "client.queue_max_size"))
 	}
+	t.translatePingInterval(b)
 	t.translateMessageSize(b)
 	if t.clientsPublish {
 		b = t.newBlock("Centrifugo does not limit how fast clients publish. Remove these lines to get gopush's limits.")
@@ -31,6 +32,14 @@ func (t *translation) translateLimits() {
 	t.refuse("gopush cannot limit the rate of all new connections. Remove the option, and consider max_handshakes_per_address and max_joining.",
 		"client.connection_rate_limit")
 	t.reportGracePeriods()
+}
+
+// translatePingInterval translates the time between pings.
+func (t *translation) translatePingInterval(b *block) {
+	const path = "client.ping_interval"
+	if interval := t.duration(path); interval != 0 {
+		b.set("centrifuge_ping_interval", clamp(t, interval, 25*time.Second, time.Hour, path).String())
+	}
 }
 
 // reportGracePeriods reports the times for which Centrifugo tolerates an expired token.

@@ -33,7 +33,7 @@ var unsupported = []struct{ paths, advice string }{
 		"gopush compresses large WebSocket messages if the client supports that, and needs no option for it. Nothing to do.",
 	},
 	{
-		"client.ping_interval client.pong_timeout client.stale_close_delay client.presence_update_interval client.concurrency " +
+		"client.pong_timeout client.stale_close_delay client.presence_update_interval client.concurrency " +
 			"websocket.read_buffer_size websocket.write_buffer_size websocket.use_write_buffer_pool websocket.write_timeout " +
 			"sse.max_request_body_size http_stream.max_request_body_size node.info_metrics_aggregate_interval 5:gomaxprocs 5:shutdown_termination_delay",
 		"gopush chooses this timing or size by itself. Nothing to do.",
