@@ -104,7 +104,11 @@ func run(args []string) int {
 	context.AfterFunc(ctx, stop) // A second signal ends the process immediately.
 	command.BindTo(ctx, (*context.Context)(nil))
 	if err := command.Run(); err != nil {
-		c.reportError(err)
+		if commandPath(command) == "gopush serve" {
+			printInTime(func() { c.reportError(err) })
+		} else {
+			c.reportError(err)
+		}
 		if errors.Is(err, store.ErrIncompatible) {
 			return exitConfig
 		}

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/base/logqueue"
 	"gopush/internal/config"
 	"gopush/internal/node"
 )
@@ -43,10 +45,16 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 
 	level := new(slog.LevelVar)
 	level.Set(s.Config.LogLevel)
-	log := newLogger(app.Stderr, s.Config.LogFormat, level)
+	signal.Ignore(syscall.SIGPIPE) // Otherwise the process would end with the reader of its log.
+	lines := logqueue.New(app.Stderr, func(w io.Writer) slog.Handler { return newLogger(w, s.Config.LogFormat, level).Handler() })
+	defer lines.Flush(outputTimeout)
+	log := lines.Logger()
 	slog.SetDefault(log) // for libraries that write with package log
 	logWarnings(s.Warnings(), log)
-	n, err := nodeProgram().Open(ctx, s.Config, log, level)
+
+	program := nodeProgram()
+	program.DroppedLogLines = &lines.Dropped
+	n, err := program.Open(ctx, s.Config, log, level)
 	if err != nil && ctx.Err() != nil {
 		return nil // A signal has interrupted the wait for the store.
 	}
@@ -61,7 +69,8 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	wg.Go(func() {
 		select {
 		case <-n.Ready():
-			announceReady(app.Stdout, log, initial, n)
+			lines.Flush(outputTimeout) // In a terminal, the greeting follows the warnings.
+			printInTime(func() { announceReady(app.Stdout, log, initial, n) })
 			manager.ready(nil, nil)
 		case <-running.Done():
 		}
@@ -83,6 +92,23 @@ func (s *serveCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	close(hangups)
 	wg.Wait()
 	return err
+}
+
+// outputTimeout is how long a node that starts or ends waits for the reader of its output.
+const outputTimeout = 3 * time.Second
+
+// printInTime calls write, but stops waiting for it after outputTimeout.
+func printInTime(write func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		write()
+	}()
+
+	select {
+	case <-done:
+	case <-time.After(outputTimeout):
+	}
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"gopush/internal/base/logqueue"
 	"gopush/internal/message"
 )
 
@@ -60,7 +61,7 @@ func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func
 	err := write(r.Context(), out)
 	switch {
 	case err == nil:
-		log.Info("backup made", "bytes", out.size, "seconds", time.Since(startedAt).Seconds())
+		log.InfoContext(logqueue.Important(), "backup made", "bytes", out.size, "seconds", time.Since(startedAt).Seconds())
 		return nil
 	case out.size > 0:
 		log.Warn("backup failed", "bytes", out.size, "err", err)

@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+
+	"gopush/internal/base/logqueue"
 )
 
 // Action is a destructive operation by an administrator, such as deleting messages, revoking tokens
@@ -29,7 +31,7 @@ type Action struct {
 // maxLoggedKeys limits the keys in one log line, because a command may delete thousands of keys.
 const maxLoggedKeys = 100
 
-// Log writes the action to log as one line.
+// Log writes the action to log as one line. It may wait briefly, so an event loop must not call it.
 func (a Action) Log(log *slog.Logger) {
 	attributes := []any{"action", a.Name}
 	if len(a.Keys) > 0 {
@@ -55,7 +57,7 @@ func (a Action) Log(log *slog.Logger) {
 			result = json.RawMessage(text)
 		}
 	}
-	log.Info("done by an administrator", append(attributes, "result", result)...)
+	log.InfoContext(logqueue.Important(), "done by an administrator", append(attributes, "result", result)...)
 }
 
 type versionsKey struct{}

@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"net/http"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
+	for _, fate := range []string{"stalled", "ended"} {
+		t.Run(fate, func(t *testing.T) {
+			t.Parallel()
+			pipe := filepath.Join(t.TempDir(), "log")
+			if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			fd, err := syscall.Open(pipe, syscall.O_RDWR|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			n := testkit.StartNodeWith(t, t.TempDir(), []string{"sh", "-c", `exec "$@" 2>"$0"`, pipe, testkit.BinaryPath()})
+			subscriber := n.Subscribe("k", "", "1")
+			if fate == "ended" {
+				syscall.Close(fd)
+			} else {
+				defer syscall.Close(fd)
+				for err == nil {
+					_, err = syscall.Write(fd, make([]byte, 16))
+				}
+			}
+
+			// An event loop logs this mistake, and the deletion is audited.
+			mistaken := testkit.Dial(t, n.Public[0])
+			mistaken.Send(testkit.EncodeCommand("sub", "k", "soon"))
+			mistaken.Expect("-p")
+			if a := testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/other/messages"), ""); a.Status != http.StatusOK {
+				t.Errorf("the deletion is answered with %d %s", a.Status, a.Body)
+			}
+			n.Push("k", "1", "?expire=0")
+			subscriber.ReadMessage()
+
+			if fate == "ended" {
+				testkit.Eventually(t, "the lost lines are counted", func() bool { return n.MetricValue("gopush_log_dropped_total") >= 2 })
+			}
+			if err := n.Stop(); err != nil {
+				t.Errorf("the node ended with %v", err)
+			}
+		})
+	}
+}
