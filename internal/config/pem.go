@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // ReadPEM reads a file with certificates or keys, in any encoding that other secrets may have.
@@ -94,7 +95,8 @@ func diagnosePEM(file string) string {
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }
 
-// pemWarnings returns warnings about PEM files that can be read only in part, or not at all.
+// pemWarnings returns warnings about PEM files that can be read only in part or not at all, and
+// about the flaws of the listeners' certificates.
 func (c Config) pemWarnings() (found Mistakes) {
 	add := func(setting, file string) {
 		if file == "" {
@@ -106,8 +108,9 @@ func (c Config) pemWarnings() (found Mistakes) {
 	}
 	for _, kind := range c.listeners() {
 		for _, a := range kind.addresses {
-			add(kind.name, a.TLSCert)
-			add(kind.name, a.ClientCA)
+			for _, flaw := range CheckCertificates(a).Flaws(time.Now()) {
+				found = append(found, Mistake{Setting: kind.name, Text: flaw})
+			}
 		}
 	}
 	for _, s := range settings() {

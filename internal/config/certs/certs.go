@@ -1,16 +1,19 @@
 // Package certs reads the TLS certificates that the settings name.
 //
 // It polls the files and rereads them when they change, so a renewal tool need not notify the node.
-// If the new files are invalid, the previous certificate stays in use. Established TLS sessions
-// continue.
+// The previous certificate stays in use if the new files cannot be loaded, or while only the
+// previous one is within its period of validity. Other flaws cause a warning. Established TLS
+// sessions continue.
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,10 +32,20 @@ type Certificate struct {
 	minVersion uint16 // minimum TLS version
 	options    Options
 	current    atomic.Pointer[Files]
-	reloadErr  atomic.Pointer[error] // why the changed files cannot be used, or nil
+	status     atomic.Pointer[status]
+	log        *slog.Logger // set by Set.Add
 
-	mu    sync.Mutex
-	watch filewatch.Watch // guarded by mu
+	mu      sync.Mutex // guards the following fields
+	watch   filewatch.Watch
+	newest  *Files // the last files that could be loaded
+	readErr error  // why the files have not been loaded since their last change, or nil
+}
+
+// status says what is wrong with the files of a Certificate. It is immutable.
+type status struct {
+	err   error // why the previous certificate stays in use, or nil
+	flaws []string
+	since time.Time // when the flaws were found
 }
 
 // Files is the parsed content of a certificate's files. It is immutable.
@@ -40,6 +53,7 @@ type Files struct {
 	addr    config.Address  // names the files
 	watch   filewatch.Watch // started just before the files were read
 	pair    tls.Certificate
+	check   config.CertificateCheck
 	expires time.Time
 	config  *tls.Config // server configuration that uses pair
 }
@@ -65,7 +79,7 @@ func LoadWith(name string, addr config.Address, options Options) (*Certificate, 
 	if !addr.TLS() {
 		return nil, nil
 	}
-	c := &Certificate{Name: name, minVersion: tls.VersionTLS12, options: options}
+	c := &Certificate{Name: name, minVersion: tls.VersionTLS12, options: options, log: slog.New(slog.DiscardHandler)}
 	if options.MinVersion == "1.3" {
 		c.minVersion = tls.VersionTLS13
 	}
@@ -77,13 +91,62 @@ func LoadWith(name string, addr config.Address, options Options) (*Certificate, 
 	return c, nil
 }
 
-// Use makes c serve the certificate and CAs in the given files from now on.
+// Use makes c serve the certificate and CAs in the given files. A certificate that is not valid now
+// waits until it is, or until the previous one expires.
 func (c *Certificate) Use(loaded *Files) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.current.Store(loaded)
-	c.reloadErr.Store(nil)
-	c.watch = loaded.watch
+	c.newest, c.readErr, c.watch = loaded, nil, loaded.watch
+	c.apply()
+}
+
+// apply chooses the certificate to serve, and reports what is wrong with the files. It runs at the
+// start, after a reload or a renewal, and as time passes. The caller holds c.mu.
+func (c *Certificate) apply() {
+	now, previous, next := time.Now(), c.current.Load(), c.newest
+	found := &status{err: c.readErr, flaws: next.check.Flaws(now), since: now}
+	invalid := next.checkValidity(now)
+	keepsPrevious := invalid != nil && previous != nil && previous.checkValidity(now) == nil
+	if keepsPrevious {
+		next = next.withPairOf(previous) // A removed CA must lose its access nevertheless.
+		found.err = cmp.Or(found.err, fmt.Errorf("certificate of %s: %w", c.Name, invalid))
+	}
+	c.current.Store(next)
+
+	known := cmp.Or(c.status.Load(), new(status))
+	if found.err != nil && found.err.Error() != fmt.Sprint(known.err) {
+		c.log.Error("a certificate has changed and cannot be used; the previous certificate stays in use", "of", c.Name, "expires", next.expires, "err", found.err)
+	}
+	if slices.Equal(found.flaws, known.flaws) {
+		found.since = known.since
+	} else {
+		for _, flaw := range found.flaws {
+			c.log.Warn("the files of a certificate may lock clients out", "of", c.Name, "cause", flaw)
+		}
+	}
+	c.status.Store(found)
+}
+
+// Flaws returns why the files of c may lock clients out, and since when that is known.
+func (c *Certificate) Flaws() (flaws []string, since time.Time) {
+	s := c.status.Load()
+	return s.flaws, s.since
+}
+
+// checkValidity returns an error if the files have a certificate that is not valid at that time.
+func (loaded *Files) checkValidity(now time.Time) error {
+	if loaded.pair.Leaf == nil {
+		return nil
+	}
+	return config.CheckValidity(loaded.pair.Leaf, now)
+}
+
+// withPairOf returns a copy of the files with the certificate and private key of other.
+func (loaded *Files) withPairOf(other *Files) *Files {
+	mixed := *loaded
+	mixed.pair, mixed.expires, mixed.config = other.pair, other.expires, loaded.config.Clone()
+	mixed.config.Certificates = other.config.Certificates
+	return &mixed
 }
 
 // ReadFiles reads and parses the certificate files of addr, for Use.
@@ -108,6 +171,7 @@ func (c *Certificate) ReadFiles(addr config.Address) (*Files, error) {
 		return nil, fmt.Errorf("certificate of %s: %w", c.Name, err)
 	}
 	loaded.pair, loaded.expires, loaded.config.Certificates = pair, pair.Leaf.NotAfter, []tls.Certificate{pair}
+	loaded.check = config.CheckCertificates(addr)
 	if addr.ClientCA == "" {
 		return loaded, nil
 	}
@@ -130,25 +194,23 @@ func (c *Certificate) ServerConfig() *tls.Config {
 	return &tls.Config{MinVersion: c.minVersion, GetConfigForClient: c.configFor}
 }
 
-// reloadIfChanged rereads the files of c if they have changed, and reports whether the certificate
-// was replaced.
-func (c *Certificate) reloadIfChanged(log *slog.Logger) bool {
+// refresh rereads the files of c if they have changed, and checks them against the time. It reports
+// whether new files were loaded.
+func (c *Certificate) refresh() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	loaded := c.current.Load()
-	if !c.watch.Poll() {
+	var next *Files
+	if c.watch.Poll() {
+		next, c.readErr = c.ReadFiles(c.newest.addr)
+	}
+	c.newest = cmp.Or(next, c.newest)
+	c.apply()
+	if next == nil {
 		return false
 	}
-	next, err := c.ReadFiles(loaded.addr)
-	if err != nil {
-		c.reloadErr.Store(&err)
-		log.Error("a certificate has changed and cannot be used; the previous certificate stays in use", "of", c.Name, "expires", loaded.expires, "err", err)
-		return false
-	}
-	c.current.Store(next)
-	c.reloadErr.Store(nil)
-	log.Info("certificate read again", "of", c.Name, "expires", next.expires)
-	next.warnIfExpiring(c.Name, log)
+
+	c.log.Info("certificate read again", "of", c.Name, "expires", next.expires)
+	next.warnIfExpiring(c.Name, c.log)
 	return true
 }
 

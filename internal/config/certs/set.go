@@ -26,6 +26,7 @@ func (cs *Set) Add(c *Certificate) {
 		return
 	}
 	cs.All = append(cs.All, c)
+	c.log = cs.Log // The flaws so far are among the warnings about the settings.
 	c.current.Load().warnIfExpiring(c.Name, cs.Log)
 	cs.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
@@ -44,7 +45,7 @@ func (cs *Set) Watch(ctx context.Context) {
 	}
 	for range sleep.Ticks(ctx, filewatch.Interval) {
 		for _, c := range cs.All {
-			if c.reloadIfChanged(cs.Log) {
+			if c.refresh() {
 				cs.OnChange()
 			}
 		}
@@ -55,8 +56,8 @@ func (cs *Set) Watch(ctx context.Context) {
 // nil if there is none.
 func (cs *Set) Err() error {
 	for _, c := range cs.All {
-		if err := c.reloadErr.Load(); err != nil {
-			return *err
+		if err := c.status.Load().err; err != nil {
+			return err
 		}
 	}
 	return nil
