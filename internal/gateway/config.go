@@ -152,6 +152,9 @@ type Config struct {
 	// MaxHandshakes limits the concurrent TLS handshakes on the listeners of one kind; 0 means
 	// 4096. Further clients wait; see tls_queue.go.
 	MaxHandshakes int
+	// HandshakeTimeout is the time for a TLS handshake after its ClientHello, unless
+	// FirstPacketTimeout is longer; 0 means 30 seconds.
+	HandshakeTimeout time.Duration
 
 	// MayServe reports whether the node may serve clients. When it returns false, the gateway closes
 	// their connections without sending them anything newer, and rejects new clients. Call

@@ -66,6 +66,7 @@ func New(cfg Config) (*Gateway, error) {
 	}
 	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, time.Minute)
 	cfg.MaxHandshakes = cmp.Or(cfg.MaxHandshakes, maxHandshakes)
+	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, maxHandshakeGrace)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Minute)
 	g := newGateway(cfg)
 	g.spare.Reserve()

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"runtime"
 	"time"
+
+	"gopush/internal/gateway/tlsconn"
 )
 
 // net/http serves the connections that begin with the preface of HTTP/2. The result of ALPN is
@@ -40,7 +42,7 @@ type http2Conn struct {
 func (c *http2Conn) Write(p []byte) (int, error) {
 	defer runtime.Gosched()
 	c.g.sockets.Charge(len(p) + packetOverhead)
-	return c.Conn.Write(p)
+	return tlsconn.Writer(c.Conn).Write(p)
 }
 
 // ServeHTTP2 makes ln accept HTTP/2, and configures s for that protocol. s must have a Handler and

@@ -46,7 +46,7 @@ func (c *httpConn) Write(p []byte) (int, error) {
 		defer c.countUnsent(len(p))()
 	}
 	c.g.sockets.Charge(len(p) + packetOverhead)
-	n, err := c.Conn.Write(p)
+	n, err := tlsconn.Writer(c.Conn).Write(p)
 	c.written.Add(int64(n))
 	return n, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -210,15 +209,6 @@ func (ts *tlsSessions) refusePlaintext(l *loop, c *conn, b []byte) {
 		l.sender.Send(l, c, answer, 0)
 	}
 	ts.failHandshake(l, c, tlsconn.ErrNotTLS)
-}
-
-// refusePlaintextNet is like refusePlaintext for a connection of the engine "net". The argument is
-// the error with which the TLS handshake failed.
-func refusePlaintextNet(err error) {
-	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
-		// Errors do not matter, because the connection is closed next.
-		_, _ = plain.Conn.Write(plaintextRefusal(plain.RecordHeader[0]))
-	}
 }
 
 // isUpper reports whether b may begin an HTTP method.

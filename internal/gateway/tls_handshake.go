@@ -3,7 +3,10 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"io"
+	"net"
 	"runtime"
+	"time"
 
 	"gopush/internal/base/fair"
 	"gopush/internal/gateway/tlsconn"
@@ -20,6 +23,16 @@ import (
 // maxHandshakeBytes limits the input that is buffered for a handshake.
 const maxHandshakeBytes = 64 << 10
 
+// maxQueuedInput limits the input of a client that waits in a handshakeQueue. The node reads from
+// such a client only to notice when it leaves.
+const maxQueuedInput = 8 << 10
+
+// handshakeTimeout returns the time for a handshake that has started. A microcontroller computes
+// for many seconds. The handshakeQueue evicts it sooner if others need its place.
+func (g *Gateway) handshakeTimeout() time.Duration {
+	return max(g.cfg.HandshakeTimeout, g.limits.Load().FirstPacketTimeout)
+}
+
 // handshakes is the shared part that limits the TLS handshakes in progress.
 type handshakes struct {
 	// There is one queue for each kind of listener, and a last one for the backends that use a public
@@ -28,6 +41,8 @@ type handshakes struct {
 	limiter *limiter
 	Pool    *pool        // runs the handshakes of the epoll engine
 	slots   *fair.Budget // one slot for each handshake that is using the CPU
+
+	rejections rejections
 }
 
 // Init prepares hs for the given number of handshakes in each queue.
@@ -54,7 +69,9 @@ func (hs *handshakes) HasEvictedClients() bool { return hs.queues[Public].HasEvi
 // handshake is a TLS handshake that waits or is in progress. It implements tlsconn.Driver.
 type handshake struct {
 	loop   *loop
-	id     id // the connection
+	id     id     // the connection
+	peer   string // for the log, because a socket that was reset has no address
+	limit  tlsconn.RecordLimit
 	queue  *handshakeQueue
 	ticket handshakeTicket
 }
@@ -68,7 +85,15 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 			ts.refusePlaintext(l, c, b)
 			return 0
 		}
-		if !complete || ts.queued[c.id] != nil || !ts.requestHandshake(l, c) {
+		if ts.queued[c.id] != nil {
+			l.setReading(c, len(b) < maxQueuedInput)
+			return 0
+		}
+		if !complete {
+			return 0
+		}
+		hasStarted := ts.requestHandshake(l, c, b)
+		if !hasStarted {
 			return 0
 		}
 	}
@@ -79,15 +104,14 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 }
 
 // requestHandshake starts or queues the handshake of c, and reports whether it has started.
-func (ts *tlsSessions) requestHandshake(l *loop, c *conn) bool {
+func (ts *tlsSessions) requestHandshake(l *loop, c *conn, hello []byte) bool {
 	from := l.peers.Address(l, c)
-	h := &handshake{loop: l, id: c.id, queue: l.g.tls.QueueFor(c.kind(), from)}
+	h := &handshake{loop: l, id: c.id, limit: tlsconn.ParseRecordLimit(hello), queue: l.g.tls.QueueFor(c.kind(), from)}
 	h.ticket = handshakeTicket{from: from, start: h.dequeue, evict: h.evict}
 	if h.queue.Enter(&h.ticket) {
 		return h.start(c)
 	}
 	ts.queued = with(ts.queued, c.id, h)
-	l.setReading(c, false)
 	l.wheel.remove(&l.conns, c) // The node causes the wait, so the client has no deadline.
 	return false
 }
@@ -105,7 +129,6 @@ func (h *handshake) dequeue() {
 			return
 		}
 		if h.start(c) {
-			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 			l.setReading(c, true)
 			l.input(c, nil)
 		}
@@ -116,7 +139,10 @@ func (h *handshake) dequeue() {
 // of h. The caller holds the loop's lock.
 func (h *handshake) start(c *conn) bool {
 	l := h.loop
-	s := tlsconn.Server(l.listenerOf(c).tls, l.sender.Ciphertext())
+	h.peer = l.peers.AddrText(l, c)
+	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.handshakeTimeout()))
+
+	s := tlsconn.Server(l.listenerOf(c).tls, h.limit, l.sender.Ciphertext())
 	c.ensureAux().tls = s
 	l.memory.Update(c)
 	if l.g.tls.Pool.Run(func() { h.run(s) }) {
@@ -141,6 +167,9 @@ func (h *handshake) run(conn *tlsconn.Conn) {
 	h.Resume()
 	out, err := conn.Handshake(h)
 	h.queue.Leave(&h.ticket)
+	if err != nil {
+		h.loop.g.reportFailedHandshake(h.peer, err)
+	}
 	h.yield(func(l *loop) { l.tls.finishHandshake(l, h.id, out, err) })
 }
 
@@ -205,7 +234,7 @@ func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 		// Release the TLS state, so that c uses no memory while it waits for the peer to close.
 		c.aux.tls = nil
 		l.memory.Update(c)
-		ts.failHandshake(l, c, err)
+		l.closeGracefully(c, HandshakeFailed)
 		return
 	}
 	s := c.aux.tls
@@ -234,13 +263,20 @@ func (ts *tlsSessions) AbortHandshake(c *conn) {
 		ts.queued = without(ts.queued, c.id)
 		h.queue.Leave(&h.ticket)
 	}
-	if s := c.tlsState(); s != nil {
-		s.AbortHandshake()
+
+	switch s := c.tlsState(); {
+	case s == nil:
+	case c.why == HandshakeFailed:
+		s.AbortHandshake(errHandshakeTimeout)
+	case c.why == Failed:
+		s.AbortHandshake(io.ErrUnexpectedEOF)
+	default:
+		s.AbortHandshake(net.ErrClosed)
 	}
 }
 
-// failHandshake closes c. Any alert from crypto/tls has already been sent.
+// failHandshake closes c, whose handshake cannot start because of err.
 func (ts *tlsSessions) failHandshake(l *loop, c *conn, err error) {
-	l.g.cfg.Log.Debug("TLS handshake failed", "peer", l.peers.AddrText(l, c), "err", err)
+	l.g.reportFailedHandshake(l.peers.AddrText(l, c), err)
 	l.closeGracefully(c, HandshakeFailed)
 }

@@ -17,6 +17,10 @@ import (
 // Clients also wait while the processors have enough new handshakes to compute. They have no
 // deadline in the queue, whereas started handshakes would time out on a slow node.
 //
+// Many clients give up after a few seconds, and try again. A long queue that is served in order
+// would spend all its time on clients that are about to leave. So once clients wait for long, most
+// places go to the newest ones. An address passes others with only one handshake at a time.
+//
 // Two rules keep clients that never finish from locking others out:
 //
 //   - A quarter of the places is reserved for addresses that have few handshakes.
@@ -28,7 +32,10 @@ const (
 	maxHandshakes = 4096
 
 	// unansweredPerProcessor sets handshakeQueue.maxUnanswered.
-	unansweredPerProcessor = 64
+	unansweredPerProcessor = 16
+
+	// Once the next client in turn has waited this long, the newest clients are preferred.
+	longHandshakeWait = time.Second
 
 	// These are the bounds of the grace period; see graceOf. It does not shrink with a long queue.
 	// A crowd on slow links would then be evicted as a whole, reconnect, and keep the queue long.
@@ -47,12 +54,11 @@ type handshakeQueue struct {
 
 	mu         sync.Mutex // guards the following fields
 	active     fair.EvictionSet[*handshakeTicket]
-	waiting    fair.Queue[*handshakeTicket] // bounded by the limits on connections
-	unanswered int                          // active handshakes whose first answer is not computed yet
-	abandoned  int                          // tickets in waiting whose connections have ended
-	ended      int64                        // handshakes that have ended without being evicted
-	evictedAt  time.Time                    // when a handshake last lost its place
-	isPolling  bool                         // a timer is running that will call poll
+	waiting    fair.RushQueue[*handshakeTicket] // bounded by the limits on connections
+	unanswered int                              // active handshakes whose first answer is not computed yet
+	ended      int64                            // handshakes that have ended without being evicted
+	evictedAt  time.Time                        // when a handshake last lost its place
+	isPolling  bool                             // a timer is running that will call poll
 }
 
 // handshakeTicket represents one handshake in a handshakeQueue.
@@ -64,9 +70,9 @@ type handshakeTicket struct {
 
 	// The lock of the queue guards these fields.
 	entry       *fair.Entry[*handshakeTicket] // nil while the handshake waits
+	queued      time.Time                     // when the handshake began to wait
 	answered    time.Time                     // zero until MarkAnswered
 	endedBefore int64                         // handshakeQueue.ended when the handshake was answered
-	isAbandoned bool
 }
 
 // Enter reports whether the handshake of t may start now. If not, the queue calls t.start later.
@@ -78,7 +84,8 @@ func (q *handshakeQueue) Enter(t *handshakeTicket) bool {
 		q.activate(t)
 		return true
 	}
-	q.waiting.Add(t.from, t)
+	t.queued = time.Now()
+	q.waiting.Add(t.from, t, q.active.Count(t.from) == 0)
 	q.advance()
 	return false
 }
@@ -99,22 +106,18 @@ func (q *handshakeQueue) MarkAnswered(t *handshakeTicket) {
 func (q *handshakeQueue) Leave(t *handshakeTicket) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.entry != nil {
-		if t.answered.IsZero() {
-			q.unanswered--
-		}
-		if q.active.Remove(t.entry) {
-			q.ended++
-		}
-		q.advance()
+	if t.entry == nil {
+		q.waiting.Remove(t.from, t)
 		return
 	}
-	t.isAbandoned = true
-	q.abandoned++
-	if q.abandoned > q.waiting.Len()/2 {
-		q.waiting.Keep(func(t *handshakeTicket) bool { return !t.isAbandoned })
-		q.abandoned = 0
+
+	if t.answered.IsZero() {
+		q.unanswered--
 	}
+	if q.active.Remove(t.entry) {
+		q.ended++
+	}
+	q.advance()
 }
 
 // places returns how many handshakes may be in progress now. They get a quarter of
@@ -168,16 +171,19 @@ func (q *handshakeQueue) startNext(places int) bool {
 	if q.active.Len() >= places {
 		return false // The search would visit every waiting address in vain.
 	}
-	t, ok := q.waiting.NextFunc(func(from fair.Address, _ *handshakeTicket) bool { return q.fits(from, places) })
-	switch {
-	case !ok:
-	case t.isAbandoned:
-		q.abandoned--
-	default:
-		q.activate(t)
-		t.start()
+	fits := func(from fair.Address) bool { return q.fits(from, places) }
+	t, ok := q.waiting.Oldest(fits)
+	if !ok {
+		return false
 	}
-	return ok
+	if time.Since(t.queued) >= longHandshakeWait {
+		t, _ = q.waiting.Rush(fits)
+	}
+
+	q.waiting.Take(t.from, t)
+	q.activate(t)
+	t.start()
+	return true
 }
 
 // evictStalled ends one handshake whose grace period is over, and reports whether it did. The

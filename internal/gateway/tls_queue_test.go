@@ -33,8 +33,8 @@ func withHandshakeCrowd(t *testing.T, limit int, test func(*testing.T, *handshak
 		if n := c.queue.unanswered; n != 0 {
 			t.Errorf("%d handshakes are unanswered at the end", n)
 		}
-		if q := &c.queue; q.active.Len() > 0 || q.waiting.Len() > 0 || q.abandoned != 0 || q.isPolling {
-			t.Errorf("at the end: %d active, %d waiting, %d abandoned, polling: %v", q.active.Len(), q.waiting.Len(), q.abandoned, q.isPolling)
+		if q := &c.queue; q.active.Len() > 0 || q.waiting.Len() > 0 || q.isPolling {
+			t.Errorf("at the end: %d active, %d waiting, polling: %v", q.active.Len(), q.waiting.Len(), q.isPolling)
 		}
 	})
 }
@@ -158,8 +158,8 @@ func TestClientsThatLeaveTheHandshakeQueueAreForgotten(t *testing.T) {
 		}
 		c.queue.mu.Lock()
 		defer c.queue.mu.Unlock()
-		if got := c.queue.waiting.Len(); got > 8 {
-			t.Errorf("the queue holds %d tickets for 4 clients, want at most 8", got)
+		if got := c.queue.waiting.Len(); got != 4 {
+			t.Errorf("the queue holds %d tickets for 4 clients", got)
 		}
 	})
 }
@@ -191,4 +191,71 @@ func TestSlowHandshakeOutlastsStormOfFastOnes(t *testing.T) {
 			}
 		})
 	}
+}
+
+// attempt waits for a place, and reports whether the node has answered within the given time.
+func (c *handshakeCrowd) attempt(address int, patience time.Duration) bool {
+	began, started := time.Now(), make(chan struct{})
+	ticket := &handshakeTicket{from: fair.Address{byte(address), byte(address >> 8)}, start: func() { close(started) }}
+	if c.queue.Enter(ticket) {
+		close(started)
+	}
+	defer c.queue.Leave(ticket)
+
+	select {
+	case <-started:
+		time.Sleep(c.answerTime)
+	case <-time.After(patience):
+	}
+	return time.Since(began) < patience
+}
+
+// The node can answer 16 clients a second. For a minute, 50 arrive in each second, and give up
+// after five seconds.
+func TestOverloadedHandshakeQueueKeepsServing(t *testing.T) {
+	t.Parallel()
+	const clients, capacity = 3000, 16 * 60
+	for _, addresses := range []int{1, 30, clients} {
+		withHandshakeCrowd(t, maxHandshakes, func(t *testing.T, c *handshakeCrowd) {
+			c.answerTime = time.Second
+			var served atomic.Int64
+			for i := range clients {
+				time.Sleep(time.Minute / clients)
+				c.clients.Go(func() {
+					isPatient := i%500 == 0
+					switch {
+					case isPatient && !c.attempt(i%addresses, 30*time.Second):
+						t.Errorf("with %d addresses, a patient client was not served", addresses)
+					case !isPatient && c.attempt(i%addresses, 5*time.Second):
+						served.Add(1)
+					}
+				})
+			}
+
+			c.clients.Wait()
+			if got := served.Load(); got < capacity*2/3 {
+				t.Errorf("with %d addresses, %d clients were served in time, want two thirds of %d", addresses, got, capacity)
+			}
+		})
+	}
+}
+
+// Alone, 160 clients need ten seconds. An address that keeps connecting always has the newest
+// handshake, but must not take their turns.
+func TestBusyAddressDoesNotPassWaitingHandshakes(t *testing.T) {
+	t.Parallel()
+	withHandshakeCrowd(t, maxHandshakes, func(t *testing.T, c *handshakeCrowd) {
+		c.answerTime = time.Second
+		for i := range 160 {
+			c.clients.Go(func() {
+				if !c.attempt(1+i, 13*time.Second) {
+					t.Errorf("client %d was not served in time", i)
+				}
+			})
+		}
+		for range 500 {
+			time.Sleep(30 * time.Millisecond)
+			c.clients.Go(func() { c.attempt(0, 5*time.Second) })
+		}
+	})
 }

@@ -162,7 +162,7 @@ func TestTLSMatchesModel(t *testing.T) {
 // other clients.
 func TestGarbageOverTLS(t *testing.T) {
 	var limits gateway.Limits
-	g, addr := startTLS(t, func(cfg *gateway.Config) { limits = cfg.Limits })
+	g, addr := startTLS(t, func(cfg *gateway.Config) { limits, cfg.HandshakeTimeout = cfg.Limits, time.Second })
 	other, err := subscribe(relayTLS(t, addr, &tls.Config{InsecureSkipVerify: true}), "other", -1)
 	if err != nil {
 		t.Fatal(err)
@@ -251,8 +251,12 @@ func awaitConnections(t *testing.T, g *server, want int) {
 
 // A client that sends nothing or stalls in the handshake is closed after the timeout and leaves
 // nothing behind.
-func TestStalledHandshakeTimesOut(t *testing.T) {
-	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
+func TestStalledHandshakeTimesOut(t *testing.T) { forEachPlainEngine(t, testStalledHandshake) }
+
+func testStalledHandshake(t *testing.T, engine gateway.Engine) {
+	g, addr := startTLS(t, func(cfg *gateway.Config) {
+		cfg.Engine, cfg.Limits.FirstPacketTimeout, cfg.HandshakeTimeout = engine, time.Second, time.Second
+	})
 	hello := clientHello(t)
 	sent := []string{"", hello[:3], hello[:len(hello)-1], hello}
 	var all []net.Conn

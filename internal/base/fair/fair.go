@@ -2,6 +2,7 @@
 // others.
 //
 //   - Queue holds waiting work. The addresses take turns.
+//   - RushQueue is such a queue that can also serve the newest work first.
 //   - Budget is a budget of bytes or slots, with a reserve for addresses that use little.
 //   - EvictionSet holds connections that wait for their peers. When there are too many, it picks
 //     the oldest connection of the address that has the most.

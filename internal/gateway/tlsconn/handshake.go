@@ -2,12 +2,14 @@ package tlsconn
 
 import (
 	"io"
-	"net"
 	"sync"
 )
 
 // HandshakeSize is the approximate memory use of a handshake in bytes, including its goroutine.
 const HandshakeSize = 32 << 10
+
+// maxAlertSize is enough for an encrypted alert after a ChangeCipherSpec.
+const maxAlertSize = 32
 
 // Driver is notified when a handshake waits for its peer. Its methods are called on the goroutine
 // of Conn.Handshake.
@@ -28,7 +30,7 @@ type handshake struct {
 	changed sync.Cond // signaled when one of the following fields, which mu guards, has changed
 	in      []byte    // input from the peer
 	eof     bool      // the peer has closed its side
-	aborted bool
+	aborted error     // the argument of AbortHandshake
 }
 
 // Handshake performs the handshake and blocks until it has ended. Meanwhile the event loop calls
@@ -61,8 +63,10 @@ func (c *Conn) FeedHandshake(b []byte) int {
 	return len(h.in)
 }
 
-// AbortHandshake makes Handshake fail at its next read.
-func (c *Conn) AbortHandshake() { c.handshake.signal(&c.handshake.aborted) }
+// AbortHandshake makes Handshake fail with err, unless an alert of the peer is still unread.
+func (c *Conn) AbortHandshake(err error) {
+	c.handshake.signal(func() { c.handshake.aborted = err })
+}
 
 // FinishHandshake makes c ready for Decrypt and Encrypt after Handshake has succeeded. Input that
 // the handshake has not used is kept for Decrypt.
@@ -71,11 +75,11 @@ func (c *Conn) FinishHandshake() {
 	c.handshake, c.unread, c.eof = nil, h.in, h.eof
 }
 
-// signal sets a flag of h and wakes the goroutine of the handshake.
-func (h *handshake) signal(flag *bool) {
+// signal changes h under its lock, and wakes the goroutine of the handshake.
+func (h *handshake) signal(change func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	*flag = true
+	change()
 	h.changed.Signal()
 }
 
@@ -86,9 +90,12 @@ func (h *handshake) read(records *recordTracker, p []byte) (int, error) {
 	if !h.isReadable() {
 		h.wait()
 	}
+
+	// A client that rejects the certificate often resets the connection right after its alert.
+	mayBeAlert := len(h.in) > 0 && len(h.in) <= maxAlertSize
 	switch {
-	case h.aborted:
-		return 0, net.ErrClosed
+	case h.aborted != nil && !mayBeAlert:
+		return 0, h.aborted
 	case len(h.in) == 0: // The peer has closed its side.
 		return 0, io.EOF
 	}
@@ -97,7 +104,7 @@ func (h *handshake) read(records *recordTracker, p []byte) (int, error) {
 	return n, nil
 }
 
-func (h *handshake) isReadable() bool { return len(h.in) > 0 || h.eof || h.aborted }
+func (h *handshake) isReadable() bool { return len(h.in) > 0 || h.eof || h.aborted != nil }
 
 // wait sends the pending output and waits for input. The caller must hold h.mu, which wait releases
 // while it calls the driver.

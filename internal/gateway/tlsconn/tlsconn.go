@@ -37,14 +37,15 @@ type Conn struct {
 	out       *[]byte         // the buffer to which ciphertext is appended
 	handshake *handshake      // nil after FinishHandshake
 	socket    *detachedSocket // set while the connection is detached
+	limit     RecordLimit     // never changes
 	eof       bool            // the peer has closed its side
 	buffered  bool            // input may be left to decrypt, here or within crypto/tls
 }
 
 // Server returns a connection whose handshake has not begun. After the handshake, the connection
 // appends its ciphertext to *out.
-func Server(config *tls.Config, out *[]byte) *Conn {
-	c := &Conn{out: out, handshake: new(handshake)}
+func Server(config *tls.Config, limit RecordLimit, out *[]byte) *Conn {
+	c := &Conn{out: out, limit: limit, handshake: new(handshake)}
 	c.handshake.changed.L = &c.handshake.mu
 	c.tls = tls.Server((*transport)(c), config)
 	return c
@@ -66,7 +67,7 @@ func (c *Conn) Receive(b []byte) {
 // ReceiveEOF records that the peer has closed its side. It may be called during the handshake.
 func (c *Conn) ReceiveEOF() {
 	if h := c.handshake; h != nil {
-		h.signal(&h.eof)
+		h.signal(func() { h.eof = true })
 	} else {
 		c.eof = true
 	}
@@ -96,7 +97,7 @@ func (c *Conn) HasBuffered() bool { return c.buffered }
 
 // Encrypt appends the ciphertext of b to the output buffer.
 func (c *Conn) Encrypt(b []byte) error {
-	_, err := c.tls.Write(b)
+	_, err := recordWriter{c.tls, c.limit}.Write(b)
 	return err
 }
 

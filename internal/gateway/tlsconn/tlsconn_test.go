@@ -53,7 +53,7 @@ func connect(t *testing.T) (*wire, *tls.Conn) {
 		t.Fatal(err)
 	}
 	w := &wire{flights: make(chan []byte, 16)}
-	w.server = Server(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}, &w.in)
+	w.server = Server(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}, DynamicRecordSizingDisabled: true}, 0, &w.in)
 	done := make(chan error)
 	go func() {
 		last, err := w.server.Handshake(w)
@@ -124,10 +124,10 @@ func TestDetachKeepsUnreadAndUnsentBytes(t *testing.T) {
 
 func TestAbortEndsWaitingHandshake(t *testing.T) {
 	t.Parallel()
-	w := &wire{server: Server(new(tls.Config), nil), flights: make(chan []byte)}
+	w := &wire{server: Server(new(tls.Config), 0, nil), flights: make(chan []byte)}
 	go func() {
 		<-w.flights
-		w.server.AbortHandshake()
+		w.server.AbortHandshake(net.ErrClosed)
 	}()
 	if _, err := w.server.Handshake(w); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Handshake = %v, want net.ErrClosed", err)
