@@ -59,6 +59,7 @@ needTestTools() {
 	need "signing a JWT in PHP" php-cli php
 	need "Redis client redis-rb" ruby-redis /usr/share/rubygems-integration/all/specifications/redis-*.gemspec
 	need "Redis client hiredis" libhiredis-dev /usr/include/hiredis/hiredis.h
+	need "TLS client of a small device" libbearssl-dev /usr/include/bearssl/bearssl.h
 	need "store of a cluster" postgresql /usr/lib/postgresql/*/bin/postgres postgres
 	need "connection pooler for PostgreSQL" pgbouncer pgbouncer
 	need "proxy in front of a node" haproxy haproxy

@@ -137,7 +137,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := append(m.jwt.risks(), m.proxyRisks()...)
+	problems := slices.Concat(m.jwt.risks(), m.proxyRisks(), m.certificateRisks())
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}
@@ -234,6 +234,19 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		metrics.AddCheck("gopush_cluster_registry_healthy", m.member.cluster.Healthy)
 	}
 	return metrics
+}
+
+// certificateRisks returns the problems for certificates that lock clients out, or may do so.
+func (m *monitor) certificateRisks() (problems []health.Problem) {
+	for _, c := range m.certs.All {
+		if flaws, since := c.Flaws(); len(flaws) > 0 {
+			problems = append(problems, health.CertificateFlawed(since, c.Name, flaws))
+		}
+	}
+	if since, cause := m.gateway.CertificateRejection(); cause != "" {
+		problems = append(problems, health.CertificateRejected(since, cause))
+	}
+	return problems
 }
 
 // proxyRisks returns a problem if a proxy forwards clients that may read without a token, and logs
