@@ -209,6 +209,9 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		l.disconnect(c, ResumeFailed, 0)
 		return
 	}
+	if n := cu.numSendable(l, c, page.Messages); n < len(page.Messages) {
+		page.Messages, page.Last = page.Messages[:n], false
+	}
 	if !cu.mayKeepPage(l, c, r, &page) {
 		cu.waitForMemory(l, c, r) // The page is read again when memory is free.
 		return
@@ -368,6 +371,9 @@ func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Mes
 			r.bytes += m.Size()
 			r.buffered = append(r.buffered, m)
 		}
+	}
+	for l.g.sockets.IsShort() && r.bytes > shortPage && r.buffered[0].Stored() {
+		cu.dropOldest(l, c, r)
 	}
 	for {
 		largest, messages, bytes := c.bufferedTotals()

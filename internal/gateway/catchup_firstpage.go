@@ -140,6 +140,9 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
 	l.sender.FlushConn(l, c)
+	if n := cu.numSendable(l, c, j.Missed); n < len(j.Missed) {
+		j.Missed, j.More = j.Missed[:n], true
+	}
 	if len(j.Missed) > 0 && (c.out.unsentBytes() > maxUnsentReplies || !cu.MayUse(l, sizeOf(j.Missed))) {
 		// The client has unread output, or memory is short. The catch-up reads these messages again
 		// later.

@@ -24,6 +24,11 @@ const (
 	memoryPollInterval = 20 * time.Millisecond
 	maxMemoryWait      = 5 * time.Second
 	liveReserveDivisor = 4 // catch-ups leave 1/liveReserveDivisor of max_memory_bytes free
+
+	// While the kernel's memory is short, a page stays in its queue until the client has received
+	// it. Pages then have about shortPage bytes, and maxShortageWait replaces maxMemoryWait.
+	shortPage       = 16 << 10
+	maxShortageWait = 30 * time.Second
 )
 
 // size returns the bytes of memory that r uses, including the reservation for a page being read.
@@ -45,16 +50,23 @@ func (cu *catchUps) hasMemoryForNext(l *loop, r *catchUp) bool { return cu.MayUs
 // additional bytes.
 func (cu *catchUps) MayUse(l *loop, size int) bool {
 	used := l.g.memory.Used() + l.memory.Ledger.Growth()
-	return (used+int64(size) <= l.g.memory.CatchUpLimit() || used == 0) && !l.g.sockets.IsFull()
+	return used+int64(size) <= l.g.memory.CatchUpLimit() || used == 0
+}
+
+// numSendable returns how many of the missed messages c should get now, which is at least one if
+// there are any. The others are read again later, so they wait in the store and not in memory.
+func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n int) {
+	room := max(l.sockets.Allow(l, c, sizeOf(missed)), shortPage)
+	for ; n < len(missed) && room >= 0; n++ {
+		room -= sizeOf(missed[n : n+1])
+	}
+	return n
 }
 
 // mayKeepPage reports whether the memory budget allows c to keep a page that has just been read.
 // The size of a page is known only after the read. If the page is larger than the memory that r had
 // reserved, r reserves the larger size from now on.
 func (cu *catchUps) mayKeepPage(l *loop, c *conn, r *catchUp, page *channel.Page) bool {
-	if len(page.Messages) > 0 && l.g.sockets.IsOverfull() {
-		return false
-	}
 	size := l.g.memory.CapPage(sizeOf(page.Messages))
 	if size <= r.nextPageSize() {
 		return true
@@ -99,7 +111,7 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 		return false
 	case continued == budget:
 		return true
-	case !cu.isStalled(l) || l.g.sockets.IsFull():
+	case !cu.isStalled(l):
 	// One address uses nearly all memory, so close only its connections. The other clients are not
 	// at fault.
 	case l.g.memory.TopAddress.Load().exists():
@@ -124,8 +136,12 @@ func (cu *catchUps) neededByFirst(l *loop) int {
 // while no waiting catch-up of any loop has obtained memory. All loops count, because a loop that
 // frees memory gives it to its own catch-ups before the other loops notice.
 func (cu *catchUps) isStalled(l *loop) bool {
+	wait := maxMemoryWait
+	if l.g.sockets.IsShort() {
+		wait = maxShortageWait
+	}
 	progress := l.g.memory.CatchUpProgress.Load()
-	return time.Since(cu.waitingSince) > maxMemoryWait && (progress == nil || time.Since(*progress) > maxMemoryWait)
+	return time.Since(cu.waitingSince) > wait && (progress == nil || time.Since(*progress) > wait)
 }
 
 // continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for
@@ -148,7 +164,7 @@ func (cu *catchUps) continueOne(l *loop, id id) {
 // of the first address have been closed.
 func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	first, ok := cu.waiting.First()
-	if !ok || l.g.sockets.IsFull() {
+	if !ok {
 		return next, false
 	}
 	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.catchUp) {

@@ -128,6 +128,10 @@ type Limits struct {
 
 	FirstPacketTimeout time.Duration
 	MinHeartbeat       time.Duration
+
+	// MaxSocketMemory limits the bytes that the kernel uses for the output of all sockets; 0 means no
+	// limit. It has an effect only on Linux. See sockets.go.
+	MaxSocketMemory int64
 }
 
 // Config configures a Gateway.
@@ -162,9 +166,6 @@ type Config struct {
 	// It may be nil.
 	MayServe func() bool
 
-	// MaxSocketMemory limits the bytes that the kernel uses for the output of all sockets; 0 means no
-	// limit. It has an effect only on Linux. See sockets.go.
-	MaxSocketMemory int64
 	// OnMemoryPressure is called often while the connections use more than half of their memory. It
 	// must not block, and may be nil.
 	OnMemoryPressure func()

@@ -46,7 +46,7 @@
 //	encoder.go        encoding and framing messages
 //	sender*.go        batched writes, output queues, encryption, and closing slow clients
 //	memory.go         enforcing max_memory_bytes
-//	sockets.go        counting the output that the kernel may still hold
+//	sockets.go        output that waits for the kernel's memory
 //	jobs*.go          blocking work in the worker pool
 //	drain*.go         disconnecting clients when the node drains or stops
 //	fence.go          disconnecting clients when the node was frozen or cut off
@@ -66,7 +66,7 @@
 //	keyqueues.go      fairness between keys, and refusing requests that would begin too late
 //	replies.go        reserving memory for the replies of reads
 //	memory.go         the total memory use, and its division
-//	sockets.go        limiting the kernel's memory for output
+//	sockets*.go       limiting the kernel's memory for output
 //	pool.go           the workers for store reads and token checks
 //	askers.go         the goroutines that wait for the application's backend
 //	users_index.go    finding the connections of a user

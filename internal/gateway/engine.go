@@ -13,8 +13,8 @@ import (
 type engine interface {
 	// updateReading pauses or resumes reading from c, depending on whether c has the flag "paused".
 	updateReading(c *conn)
-	// flush writes c.out, now or when the socket is writable, and reports progress to
-	// sender.HandleWritten.
+	// flush writes c.out as sender.Prepare allows, now or when the socket is writable, and reports
+	// progress to sender.HandleWritten.
 	flush(l *loop, c *conn)
 	// shutdown closes the writing side of the socket.
 	shutdown(l *loop, c *conn)

@@ -79,10 +79,6 @@ func (s *http2Stream) refill(l *loop) {
 	if c == nil || c.out == nil {
 		return
 	}
-	if l.g.sockets.IsOverfull() && !c.isClosing() {
-		l.after(memoryPollInterval, s.refill)
-		return
-	}
 	moved := 0
 	s.update(func() {
 		for _, b := range c.out.takeForWriter(streamBuffer - len(s.buffer)) {

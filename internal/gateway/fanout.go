@@ -19,10 +19,11 @@ import (
 // fan-out passes and decides when they run.
 type fanout struct {
 	active    []uint32      // subscriber sets with messages to deliver, in rotation
-	paused    []uint32      // subscriber sets that wait; see pauseAfter and socketBudget.IsFull
+	paused    []uint32      // subscriber sets that wait; see pauseAfter and waitsForQueues
 	finished  []*fanoutPass // passes whose frames may still be in the batch
 	spare     []*fanoutPass
-	delivered int64 // number of deliveries not yet added to Stats.Delivered
+	delivered int64     // number of deliveries not yet added to Stats.Delivered
+	fullSince time.Time // since when the output queues have been too full; see waitsForQueues
 }
 
 // HasWork reports whether a fan-out pass can continue now.
@@ -123,7 +124,7 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 	for ; n < kept && budget > 0; n++ {
 		ref := fo.active[n]
 		set := l.subs.Set(ref)
-		if set.many != nil && l.g.sockets.IsFull() && !l.drain.IsShuttingDown() {
+		if fo.waitsForQueues(l) {
 			fo.paused = append(fo.paused, ref)
 			continue
 		}
@@ -140,6 +141,24 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 	}
 	fo.active = slices.Delete(fo.active, 0, n)
 	return budget
+}
+
+// waitsForQueues reports whether fan-out passes must wait, because the output that the kernel has
+// no memory for is about to fill max_memory_bytes too. The inbox then slows the publishers down. If
+// no memory is freed for maxMemoryWait, the passes continue, and the largest connections are
+// closed.
+func (fo *fanout) waitsForQueues(l *loop) bool {
+	if !l.g.sockets.IsShort() || l.g.memory.Used()+l.memory.Ledger.Growth() <= l.g.memory.FanoutLimit() {
+		fo.fullSince = time.Time{}
+		return false
+	}
+
+	now := time.Now()
+	if fo.fullSince.IsZero() {
+		fo.fullSince = now
+	}
+	l.wakeAt(now.Add(memoryPollInterval))
+	return now.Sub(fo.fullSince) < maxMemoryWait && !l.drain.IsShuttingDown()
 }
 
 // advancePass delivers the current messages to the next connections of the subscriber set. The
@@ -303,7 +322,7 @@ func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscrib
 	fo.sendPass(l, c, s, set, pass, first, before)
 	l.sender.ClearPosition()
 	if c.isPinged {
-		l.devices.Sent(l, c, s, pass.current[first:]...)
+		l.devices.SentLast(l, c, s, pass.current[first:]...)
 	}
 }
 
@@ -381,13 +400,24 @@ func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscribe
 			return
 		}
 	}
+	fo.delivered += int64(len(pass.current) - first)
+
 	var out []byte
 	for i := first; i < len(pass.current); i++ {
 		s.seen = pass.current[i].ID
-		out = append(f.prefix.AppendPrefix(out, Session{l, c}, pass.current[i]), f.frame(i)...)
+		out = f.prefix.AppendPrefix(out, Session{l, c}, pass.current[i])
+		if len(f.frame(i)) <= smallWrite || !l.g.sockets.IsShort() {
+			out = append(out, f.frame(i)...)
+			continue
+		}
+		// The frame will probably wait, so the connections share it.
+		l.sender.Send(l, c, out, i-first)
+		l.sender.SendFrames(l, c, f.frame(i), 1, f)
+		out, first = nil, i+1
 	}
-	fo.delivered += int64(len(pass.current) - first)
-	l.sender.Send(l, c, out, len(pass.current)-first)
+	if len(out) > 0 {
+		l.sender.Send(l, c, out, len(pass.current)-first)
+	}
 }
 
 // sizeOfPosition is the approximate size, in bytes, of one key's position in a prefix.

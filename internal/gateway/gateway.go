@@ -97,7 +97,7 @@ func newGateway(cfg Config) *Gateway {
 	g.work = replyBudget{limit: g.memory.ReplyLimit}
 	g.replies = replyBudget{maxReaders: cfg.Readers, limit: g.memory.ReplyLimit}
 	g.memory = memoryBudget{limits: &g.limits, loops: &g.loops}
-	g.sockets = socketBudget{limit: cmp.Or(cfg.MaxSocketMemory, 1<<60), loops: &g.loops, log: cfg.Log, isDue: make(chan struct{}, 1)}
+	g.sockets.Init(g)
 	g.inspector = scans{running: make(chan struct{}, 1)}
 	g.tls.Init(cfg.MaxHandshakes, &g.memory, &g.limiter)
 	g.users.Init(cfg.Users)
@@ -109,6 +109,7 @@ func newGateway(cfg Config) *Gateway {
 // future operations.
 func (g *Gateway) SetLimits(limits Limits) {
 	before := g.limits.Swap(&limits)
+	g.sockets.SetLimit(limits.MaxSocketMemory)
 	g.admission.SetLimits(limits.MaxJoining, limits.JoiningWait)
 	if before == nil || before.MaxMemory == limits.MaxMemory {
 		return

@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"runtime"
 	"time"
-
-	"gopush/internal/gateway/tlsconn"
 )
 
 // net/http serves the connections that begin with the preface of HTTP/2. The result of ALPN is
@@ -41,8 +39,7 @@ type http2Conn struct {
 // frames, which net/http then sends with one system call.
 func (c *http2Conn) Write(p []byte) (int, error) {
 	defer runtime.Gosched()
-	c.g.sockets.Charge(len(p) + packetOverhead)
-	return tlsconn.Writer(c.Conn).Write(p)
+	return c.g.sockets.WriteHTTP(c.httpConn, p)
 }
 
 // ServeHTTP2 makes ln accept HTTP/2, and configures s for that protocol. s must have a Handler and

@@ -251,6 +251,10 @@ func (mb *memoryBudget) CatchUpLimit() int64 {
 	return limit - limit/liveReserveDivisor
 }
 
+// FanoutLimit returns the memory use of all connections, in bytes, above which fan-out passes may
+// have to wait; see fanout.waitsForQueues.
+func (mb *memoryBudget) FanoutLimit() int64 { return mb.Limit() / 8 * 7 }
+
 // CapPage limits a page size to half of the memory budget for catch-ups, so that a catch-up with a
 // huge page does not wait forever for memory.
 func (mb *memoryBudget) CapPage(size int) int { return int(min(int64(size), mb.CatchUpLimit()/2)) }

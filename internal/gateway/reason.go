@@ -7,7 +7,7 @@ const (
 	PeerClosed Reason = iota + 1 // the peer closed or half-closed
 	Failed                       // reading or writing failed, for example after a reset
 	Slow                         // max_pending_bytes or max_pending_messages exceeded
-	Memory                       // max_memory_bytes or Config.MaxSocketMemory exceeded
+	Memory                       // max_memory_bytes or Limits.MaxSocketMemory exceeded
 	// the client was silent for its heartbeat interval plus 5 seconds
 	HeartbeatTimeout
 	// the first command did not arrive completely within first_packet_timeout

@@ -11,7 +11,8 @@ import (
 // with fewer system calls than one per socket.
 //
 //	Send ─> batch ─┬─ batch is full, turn ends, or order requires it ─> Flush ─> socket
-//	               └─ the socket is full ─> the connection's output queue
+//	  │            └─ the socket is full ───────┐
+//	  └─ the kernel's memory is short ─> the connection's output queue ─> Prepare ─> socket
 //
 // A connection has at most one entry in the batch, and while it has one, its output queue is empty.
 // Further output for the connection is appended to a copy of that entry, up to maxMerged bytes.
@@ -73,6 +74,12 @@ func (sn *sender) Send(l *loop, c *conn, b []byte, messages int) {
 // SendFrames is like Send for bytes that are part of the buffer of f. If the bytes have to be
 // queued, SendFrames calls f.hold, so that the buffer is not reused.
 func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames) {
+	isUnhindered := c.out == nil && l.g.sockets.HasPlenty(len(b))
+	if !isUnhindered && sn.mustWait(l, c, len(b)) {
+		sn.sendLater(l, c, b, messages, f)
+		return
+	}
+
 	l.sockets.Count(l, c, len(b))
 	switch {
 	case c.hasEnded():
@@ -83,7 +90,29 @@ func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames
 	}
 }
 
-// sendPlain sends b without encrypting it.
+// mustWait reports whether new output of the given size has to wait, either behind other output or
+// for the socketBudget.
+func (sn *sender) mustWait(l *loop, c *conn, size int) bool {
+	if c.flags&isEncrypted == 0 && c.tlsState() != nil {
+		return false // The output of a handshake must not be encrypted later.
+	}
+	size += sn.Unsent(c)
+	return c.out != nil || l.sockets.Allow(l, c, size) < size
+}
+
+// sendLater appends b to c's output queue, where it stays unencrypted until Prepare reaches it.
+func (sn *sender) sendLater(l *loop, c *conn, b []byte, messages int, f *frames) {
+	sn.FlushConn(l, c)
+	switch {
+	case c.hasEnded():
+	case c.out != nil && sn.ExceedsLimits(l, c, len(b), messages):
+		l.closeDiscarding(c, Slow, len(b))
+	case len(b) > 0:
+		sn.enqueue(l, c, chunk{bytes: b, messages: int32(messages), after: sn.positionOf(c)}, f, false)
+	}
+}
+
+// sendPlain sends b without encrypting it, and without asking the socketBudget.
 func (sn *sender) sendPlain(l *loop, c *conn, b []byte, messages int, f *frames) {
 	if sn.mergeIntoBatch(c, b, messages) {
 		return
@@ -96,7 +125,7 @@ func (sn *sender) sendPlain(l *loop, c *conn, b []byte, messages int, f *frames)
 	case c.fd < 0 && c.out == nil && c.stream().offer(b):
 	case len(b) == 0: // Do not queue an empty chunk, because no write would ever remove it.
 	case c.out != nil || c.fd < 0:
-		sn.enqueue(l, c, chunk{bytes: b, messages: int32(messages), after: sn.positionOf(c)}, f)
+		sn.enqueue(l, c, chunk{bytes: b, messages: int32(messages), after: sn.positionOf(c)}, f, true)
 	default:
 		sn.addToBatch(l, c, b, messages, f)
 	}
@@ -180,7 +209,7 @@ func (sn *sender) handleResult(l *loop, s *batchEntry) {
 	case err != nil:
 		l.closeDiscarding(c, Failed, len(s.Bytes))
 	case n < len(s.Bytes):
-		sn.enqueue(l, c, chunk{bytes: s.Bytes[n:], messages: s.Meta.messages, after: s.Meta.after}, s.Meta.frames)
+		sn.enqueue(l, c, chunk{bytes: s.Bytes[n:], messages: s.Meta.messages, after: s.Meta.after}, s.Meta.frames, true)
 	}
 }
 
@@ -209,8 +238,9 @@ func (sn *sender) ClearPosition() { sn.position = 0 }
 // lowestID is a message ID below those of all messages.
 const lowestID = 1
 
-// enqueue appends a chunk to c's output queue. If f is not nil, f owns the chunk's bytes.
-func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
+// enqueue adds a chunk to c's output queue. If f is not nil, f owns the chunk's bytes. The last
+// argument is that of outputQueue.push.
+func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames, isReady bool) {
 	if c.out == nil {
 		c.out = &outputQueue{lastWrite: l.seconds()}
 		if c.state == open && c.flags&(listensOnly|isUnproven) == 0 {
@@ -227,9 +257,11 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
 	} else {
 		piece.own = uint32(cap(piece.bytes))
 	}
-	c.out.push(&l.memory.Ledger, piece)
+	c.out.push(&l.memory.Ledger, piece, isReady)
 	l.memory.Update(c)
-	l.engine(c).flush(l, c)
+	if !c.out.isWaiting {
+		l.engine(c).flush(l, c)
+	}
 }
 
 // Limits on sender.ciphertext, the ciphertext buffer that all connections of a loop share.
@@ -243,11 +275,7 @@ func (sn *sender) encryptAndSend(l *loop, c *conn, b []byte, messages int) {
 	if len(sn.ciphertext.bytes) >= maxCiphertext {
 		sn.Flush(l)
 	}
-	switch {
-	case c.hasEnded():
-		return
-	case c.out != nil && sn.ExceedsLimits(l, c, len(b), messages):
-		l.closeDiscarding(c, Slow, len(b))
+	if c.hasEnded() {
 		return
 	}
 	from := len(sn.ciphertext.bytes)
@@ -271,17 +299,15 @@ func (sn *sender) ownsLastCiphertext(c *conn) bool {
 func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
 	b := sn.ciphertext.bytes[from:]
 	switch {
-	case c.out != nil:
-		sn.enqueue(l, c, chunk{bytes: bytes.Clone(b), messages: int32(messages), after: sn.positionOf(c)}, nil)
-		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
 	case c.flags&batched != 0 && sn.ownsLastCiphertext(c):
 		last := &sn.batch[len(sn.batch)-1]
 		last.Bytes = sn.ciphertext.bytes[from-len(last.Bytes):]
 		last.Meta.messages += int32(messages)
 	case sn.mergeIntoBatch(c, b, messages):
 		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
-	case c.flags&batched != 0: // The batch must be sent first, which resets sn.ciphertext.
+	case c.flags&batched != 0 || c.out != nil: // Sending the batch first resets sn.ciphertext.
 		b = bytes.Clone(b)
+		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
 		sn.FlushConn(l, c)
 		sn.sendPlain(l, c, b, messages, nil)
 	default:
@@ -315,7 +341,7 @@ func (sn *sender) Ciphertext() *[]byte { return &sn.ciphertext.bytes }
 // A connection is closed with the reason Slow in these cases:
 //
 //  1. New output would exceed max_pending_bytes or max_pending_messages (ExceedsLimits, called from
-//     sendPlain and encryptAndSend). This is the usual case. The node logs "closed a slow
+//     sendLater and sendPlain). This is the usual case. The node logs "closed a slow
 //     connection" with the size of the output queue.
 //  2. The setting slow_consumers keeps slow subscribers of the key connected, but a stored message
 //     does not fit and the subscription is to a pattern, which cannot catch up from the store
@@ -326,7 +352,7 @@ func (sn *sender) Ciphertext() *[]byte { return &sn.ciphertext.bytes }
 //     protocol decides that in Protocol.Due, from Session.UnreadFor.
 //
 // A slow client may also be closed with the reason Memory, if all connections together exceed
-// max_memory_bytes (memory.go), or if the kernel holds too much of their output (sockets.go).
+// max_memory_bytes (memory.go), or if it has stalled while memory is short (sockets_close.go).
 
 // ExceedsLimits reports whether adding the given numbers of bytes and messages to c's queue would
 // exceed the limits on pending output. A queue without pending messages accepts any single message.

@@ -48,7 +48,8 @@ func (s Session) IsReceiving() bool {
 }
 
 func (sn *sender) isReceiving(l *loop, c *conn, p poll.Progress) bool {
-	if p.Stalled >= maxStall {
+	waitsForNode := p.Unacknowledged == 0 && c.out != nil && c.out.isWaiting
+	if p.Stalled >= maxStall && !waitsForNode {
 		return false
 	}
 	late, ok := sn.late[c.index]

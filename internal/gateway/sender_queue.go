@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"bytes"
+	"iter"
 	"net"
 	"slices"
 
@@ -13,6 +15,13 @@ type outputQueue struct {
 	chunks   []chunk // the pending output, oldest first; never empty
 	messages int     // number of pending messages in chunks
 	bytes    int     // size of the chunks that contain messages
+
+	size int // size of all chunks
+	// ready is how many bytes at the front the engine may write. The socketBudget has allowed them.
+	// With TLS, they are whole chunks of ciphertext, and the later chunks are plaintext.
+	ready     int
+	isWaiting bool // the connection is in socketMeter.waiting
+	hasWaited bool // the previous field has been true
 
 	lastWrite uint32 // when the socket last accepted some of the output, in loop.seconds
 
@@ -31,8 +40,19 @@ type chunk struct {
 	after    int64          // ID of the last message that precedes this chunk
 }
 
-func (q *outputQueue) push(s *budget.Ledger, c chunk) {
-	q.chunks = append(q.chunks, c)
+// push adds c after all other chunks, or if it is ready, after the ready ones. TLS records thus
+// leave in the order in which they were encrypted.
+func (q *outputQueue) push(s *budget.Ledger, c chunk, isReady bool) {
+	at := len(q.chunks)
+	if isReady {
+		for end := q.size; end > q.ready; end -= len(q.chunks[at].bytes) {
+			at--
+		}
+		q.ready += len(c.bytes)
+	}
+	q.chunks = slices.Insert(q.chunks, at, c)
+
+	q.size += len(c.bytes)
 	q.messages += int(c.messages)
 	if c.messages > 0 {
 		q.bytes += len(c.bytes)
@@ -55,6 +75,18 @@ func (q *outputQueue) subtract(s *budget.Ledger, c *chunk) {
 	}
 }
 
+// front returns the first n bytes of q, in one slice for each chunk.
+func (q *outputQueue) front(n int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, c := range q.chunks {
+			if n <= 0 || !yield(c.bytes[:min(n, len(c.bytes))]) {
+				return
+			}
+			n -= len(c.bytes)
+		}
+	}
+}
+
 // takeForWriter returns bytes from the front of q for a writer goroutine. The argument "limit"
 // limits their number. The chunks that contain these bytes no longer count as pending.
 func (q *outputQueue) takeForWriter(limit int) (bufs net.Buffers) {
@@ -74,6 +106,9 @@ func (q *outputQueue) takeForWriter(limit int) (bufs net.Buffers) {
 
 // consume removes the first n bytes from q and reports whether any are left.
 func (q *outputQueue) consume(s *budget.Ledger, n int) (left bool) {
+	q.size -= n
+	q.ready = max(q.ready-n, 0)
+
 	finished := 0
 	for n > 0 {
 		c := &q.chunks[finished]
@@ -105,7 +140,7 @@ func (q *outputQueue) discard(s *budget.Ledger) {
 	for i := range q.chunks {
 		q.subtract(s, &q.chunks[i])
 	}
-	q.chunks = nil
+	q.chunks, q.size, q.ready = nil, 0, 0
 }
 
 // pending returns the pending bytes and messages in q. q may be nil, because a subscriber that
@@ -127,6 +162,51 @@ func (q *outputQueue) concat() (all []byte) {
 	return all
 }
 
+// maxWrite is how many bytes of waiting output are prepared at a time.
+const maxWrite = 256 << 10
+
+// Prepare returns how many bytes at the front of c.out the engine may write now. If the result is
+// 0, the engine must stop writing until its method "flush" is called again.
+func (sn *sender) Prepare(l *loop, c *conn) int {
+	q := c.out
+	if q.ready > 0 {
+		return q.ready
+	}
+
+	n := l.sockets.Allow(l, c, min(q.size, maxWrite))
+	if n == 0 {
+		l.sockets.Wait(c)
+		return 0
+	}
+
+	l.sockets.Count(l, c, n)
+	if c.flags&isEncrypted != 0 {
+		sn.encryptFront(l, c, n)
+	} else {
+		q.ready = n
+	}
+	return q.ready
+}
+
+// encryptFront replaces the first n bytes of c.out by their ciphertext, or closes c if that fails.
+// Like bytes in the kernel's buffer, the ciphertext does not count as pending.
+func (sn *sender) encryptFront(l *loop, c *conn, n int) {
+	q, from := c.out, len(sn.ciphertext.bytes)
+	defer func() { sn.ciphertext.bytes = sn.ciphertext.bytes[:from] }()
+	for b := range q.front(n) {
+		if err := c.aux.tls.Encrypt(b); err != nil {
+			l.close(c, Failed)
+			return
+		}
+	}
+
+	b := bytes.Clone(sn.ciphertext.bytes[from:])
+	encrypted := chunk{bytes: b, own: uint32(cap(b)), after: q.chunks[0].after}
+	q.consume(&l.memory.Ledger, n)
+	q.push(&l.memory.Ledger, encrypted, true)
+	l.memory.Update(c)
+}
+
 // HandleWritten is called by the engine when it has written n bytes of c.out, or when writing has
 // failed with err.
 func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
@@ -134,7 +214,6 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 		l.close(c, Failed)
 		return
 	}
-	l.sockets.Count(l, c, n)
 	left := c.out.consume(&l.memory.Ledger, n)
 	if n > 0 {
 		c.out.lastWrite = l.seconds()
@@ -172,12 +251,24 @@ func (q *outputQueue) memory() int {
 	return q.own + q.shared
 }
 
-// unsentBytes returns how many bytes wait in q, which may be nil.
-func (q *outputQueue) unsentBytes() (n int) {
-	if q != nil {
-		for i := range q.chunks {
-			n += len(q.chunks[i].bytes)
+// memoryShare is like memory, but divides each shared buffer among the chunks that refer to it.
+func (q *outputQueue) memoryShare() (n int) {
+	if q == nil {
+		return 0
+	}
+	for _, c := range q.chunks {
+		n += sizeOfChunk + int(c.own)
+		if c.shared != nil {
+			n += c.shared.Size / c.shared.Refs()
 		}
 	}
 	return n
+}
+
+// unsentBytes returns how many bytes wait in q, which may be nil.
+func (q *outputQueue) unsentBytes() int {
+	if q == nil {
+		return 0
+	}
+	return q.size
 }

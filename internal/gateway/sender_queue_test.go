@@ -27,7 +27,7 @@ func TestOutputQueueMatchesModel(t *testing.T) {
 				if rapid.Bool().Draw(t, "shared") {
 					c.own, c.shared = 0, frames
 				}
-				q.push(&s, c)
+				q.push(&s, c, false)
 				want = append(want, c)
 			},
 			"lend": func(t *rapid.T) {

@@ -45,8 +45,7 @@ func (c *httpConn) Write(p []byte) (int, error) {
 	if len(p) > longReply {
 		defer c.countUnsent(len(p))()
 	}
-	c.g.sockets.Charge(len(p) + packetOverhead)
-	n, err := tlsconn.Writer(c.Conn).Write(p)
+	n, err := c.g.sockets.WriteHTTP(c, p)
 	c.written.Add(int64(n))
 	return n, err
 }

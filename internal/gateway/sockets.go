@@ -1,114 +1,248 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/pace"
-	"gopush/internal/base/sleep"
 	"gopush/internal/gateway/poll"
+	"gopush/internal/gateway/tlsconn"
 )
 
 // The kernel keeps a copy of all output until the client acknowledges it, and charges that memory
-// to the node's container. Config.MaxSocketMemory limits it.
+// to the node's container. The kernel holds only what the node writes, so the node limits this
+// memory by deciding how much it writes to each socket (socketBudget.Allow):
+//
+//	the first quarter of the limit   any amount
+//	the second quarter               writes that are small compared with the rest of this quarter
+//	up to seven eighths              smallWrite, plus what the client is about to acknowledge
+//	the last eighth                  only output that is no larger than smallWrite
+//
+// Other output waits in the connection's queue, where the subscribers of a key share one copy.
+// Admin listeners are exempt, so that a crowd of clients cannot disturb a backend or a backup.
 //
 // Asking the kernel after each write would be slow. Writers therefore only add to an estimate,
-// which assumes that nothing has arrived. When the estimate nears the limit, one goroutine measures
-// the sockets that were written to, and corrects the estimate. Usually they are empty.
-//
-// Full sockets do not prove that clients are at fault, because a large broadcast to healthy clients
-// also fills them for a round trip. So broadcasts, catch-ups and long replies wait while the
-// estimate is above the limit, and clients get some time before they are closed (see tolerance).
+// which assumes that nothing has arrived. When the estimate nears half of the limit, one goroutine
+// measures the sockets that were written to, corrects the estimate, and lets waiting output
+// continue.
 
 const (
+	// smallWrite is how many bytes a socket gets without a sign that its client is receiving.
+	smallWrite = 2 << 10
 	// packetOverhead is about how many bytes the kernel needs for a write besides its data.
 	packetOverhead = 1 << 10
+	// plentyFactor keeps the first few receivers of a large message from taking half of the limit.
+	plentyFactor = 128
+	// slowWindow is the poll.Progress.Window below which a link counts as slow.
+	slowWindow = 32 << 10
 	// chargeStep is how many bytes a loop writes before it adds them to the shared estimate.
 	chargeStep = 64 << 10
-	// socketCheckPause is the pause between two measurements while the sockets hold much memory.
-	socketCheckPause = 10 * time.Millisecond
 
-	// While memory is short, broadcasts wait about this long for a client.
-	blockedGrace = 250 * time.Millisecond // its program does not read
-	silentGrace  = 2 * time.Second        // its machine acknowledges nothing
-	laggingGrace = 5 * time.Second        // it receives, but slowly
+	// The kernel has no event for an acknowledgement, so waiting output polls. The pause grows with
+	// the number of sockets, which keeps the cost at a few percent of a processor.
+	minSocketPause = 10 * time.Millisecond
+	maxSocketPause = 200 * time.Millisecond
+	pausePerSocket = 40 * time.Microsecond
 
-	// orphanLifetime is about how long Linux keeps the output of a closed socket for a client that
-	// does not read.
-	orphanLifetime = 5 * time.Minute
+	// shortagePeriod is how long memory counts as short after some output had to wait.
+	shortagePeriod = time.Second
 )
 
 // socketBudget is the shared part that limits the kernel's memory for the output of all sockets.
 type socketBudget struct {
-	limit int64 // bytes
-	loops *loopSet
-	log   *slog.Logger
+	loops  *loopSet
+	memory *memoryBudget
+	stats  *Stats
+	log    *slog.Logger
 
-	estimate atomic.Int64  // bytes at the last measurement, plus those written since it began
+	canMeasure bool // if false, there is no limit
+
+	// Tests replace these functions of package poll.
+	memoryOf   func(fd int32) int64
+	progressOf func(fd int32) poll.Progress
+
+	limit    atomic.Int64  // bytes
+	measured atomic.Int64  // bytes at the last measurement
+	estimate atomic.Int64  // the measured bytes, plus those written since the measurement began
+	shortAt  atomic.Int64  // when output last had to wait, in Unix nanoseconds; 0 if long ago
 	isDue    chan struct{} // capacity 1; wakes Run
 	closedAt atomic.Int64  // when a client was last closed, in Unix seconds
 	warnings pace.Throttle
-
-	watched map[socketID]socketHistory // owned by Run
 
 	mu         sync.Mutex // guards the following fields
 	httpConns  map[*httpConn]struct{}
 	orphansEnd time.Time // when the allowance of MayOrphan is complete again
 }
 
-// socketID identifies either a connection of a loop or a connection of net/http.
-type socketID struct {
-	loop *loop
-	conn id
-	http *httpConn
+// Init prepares sb for use. The caller must then call SetLimit.
+func (sb *socketBudget) Init(g *Gateway) {
+	sb.loops, sb.memory, sb.stats, sb.log = &g.loops, &g.memory, &g.Stats, g.cfg.Log
+	sb.memoryOf, sb.progressOf = poll.OutputMemory, poll.ProgressOf
+	sb.isDue = make(chan struct{}, 1)
+
+	err := poll.CheckOutputMemory()
+	sb.canMeasure = err == nil
+	if err != nil && runtime.GOOS == "linux" {
+		sb.log.Warn("this kernel does not report the memory of socket buffers, so clients that stop reading can fill the node's memory: set sndbuf on public listeners, or leave the sandbox", "err", err)
+	}
 }
 
-// busySocket is a socket for whose output the kernel holds memory.
-type busySocket struct {
-	socketID
-	poll.Progress
-	bytes int64
+// SetLimit sets the limit in bytes. 0 means no limit.
+func (sb *socketBudget) SetLimit(bytes int64) {
+	if bytes == 0 || !sb.canMeasure {
+		bytes = 1 << 60
+	}
+	sb.limit.Store(bytes)
 }
 
-// socketHistory is what earlier measurements have found. The kernel's own times cannot tell a
-// client that has vanished from one that was idle until a moment ago.
-type socketHistory struct {
-	acknowledged uint64
-	advancedAt   time.Time // when the previous field last changed
-	goal         uint64    // the end of the output that the socket held at goalSetAt
-	goalSetAt    time.Time
+// Limit returns the limit in bytes.
+func (sb *socketBudget) Limit() int64 { return sb.limit.Load() }
+
+// Measured returns the bytes that the sockets held at the last measurement.
+func (sb *socketBudget) Measured() int64 { return sb.measured.Load() }
+
+// roomBelow returns the bytes by which the estimate is below the given eighths of the limit.
+func (sb *socketBudget) roomBelow(eighths int64) int64 {
+	return sb.limit.Load()>>3*eighths - sb.estimate.Load()
 }
+
+// HasPlenty reports whether any socket may get the given number of bytes. If so, the caller need
+// not call Allow, which asks the kernel.
+func (sb *socketBudget) HasPlenty(bytes int) bool {
+	return int64(bytes)*plentyFactor <= sb.roomBelow(4)
+}
+
+// Allow returns how many of the wanted bytes may be written to a socket now. The caller must call
+// Charge for the bytes that it writes.
+//
+// Output that has waited keeps the pace of a slow link even if memory is free again. A sudden burst
+// would overflow that link, and TCP is slow to repair losses at the end of a transfer.
+func (sb *socketBudget) Allow(fd int32, wanted int, hasWaited bool) int {
+	room := sb.roomBelow(7)
+	if wanted <= smallWrite {
+		room = sb.roomBelow(8)
+	}
+
+	var window int64
+	if room > 0 {
+		share := smallWrite - sb.memoryOf(fd)
+		if share < int64(wanted) {
+			window = sb.progressOf(fd).Window
+		}
+		room = min(room, share+window)
+	}
+	keepsPace := hasWaited && 0 < window && window < slowWindow
+	if !keepsPace {
+		room = max(room, sb.roomBelow(2))
+	}
+	if room >= int64(wanted) {
+		return wanted
+	}
+
+	if sb.shortAt.Swap(time.Now().UnixNano()) == 0 {
+		sb.wake()
+	}
+	if room < packetOverhead {
+		return 0 // Such a piece would consist mostly of overhead.
+	}
+	return int(room)
+}
+
+// IsShort reports whether output has recently had to wait for the kernel's memory.
+func (sb *socketBudget) IsShort() bool { return sb.shortAt.Load() != 0 }
 
 // Charge adds bytes that are being written to the estimate.
 func (sb *socketBudget) Charge(bytes int) {
-	if sb.estimate.Add(int64(bytes)) > sb.nearLimit() {
+	unmeasured := sb.estimate.Add(int64(bytes)) - sb.measured.Load()
+	if sb.roomBelow(3) < 0 && unmeasured > sb.Limit()/16 {
+		sb.wake()
+	}
+}
+
+func (sb *socketBudget) wake() {
+	select {
+	case sb.isDue <- struct{}{}:
+	default:
+	}
+}
+
+// Run measures the sockets whenever that is necessary, until ctx ends.
+func (sb *socketBudget) Run(ctx context.Context) {
+	var again <-chan time.Time
+	for {
 		select {
-		case sb.isDue <- struct{}{}:
+		case <-sb.isDue:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+
+		sockets := sb.check(ctx)
+		switch {
+		case sb.IsShort():
+			again = time.After(min(minSocketPause+time.Duration(sockets)*pausePerSocket, maxSocketPause))
+		case sb.Measured() > sb.Limit()/8:
+			again = time.After(shortagePeriod) // The metric must not keep a high value.
 		default:
+			again = nil
 		}
 	}
 }
 
-// nearLimit returns the estimate above which the sockets are measured. The rest of the limit lets
-// writers continue meanwhile.
-func (sb *socketBudget) nearLimit() int64 { return sb.limit / 4 * 3 }
+// check corrects the estimate, closes stalled clients if necessary, and continues the waiting
+// output. It returns the number of sockets that have output.
+func (sb *socketBudget) check(ctx context.Context) int64 {
+	before, shortAt := sb.estimate.Load(), sb.shortAt.Load()
+	var sockets, bytes atomic.Int64
+	sb.measure(ctx, func(s busySocket, _ int32) {
+		sockets.Add(1)
+		bytes.Add(s.bytes)
+	})
+	sb.measured.Store(bytes.Load())
+	sb.estimate.Add(bytes.Load() - before)
 
-// IsFull reports whether output should wait if it can. The loops are woken when that changes.
-func (sb *socketBudget) IsFull() bool { return sb.estimate.Load() > sb.limit }
+	sb.closeStalled(ctx)
+	sb.loops.RunOnAll(ctx, func(l *loop, done chan<- struct{}) { l.sockets.continueWaiting(l, done) })
 
-// IsOverfull reports whether even the output that was begun before IsFull should wait. It could
-// otherwise reach the amount at which healthy clients are closed (see tolerance).
-func (sb *socketBudget) IsOverfull() bool { return sb.estimate.Load() > sb.limit+sb.limit/2 }
+	if time.Since(time.Unix(0, shortAt)).Abs() > shortagePeriod {
+		sb.shortAt.CompareAndSwap(shortAt, 0)
+	}
+	return sockets.Load()
+}
 
-// AddHTTP includes c in the measurements, until RemoveHTTP is called. It leaves out the admin
-// listeners, so that a crowd of clients cannot break a download such as a backup.
+// busySocket is a socket that has output. It belongs either to a loop or to net/http.
+type busySocket struct {
+	loop *loop
+	conn id
+	http *httpConn
+
+	bytes  int64 // memory in the kernel
+	queued int64 // memory of the output queue; set by findStalled
+}
+
+// measure calls visit concurrently for the sockets that have output. It returns early if ctx ends.
+func (sb *socketBudget) measure(ctx context.Context, visit func(s busySocket, fd int32)) {
+	sb.loops.RunOnAll(ctx, func(l *loop, done chan<- struct{}) { l.sockets.measure(l, visit, done) })
+
+	sb.mu.Lock()
+	conns := slices.Collect(maps.Keys(sb.httpConns))
+	sb.mu.Unlock()
+	for _, c := range conns {
+		withDescriptor(c.socket, func(fd int32) {
+			if bytes := sb.memoryOf(fd); bytes > 0 {
+				visit(busySocket{http: c, bytes: bytes}, fd)
+			}
+		})
+	}
+}
+
+// AddHTTP includes c in the measurements, until RemoveHTTP is called.
 func (sb *socketBudget) AddHTTP(c *httpConn) {
 	if c.kind == Admin {
 		return
@@ -125,208 +259,71 @@ func (sb *socketBudget) RemoveHTTP(c *httpConn) {
 	sb.httpConns = without(sb.httpConns, c)
 }
 
-// Run enforces the limit until ctx ends.
-func (sb *socketBudget) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		if sb.estimate.Load() > sb.nearLimit() {
-			sb.check(ctx)
+// WriteHTTP writes p to c, and blocks while the budget allows nothing.
+func (sb *socketBudget) WriteHTTP(c *httpConn, p []byte) (written int, err error) {
+	if c.kind == Admin {
+		return tlsconn.Writer(c.Conn).Write(p)
+	}
+
+	pause := minSocketPause
+	for written < len(p) && err == nil {
+		n := min(len(p)-written, maxWrite)
+		if !sb.HasPlenty(n) {
+			withDescriptor(c.socket, func(fd int32) { n = sb.Allow(fd, n, false) })
+		}
+		if n == 0 {
+			time.Sleep(pause)
+			pause = min(2*pause, maxSocketPause)
+			_, err = c.socket.Write(nil) // This fails after a close, a reset or the deadline.
 			continue
 		}
-		select {
-		case <-sb.isDue:
-		case <-ctx.Done():
-		}
+
+		sb.Charge(n + packetOverhead)
+		n, err = tlsconn.Writer(c.Conn).Write(p[written : written+n])
+		written += n
+		pause = minSocketPause
 	}
+	return written, err
 }
 
-// check corrects the estimate, and closes clients if the sockets hold over half of the limit.
-func (sb *socketBudget) check(ctx context.Context) {
-	before := sb.estimate.Load()
-	var sum atomic.Int64
-	sb.measure(ctx, func(_ socketID, _ int32, bytes int64) { sum.Add(bytes) })
-	held := sum.Load()
-	sb.estimate.Add(held - before)
-	for _, l := range *sb.loops {
-		l.poll.wake()
-	}
-	if held <= sb.limit/2 {
-		sb.watched = nil
-		return
-	}
-
-	var mu sync.Mutex
-	var busy []busySocket
-	sb.measure(ctx, func(id socketID, fd int32, bytes int64) {
-		s := busySocket{id, poll.ProgressOf(fd), bytes}
-		mu.Lock()
-		defer mu.Unlock()
-		busy = append(busy, s)
-	})
-	if ctx.Err() != nil {
-		return // The loops may still be measuring.
-	}
-	for _, s := range sb.selectToClose(busy, time.Now()) {
-		sb.close(s, held)
-	}
-	sleep.For(ctx, socketCheckPause)
-}
-
-// socketVisitor receives a socket, its descriptor, and the kernel's memory for its output. It is
-// called concurrently.
-type socketVisitor func(id socketID, fd int32, bytes int64)
-
-// measure calls visit for each socket that has output. It returns early if ctx ends.
-func (sb *socketBudget) measure(ctx context.Context, visit socketVisitor) {
-	sb.loops.RunOnAll(ctx, func(l *loop, done chan<- struct{}) { l.sockets.measure(l, visit, done) })
-	sb.mu.Lock()
-	conns := slices.Collect(maps.Keys(sb.httpConns))
-	sb.mu.Unlock()
-	for _, c := range conns {
-		withDescriptor(c.socket, func(fd int32) {
-			if bytes := poll.OutputMemory(fd); bytes > 0 {
-				visit(socketID{http: c}, fd, bytes)
-			}
-		})
-	}
-}
-
-// selectToClose returns the sockets to close. It spares a socket if removing the worse ones would
-// be enough, even if those still have time. So a stalled crowd does not displace a slow link.
-func (sb *socketBudget) selectToClose(busy []busySocket, now time.Time) (selected []busySocket) {
-	slices.SortFunc(busy, compareHealth)
-	watched := make(map[socketID]socketHistory, len(busy))
-	var held int64
-	for _, s := range busy {
-		history := sb.watched[s.socketID]
-		history.update(s.Progress, now)
-		watched[s.socketID] = history
-		held += s.bytes
-		if held > sb.tolerance(s.Progress, history, now) {
-			selected = append(selected, s)
-		}
-	}
-	sb.watched = watched
-	return selected
-}
-
-// compareHealth orders sockets from the one that has advanced last to the one whose client has not
-// read for the longest time.
-func compareHealth(a, b busySocket) int {
-	switch {
-	case a.IsBlocked == b.IsBlocked:
-		return cmp.Compare(a.Stalled, b.Stalled)
-	case a.IsBlocked:
-		return 1
-	}
-	return -1
-}
-
-func (h *socketHistory) update(p poll.Progress, now time.Time) {
-	if h.advancedAt.IsZero() || p.Acknowledged != h.acknowledged {
-		h.acknowledged, h.advancedAt = p.Acknowledged, now
-	}
-	if p.Acknowledged >= h.goal {
-		h.goal, h.goalSetAt = p.Acknowledged+uint64(p.Unacknowledged), now
-	}
-}
-
-// tolerance returns how many bytes a socket and all healthier ones may hold together.
-func (sb *socketBudget) tolerance(p poll.Progress, h socketHistory, now time.Time) int64 {
-	switch {
-	case hasStoppedReading(p) || now.Sub(h.advancedAt) >= silentGrace:
-		return sb.limit / 4
-	case now.Sub(h.goalSetAt) >= laggingGrace:
-		return sb.nearLimit()
-	}
-	return 2 * sb.limit // Output that does not wait, such as private messages, can get this far.
-}
-
-func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >= blockedGrace }
-
-// close resets the connection of s, which frees its output at once. The argument "held" is the
-// memory of all sockets, for the log.
-func (sb *socketBudget) close(s busySocket, held int64) {
-	sb.closedAt.Store(time.Now().Unix())
-	warn := func(peer, key string) {
-		if sb.warnings.Allow(time.Second) {
-			sb.log.Warn("unread output fills the kernel's socket buffers: the slowest clients are closed",
-				"limit", sb.limit, "held", held, "peer", peer, "key", key, "bytes", s.bytes)
-		}
-	}
-	if c := s.http; c != nil {
-		withDescriptor(c.socket, func(fd int32) { poll.DiscardAfter(fd, 0) })
-		if c.socket.Close() == nil {
-			warn(c.RemoteAddr().String(), "")
-			c.g.Stats.Closed[Memory].Add(1)
-		}
-		return
-	}
-	s.loop.do(func(l *loop) {
-		if c := l.find(s.conn); c != nil {
-			warn(l.peers.AddrText(l, c), l.firstKey(c))
-			l.engine(c).discardAfter(c, 0)
-			l.close(c, Memory)
-		}
-	})
-}
-
-// MayOrphan reports whether the kernel may keep the given bytes for a slow client after its socket
-// is closed. Such output can no longer be measured or freed, so it has an allowance of an eighth of
-// the limit in each orphanLifetime. If the result is false, the caller must reset the connection.
-func (sb *socketBudget) MayOrphan(bytes int) bool {
-	if bytes <= maxAbandoned {
-		return true
-	}
-	cost := time.Duration(float64(orphanLifetime) * float64(bytes) / float64(sb.limit/8))
-	sb.mu.Lock()
-	defer sb.mu.Unlock()
-	used := max(time.Until(sb.orphansEnd), 0) + cost
-	if used > orphanLifetime {
-		return false
-	}
-	sb.orphansEnd = time.Now().Add(used)
-	return true
-}
-
-// abandon is called before the socket of c is closed. It does for net/http what sender.Abandon does
-// for a loop. The argument reports whether a limit is the reason for closing.
-func (c *httpConn) abandon(isEvicted bool) {
-	withDescriptor(c.socket, func(fd int32) {
-		p := poll.ProgressOf(fd)
-		if (isEvicted || hasStoppedReading(p)) && !c.g.sockets.MayOrphan(p.Unacknowledged) {
-			poll.DiscardAfter(fd, 0)
-		}
-	})
-}
-
-// evict closes the socket of c because of a limit, and reports whether it was open. net/http then
-// notices that, and calls Close.
-func (c *httpConn) evict() bool {
-	c.abandon(true)
-	return c.socket.Close() == nil
-}
-
-// CheckSockets returns an error if Config.MaxSocketMemory has closed clients in the last ten
-// minutes.
-func (g *Gateway) CheckSockets() error {
-	if time.Since(time.Unix(g.sockets.closedAt.Load(), 0)) > 10*time.Minute {
-		return nil
-	}
-	return errors.New("unread output in the kernel's socket buffers has used up its share of the node's memory")
-}
-
-// socketMeter is the part of a loop that reports its writes to the socketBudget.
+// socketMeter is the part of a loop that applies the socketBudget to its connections.
 type socketMeter struct {
 	mayHold   []bool // by connection index: the socket has not been found empty since its last write
 	uncharged int    // bytes that are not in the shared estimate yet
+	waiting   []id   // connections whose output waits for the budget, in the order of their turns
+}
+
+// withDescriptor calls f with the descriptor of c, if c has a socket of its own.
+func (c *conn) withDescriptor(f func(fd int32)) {
+	if c.fd >= 0 {
+		f(c.fd)
+	} else {
+		withDescriptor(c.aux.net.nc, f)
+	}
+}
+
+// Allow returns how many of the wanted bytes may be written to c now. The caller must call Count
+// for the bytes that it writes.
+func (sm *socketMeter) Allow(l *loop, c *conn, wanted int) int {
+	hasWaited := c.out != nil && c.out.hasWaited
+	mustAsk := hasWaited || !l.g.sockets.HasPlenty(wanted)
+	if mustAsk && c.kind() != Admin {
+		c.withDescriptor(func(fd int32) { wanted = l.g.sockets.Allow(fd, wanted, hasWaited) })
+	}
+	return wanted
 }
 
 // Count records that the given number of bytes is being written to c.
 func (sm *socketMeter) Count(l *loop, c *conn, bytes int) {
+	if c.kind() == Admin {
+		return
+	}
+
 	for int(c.index) >= len(sm.mayHold) {
 		sm.mayHold = append(sm.mayHold, false)
 	}
 	sm.mayHold[c.index] = true
+
 	sm.uncharged += bytes + packetOverhead
 	if sm.uncharged >= chargeStep {
 		l.g.sockets.Charge(sm.uncharged)
@@ -334,31 +331,64 @@ func (sm *socketMeter) Count(l *loop, c *conn, bytes int) {
 	}
 }
 
+// Wait makes the output queue of c wait until the budget allows some of it.
+func (sm *socketMeter) Wait(c *conn) {
+	if !c.out.isWaiting {
+		c.out.isWaiting, c.out.hasWaited = true, true
+		sm.waiting = append(sm.waiting, c.id)
+	}
+}
+
+// continueWaiting tells the engine to write those waiting queues that the budget now allows, and
+// then signals done. The other queues keep their places.
+func (sm *socketMeter) continueWaiting(l *loop, done chan<- struct{}) {
+	ids, kept := sm.waiting, sm.waiting[:0]
+	sm.waiting = nil
+	l.startTask(func(budget int) (more bool) {
+		for ; len(ids) > 0 && budget > 0; ids = ids[1:] {
+			c := l.find(ids[0])
+			if c == nil {
+				continue
+			}
+			ready := l.sender.Prepare(l, c)
+			budget -= 1 + ready/bytesPerWrite
+			if ready == 0 {
+				kept = append(kept, c.id)
+				continue
+			}
+			c.out.isWaiting = false
+			l.engine(c).flush(l, c)
+		}
+		if len(ids) > 0 {
+			return true
+		}
+
+		sm.waiting = append(kept, sm.waiting...)
+		done <- struct{}{}
+		return false
+	})
+}
+
 // measure calls visit for each socket of l that has output, over several turns if necessary, and
 // then signals done.
-func (sm *socketMeter) measure(l *loop, visit socketVisitor, done chan<- struct{}) {
+func (sm *socketMeter) measure(l *loop, visit func(busySocket, int32), done chan<- struct{}) {
 	l.visitConns(func(c *conn) (used int) {
-		if int(c.index) >= len(sm.mayHold) || !sm.mayHold[c.index] {
+		if int(c.index) >= len(sm.mayHold) || !sm.mayHold[c.index] || c.kind() == Admin {
 			return 0
 		}
+
 		l.sender.FlushConn(l, c)
-		sm.mayHold[c.index] = c.out != nil
-		measureOne := func(fd int32) {
-			bytes := poll.OutputMemory(fd)
-			if bytes == 0 && c.fd < 0 {
-				// The goroutine that writes for the engine "net" may not have begun.
-				bytes = int64(min(c.out.unsentBytes(), netWriteSize))
+		sm.mayHold[c.index] = false
+		c.withDescriptor(func(fd int32) {
+			s := busySocket{loop: l, conn: c.id, bytes: l.g.sockets.memoryOf(fd)}
+			if c.out != nil {
+				s.bytes = max(s.bytes, int64(c.out.ready)) // The engine writes these without asking.
 			}
-			if bytes > 0 {
+			if s.bytes > 0 || c.out != nil {
 				sm.mayHold[c.index] = true
-				visit(socketID{loop: l, conn: c.id}, fd, bytes)
+				visit(s, fd)
 			}
-		}
-		if c.fd >= 0 {
-			measureOne(c.fd)
-		} else {
-			withDescriptor(c.aux.net.nc, measureOne)
-		}
-		return 1
+		})
+		return 0 // A measurement costs far less than a write.
 	}, func() { done <- struct{}{} })
 }

@@ -3,8 +3,11 @@ package gateway_test
 import (
 	"io"
 	"net"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"gopush/internal/gateway"
 )
@@ -13,16 +16,17 @@ import (
 func TestFullSocketsSpareDownloadsOfOperators(t *testing.T) {
 	t.Parallel()
 	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
-		const pieces, pieceSize = 2048, 4 << 10
-		g := start(t, engine, func(cfg *gateway.Config) { cfg.MaxSocketMemory = 64 << 10 })
+		const crowd, pieces, pieceSize = 60, 2048, 4 << 10
+		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.MaxSocketMemory = 64 << 10 })
 		var writers sync.WaitGroup
 		t.Cleanup(writers.Wait)
-		download := func(kind gateway.Kind) (client net.Conn, written chan error) {
+		written := make(chan error, crowd+1)
+		download := func(kind gateway.Kind) net.Conn {
 			ln, err := g.ListenAll(t.Context(), kind, "127.0.0.1:0", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			client, written = dialTCP(t, ln.Addr().String()), make(chan error, 1)
+			client := dialTCP(t, ln.Addr().String())
 			io.WriteString(client, "GET /download HTTP/1.1\r\nHost: localhost\r\n\r\n")
 			server, err := ln.Accept()
 			if err != nil {
@@ -36,15 +40,57 @@ func TestFullSocketsSpareDownloadsOfOperators(t *testing.T) {
 				}
 				written <- err
 			})
-			return client, written
+			return client
 		}
 
-		operator, _ := download(gateway.Admin)
-		if _, written := download(gateway.Public); <-written == nil {
-			t.Error("a client that does not read was not closed")
+		operator := download(gateway.Admin)
+		var clients []net.Conn
+		for range crowd {
+			clients = append(clients, download(gateway.Public))
+		}
+		if err := <-written; err == nil || g.CheckSockets() == nil {
+			t.Errorf("the first download has ended with %v, want it to be closed for memory", err)
+		}
+		for _, c := range clients {
+			c.Close()
 		}
 		if n, err := io.CopyN(io.Discard, operator, pieces*pieceSize); err != nil {
 			t.Errorf("the operator's download has failed after %d bytes: %v", n, err)
 		}
+	})
+}
+
+// A copy of the messages for each client would exceed both limits, also as ciphertext.
+func TestWaitingOutputIsSharedAndArrivesIntact(t *testing.T) {
+	t.Parallel()
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.MaxSocketMemory, cfg.Limits.MaxMemory = 2<<20, 5<<20 })
+		var clients []*subscriberConn
+		for range 16 {
+			c, err := subscribeSmallBuffers(g.addr, "k", -1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			clients = append(clients, c)
+		}
+
+		texts := []string{strings.Repeat("abcdefg", 100_000), "small", strings.Repeat("hij", 3000)}
+		for _, text := range texts {
+			g.push(t, "k", strconv.Quote(text), time.Hour)
+		}
+
+		var readers sync.WaitGroup
+		for _, c := range clients {
+			readers.Go(func() {
+				for _, want := range texts {
+					if _, _, got, _, err := c.next(); got != want {
+						t.Errorf("got %d bytes and %v, want the message of %d bytes", len(got), err, len(want))
+						return
+					}
+				}
+			})
+		}
+		readers.Wait()
 	})
 }

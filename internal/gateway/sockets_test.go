@@ -2,100 +2,284 @@ package gateway
 
 import (
 	"bytes"
-	"maps"
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/gateway/poll"
+	"gopush/internal/message"
 )
 
-func TestFullSocketsCloseTheSlowestClients(t *testing.T) {
-	t.Parallel()
-	const size = 100_000
-	progress := func(kind string, elapsed time.Duration) poll.Progress {
-		p := poll.Progress{IsKnown: true, Unacknowledged: size}
-		switch kind {
-		case "fast":
-			p.Acknowledged = uint64(elapsed)
-		case "slow":
-			p.Acknowledged, p.Stalled = uint64(elapsed.Milliseconds()), time.Second
-		case "blocked":
-			p.IsBlocked, p.Stalled = true, elapsed
-		case "silent":
-			p.Stalled = time.Hour + elapsed
+const (
+	testSocketLimit = 2 << 20
+	testMemoryLimit = 2 * testSocketLimit
+)
+
+// The kernel reports these values for the kinds of clients.
+var (
+	healthyClient  = poll.Progress{Window: 64 << 10}
+	slowClient     = poll.Progress{Window: 2 << 10}
+	tunnelClient   = poll.Progress{Silent: 15 * time.Second, Stalled: time.Hour}
+	vanishedClient = poll.Progress{Silent: maxStall, Stalled: maxStall}
+	stalledClient  = poll.Progress{IsBlocked: true, Stalled: briefStall}
+)
+
+// fakeKernel is the engine of a loop whose sockets hold output until the test acknowledges it.
+type fakeKernel struct {
+	*fakeEngine
+	f        *fakeLoop
+	t        *testing.T
+	clients  map[int32]poll.Progress
+	held     map[int32]int64
+	total    int64
+	received map[int32]int // bytes of payload
+}
+
+func (k *fakeKernel) discardAfter(c *conn, _ time.Duration) { k.release(c.fd, k.held[c.fd]) }
+
+func (k *fakeKernel) release(fd int32, bytes int64) {
+	k.held[fd] -= bytes
+	k.total -= bytes
+}
+
+func newFakeKernel(t *testing.T) *fakeKernel {
+	f := newFakeLoop(t.Fatalf)
+	k := &fakeKernel{fakeEngine: f.engine, f: f, t: t, clients: map[int32]poll.Progress{}, held: map[int32]int64{}, received: map[int32]int{}}
+	k.onWrite = func(fd int32, b []byte) {
+		k.received[fd] += bytes.Count(b, []byte("~"))
+		k.release(fd, -int64(len(b)))
+		if k.total > testSocketLimit+chargeStep {
+			t.Fatalf("the kernel holds %d bytes, want at most %d", k.total, testSocketLimit)
 		}
-		return p
 	}
-	type counts = map[string]int
-	for name, tt := range map[string]struct {
-		clients counts // The limit has room for 100 of them.
-		elapsed time.Duration
-		closed  counts
-	}{
-		"healthy crowd":          {counts{"fast": 150}, time.Minute, nil},
-		"briefly blocked":        {counts{"blocked": 150}, blockedGrace - 1, nil},
-		"idle until now":         {counts{"silent": 150}, silentGrace - 1, nil},
-		"briefly slow":           {counts{"slow": 150}, laggingGrace - 1, nil},
-		"blocked crowd":          {counts{"blocked": 100, "slow": 5, "fast": 5}, blockedGrace, counts{"blocked": 85}},
-		"vanished crowd":         {counts{"silent": 100, "slow": 5}, silentGrace, counts{"silent": 80}},
-		"slow links in a crowd":  {counts{"blocked": 100, "silent": 100, "slow": 50}, time.Minute, counts{"blocked": 100, "silent": 100}},
-		"slow crowd":             {counts{"slow": 100, "fast": 5}, laggingGrace, counts{"slow": 30}},
-		"no time is left at all": {counts{"blocked": 200, "slow": 10}, 0, counts{"blocked": 10}},
-	} {
-		var kinds []string
-		for kind, n := range tt.clients {
-			for range n {
-				kinds = append(kinds, kind)
-			}
-		}
-		sb, began, closed := socketBudget{limit: 100 * size}, time.Now(), counts{}
-		for _, elapsed := range []time.Duration{0, tt.elapsed} {
-			var busy []busySocket
-			for i, kind := range kinds {
-				busy = append(busy, busySocket{socketID{conn: id{index: uint32(i)}}, progress(kind, elapsed), size})
-			}
-			clear(closed)
-			for _, s := range sb.selectToClose(busy, began.Add(elapsed)) {
-				closed[kinds[s.conn.index]]++
-			}
-		}
-		if !maps.Equal(closed, tt.closed) {
-			t.Errorf("%s: closed %v, want %v", name, closed, tt.closed)
+
+	g, limits := f.loop.g, testLimits()
+	f.loop.poll, g.loops = k, []*loop{f.loop}
+	g.sockets.canMeasure = true
+	g.sockets.memoryOf = func(fd int32) int64 { return k.held[fd] }
+	g.sockets.progressOf = func(fd int32) poll.Progress { return k.clients[fd] }
+	limits.MaxSocketMemory, limits.MaxMemory = testSocketLimit, testMemoryLimit
+	limits.MaxPendingBytes, limits.MaxPendingMessages = 1<<20, 1024
+	g.SetLimits(limits)
+	return k
+}
+
+func (k *fakeKernel) key(name string) *fakeKey {
+	if k.f.keys.keys[name] == nil {
+		k.f.keys.keys[name] = &fakeKey{channel: new(channel.Channel)}
+	}
+	return k.f.keys.keys[name]
+}
+
+// join adds a client that gets all messages of the key, and returns its descriptor.
+func (k *fakeKernel) join(key string, client poll.Progress) int32 {
+	k.clients[k.f.fds+1] = client
+	after := int64(-1)
+	if k.key(key).last > 0 {
+		after = 0
+	}
+	k.f.join(key, after)
+	return k.f.fds
+}
+
+func (k *fakeKernel) push(name string, count, size int) {
+	key := k.key(name)
+	for range count {
+		m := message.Message{ID: key.last + message.IDStep, Prev: key.last, Expires: message.Never}
+		m.Payload = fmt.Appendf(nil, `"%s"`, bytes.Repeat([]byte("~"), size))
+		key.last, key.stored = m.ID, append(key.stored, m)
+		if key.count > 0 {
+			k.f.loop.Post(key.channel, key.ref, &m)
 		}
 	}
 }
 
-func TestFullSocketsDelayBroadcastsAndCatchUpsButNotPrivateMessages(t *testing.T) {
+// run simulates round trips. In each of them, a client acknowledges its window.
+func (k *fakeKernel) run(roundTrips int) {
+	l := k.f.loop
+	for range roundTrips {
+		for k.f.turn(); k.f.runJob(); {
+			k.f.turn()
+		}
+		l.memory.Enforce(l, turnBudget)
+
+		for _, c := range k.f.openConns() {
+			for c.out != nil && !c.out.isWaiting && l.sender.Prepare(l, c) > 0 {
+				k.onWrite(c.fd, bytes.Join(slices.Collect(c.out.front(c.out.ready)), nil))
+				l.sender.HandleWritten(l, c, c.out.ready, nil)
+			}
+			k.release(c.fd, min(k.held[c.fd], k.clients[c.fd].Window))
+		}
+
+		done := make(chan int64, 1)
+		go func() { done <- l.g.sockets.check(k.t.Context()) }()
+		for synctest.Wait(); len(done) == 0; synctest.Wait() {
+			l.runTasks(turnBudget)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (k *fakeKernel) expect(fd int32, bytes int) {
+	k.t.Helper()
+	if got := k.received[fd]; got != bytes {
+		k.t.Fatalf("client %d has got %d bytes, want %d; %d clients were closed", fd, got, bytes, k.closed())
+	}
+}
+
+func (k *fakeKernel) closed() int { return int(k.f.fds) - len(k.f.openConns()) }
+
+func runWithKernel(t *testing.T, name string, test func(*testing.T, *fakeKernel)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) { test(t, newFakeKernel(t)) })
+	})
+}
+
+// Each load exceeds the limit of the sockets.
+func TestCrowdWaitsForSocketMemoryAndDelaysNobody(t *testing.T) {
 	t.Parallel()
-	f := newFakeLoop(t.Fatalf, "room", "private", "o")
-	g := f.loop.g
-	g.loops = []*loop{f.loop}
-	g.sockets.limit = chargeStep / 2
-	const members = turnBudget
-	for range members {
-		f.join("room", -1)
-	}
-	f.join("private", -1)
-	g.sockets.estimate.Store(0)
+	const crowd = 80
+	clients := map[string]poll.Progress{"healthy": healthyClient, "slow": slowClient, "tunnel": tunnelClient, "stalled": stalledClient, "vanished": vanishedClient}
+	loads := map[string]struct{ count, size int }{"small": {30, 1000}, "large": {1, 100_000}, "private": {1, 32_000}, "backlog": {6, 17_000}}
+	for kind, client := range clients {
+		for name, load := range loads {
+			runWithKernel(t, kind+"/"+name, func(t *testing.T, k *fakeKernel) {
+				if name == "backlog" {
+					k.push("o", load.count, load.size)
+				}
+				for i := range crowd {
+					if name == "private" {
+						k.join(fmt.Sprint(i), client)
+						k.push(fmt.Sprint(i), load.count, load.size)
+					} else {
+						k.join("o", client)
+					}
+				}
+				for k.key("o").count > 0 && len(k.key("o").stored) < load.count {
+					k.push("o", 1, load.size)
+					k.run(1)
+				}
+				k.run(3)
 
-	f.keys.post("room", true)
-	f.turn()
-	reached := g.Stats.Delivered.Load()
-	if reached == 0 || reached == members {
-		t.Fatalf("the broadcast has reached %d of %d members, want it to stop on the way", reached, members)
-	}
-	f.keys.post("private", true)
-	f.keys.post("o", true)
-	f.join("o", 0)
-	f.turn()
-	if got := g.Stats.Delivered.Load() - reached; got != 1 || !f.loop.catchUp.HasWaiting() {
-		t.Errorf("got %d deliveries and %d waiting catch-ups, want 1 and 1", got, g.Stats.WaitingForMemory.Load())
-	}
+				phone, laptop := k.join("user", poll.Progress{}), k.join("user", healthyClient)
+				k.push("user", 1, 500)
+				k.f.turn()
+				k.expect(phone, 500)
+				k.expect(laptop, 500)
 
-	g.sockets.limit = 1 << 30
-	f.loop.memory.Enforce(f.loop, turnBudget)
-	f.runUntilIdle()
+				k.push("user", 1, 500_000)
+				k.run(12)
+				k.expect(laptop, 500_500)
+
+				k.run(70)
+				for fd := range k.clients {
+					k.clients[fd] = healthyClient
+				}
+				k.run(30)
+				for fd := range int32(crowd) {
+					k.expect(fd+1, load.count*load.size)
+				}
+			})
+		}
+	}
+}
+
+// The first small writes to these crowds already use all memory but the reserve.
+func TestHugeCrowdLosesOnlyItsLargestStalledClients(t *testing.T) {
+	t.Parallel()
+	for kind, client := range map[string]poll.Progress{"slow": slowClient, "tunnel": tunnelClient, "stalled": stalledClient, "vanished": vanishedClient} {
+		runWithKernel(t, kind, func(t *testing.T, k *fakeKernel) {
+			for range 700 {
+				k.join("o", client)
+			}
+			k.run(1)
+			k.push("o", 1, 50_000)
+			k.run(10)
+			mustClose := kind == "stalled" || kind == "vanished"
+			if closed := k.closed(); closed > 10 || (closed > 0) != mustClose {
+				t.Errorf("%d clients were closed; want a few: %v", closed, mustClose)
+			}
+
+			user := k.join("user", poll.Progress{})
+			k.push("user", 1, 500)
+			k.f.turn()
+			k.expect(user, 500)
+		})
+	}
+	runWithKernel(t, "no reserve", func(t *testing.T, k *fakeKernel) {
+		for range 1200 {
+			k.join("o", tunnelClient)
+		}
+		k.push("o", 1, 1900)
+		k.run(30)
+
+		user := k.join("user", poll.Progress{})
+		k.push("user", 1, 500)
+		k.f.turn()
+		k.expect(user, 500)
+	})
+}
+
+// The messages exceed both limits together.
+func TestPrivateBurstWaitsInTheInbox(t *testing.T) {
+	t.Parallel()
+	for kind, client := range map[string]poll.Progress{"healthy": healthyClient, "slow": slowClient, "stalled": stalledClient, "tunnel": tunnelClient} {
+		runWithKernel(t, kind, func(t *testing.T, k *fakeKernel) {
+			for i := range 500 {
+				k.join(fmt.Sprint(i), client)
+				k.push(fmt.Sprint(i), 1, 16_000)
+			}
+			k.run(40)
+			if kind == "tunnel" {
+				k.run(20) // Only maxMemoryWait ends this wait.
+			}
+
+			if k.f.loop.fanout.IsDelivering() {
+				t.Error("the messages still hold up the publishers")
+			}
+			for fd := int32(1); fd <= k.f.fds && client.Window > 0; fd++ {
+				k.expect(fd, 16_000)
+			}
+		})
+	}
+}
+
+func TestBackendsDoNotWaitForSocketMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newFakeKernel(t)
+		backend := k.join("jobs", stalledClient)
+		k.f.openConns()[0].flags |= flags(Admin) << kindShift
+		for range 700 {
+			k.join("o", stalledClient)
+		}
+		k.run(1)
+		k.push("o", 1, 50_000)
+		k.run(1)
+
+		for i := range 2 {
+			k.push("jobs", 1, 100_000)
+			k.run(5)
+			k.expect(backend, (i+1)*100_000)
+		}
+	})
+}
+
+// crypto/tls answers a key update while plaintext waits.
+func TestReadyOutputOvertakesOnlyWaitingOutput(t *testing.T) {
+	t.Parallel()
+	var q outputQueue
+	for _, text := range []string{"AB", "e", "C", "f", "D"} {
+		q.push(nil, chunk{bytes: []byte(text)}, isUpper(text[0]))
+	}
+	q.consume(nil, 1)
+	if got := string(q.concat()); got != "BCDef" || q.ready != 3 {
+		t.Errorf("the queue has %q, of which %d bytes are ready, want BCDef and 3", got, q.ready)
+	}
 }
 
 func TestClosedSocketsKeepLimitedOutput(t *testing.T) {
@@ -104,7 +288,7 @@ func TestClosedSocketsKeepLimitedOutput(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, _, e := newReceivingConn(t)
 			e.IsBlocked = why == HeartbeatTimeout
-			f.g.sockets.limit = 8 * 4 * int64(e.Unacknowledged)
+			f.g.sockets.limit.Store(8 * 4 * int64(e.Unacknowledged))
 			for range 2 {
 				for i := range 6 {
 					e.discardsAfter = -1
@@ -117,53 +301,4 @@ func TestClosedSocketsKeepLimitedOutput(t *testing.T) {
 			}
 		})
 	}
-}
-
-// All reads begin while the sockets are empty. Sending all their pages would get healthy clients
-// closed at once.
-func TestCrowdThatResumesDoesNotOverfillSockets(t *testing.T) {
-	t.Parallel()
-	f := newFakeLoop(t.Fatalf, "o")
-	g := f.loop.g
-	g.loops = []*loop{f.loop}
-	f.keys.post("o", true)
-	f.keys.keys["o"].stored[0].Payload = bytes.Repeat([]byte("1"), 16<<10)
-	for range 50 {
-		f.join("o", 0)
-	}
-	g.sockets.limit = 4 * chargeStep
-	for f.turn(); f.runJob(); {
-		f.turn()
-	}
-	if got := g.sockets.estimate.Load(); got < g.sockets.limit || got > 2*g.sockets.limit {
-		t.Errorf("the sockets hold %d bytes, want between %d and twice that", got, g.sockets.limit)
-	}
-
-	g.sockets.limit = 1 << 30
-	f.loop.memory.Enforce(f.loop, turnBudget)
-	f.runUntilIdle()
-}
-
-// A broadcast only queues the output of a stream, so it can be far ahead of the sockets.
-func TestHTTP2StreamsDoNotOverfillSockets(t *testing.T) {
-	t.Parallel()
-	l := newFakeLoop(t.Fatalf).loop
-	synctest.Test(t, func(t *testing.T) {
-		c := l.add(&Listener{}, -1)
-		s := &http2Stream{loop: l, id: c.id}
-		c.ensureAux().net = &netConn{nc: s}
-		l.sender.Send(l, c, make([]byte, 2*streamBuffer), 1)
-		l.g.sockets.estimate.Store(2 * l.g.sockets.limit)
-		s.refill(l)
-		if len(s.buffer) > 0 {
-			t.Errorf("the stream took %d bytes while the sockets were full, want none", len(s.buffer))
-		}
-
-		l.g.sockets.estimate.Store(0)
-		time.Sleep(time.Second)
-		l.drainInbox()
-		if len(s.buffer) != streamBuffer {
-			t.Errorf("the stream took %d bytes once the sockets were empty, want %d", len(s.buffer), streamBuffer)
-		}
-	})
 }

@@ -19,18 +19,17 @@ import (
 func (n *keyspace) openGateway(guard *clients.Guard, users *users.Service, positions *positions.Service, records *records.Store) (*gateway.Gateway, error) {
 	cfg := n.settings.config()
 	gc := gateway.Config{
-		Keys:            n.clientKeys(),
-		Limits:          newGatewayLimits(cfg, n.settings.namespaces()),
-		Loops:           cfg.Loops,
-		Engine:          parseEngine(cfg.Engine),
-		Origins:         n.settings.allowsOrigin,
-		StoreTimeout:    time.Duration(cfg.StoreTimeout),
-		ReadTimeout:     httpReadTimeout,
-		IdleTimeout:     httpIdleTimeout,
-		Records:         records,
-		Positions:       positions,
-		Log:             partLogger(n.log, "comet"),
-		MaxSocketMemory: availableMemory() / socketMemoryDivisor,
+		Keys:         n.clientKeys(),
+		Limits:       newGatewayLimits(cfg, n.settings.namespaces()),
+		Loops:        cfg.Loops,
+		Engine:       parseEngine(cfg.Engine),
+		Origins:      n.settings.allowsOrigin,
+		StoreTimeout: time.Duration(cfg.StoreTimeout),
+		ReadTimeout:  httpReadTimeout,
+		IdleTimeout:  httpIdleTimeout,
+		Records:      records,
+		Positions:    positions,
+		Log:          partLogger(n.log, "comet"),
 	}
 	if n.storage.shared != nil {
 		gc.Backlogs = n.hub
@@ -101,6 +100,7 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 		JoiningWait:             time.Duration(cfg.JoiningWait),
 		MaxConnections:          cfg.MaxConnections,
 		MaxMemory:               maxMemory(cfg),
+		MaxSocketMemory:         maxSocketMemory(cfg),
 		MaxPerUser:              cfg.MaxConnectionsPerUser,
 		MaxPerAddress:           cfg.MaxConnectionsPerAddress,
 		MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
@@ -129,6 +129,13 @@ func newGatewayLimits(cfg *config.Config, namespaces *namespace.Table) gateway.L
 	// Backends may borrow a quarter of the descriptors that are not meant for connections.
 	l.MaxWithReserve = possible + (descriptorLimit()-possible)/4
 	return l
+}
+
+// maxSocketMemory returns the bytes that the kernel may use for the output of sockets. The amount
+// follows max_memory_bytes only up to that setting's default, because a higher setting leaves less
+// memory for the kernel.
+func maxSocketMemory(cfg *config.Config) int64 {
+	return min(maxMemory(cfg)/2, availableMemory()/socketMemoryDivisor)
 }
 
 // possibleConnections returns the number of connections that the file descriptor limit allows.

@@ -104,7 +104,7 @@ func subscribeWithLargeWindow(t *testing.T, p *testkit.RawConn) {
 	}
 }
 
-// The output fits into each socket, so the node itself holds none of it.
+// The output would fit into each socket. A high max_memory_bytes must not raise the limit.
 func TestStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -128,17 +128,37 @@ func TestStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
 				healthy.Next()
 			}
 
-			testkit.Eventually(t, "the status names the cause", func() bool {
-				return strings.Contains(fmt.Sprint(n.Status().Problems), "the kernel's socket buffers")
-			})
-			testkit.Eventually(t, "the log names the cause", func() bool {
-				return strings.Contains(n.Stderr.String(), "the kernel's socket buffers")
-			})
-			testkit.Eventually(t, "the kernel has freed the output", func() bool { return sendQueues(t, addr) <= limit })
+			testkit.Eventually(t, "the metric shows the output", func() bool { return n.MetricValue("gopush_socket_memory_bytes") > limit/8 })
+			if got := n.MetricValue("gopush_socket_memory_max_bytes"); got != limit {
+				t.Errorf("the limit is %v bytes, want %d", got, limit)
+			}
+			if held, closed := sendQueues(t, addr), n.ClosedCount("max_memory"); held > limit || closed > 0 {
+				t.Errorf("the kernel holds %d bytes, and %v clients were closed, want at most %d and none", held, closed, limit)
+			}
 			resumed := n.Subscribe("k", "", "1", "0")
 			for range messages {
 				resumed.Next()
 			}
 		})
 	}
+}
+
+func TestStalledCrowdIsClosedAsLastResort(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	n := testkit.StartNode(t, "--store", "memory", "--max-memory-bytes", "16MiB")
+	if got := n.MetricValue("gopush_socket_memory_max_bytes"); got != 8<<20 {
+		t.Errorf("the limit is %v bytes, want half of max_memory_bytes", got)
+	}
+	for range 4000 {
+		stall(t, n.Public[0], "resp")
+	}
+	healthy := n.Subscribe("k", "", "1")
+	n.Push("k", strconv.Quote(strings.Repeat("x", 100_000)), "?expire=600")
+	healthy.Next()
+
+	testkit.Eventually(t, "the status and the log name the cause", func() bool {
+		const cause = "the kernel's socket buffers"
+		return strings.Contains(fmt.Sprint(n.Status().Problems), cause) && strings.Contains(n.Stderr.String(), cause)
+	})
 }

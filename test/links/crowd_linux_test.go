@@ -15,11 +15,11 @@ import (
 )
 
 // startSmallNode returns a site without a link, whose node allows 32 MiB in its sockets.
-func startSmallNode(t *testing.T, on *lab.Host) (*site, *testkit.Node) {
+func startSmallNode(t *testing.T, on *lab.Host) *site {
 	program := on.Command("env", "GOMEMLIMIT=256MiB", cmp.Or(*otherBinary, testkit.BinaryPath())).Args
 	n := testkit.StartNodeWith(t, t.TempDir(), program, "--public", on.Addr(port), "--public-without-auth", "--store", "memory")
 	backend := &http.Client{Transport: &http.Transport{DialContext: on.DialContext}}
-	return &site{t: t, admin: n.AdminURL(""), backend: backend}, n
+	return &site{t: t, admin: n.AdminURL(""), backend: backend}
 }
 
 // resumeFrom connects a subscriber that asks for all messages of key.
@@ -34,11 +34,11 @@ func resumeFrom(t *testing.T, client, server *lab.Host, key string) net.Conn {
 	return c
 }
 
-// downloadBesideCrowd checks that a client gets a backlog over one connection, while the node
-// closes a crowd that does not read. It logs the client's rate.
+// downloadBesideCrowd checks that a client gets a backlog over one connection, while a crowd
+// that does not read makes the node's memory short. It logs the client's rate.
 func downloadBesideCrowd(t *testing.T, client, server *lab.Host, messages int) {
 	const size = 60_000
-	s, n := startSmallNode(t, server)
+	s := startSmallNode(t, server)
 	push := func(key string, count int) {
 		for range count {
 			s.call("POST", "/v1/push/"+key+"?expire=3600", `"`+strings.Repeat("x", size)+`"`)
@@ -59,7 +59,6 @@ func downloadBesideCrowd(t *testing.T, client, server *lab.Host, messages int) {
 		t.Fatalf("the download has failed after %v: %v", time.Since(began), err)
 	}
 	t.Logf("%.0f kbit/s", float64(messages)*size*8/1000/time.Since(began).Seconds())
-	testkit.Eventually(t, "the node closes the crowd", func() bool { return strings.Contains(n.Stderr.String(), "socket buffers") })
 }
 
 func TestSlowLinkOutlastsStalledCrowd(t *testing.T) {

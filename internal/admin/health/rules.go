@@ -104,7 +104,7 @@ func resourceRules() []rule {
 			"Do what the cause says before the limit is reached.",
 		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
-			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
+			"The log names the keys of these clients. Push less to those keys. If the close reason is slow, you can also choose another policy with slow_consumers. If it is max_memory, give the node more memory.",
 		}, {
 			"disk_full_in_a_day", time.Hour, atLevel(Warning, detectFillingDisk),
 			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",

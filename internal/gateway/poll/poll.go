@@ -35,4 +35,11 @@ type Progress struct {
 	Acknowledged   uint64        // bytes since the connection began
 	Unacknowledged int           // bytes that the kernel still holds
 	Stalled        time.Duration // time since the output last advanced
+
+	// Silent is about how long the peer has left packets unanswered. Unlike Stalled, it excludes
+	// the time for which the connection was idle before.
+	Silent time.Duration
+	// Window is how many unacknowledged bytes keep the link busy and let it speed up. It is 0
+	// unless the peer has just acknowledged output, and has room for more.
+	Window int64
 }

@@ -27,17 +27,40 @@ func LimitUnsent(_, _ string, socket syscall.RawConn) error {
 // unacknowledged output.
 func OutputMemory(fd int32) int64 {
 	var info [unix.SK_MEMINFO_VARS]uint32
-	size := uint32(unsafe.Sizeof(info))
-	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
-	if errno != 0 { // Some sandboxes lack the option.
-		return 0
-	}
+	_, _ = getOption(fd, unix.SOL_SOCKET, unix.SO_MEMINFO, &info) // See CheckOutputMemory.
 	return int64(info[unix.SK_MEMINFO_WMEM_QUEUED])
 }
 
+// CheckOutputMemory returns an error if OutputMemory always returns 0, as it does under gVisor.
+func CheckOutputMemory() error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+
+	_, err = getOption(int32(fd), unix.SOL_SOCKET, unix.SO_MEMINFO, new([unix.SK_MEMINFO_VARS]uint32))
+	return err
+}
+
+// getOption reads a socket option, and returns how many bytes of the value the kernel has filled.
+func getOption[T any](fd int32, level, name uintptr, value *T) (filled uintptr, err error) {
+	size := uint32(unsafe.Sizeof(*value))
+	_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), level, name, uintptr(unsafe.Pointer(value)), uintptr(unsafe.Pointer(&size)), 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return uintptr(size), nil
+}
+
+// refillTime is how long Progress.Window lasts beyond two round trips, so that the writer need not
+// poll often.
+const refillTime = 250 * time.Millisecond
+
 // ProgressOf returns the progress of a TCP socket.
 func ProgressOf(fd int32) Progress {
-	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	var info unix.TCPInfo
+	filled, err := getOption(fd, unix.IPPROTO_TCP, unix.TCP_INFO, &info)
 	if err != nil || info.Segs_in == 0 { // Some sandboxes leave the counters empty.
 		return Progress{}
 	}
@@ -51,6 +74,21 @@ func ProgressOf(fd int32) Progress {
 	}
 	if info.Unacked > 0 || info.Notsent_bytes > 0 {
 		p.Unacknowledged = max(Unacknowledged(fd), 0)
+	}
+
+	switch {
+	case info.Retransmits > 0: // The timeout doubles each time, so it equals the sum of all before.
+		p.Silent = min(p.Stalled, time.Duration(info.Rto)*time.Microsecond)
+	case info.Probes > 1:
+		p.Silent = time.Duration(info.Last_ack_recv) * time.Millisecond
+	}
+
+	period := 2*time.Duration(min(info.Min_rtt, info.Rtt))*time.Microsecond + refillTime
+	if p.Stalled < 2*period {
+		p.Window = int64(float64(info.Delivery_rate) * period.Seconds())
+	}
+	if filled > unsafe.Offsetof(info.Snd_wnd) { // Linux has this field since version 5.4.
+		p.Window = min(p.Window, int64(info.Snd_wnd))
 	}
 	return p
 }

@@ -1,0 +1,152 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/gateway/poll"
+)
+
+// Waiting frees none of the memory that stalled clients hold. The socketBudget closes such clients
+// only if they leave too little for the others. It never closes a client that is receiving.
+
+const (
+	// briefStall is the time after which a client whose program does not read counts as stalled. A
+	// silent client gets maxStall instead, because it may be in a tunnel, where it would miss the
+	// reset.
+	briefStall = time.Second
+
+	// orphanLifetime is about how long Linux keeps the output of a closed socket for a client that
+	// does not read.
+	orphanLifetime = 5 * time.Minute
+)
+
+func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >= briefStall }
+
+// closeStalled closes stalled clients, the largest first, while they hold over three quarters of
+// the limit. If other output waits for max_memory_bytes, their queues may also keep only half of
+// that.
+func (sb *socketBudget) closeStalled(ctx context.Context) {
+	maxHeld, maxQueued := sb.Limit()/4*3, sb.memory.Limit()/2
+	needsQueues := sb.memory.Used() > sb.memory.FanoutLimit() || sb.stats.WaitingForMemory.Load() > 0
+	hasRoom := sb.Measured() <= maxHeld && !needsQueues
+	if hasRoom || !sb.IsShort() {
+		return
+	}
+
+	var held, queued int64
+	for _, s := range sb.findStalled(ctx) {
+		keepsTooMuch := needsQueues && queued+s.queued > maxQueued
+		if keepsTooMuch || held+s.bytes > maxHeld {
+			sb.close(s)
+			continue
+		}
+		held += s.bytes
+		queued += s.queued
+	}
+}
+
+// findStalled returns the sockets of stalled clients, the smallest first.
+func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
+	maxSilence := maxStall
+	if sb.Measured() > sb.Limit()-smallWrite {
+		maxSilence = 2 * briefStall // Without a reserve, the node cannot even answer heartbeats.
+	}
+
+	var mu sync.Mutex
+	var stalled []busySocket
+	sb.measure(ctx, func(s busySocket, fd int32) {
+		if p := sb.progressOf(fd); !hasStoppedReading(p) && p.Silent < maxSilence {
+			return
+		}
+		if s.loop != nil {
+			s.queued = int64(s.loop.conns.At(s.conn.index).out.memoryShare())
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		stalled = append(stalled, s)
+	})
+	if ctx.Err() != nil {
+		return nil // The loops may still be measuring.
+	}
+
+	slices.SortStableFunc(stalled, func(a, b busySocket) int {
+		return cmp.Compare(a.bytes+a.queued, b.bytes+b.queued)
+	})
+	return stalled
+}
+
+// close resets the connection of s, which frees its output at once.
+func (sb *socketBudget) close(s busySocket) {
+	sb.closedAt.Store(time.Now().Unix())
+	warn := func(peer, key string) {
+		if sb.warnings.Allow(time.Second) {
+			sb.log.Warn("unread output fills the kernel's socket buffers: the slowest clients are closed",
+				"limit", sb.Limit(), "held", sb.Measured(), "peer", peer, "key", key, "bytes", s.bytes)
+		}
+	}
+	if c := s.http; c != nil {
+		withDescriptor(c.socket, func(fd int32) { poll.DiscardAfter(fd, 0) })
+		if c.socket.Close() == nil {
+			warn(c.RemoteAddr().String(), "")
+			c.g.Stats.Closed[Memory].Add(1)
+		}
+		return
+	}
+	s.loop.do(func(l *loop) {
+		if c := l.find(s.conn); c != nil {
+			warn(l.peers.AddrText(l, c), l.firstKey(c))
+			l.engine(c).discardAfter(c, 0)
+			l.close(c, Memory)
+		}
+	})
+}
+
+// MayOrphan reports whether the kernel may keep the given bytes for a slow client after its socket
+// is closed. Such output can no longer be measured or freed, so it has an allowance of an eighth of
+// the limit in each orphanLifetime. If the result is false, the caller must reset the connection.
+func (sb *socketBudget) MayOrphan(bytes int) bool {
+	if bytes <= maxAbandoned {
+		return true
+	}
+	cost := time.Duration(float64(orphanLifetime) * float64(bytes) / float64(sb.Limit()/8))
+	sb.mu.Lock()
+	defer sb.mu.Unlock()
+	used := max(time.Until(sb.orphansEnd), 0) + cost
+	if used > orphanLifetime {
+		return false
+	}
+	sb.orphansEnd = time.Now().Add(used)
+	return true
+}
+
+// abandon is called before the socket of c is closed. It does for net/http what sender.Abandon does
+// for a loop. The argument reports whether a limit is the reason for closing.
+func (c *httpConn) abandon(isEvicted bool) {
+	withDescriptor(c.socket, func(fd int32) {
+		p := poll.ProgressOf(fd)
+		if (isEvicted || hasStoppedReading(p)) && !c.g.sockets.MayOrphan(p.Unacknowledged) {
+			poll.DiscardAfter(fd, 0)
+		}
+	})
+}
+
+// evict closes the socket of c because of a limit, and reports whether it was open. net/http then
+// notices that, and calls Close.
+func (c *httpConn) evict() bool {
+	c.abandon(true)
+	return c.socket.Close() == nil
+}
+
+// CheckSockets returns an error if Limits.MaxSocketMemory has closed clients in the last ten
+// minutes.
+func (g *Gateway) CheckSockets() error {
+	if time.Since(time.Unix(g.sockets.closedAt.Load(), 0)) > 10*time.Minute {
+		return nil
+	}
+	return errors.New("stalled clients have filled the kernel's socket buffers, which may use half of max_memory_bytes but at most an eighth of the memory")
+}
