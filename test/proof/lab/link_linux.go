@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -25,6 +26,7 @@ type Link struct {
 	home           *os.File
 	devices        []*os.File
 	carrying       sync.WaitGroup
+	isSeparate     atomic.Bool
 
 	mu      sync.Mutex // guards the following fields
 	isCut   bool
@@ -83,31 +85,58 @@ func (l *Link) attach(h *Host) (err error) {
 	}
 	l.devices = append(l.devices, device)
 	return h.ns.ip(fmt.Sprintf(`link set lo up
-link set %[1]s up mtu 1400
+link set %[1]s up mtu 1400 txqueuelen 32000
 address add %[2]s/32 dev %[1]s
 route add %[3]s.0/24 dev %[1]s congctl cubic`, linkDevice, h.IP, addressPrefix))
 }
 
+// lane is one direction of a Link, or of one connection after SeparateConnections.
+type lane struct {
+	delayQueue
+	freeAt time.Time
+}
+
 // carry passes TCP packets from one device to the other, until the first is closed.
 func (l *Link) carry(from, to *os.File, isDownload bool) {
-	queue := &delayQueue{packets: make(chan packet, maxDelayedPackets)}
-	defer close(queue.packets)
-	l.carrying.Go(func() { queue.deliver(to) })
+	lanes := map[uint32]*lane{}
+	defer func() {
+		for _, q := range lanes {
+			close(q.packets)
+		}
+	}()
+
 	buffer := make([]byte, maxPacketSize)
-	freeAt := time.Now()
 	for {
 		n, err := from.Read(buffer)
 		if err != nil {
 			return
 		}
-		wait := max(time.Until(freeAt), 0)
 		isTCP := n >= 40 && buffer[0] == 0x45 && buffer[9] == 6 // RFC 791, section 3.1
-		if isTCP && wait <= linkQueue*l.perByte && l.admit(buffer[:n], isDownload) {
-			freeAt = time.Now().Add(wait + time.Duration(n)*l.perByte)
-			queue.packets <- packet{slices.Clone(buffer[:n]), freeAt.Add(l.delay)}
+		if !isTCP {
+			continue
+		}
+
+		ports, capacity := uint32(0), maxDelayedPackets
+		if l.isSeparate.Load() {
+			ports, capacity = binary.BigEndian.Uint32(buffer[20:]), 256
+		}
+		q := lanes[ports]
+		if q == nil {
+			q = &lane{delayQueue: delayQueue{packets: make(chan packet, capacity)}}
+			lanes[ports] = q
+			l.carrying.Go(func() { q.deliver(to) })
+		}
+
+		wait := max(time.Until(q.freeAt), 0)
+		if wait <= linkQueue*l.perByte && l.admit(buffer[:n], isDownload) {
+			q.freeAt = time.Now().Add(wait + time.Duration(n)*l.perByte)
+			q.packets <- packet{slices.Clone(buffer[:n]), q.freeAt.Add(l.delay)}
 		}
 	}
 }
+
+// SeparateConnections gives each connection the full speed, as if it came from a phone of its own.
+func (l *Link) SeparateConnections() { l.isSeparate.Store(true) }
 
 // admit reports whether the link carries a packet, and counts the packet if so.
 func (l *Link) admit(p []byte, isDownload bool) bool {
@@ -157,6 +186,13 @@ func (l *Link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.isCut = true
+}
+
+// Restore undoes Cut.
+func (l *Link) Restore() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isCut = false
 }
 
 // Close removes the link and its hosts.
