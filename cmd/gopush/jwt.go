@@ -77,13 +77,13 @@ func (f *jwtFlags) sign(configFile, key string, lifetime config.Duration) (strin
 
 // printJWT creates a JWT and prints it.
 func (t *tokenCmd) printJWT(app *kong.Kong) error {
-	if t.Key != "" {
-		if err := message.CheckKey(t.Key, message.MaxKeyBytes); err != nil {
+	if t.key != "" {
+		if err := message.CheckKey(t.key, message.MaxKeyBytes); err != nil {
 			return err
 		}
 	}
 	lifetime := cmp.Or(t.Lifetime, jwtLifetime)
-	token, err := t.sign(string(t.NodeConfig), t.Key, lifetime)
+	token, err := t.sign(string(t.NodeConfig), t.key, lifetime)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (t *tokenCmd) printJWTWithExamples(out io.Writer, token string, lifetime co
 	if t.User != "" {
 		user = fmt.Sprintf("user %q", t.User)
 	}
-	if t.Key == "" {
+	if t.key == "" {
 		_, err := fmt.Fprintf(out, `%s
 
 With it, %s can connect for %s. Keep it secret.
@@ -116,6 +116,6 @@ Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in JavaScript, with the package centrifuge:
   centrifuge.newSubscription(%q, {token: "%s"}).subscribe()
-`, token, user, t.Key, lifetime, programName(), t.addrFlag(), token, shellQuote(t.Key), t.Key, token)
+`, token, user, t.key, lifetime, programName(), t.addrFlag(), token, shellQuote(t.key), t.key, token)
 	return err
 }

@@ -19,7 +19,6 @@ import (
 )
 
 type tokenCmd struct {
-	Key      string          `kong:"-"` // set by Validate
 	KeyArg   leadingArg      `arg:"" optional:"" name:"key" help:"Key that the token allows a client to subscribe to. Omit it only for a connection token (--jwt)."`
 	Token    *string         `arg:"" optional:"" help:"With --revoke: the token to revoke. Default: all tokens of the key."`
 	Lifetime config.Duration `placeholder:"TIME" help:"How long the token stays valid without being used, such as 12h or 30d (default: 30d). With --user, it is at most the node's revocations_keep. With --jwt, the token expires after this time even if it is used (default: 1h)."`
@@ -29,6 +28,8 @@ type tokenCmd struct {
 
 	adminFlags `embed:""`
 	jwtFlags   `embed:""`
+
+	key string // set by Validate
 }
 
 // tokenLifetime is the default lifetime of a registered token.
@@ -52,15 +53,15 @@ With --jwt, the command signs the token itself, as your backend would for the Ce
 `
 }
 
-// Validate sets t.Key and checks the flags. It is called by kong.
+// Validate sets t.key and checks the flags. It is called by kong.
 func (t *tokenCmd) Validate() error {
-	t.Key = string(t.KeyArg)
+	t.key = string(t.KeyArg)
 	switch {
 	case t.JWT && t.Revoke:
 		return errors.New("JWTs cannot be revoked one by one; to revoke all tokens of a user, see gopush user --help")
 	case t.Revoke && t.User != "":
 		return errors.New("--revoke is for the tokens of a key; to revoke all tokens of a user, see gopush user --help")
-	case t.Key == "" && !t.JWT:
+	case t.key == "" && !t.JWT:
 		return errors.New("name the key that the token opens, or add --jwt for a connection token")
 	case t.Token != nil && !t.Revoke:
 		return errors.New("the node chooses the text of a new token: leave it out, or add --revoke to revoke this one")
@@ -75,7 +76,7 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	if err := line.checkUTF8(); err != nil {
 		return err
 	}
-	warnIfKeyMistyped(app.Stderr, t.Key)
+	warnIfKeyMistyped(app.Stderr, t.key)
 	if t.JWT {
 		return t.printJWT(app)
 	}
@@ -100,9 +101,9 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 
 func (t *tokenCmd) create(ctx context.Context, publisher *client.Publisher) (client.Token, error) {
 	if t.User != "" {
-		return publisher.CreateUserToken(ctx, t.Key, t.User, time.Duration(t.Lifetime))
+		return publisher.CreateUserToken(ctx, t.key, t.User, time.Duration(t.Lifetime))
 	}
-	return publisher.CreateToken(ctx, t.Key, time.Duration(cmp.Or(t.Lifetime, tokenLifetime)))
+	return publisher.CreateToken(ctx, t.key, time.Duration(cmp.Or(t.Lifetime, tokenLifetime)))
 }
 
 // isQuiet reports whether to print only the token, because --quiet is set or the output is not
@@ -114,9 +115,9 @@ func (t *tokenCmd) isQuiet(app *kong.Kong) bool {
 func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out io.Writer) (err error) {
 	var done client.Revocation
 	if t.Token == nil {
-		done, err = publisher.RevokeTokens(ctx, t.Key)
+		done, err = publisher.RevokeTokens(ctx, t.key)
 	} else {
-		done, err = publisher.RevokeToken(ctx, t.Key, *t.Token)
+		done, err = publisher.RevokeToken(ctx, t.key, *t.Token)
 	}
 	if err != nil {
 		return err
@@ -148,7 +149,7 @@ Subscribe in a terminal:
   %s sub%s --token %s %s
 Subscribe in a browser: open about:blank and paste this into the console:
   %s
-`, token.Text, t.Key, t.describeLifetime(), programName(), t.addrFlag(), shellQuote(token.Text), shellQuote(t.Key), browserSnippet(t.publicAddr(), t.Key, token.Text))
+`, token.Text, t.key, t.describeLifetime(), programName(), t.addrFlag(), shellQuote(token.Text), shellQuote(t.key), browserSnippet(t.publicAddr(), t.key, token.Text))
 	return err
 }
 
