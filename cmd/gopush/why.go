@@ -120,18 +120,29 @@ func (e *explanation) print(out, errs io.Writer) error {
 
 // printReceipts prints the state of the message for each user and device.
 func (e *explanation) printReceipts(out, errs io.Writer) error {
-	rows := make([][]string, len(e.Receipts))
+	var rows [][]string
 	for i, r := range e.Receipts {
-		rows[i] = []string{formatHolder(r.User, r.Token), cmp.Or(r.Device, "(any)"), r.State, ""}
-		if !r.Time.IsZero() {
-			rows[i][3] = formatTime(r.Time, time.Now())
+		if repeatsOnlyDevice(r, e.Receipts[i+1:]) {
+			continue
 		}
+		confirmed := ""
+		if !r.Time.IsZero() {
+			confirmed = formatTime(r.Time, time.Now())
+		}
+		rows = append(rows, []string{formatHolder(r.User, r.Token), cmp.Or(r.Device, "(any)"), r.State, confirmed})
 	}
 	fmt.Fprintln(out)
 	if err := printTable(out, []string{"USER", "DEVICE", "STATE", "LAST CONFIRMED"}, rows); err != nil || !e.MoreReceipts {
 		return err
 	}
 	return printIncompleteNote(errs, nil, "more", "name a user with --user")
+}
+
+// repeatsOnlyDevice reports whether r is the receipt of a user or token that has one device, with
+// the same state. The receipts of the devices are at the start of "following".
+func repeatsOnlyDevice(r admin.Receipt, following []admin.Receipt) bool {
+	isDevice := func(i int) bool { return i < len(following) && following[i].Device != "" }
+	return r.Device == "" && isDevice(0) && !isDevice(1) && following[0].State == r.State
 }
 
 // formatTime formats t in local time, with the date unless it is today.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -123,7 +122,7 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if f.Stored, err = e.readAround(ctx, key, id, f.Records); err != nil {
 		return answer, err
 	}
-	if err := e.addPositions(ctx, f, user, id, id); err != nil {
+	if err := e.addPositions(ctx, f, user, id); err != nil {
 		return answer, err
 	}
 	if f.IsReplaced, err = e.cfg.Hub.IsReplaced(ctx, key, id); err != nil {
@@ -139,6 +138,12 @@ func (e *explainer) explain(ctx context.Context, key, user string, id int64) (an
 	if (f.Policy.IsInbox || found.Outcome != why.Delivered && found.Outcome != why.Late) && !containsMessage(f.Stored, id) {
 		if err := e.addAbsenceFacts(ctx, f, id); err != nil {
 			return answer, err
+		}
+		// A position proves more if it has moved before the message was deleted, so count again.
+		if len(f.Deletions) > 0 && !f.HasMorePositions {
+			if err := e.addPositions(ctx, f, user, id); err != nil {
+				return answer, err
+			}
 		}
 		found = f.Explain(id)
 	}
@@ -174,10 +179,14 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 	if f.Stored, err = e.readNewest(ctx, key, limit, f.Records); err != nil {
 		return list, err
 	}
-	if err := e.addPositions(ctx, f, user, 0, math.MaxInt64); err != nil {
-		return list, err
-	}
 	if len(f.Stored) > 0 {
+		ids := make([]int64, len(f.Stored))
+		for i, m := range f.Stored {
+			ids[i] = m.ID
+		}
+		if err := e.addPositions(ctx, f, user, ids...); err != nil {
+			return list, err
+		}
 		if f.Groups, err = e.readGroups(ctx, key, f.Stored[0].ID, f.Last); err != nil {
 			return list, err
 		}

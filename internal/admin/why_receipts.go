@@ -34,44 +34,68 @@ func convertReceipts(source []why.Receipt) (all []Receipt) {
 	return all
 }
 
-// maxPositions is the maximum number of saved positions that are read for one answer.
-const maxPositions = 5 * positions.MaxPageSize
+// An answer is "unknown" if counting the positions of its key exceeds one of these limits. The
+// first two apply only to the positions that a why.Census keeps.
+const (
+	maxPositions  = 5 * maxRecords
+	maxMarks      = 200_000
+	maxCensusTime = 5 * time.Second
+)
 
-// maxMarks is the number of marks after which no further positions are read for one answer.
-const maxMarks = 200_000
-
-// addPositions adds the saved positions of the key to f. If user is not empty, it adds only the
-// positions of that user. It keeps only the marks on the message "from", and on the messages of
-// f.Stored with from <= ID <= to.
-func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string, from, to int64) error {
-	ids := map[int64]bool{from: true}
+// addPositions sets the saved positions in f, for questions about the messages with the given IDs.
+// If user is not empty, it reads only the positions of that user.
+func (e *explainer) addPositions(ctx context.Context, f *why.Facts, user string, ids ...int64) error {
+	marked := make(map[int64]bool)
+	for _, id := range ids {
+		marked[id] = true
+	}
 	for _, m := range f.Stored {
-		if from <= m.ID && m.ID <= to {
-			ids[cmp.Or(m.First, m.ID)] = true
+		if marked[m.ID] {
+			marked[cmp.Or(m.First, m.ID)] = true
 		}
 	}
-	q := positions.Query{Key: f.Key, User: user, Limit: maxMarks / len(ids)}
-	for markCount := 0; ; {
-		page, err := e.cfg.Receipts.List(ctx, q)
+
+	census, began, markCount := f.NewCensus(ids), time.Now(), 0
+	defer census.Flush()
+	q := positions.Query{Key: f.Key, User: user, Limit: maxMarks / (len(marked) + 1)}
+	for {
+		page, err := e.readPositions(ctx, q, marked)
 		if err != nil {
 			return err
 		}
-		err = e.cfg.Receipts.VisitMarks(ctx, f.Key, page.Receipts, func(i int, marks positions.Marks) error {
-			page.Receipts[i].Marks = marks.About(ids)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
+
+		before := len(f.Positions)
 		for _, r := range page.Receipts {
-			markCount += len(r.Marks)
 			p := e.convertPosition(f.Key, r)
-			p.User, p.Marks = records.UserOf(r.User), r.Marks
-			f.Positions = append(f.Positions, p)
+			p.User = records.UserOf(r.User)
+			if len(r.Marks) > 0 {
+				p.Marks = r.Marks
+			}
+			census.Add(p)
 		}
-		if q.After = page.Next; q.After == "" || len(f.Positions) >= maxPositions || markCount >= maxMarks {
-			f.HasMorePositions = q.After != ""
+		for _, p := range f.Positions[before:] {
+			marks, _ := p.Marks.(positions.Marks)
+			markCount += len(marks)
+		}
+
+		q.After = page.Next
+		f.HasMorePositions = page.Next != ""
+		isAtLimit := len(f.Positions) >= maxPositions || markCount >= maxMarks || time.Since(began) >= maxCensusTime
+		if !f.HasMorePositions || isAtLimit {
 			return nil
 		}
 	}
+}
+
+// readPositions returns a page of positions, with their marks on the messages with the given IDs.
+func (e *explainer) readPositions(ctx context.Context, q positions.Query, ids map[int64]bool) (positions.Page, error) {
+	page, err := e.cfg.Receipts.List(ctx, q)
+	if err != nil {
+		return page, err
+	}
+	err = e.cfg.Receipts.VisitMarks(ctx, q.Key, page.Receipts, func(i int, marks positions.Marks) error {
+		page.Receipts[i].Marks = marks.About(ids)
+		return nil
+	})
+	return page, err
 }

@@ -277,6 +277,7 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 type deliveries struct {
 	known *clientSet // all clients, whether they are covered or not
 	all   []delivery
+	total int // the number of clients that "all" stands for
 	// the clients that are ignored because they had left before the push
 	departed []*client
 
@@ -339,6 +340,7 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	found.all = make([]delivery, len(expected))
 	for i, c := range expected {
 		found.all[i] = f.traceClient(c, m)
+		found.total += c.count()
 	}
 	found.addRefusals(known, m)
 	return found

@@ -65,7 +65,8 @@ func (f *Facts) findNotifications(m *target, found *deliveries) (all []Notificat
 			all = append(all, n)
 		}
 	}
-	if m.stored != nil && !f.Policy.IsInbox {
+	// A summary does not say which users of a later notification had acknowledged this message.
+	if m.stored != nil && !f.Policy.IsInbox && !f.isSummarized() {
 		all = f.appendLaterNotifications(all, m)
 	}
 	if deadline, ok := f.Deadlines[m.id]; ok && m.stored != nil && f.mayWake(m, found, all) {

@@ -20,6 +20,13 @@ type Position struct {
 	Time           time.Time // when that ID was acknowledged
 	Marks          Marks     // may be nil
 	EnrolledAt     int64     // the key's last ID when a backend enrolled the user, or 0
+
+	alike int // the number of further users or tokens that the holder stands for; see Census
+}
+
+// showsReading reports whether the holder has marked messages as read, or has other marks.
+func (p *Position) showsReading() bool {
+	return p.IsReadMarker() && (p.ID > p.EnrolledAt || p.Marks != nil)
 }
 
 // wasEnrolledAfter reports whether the position has begun beyond m, and so says nothing about it.
@@ -74,14 +81,22 @@ func (f *Facts) proves(p *Position, m *target) bool {
 // whatever its connections were.
 func (f *Facts) countsByPosition(c *client, m *target) bool {
 	isSender := c.user != "" && c.user == m.sender()
+	cameLater := len(c.connections) > 0 && c.isNew(m) && !f.predatesRecords(m)
 	return slices.ContainsFunc(c.positions, func(p *Position) bool {
-		if p.hasMarked(m) {
+		switch {
+		case p.hasMarked(m), f.proves(p, m):
+			return true
+		case isSender, !m.isStored():
+			return false
+		case 0 < p.ID && p.ID < m.id:
 			return true
 		}
-		if p.ID >= m.id {
-			return f.proves(p, m)
-		}
-		return !isSender && m.isStored() && (p.ID > 0 || p.resumes() && m.stored != nil)
+
+		// The position is 0, or has passed a message that may have been gone by then. It does not
+		// show since when its holder uses the key, so the holder counts unless the records do.
+		isEnrolled := p.IsReadMarker() && p.ID == 0 && !f.Policy.IsInbox
+		isMember := p.resumes() || isEnrolled
+		return isMember && (m.stored != nil || !cameLater)
 	})
 }
 
@@ -91,6 +106,9 @@ func (f *Facts) tracePositions(d *delivery, m *target) {
 	// the message proves that the message has arrived.
 	wasNotSkipped := d.received != nil || d.sent != nil && d.notRequested == nil && d.returned == nil
 	for _, p := range d.client.positions {
+		if p.wasEnrolledAfter(m) && !f.Policy.IsInbox { // An inbox shows the message as read.
+			continue
+		}
 		if !f.proves(p, m) && (p.ID < m.id || !wasNotSkipped) {
 			continue
 		}
@@ -117,6 +135,12 @@ func (f *Facts) tracePositions(d *delivery, m *target) {
 // isBehind reports whether the client has positions, and none of them has reached the message.
 func (c *client) isBehind(m *target) bool {
 	return len(c.positions) > 0 && !slices.ContainsFunc(c.positions, func(p *Position) bool { return p.ID >= m.id })
+}
+
+// mayHaveReturnedInTime reports whether the client has resumed after the push, and has acknowledged a
+// later message. Nothing records when a message expires, so the client may have got this one too.
+func (d *delivery) mayHaveReturnedInTime(m *target) bool {
+	return d.outcome == Gone && d.returned != nil && len(d.client.positions) > 0 && !d.client.isBehind(m)
 }
 
 // hasOnlyPositions reports whether the records do not say what happened to the message, so that

@@ -73,22 +73,28 @@ func (f *Facts) deviceReceipts(c *client, m *target) (all []Receipt) {
 // traceDevice follows the message through the connections of the client's device with position p.
 func (f *Facts) traceDevice(c *client, p *Position, m *target) delivery {
 	device := client{owner: c.owner, positions: []*Position{p}}
+	isOtherDevice := func(other *Position) bool { return other != p && !other.IsReadMarker() }
+	isOnlyDevice := !slices.ContainsFunc(c.positions, isOtherDevice)
 	for _, r := range c.connections {
-		if r.Device == p.Device {
+		// The subscriber protocol names the device only in receipts.
+		cannotNameDevice := r.Protocol == "tcp" || r.Protocol == "websocket"
+		if r.Device == p.Device || cannotNameDevice && isOnlyDevice {
 			device.addConnection(r, false)
 		}
 	}
 	return f.traceClient(&device, m)
 }
 
-// listReceipts returns the receipts of the users and tokens, beginning with those that have not
-// acknowledged the message. It also reports whether it has left some out.
+// listReceipts returns the receipts of the users and tokens, beginning with those that lack the
+// message. It also reports whether it has left some out.
 func (f *Facts) listReceipts(m *target, found *deliveries) (all []Receipt, more bool) {
-	for _, hasProof := range []bool{false, true} {
+	order := [][]State{{StateMissed, StateWaiting}, {StateUnknown}, {StateSent}, {StateAcknowledged, StateRead}}
+	for _, states := range order {
 		for i := range found.all {
 			d := &found.all[i]
 			c, h := d.client, message.Holder{User: d.client.user}
-			if (d.proof != nil) != hasProof || c.user == "" && len(c.positions) == 0 {
+			isAnonymous := c.user == "" && len(c.positions) == 0
+			if isAnonymous || !slices.Contains(states, d.state(m)) {
 				continue
 			}
 			if len(all) >= maxReceipts {
@@ -111,7 +117,7 @@ func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
 	}
 	count := make(map[State]int)
 	for i := range found.all {
-		count[found.all[i].state(m)]++
+		count[found.all[i].state(m)] += found.all[i].client.count()
 	}
 	reached := 0
 	for _, state := range []State{StateRead, StateAcknowledged, StateSent} {
@@ -120,9 +126,10 @@ func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
 			continue
 		}
 		if len(found.all) > 1 {
-			a.Text += describeRecipients(n, state)
+			a.Text += f.describeRecipients(n, state)
 		}
-		if reached += n; reached == len(found.all) {
+		reached += n
+		if reached == found.total {
 			a.State = state
 		}
 	}
@@ -131,16 +138,24 @@ func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
 
 // describeRecipients returns a sentence such as " 2 recipients have marked it as read." for one of
 // the three steps of a delivery.
-func describeRecipients(n int, state State) string {
+func (f *Facts) describeRecipients(n int, state State) string {
 	subject := formatNumber(n) + " recipients have "
 	if n == 1 {
 		subject = "1 recipient has "
+	}
+	if state == StateAcknowledged && !f.hasReaders() {
+		return " " + subject + "acknowledged it."
 	}
 	return " " + subject + map[State]string{
 		StateRead:         "marked it as read.",
 		StateAcknowledged: "acknowledged it, but not marked it as read.",
 		StateSent:         "been sent the message, but not acknowledged it.",
 	}[state]
+}
+
+// hasReaders reports whether people mark the key's messages as read. Machines only acknowledge them.
+func (f *Facts) hasReaders() bool {
+	return f.Policy.IsInbox || slices.ContainsFunc(f.Positions, func(p Position) bool { return p.showsReading() })
 }
 
 // describeReceipt takes the text that explains the outcome for a single client, and returns a text
@@ -153,8 +168,10 @@ func (f *Facts) describeReceipt(m *target, d *delivery, text string) string {
 	switch isPlain := d.outcome == Delivered && !d.isReplaced; {
 	case isPlain && state == StateRead:
 		text = "Read by " + name + "."
-	case isPlain && state == StateAcknowledged:
+	case isPlain && state == StateAcknowledged && f.hasReaders():
 		text = "Acknowledged by " + name + ", but not marked as read."
+	case isPlain && state == StateAcknowledged:
+		text = "Acknowledged by " + name + "."
 	case isPlain && !d.wasRead && !d.received.Proxied:
 		text = "Sent to " + name + ", but not acknowledged. The message has reached the client's machine, and the app has not reported it."
 	case state == StateRead:

@@ -48,6 +48,13 @@ func TestExplainWithPositions(t *testing.T) {
 	unnamed := onDevice(anonymous, "")
 	unnamed.Unacknowledged = 0
 	tokenPosition := why.Position{Holder: message.Holder{Token: 7<<32 | 1, Device: "phone"}, ID: m1, Time: noon}
+	pump := tab("bob", -time.Minute, m2)
+	pump.Protocol = "tcp"
+	returned := tab("bob", minute, m2)
+	returned.After = m0
+	enrolled := position("bob", "", m2)
+	enrolled.EnrolledAt = m2
+	handled := position("ada", "main", m1)
 	noRecords := func(f *why.Facts) { f.Since = f.Now }
 	expired := func(f *why.Facts) { f.Stored = f.Stored[2:] }
 	for name, test := range map[string]struct {
@@ -58,7 +65,7 @@ func TestExplainWithPositions(t *testing.T) {
 		want      []string
 	}{
 		"suspended app": {tabs{phone}, saved{position("bob", "phone", m0)}, nil, why.Delivered, []string{`Sent to user "bob", but not acknowledged.`, "all=sent; bob/=sent bob/phone=sent", "reached the client's machine"}},
-		"acknowledged":  {tabs{phone}, saved{position("bob", "phone", m1)}, nil, why.Delivered, []string{`Acknowledged by user "bob"`, "all=acknowledged;", `acknowledged it on the device "phone"`}},
+		"acknowledged":  {tabs{phone}, saved{position("bob", "phone", m1)}, nil, why.Delivered, []string{`Acknowledged by user "bob".`, "all=acknowledged;", `acknowledged it on the device "phone"`}},
 		"read, with a device behind": {
 			tabs{phone},
 			saved{position("bob", "", m2), position("bob", "laptop", m0), position("bob", "phone", m1)},
@@ -83,14 +90,23 @@ func TestExplainWithPositions(t *testing.T) {
 			tabs{closed(tab("carol", -2*hour, m0), -hour/2, "peer_closed"), phone},
 			saved{position("bob", "phone", m1), position("carol", "tablet", m0)},
 			nil, why.Waiting,
-			[]string{`Received by 1 of 2 users. Not received by user "carol" (offline).`, "1 recipient has acknowledged it, but not marked it as read.", "carol/=waiting carol/tablet=waiting bob/="},
+			[]string{`Received by 1 of 2 users. Not received by user "carol" (offline).`, "1 recipient has acknowledged it.", "carol/=waiting carol/tablet=waiting bob/="},
 		},
-		"the sender is behind": {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.Stored[1].Sender = "carol" }, why.Delivered, nil},
-		"one user":             {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.User = "bob" }, why.Delivered, nil},
-		"a token":              {tabs{anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", " /phone=acknowledged"}},
-		"a token over TCP":     {tabs{unnamed}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", "all=acknowledged;"}},
-		"a shared token":       {tabs{unnamed, anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"both clients", "all=sent;"}},
-		"a token, no records":  {nil, saved{tokenPosition}, noRecords, why.Delivered, []string{"the token 0000000700000001"}},
+		"in a key that is read":  {nil, saved{position("ada", "", m0), handled}, nil, why.Delivered, []string{"but not marked as read"}},
+		"a user over TCP":        {tabs{pump}, saved{position("bob", "main", m0)}, nil, why.Delivered, []string{"bob/=sent bob/main=sent"}},
+		"lacking before sent":    {tabs{pump}, saved{position("bob", "main", m0), position("eve", "main", m0)}, nil, why.Waiting, []string{"all=; eve/=waiting"}},
+		"one may have skipped":   {nil, saved{handled, position("bob", "main", m2)}, expired, why.Unknown, []string{"1 of 2 users. Perhaps not received by", "all=;"}},
+		"first command expired":  {nil, saved{handled, position("bob", "main", 0)}, expired, why.Gone, []string{"1 of 2 users"}},
+		"returned, then expired": {tabs{returned}, saved{position("bob", "main", m2)}, expired, why.Gone, []string{"Perhaps not received."}},
+		"joined after expiry":    {tabs{tab("bob", minute, m2)}, saved{handled, position("bob", "main", m2)}, expired, why.Delivered, nil},
+		"enrolled, never came":   {nil, saved{handled, position("bob", "", 0)}, nil, why.Waiting, []string{"1 of 2 users"}},
+		"enrolled after a send":  {tabs{pump}, saved{enrolled}, nil, why.Delivered, []string{"all=sent;"}},
+		"the sender is behind":   {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.Stored[1].Sender = "carol" }, why.Delivered, nil},
+		"one user":               {nil, saved{position("bob", "phone", m1), position("carol", "tablet", m0)}, func(f *why.Facts) { f.User = "bob" }, why.Delivered, nil},
+		"a token":                {tabs{anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", " /phone=acknowledged"}},
+		"a token over TCP":       {tabs{unnamed}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", "all=acknowledged;"}},
+		"a shared token":         {tabs{unnamed, anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"both clients", "all=sent;"}},
+		"a token, no records":    {nil, saved{tokenPosition}, noRecords, why.Delivered, []string{"the token 0000000700000001"}},
 	} {
 		f := why.Facts{Now: afterNoon(hour), Stored: storedMessages(m0, m1, m2), Last: m2, Records: test.records, Positions: test.positions}
 		if test.change != nil {

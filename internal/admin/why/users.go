@@ -255,6 +255,10 @@ func nounFor(clients []*client) (one, many string) {
 
 // countClients returns a text such as "3 users".
 func countClients(clients []*client) string {
+	total := 0
+	for _, c := range clients {
+		total += c.count()
+	}
 	one, many := nounFor(clients)
-	return plural(len(clients), one, many)
+	return plural(total, one, many)
 }
