@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"testing"
@@ -45,5 +46,38 @@ func consoleReceipts(t *testing.T, b *browser) {
 		p.awaitText(".messages .out", step.state)
 		p.awaitText(`[aria-label="Receipts"]`, "phone")
 	}
+	p.expectClean(n.AdminURL(""))
+}
+
+// The page of a group is short, and has one row for each device, beginning with those that lack the
+// command.
+func consoleFleet(t *testing.T, b *browser) {
+	const key, size = "north", 60
+	n := testkit.StartNode(t, "--auth", "token", "--personal-key-prefix", "inbox:#")
+	id := n.PushID(key, "shut", "")
+	for i := range size {
+		token, handled := n.RegisterToken(key, fmt.Sprintf(`{"user":"pump-%02d"}`, i)), "0"
+		if i < size-1 {
+			n.Subscribe(key, token, "1", "0").Next()
+			handled = id
+		}
+		if a := testkit.DoHTTP(t, "POST", n.PublicURL("/v1/ack/"+key+"?device=main&id="+handled+"&token="+token), ""); a.Status != http.StatusOK {
+			t.Fatalf("acknowledging answers %d %s", a.Status, a.Body)
+		}
+	}
+
+	p := b.openConsoleTab(t, n.AdminURL("/#/key/"+key))
+	p.resize(1440, 900)
+	p.awaitText(".why h2", "Received by 59 of 60 users")
+	p.awaitText(".states tbody tr:first-child", "pump-59")
+	p.await(`!/as read|unread/i.test(document.querySelector("main").innerText)`)
+	p.await(`document.documentElement.scrollHeight < 3000`)
+
+	p.click("Show 40 more")
+	p.await(`document.querySelectorAll(".states tbody tr").length === 50`)
+	p.await(`new Set([...document.querySelectorAll(".states tbody a")].map(a => a.innerText)).size === 50`)
+
+	p.openConsole(n.AdminURL("/#/user/pump-00"))
+	p.awaitText(`[aria-label="Notifications"]`, "inboxes are empty")
 	p.expectClean(n.AdminURL(""))
 }

@@ -15,6 +15,7 @@ func TestConsole(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testing.T, *browser){
 		"problems":   consoleShowsProblems,
+		"fleet":      consoleFleet,
 		"layout":     consoleLayout,
 		"first push": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "node unreachable": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phone samples": consolePhoneSamples,
 		"keyboard": consoleKeyboard, "cluster": consoleCluster, "simulated users": consoleSimulatedUsers, "users": consoleUsers,

@@ -12,6 +12,7 @@ import {timeline} from "./timeline.js";
 const shownMessages = 50;
 const shownMembers = 50;
 const shownReceipts = 50;
+const shownRows = 10; // A longer table or list has a button that shows the rest.
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
 const outcomes = {
@@ -83,6 +84,26 @@ export async function key({name, query, signal, show}) {
   ]};
 }
 
+/**
+ * Shortens a long table or list, and returns it with a button that shows the remaining rows.
+ * @param {HTMLElement} element
+ * @param {HTMLElement} body the parent of the rows
+ * @returns {HTMLElement[]}
+ */
+function shortened(element, body = element) {
+  const rest = [...body.children].slice(shownRows);
+  if (rest.length < shownRows / 2) return [element];
+  for (const row of rest) row.remove();
+  const showRest = () => {
+    body.append(...rest);
+    more.remove();
+    rest[0].tabIndex = -1;
+    rest[0].focus();
+  };
+  const more = h("div", {class: "hint"}, h("button", {type: "button", onclick: showRest}, `Show ${count(rest.length)} more`));
+  return [element, more];
+}
+
 // askAbout is a field for the ID of any message, also one that is not stored.
 const askAbout = choose => h("form", {class: "line", onsubmit: e => { e.preventDefault(); const id = e.target.elements.id.value.trim(); if (id) choose(id); }},
   h("input", {name: "id", "aria-label": "Message ID", placeholder: "Message ID", spellcheck: "false", autocomplete: "off"}), h("button", {}, "Ask"));
@@ -136,9 +157,9 @@ function receiptsPanel({receipts, next, error}) {
   if (error) return panel("Receipts", null, empty("Not known", error.message));
   if (!receipts.length) return null;
   return panel("Receipts", next ? h("span", {class: "muted small"}, `only the first ${count(receipts.length)}; filter by user`) : null,
-    table([["User"], ["Device"], ["Acknowledged"], ["Unread", "num"]], receipts.map(r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
+    shortened(...table([["User"], ["Device"], ["Acknowledged"], [receipts.every(r => r.device) ? "Waiting" : "Unread", "num"]], receipts.map(r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
       h("td", {class: "nowrap", title: r.time ? `up to the message ${r.acknowledged}` : null}, r.time ? when(time(r.time)) : h("span", {class: "muted"}, "nothing yet")),
-      h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))))[0]);
+      h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))))));
 }
 
 /**
@@ -161,10 +182,13 @@ function webPushPanel({subscriptions, next, error}) {
  */
 function stateTable({receipts, more_receipts: more}) {
   if (!receipts) return null;
-  return h("div", {class: "states"}, table([["User"], ["Device"], ["State"], ["Last confirmed", "w2"]], receipts.map(r => {
+  // The row of a user or token comes before the rows of its devices.
+  const repeatsOnlyDevice = (r, i) => !r.device && receipts[i + 1]?.device && !receipts[i + 2]?.device && receipts[i + 1].state === r.state;
+  const rows = receipts.filter((r, i) => !repeatsOnlyDevice(r, i));
+  return h("div", {class: "states"}, shortened(...table([["User"], ["Device"], ["State"], ["Last confirmed", "w2"]], rows.map(r => {
     const [words, css] = states[r.state] ?? [r.state, ""];
     return h("tr", {}, holderCell(r), deviceCell(r.device, "any"), h("td", {class: `wrap ${css}`}, words), h("td", {class: "nowrap w2"}, r.time ? when(time(r.time), true) : ""));
-  }))[0], more ? h("p", {class: "muted small"}, "There are more users. Filter by user to see them.") : null);
+  }))), more ? h("p", {class: "muted small"}, "There are more users. Filter by user to see them.") : null);
 }
 
 const senderOf = m => m?.sender?.user ? [h("bdi", {class: "sender", title: m.sender.user}, nameOf(m.sender.user) ?? m.sender.user), " "] : null;
@@ -223,7 +247,7 @@ function explain(id, why, message, connections, isStream) {
   return [h("h2", {}, withNames(title).replace(/\.$/, "")), rest ? h("p", {class: "because"}, withNames(rest)) : null, why.do ? h("p", {class: "because"}, h("strong", {}, "What to do: "), why.do) : null,
     why.similar?.length ? h("p", {class: "because"}, "Similar keys: ", links(why.similar)) : null,
     stateTable(why), timeline(why.id, connections, now()),
-    h("ol", {class: "steps"}, why.events.map(e => h("li", {}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(withNames(e.text)))))),
+    shortened(h("ol", {class: "steps"}, why.events.map(e => h("li", {}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(withNames(e.text))))))),
     facts];
 }
 
@@ -236,9 +260,9 @@ function connectionTable(connections, missing) {
   if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not answer. No client has connected to the other nodes.`);
   if (!connections.length) return empty("No client has connected", "Current and past connections of this key are listed here.");
   const hasUsers = connections.some(c => c.user);
-  return table([...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
+  return shortened(...table([...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
     return h("tr", {}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
       h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : c.reason ? whyEnded(c.reason) : "ended"));
-  }))[0];
+  })));
 }

@@ -74,7 +74,7 @@ function stateCell(state, text, advice) {
 
 function messagePanel({notifications, more}, user) {
   if (!notifications.length) {
-    return panel("Notifications", null, empty("No notifications", "The keys below have no messages."));
+    return panel("Notifications", null, empty("No notifications", "The user's inboxes are empty. For the messages of another key, open that key's page."));
   }
   const rows = notifications.map(({key, id, time: pushed, title, name, sight, state, text, do: advice}) => h("tr", {},
     timeCell(pushed),
