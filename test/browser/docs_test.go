@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -52,6 +53,35 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 		n.Restart("--public", addr).Push("scores:final", "after a crash", "")
 		for _, p := range tabs {
 			p.expectPrinted("ID after a crash")
+		}
+	})
+}
+
+// The node repeats a gap notice until a message follows, but the app must load its state only once.
+func TestDocsScriptsReportAGapOnce(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		const key = "scores:final"
+		n := testkit.StartNode(t)
+		ids := n.PushNumbered(key, 2, "")
+		n.DeleteMessages(key, ids...)
+		changes := strings.NewReplacer(
+			"onMessage: (msg, id)", fmt.Sprintf(`last: %d, onGap: () => console.log("gap"), onMessage: (msg, id)`, ids[0]),
+			"after=0", fmt.Sprint("after=", ids[0]),
+			"missed messages have expired: load the current state from your backend", "gap",
+		)
+		var tabs []*tab
+		for _, script := range []string{docsProgram(t, "websocket.js"), docsProgram(t, "fetch.js"), testkit.DocsBlock(t, "docs/start/clients.md", "js events")} {
+			p := b.newTab(t)
+			p.paste(withAddress(t, changes.Replace(script), n.Public[0]))
+			p.expectPrinted("gap")
+			tabs = append(tabs, p)
+		}
+
+		testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/"+key+"/connections"), "")
+		testkit.Eventually(t, "all scripts get the notice again", func() bool { return n.MetricValue("gopush_resume_gaps_total") >= 6 })
+		n.Push(key, "next", "")
+		for _, p := range tabs {
+			p.expectPrinted("ID next")
 		}
 	})
 }

@@ -13,6 +13,7 @@ import org.json.JSONObject
 // subscribe returns when the token is refused. It ends with an InterruptedException within 25 seconds after its thread was interrupted.
 fun subscribe(url: String, token: String, after: String, onMessage: (id: String, message: Any) -> Unit, onGap: () -> Unit) {
     var last = after
+    var reportedGap = "" // The node repeats a gap notice at each reconnect, until a message follows.
     while (true) {
         try {
             val request = URL("$url?after=$last").openConnection() as HttpURLConnection
@@ -22,10 +23,14 @@ fun subscribe(url: String, token: String, after: String, onMessage: (id: String,
             request.inputStream.bufferedReader().forEachLine { text ->
                 if (Thread.interrupted()) throw InterruptedException()
                 val line = JSONObject(text.ifEmpty { "{}" })
-                if (line.has("gap")) onGap()
+                if (line.has("gap") && text != reportedGap) {
+                    onGap()
+                    reportedGap = text
+                }
                 if (line.has("id")) {
                     onMessage(line.getString("id"), line.get("msg"))
                     last = line.getString("id")
+                    reportedGap = ""
                 }
             }
         } catch (e: IOException) {

@@ -7,6 +7,7 @@ import Foundation
 // subscribe returns when the token is refused. It ends with a CancellationError when its task is cancelled.
 func subscribe(to url: String, token: String, after: String, onMessage: (String, Any) -> Void, onGap: () -> Void) async throws {
     var last = after
+    var reportedGap = "" // The node repeats a gap notice at each reconnect, until a message follows.
     while true {
         var request = URLRequest(url: URL(string: "\(url)?after=\(last)")!)
         request.setValue("Bearer \(token)", forHTTPHeaderField: "Authorization")
@@ -17,10 +18,14 @@ func subscribe(to url: String, token: String, after: String, onMessage: (String,
             if status != 200 { throw URLError(.badServerResponse) }
             for try await text in bytes.lines {
                 guard let line = try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any] else { continue }
-                if line["gap"] != nil { onGap() }
+                if line["gap"] != nil && text != reportedGap {
+                    onGap()
+                    reportedGap = text
+                }
                 if let id = line["id"] as? String, let message = line["msg"] {
                     onMessage(id, message)
                     last = id
+                    reportedGap = ""
                 }
             }
         } catch {

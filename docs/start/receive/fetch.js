@@ -1,6 +1,7 @@
 // Receives the messages of a key with fetch, which sends the token in a header. See docs/start/receive.md.
 
 async function subscribe({ url, key, token, last = "0", onMessage, onGap = () => {}, onRefused = () => {} }) {
+  let reportedGap; // The node repeats a gap notice at each reconnect, until a message follows.
   for (;;) {
     let pause = 1000 + 4000 * Math.random();
     const dead = new AbortController();
@@ -21,11 +22,16 @@ async function subscribe({ url, key, token, last = "0", onMessage, onGap = () =>
         text = lines.pop(); // the rest comes later
         for (const line of lines.filter(Boolean)) {
           const { id, msg, gap, end, retry_after } = JSON.parse(line);
-          if (gap) onGap();
+          if (gap && line !== reportedGap) {
+            onGap();
+            reportedGap = line;
+          }
           if (end === "token_refused") return onRefused();
           if (retry_after) pause = retry_after * 1000; // the server is restarting or busy
-          if (id) onMessage(msg, id);
-          last = id ?? last;
+          if (!id) continue;
+          onMessage(msg, id);
+          last = id;
+          reportedGap = undefined;
         }
       }
     } catch (error) {

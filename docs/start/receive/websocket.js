@@ -2,6 +2,7 @@
 
 function subscribe({ url, key, token = "", last = 0, onMessage, onGap = () => {}, onRefused = () => {} }) {
   let patience = 1; // how many heartbeats may stay unanswered
+  let reportedGap; // The node repeats a gap notice at each reconnect, until a message follows.
   (function connect() {
     const ws = new WebSocket(`${url}?${new URLSearchParams({ key, token, mid: last, ver: 1, heartbeat: 120 })}`);
     let unanswered = 0, beat;
@@ -17,11 +18,15 @@ function subscribe({ url, key, token = "", last = 0, onMessage, onGap = () => {}
     ws.onmessage = ({ data }) => {
       if (unanswered) patience = 1;
       unanswered = 0;
-      if (data.startsWith("+g")) onGap();
+      if (data.startsWith("+g") && data !== reportedGap) {
+        onGap();
+        reportedGap = data;
+      }
       if (data[0] !== "{") return;
       const { msg, mid } = JSON.parse(data);
       if (mid <= last) return;
       last = mid;
+      reportedGap = undefined;
       onMessage(msg, mid);
     };
     ws.onclose = ({ reason }) => {
