@@ -6,16 +6,16 @@ import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
-import java.net.HttpURLConnection;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.net.URI;
-import java.net.URLEncoder;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLParameters;
@@ -50,8 +50,8 @@ public final class Device {
   private final String key;
   private final String token;
 
-  /** Has a permit while a receipt is due. */
-  private final Semaphore receiptDue = new Semaphore(0);
+  /** The last gap notice. The node repeats it at each reconnect, until a message follows. */
+  private String reportedGap = "";
 
   /** The ID of the last handled message. With 0, the node sends all stored messages. */
   private volatile long position;
@@ -84,7 +84,6 @@ public final class Device {
   /** Stays subscribed until the node refuses the device, or the position cannot be saved. */
   private void run() throws IOException, InterruptedException {
     loadPosition();
-    startDaemon(this::sendReceipts);
     Backoff backoff = new Backoff();
     while (true) {
       long pauseMillis;
@@ -129,20 +128,29 @@ public final class Device {
     // slow link that answer can wait for minutes behind a large message.
     socket.setSoTimeout(SILENCE_SECONDS * 1000);
     Thread heartbeats = startDaemon(() -> sendHeartbeats(out));
+
+    // The first receipt is due at once. It makes a new device known to the node, and repeats a
+    // receipt that the previous connection may have lost.
+    Semaphore receiptDue = new Semaphore(1);
+    Thread receipts = startDaemon(() -> sendReceipts(out, receiptDue));
     try {
       while (true) {
         line = readLine(in);
         if (line.matches("\\$\\d{1,8}")) {
           receiveMessage(in, Integer.parseInt(line.substring(1)));
+          receiptDue.release();
         } else if (line.startsWith("+g ")) {
-          onGap();
-        } else if (!line.equals("+h")) {
+          receiveGap(line);
+        } else if (line.startsWith("-k ")) {
+          receiveRefusal(line, receiptDue);
+        } else if (!line.equals("+h") && !line.startsWith("+k ")) {
           return retryMillis(line);
         }
         backoff.reset();
       }
     } finally {
       heartbeats.interrupt();
+      receipts.interrupt();
     }
   }
 
@@ -170,13 +178,31 @@ public final class Device {
     }
     onMessage(unescape(message.group(1)));
     savePosition(Long.parseLong(message.group(2)));
+    reportedGap = "";
+  }
+
+  /** Reports a new gap. The position stays, so that no receipt names a message that was lost. */
+  private void receiveGap(String notice) {
+    if (!notice.equals(reportedGap)) {
+      onGap();
+      reportedGap = notice;
+    }
+  }
+
+  /** Logs that the node has refused a receipt, and plans another attempt if that may succeed. */
+  private static void receiveRefusal(String line, Semaphore receiptDue) {
+    System.err.println("receipt refused: " + line);
+    if (line.matches("-k \\d+ unavailable( .*)?")) {
+      long millis = ThreadLocalRandom.current().nextLong(5_000, 15_000);
+      CompletableFuture.delayedExecutor(millis, TimeUnit.MILLISECONDS).execute(receiptDue::release);
+    }
   }
 
   private static void sendHeartbeats(OutputStream out) {
     try {
       while (true) {
         Thread.sleep(HEARTBEAT_SECONDS * 1000L);
-        out.write('h');
+        write(out, "h");
       }
     } catch (IOException | InterruptedException e) {
       // The connection has ended, and the main thread reconnects.
@@ -186,7 +212,6 @@ public final class Device {
   private void loadPosition() throws IOException {
     if (Files.exists(POSITION_FILE)) {
       position = Long.parseLong(Files.readString(POSITION_FILE).trim());
-      receiptDue.release(); // The previous run may not have sent its last receipt.
     }
   }
 
@@ -203,49 +228,27 @@ public final class Device {
       throw new UncheckedIOException(e); // Reconnecting would only repeat the message.
     }
     position = id;
-    receiptDue.release();
   }
 
-  /** Tells the node the position whenever it has changed. */
-  private void sendReceipts() {
-    Backoff backoff = new Backoff();
+  /** Tells the node the position whenever receiptDue has a permit. */
+  private void sendReceipts(OutputStream out, Semaphore receiptDue) {
     try {
       while (true) {
         receiptDue.acquire();
-        Thread.sleep(backoff.nextMillis()); // One receipt covers all messages of this pause.
         receiptDue.drainPermits();
-        try {
-          acknowledge(position);
-          backoff.reset();
-        } catch (IOException e) {
-          System.err.println("receipt failed: " + e);
-          receiptDue.release();
-        }
+        write(out, "ack " + position + " main\r\n");
+        Thread.sleep(1000); // The next receipt covers all messages of this pause.
       }
-    } catch (InterruptedException e) {
-      // The program is ending.
+    } catch (IOException | InterruptedException e) {
+      // The connection has ended, and the main thread reconnects.
     }
   }
 
-  /** Sends a receipt. It throws an exception only if another attempt may succeed. */
-  private void acknowledge(long id) throws IOException {
-    String path = "/v1/ack/" + URLEncoder.encode(key, UTF_8).replace("+", "%20");
-    URI uri = node.resolve(path + "?device=main&id=" + id);
-    HttpURLConnection request = (HttpURLConnection) uri.toURL().openConnection();
-    request.setRequestMethod("POST");
-    request.setRequestProperty("Authorization", "Bearer " + token);
-    request.setConnectTimeout(TIMEOUT_SECONDS * 1000);
-    request.setReadTimeout(TIMEOUT_SECONDS * 1000);
-    int status = request.getResponseCode();
-    if (status == 200) {
-      request.getInputStream().close(); // The next receipt can use the same connection.
-      return;
+  /** Writes text in one piece, so that no heartbeat lands inside a receipt. */
+  private static void write(OutputStream out, String text) throws IOException {
+    synchronized (out) {
+      out.write(text.getBytes(UTF_8));
     }
-    request.disconnect();
-    if (status == 429 || status >= 500) {
-      throw new IOException("status " + status);
-    }
-    System.err.println("receipt refused with status " + status);
   }
 
   /** Encodes a command as Redis does. Lengths are in bytes, and not in characters. */

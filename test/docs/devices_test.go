@@ -15,7 +15,10 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-const devicesPage = "docs/start/devices.md"
+const (
+	devicesPage = "docs/start/devices.md"
+	fleetPage   = "docs/start/fleet.md" // TestDocsTranscripts runs its commands.
+)
 
 // TestDocsConnectDevices follows the guide up to its cluster, which TestDeviceExample runs.
 func TestDocsConnectDevices(t *testing.T) {
@@ -65,13 +68,15 @@ func TestDocsConnectDevices(t *testing.T) {
 
 	device.Kill()
 	m.run(block("sh expire"))
-	device, _ = subscribe("sh resume")
+	_, keyboard = subscribe("sh resume")
 	expectScreen(block("text gap"))
 
-	device.Kill()
-	m.run(block("sh acknowledge"))
-	m.awaitOutput(loadVariables+block("sh receipts"), `"unread":0`)
-	m.awaitOutput(block("sh why"), `acknowledged it on the device "main"`)
+	fmt.Fprint(keyboard, block("text acknowledge"))
+	expectScreen(block("text gap") + "+k " + lastID + "\n")
+	m.awaitOutput(loadVariables+block("sh why"), `"receipt":"acknowledged","receipts":[{"user":"pump-7"`)
+
+	lastID = regexp.MustCompile(`"prev":(\d+)`).FindStringSubmatch(m.read("screen"))[1]
+	m.awaitOutput(loadVariables+block("sh why"), `"outcome":"gone"`)
 }
 
 const (
@@ -101,6 +106,7 @@ func TestDeviceExample(t *testing.T) {
 		"killed node": testDeviceSurvivesKilledNode,
 		"dead link":   testDeviceNoticesDeadLink,
 		"restart":     testDeviceResumesAfterRestart,
+		"gap":         testDeviceReportsGapOnce,
 		"40 kB":       testDeviceFinishesLongDownload,
 		"300 kB":      testDeviceReceivesLargeMessage,
 	} {
@@ -135,7 +141,7 @@ func testDeviceSurvivesKilledNode(t *testing.T, s deviceSite) {
 		t.Fatalf("the connections are %s, want one with its node and the device's own address", connections)
 	}
 
-	backend := s.command("sh", "-c", loadVariables+"backend send pump-7 && echo sent")
+	backend := s.command("sh", "-c", loadVariables+"backend send pump-7 >id && echo sent")
 	input, err := backend.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -200,6 +206,27 @@ func testDeviceResumesAfterRestart(_ *testing.T, s deviceSite) {
 	s.awaitFile("log", "refused the token")
 }
 
+func testDeviceReportsGapOnce(_ *testing.T, s deviceSite) {
+	s.startNode()
+	s.send("first")
+	device := s.startDevice(singleNode, "")
+	s.awaitReceipt()
+	device.Kill()
+
+	s.awaitOutput(backendCurl+"$GOPUSH_URL/v1/users/pump-7", `"online":false`)
+	s.send("lost")
+	s.run(backendCurl + "-X DELETE $GOPUSH_URL/v1/keys/pump-7/messages && cp id lost")
+	s.startDevice(singleNode, "")
+	s.awaitFile("messages", "gap")
+	s.run(backendCurl + "-X DELETE $GOPUSH_URL/v1/keys/pump-7/connections")
+	s.awaitOutput(backendCurl+"http://127.0.0.1:6971/metrics", "gopush_resume_gaps_total 2")
+
+	s.send("next")
+	s.expectMessages("message first\ngap\nmessage next\n")
+	s.awaitReceipt()
+	s.awaitOutput(loadVariables+"backend status pump-7 $(cat lost)", "not confirmed:")
+}
+
 // The download takes longer than the device's timeout, so it never ends if the device waits for
 // whole messages or for the answer to a heartbeat.
 func testDeviceFinishesLongDownload(_ *testing.T, s deviceSite) {
@@ -248,7 +275,7 @@ func newDeviceSite(t *testing.T, programs string) deviceSite {
 func (s deviceSite) startNode() {
 	s.t.Helper()
 	s.serve(strings.Fields("--config gopush.toml --public :6969 --min-heartbeat 1s " + longTimeouts)...)
-	s.run(loadVariables + "backend token pump-7 >token")
+	s.run(loadVariables + "backend token pump-7 pump-7 >token")
 }
 
 // startCluster starts the guide's nodes and load balancer, and creates the device's token. It puts
@@ -257,20 +284,22 @@ func (s deviceSite) startCluster() (nodes []*testkit.Process) {
 	s.t.Helper()
 	haproxy := testenv.Program(s.t, "haproxy")
 	s.startRedis("PASSWORD")
-	settings := testkit.DocsBlock(s.t, devicesPage, "toml cluster")
-	s.write("gopush.toml", regexp.MustCompile(`(?m)^public = .*`).ReplaceAllLiteralString(s.read("gopush.toml"), settings))
+	for _, settings := range []string{testkit.DocsBlock(s.t, devicesPage, "toml cluster"), testkit.DocsBlock(s.t, fleetPage, "toml ports")} {
+		s.write("gopush.toml", regexp.MustCompile(`(?m)^public += .*`).ReplaceAllLiteralString(s.read("gopush.toml"), settings))
+	}
 	nodes = s.startMachines("cp ../gopush.toml ../jwt-secret ../api-keys . && gopush serve --config gopush.toml " + longTimeouts)
 	s.expectThreeNodes(s.run(loadVariables + `printf %s "$GOPUSH_API_KEY"`))
 
 	cert, key, _ := testkit.SelfSigned(s.t, s.t.TempDir(), net.IPv4(10, 0, 0, 9))
 	s.run(fmt.Sprintf("cat %q %q >push.pem", cert, key))
 	s.run(fmt.Sprintf("keytool -J-XX:TieredStopAtLevel=1 -importcert -noprompt -keystore trusted -storepass password -file %q", cert))
-	s.write("haproxy.cfg", strings.ReplaceAll(testkit.DocsBlock(s.t, devicesPage, "haproxy balancer"), "/etc/haproxy/", ""))
+	changes := strings.NewReplacer("/etc/haproxy/", "", "listen devices\n", "listen devices\n"+testkit.DocsBlock(s.t, fleetPage, "haproxy ports"))
+	s.write("haproxy.cfg", changes.Replace(testkit.DocsBlock(s.t, devicesPage, "haproxy balancer")))
 	testkit.StartProcess(s.t, s.command(haproxy, "-db", "-n", "100", "-f", "haproxy.cfg"))
 	s.awaitOutput("curl -s http://10.0.0.9:6970/v1/me || true", "api_key_missing")
 
 	s.write("backend.env", strings.ReplaceAll(s.read("backend.env"), "127.0.0.1", "10.0.0.9"))
-	s.run(loadVariables + "backend token pump-7 >token")
+	s.run(loadVariables + "backend token pump-7 pump-7 >token")
 	return nodes
 }
 
@@ -287,13 +316,13 @@ func (s deviceSite) startDevice(url, options string) *testkit.Process {
 func (s deviceSite) send(payload string) {
 	s.t.Helper()
 	s.write("payload", payload)
-	s.run(loadVariables + "backend send pump-7 <payload")
+	s.run(loadVariables + "backend send pump-7 <payload >id")
 }
 
 // awaitReceipt waits until the device has acknowledged all messages.
 func (s deviceSite) awaitReceipt() {
 	s.t.Helper()
-	s.awaitOutput(loadVariables+"backend status pump-7 || true", ", 0 waiting")
+	s.awaitOutput(loadVariables+"backend status pump-7 $(tail -n 1 id) || true", "handled:")
 }
 
 // expectMessages checks all that the device has printed, as soon as it has printed enough.
