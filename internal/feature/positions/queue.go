@@ -1,6 +1,11 @@
 package positions
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
 	"gopush/internal/message"
 )
 
@@ -71,6 +76,17 @@ func (q *queue) add(u update, isChecked bool) bool {
 	q.admitted[u.reason]++
 	q.updates[u.slot] = new(u)
 	return true
+}
+
+// sorted returns the updates by key and user. A store then finds the items of a batch close to each
+// other.
+func (q *queue) sorted() []*update {
+	return slices.SortedFunc(maps.Values(q.updates), func(a, b *update) int {
+		if a.key != b.key {
+			return strings.Compare(a.key, b.key)
+		}
+		return cmp.Or(strings.Compare(a.holder.User, b.holder.User), cmp.Compare(a.holder.Token, b.holder.Token))
+	})
 }
 
 // find returns the queued position of a slot, or the zero value.

@@ -97,7 +97,7 @@ func (w *writer) discard(r removal) (written <-chan struct{}) {
 
 // isDiscarded reports whether a position of the write in progress has been discarded. The caller
 // holds w.mu.
-func (w *writer) isDiscarded(u update) bool {
+func (w *writer) isDiscarded(u *update) bool {
 	return slices.ContainsFunc(w.discarded, func(r removal) bool { return r.includes(u.slot) })
 }
 
@@ -159,7 +159,7 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 
 	checked, unchecked, postponed := w.classify(taken)
 	w.requeue(postponed)
-	writeBatches := func(updates []update, write func(context.Context, []update) error) {
+	writeBatches := func(updates []*update, write func(context.Context, []*update) error) {
 		for batch := range slices.Chunk(updates, batchSize) {
 			if err == nil {
 				err = w.writeBatch(ctx, batch, write)
@@ -185,7 +185,7 @@ func (w *writer) writeAll(ctx context.Context) (err error) {
 }
 
 // writeBatch calls write with those positions of batch that have not been removed meanwhile.
-func (w *writer) writeBatch(ctx context.Context, batch []update, write func(context.Context, []update) error) error {
+func (w *writer) writeBatch(ctx context.Context, batch []*update, write func(context.Context, []*update) error) error {
 	began := time.Now()
 	if err := w.applyRemovals(ctx); err != nil {
 		return err
@@ -206,35 +206,34 @@ func (w *writer) writeBatch(ctx context.Context, batch []update, write func(cont
 
 // classify divides positions into those that are known to be registered, those that are checked in
 // this write, and those whose check must wait.
-func (w *writer) classify(q queue) (checked []update, unchecked [reasons][]update, postponed []update) {
+func (w *writer) classify(q queue) (checked []*update, unchecked [reasons][]*update, postponed []*update) {
 	checks, now := map[share]int{}, w.cfg.Now()
-	checked = make([]update, 0, q.admitted[receipt])
-	for _, u := range q.updates {
+	for _, u := range q.sorted() {
 		switch {
 		case w.isChecked(u, now):
-			checked = append(checked, *u)
+			checked = append(checked, u)
 		case checks[u.share()] < maxChecksPerWrite:
 			checks[u.share()]++
-			unchecked[u.reason] = append(unchecked[u.reason], *u)
+			unchecked[u.reason] = append(unchecked[u.reason], u)
 		default:
-			postponed = append(postponed, *u)
+			postponed = append(postponed, u)
 		}
 	}
 	return checked, unchecked, postponed
 }
 
-func (w *writer) requeue(batch []update) {
+func (w *writer) requeue(batch []*update) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, u := range batch {
 		if !w.isDiscarded(u) {
-			w.addLocked(u)
+			w.addLocked(*u)
 		}
 	}
 }
 
 // write writes positions that are known to be registered.
-func (w *writer) write(ctx context.Context, batch []update) error {
+func (w *writer) write(ctx context.Context, batch []*update) error {
 	items, now := make([]store.Item, len(batch)), w.cfg.Now()
 	for i, u := range batch {
 		if u.holder.IsTemporary() {
@@ -248,7 +247,7 @@ func (w *writer) write(ctx context.Context, batch []update) error {
 
 // checkAndWrite reads the stored positions in one call. It writes the positions of batch, except
 // for renewals that would change nothing, and registers those that are not in the store.
-func (w *writer) checkAndWrite(ctx context.Context, batch []update) error {
+func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 	spans := make([]store.Span, len(batch))
 	for i, u := range batch {
 		spans[i].Set = keySet(u.key)

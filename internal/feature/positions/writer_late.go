@@ -12,13 +12,13 @@ import (
 // A latePosition is a position whose write took removalsMaxAge or longer. The node may have been
 // frozen or cut off, so the write may have restored a position that another node had removed.
 type latePosition struct {
-	update
+	*update
 	isRemoved bool
 }
 
 // markLate adds the positions of batch to w.late, where they stay until applyRemovals succeeds. The
 // batch must be part of the write in progress.
-func (w *writer) markLate(batch []update) {
+func (w *writer) markLate(batch []*update) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, u := range batch {
