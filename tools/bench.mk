@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-crowd bench-release bench-app bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-crowd bench-release bench-app bench-tls bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -46,6 +46,9 @@ bench-release: build bin/gopush-release bin/peers ## Compare the main loads with
 
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
+
+bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, as in the README (about 2 minutes)
+	bin/appload -stores pebble -peers centrifuge,nchan,mosquitto -in-flight 16 -rows 'broadcast|private|reconnect' $(ARGS) compare:4000:5
 
 bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
 	bin/peers render

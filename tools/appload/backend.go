@@ -84,7 +84,7 @@ func (r *rig) request(method, url, body string, headers ...string) (string, erro
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK || strings.Contains(string(text), `"error":`) {
+	if response.StatusCode >= http.StatusMultipleChoices || strings.Contains(string(text), `"error":`) {
 		err = fmt.Errorf("%s %s: %s: %.400s", method, url, response.Status, text)
 	}
 	return string(text), err

@@ -49,6 +49,7 @@ Loads:
   idle:USERS:MESSAGES     a second of an idle node
   grow:USERS              the size of the store with a tenth of the users and with all, and the time of a copy
   lifetimes:USERS:SECONDS the size of the store during ten lifetimes of its messages
+  compare:CLIENTS:ROUNDS  memory, broadcasts, private messages and reconnects, in turns with -peers
   table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
 
 The default is ` + defaultLoads + `
@@ -68,6 +69,7 @@ type options struct {
 	oldPages bool
 	rows     *regexp.Regexp
 	profiles string
+	peers    string
 }
 
 // A load is a parsed argument. The meaning of its two numbers depends on its name.
@@ -95,6 +97,7 @@ func run() error {
 	flag.BoolVar(&opts.oldPages, "old-pages", false, "imitate the package of 0.5.0, whatever the node's version")
 	flag.TextVar(opts.rows, "rows", regexp.MustCompile(""), "measure only the rows that match this `regexp`")
 	flag.StringVar(&opts.profiles, "profiles", "", "save a CPU profile of each row's first seconds in this `folder`")
+	flag.StringVar(&opts.peers, "peers", "", "the other servers in a comparison, separated by commas: centrifuge, nchan or mosquitto")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)
 		flag.PrintDefaults()
@@ -108,6 +111,9 @@ func run() error {
 	}
 	loads, err := parseLoads(flag.Args())
 	if err != nil {
+		return err
+	}
+	if err := shareFileLimit(); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -128,7 +134,7 @@ func parseLoads(args []string) ([]load, error) {
 		"grow": runGrow, "lifetimes": runLifetimes,
 		"costs": runCosts, "singly": runSingly, "pushes": runPushes, "versions": runVersions, "shared": runShared,
 		"restart": runRestart, "campaign": runCampaign, "audience": runAudience, "idle": runIdle, "table": runTable,
-		"priority": runPriority,
+		"priority": runPriority, "compare": runCompare,
 	}
 	if len(args) == 0 {
 		args = strings.Fields(defaultLoads)

@@ -40,7 +40,14 @@ prefix = "news:"
 subscribe = "users"
 `
 
-// configure runs "gopush init", and adds the store, a phone app and a shared namespace.
+// liveNamespace has shared keys without receipts.
+const liveNamespace = `
+[[namespace]]
+prefix = "live:"
+subscribe = "users"
+`
+
+// configure runs "gopush init", and adds the store, a phone app and shared namespaces.
 func (r *rig) configure() {
 	r.output(r.command(r.binary, "init", "--domain", "push.example.com", "--dns", "off", "--acme-directory", r.apns.URL))
 	// Only the addresses and the data directory are replaced, by the flags of startNode.
@@ -59,7 +66,7 @@ func (r *rig) configure() {
 	} else {
 		settings += sharedNamespace
 	}
-	r.writeFile("gopush.toml", []byte(settings))
+	r.writeFile("gopush.toml", []byte(settings+liveNamespace))
 	for line := range strings.Lines(r.readFile("backend.env")) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "GOPUSH_API_KEY":

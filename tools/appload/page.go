@@ -96,7 +96,7 @@ func (p *page) stayConnected() {
 
 // serveConnection returns when a new connection ends, and reports whether the node had accepted it.
 func (p *page) serveConnection() (wasLive bool) {
-	s, err := p.rig.dial(p.ctx)
+	s, err := p.rig.dial(p.ctx, p.rig.cluster[0].public+sdkPath)
 	if err != nil {
 		return false
 	}

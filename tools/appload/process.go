@@ -24,6 +24,16 @@ func numberAfter(text, label string) (n int64) {
 	return n
 }
 
+// shareFileLimit passes this process's limit of open files on to its children. Go raises that
+// limit, but gives children the original one unless the program has set it.
+func shareFileLimit() error {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return err
+	}
+	return unix.Setrlimit(unix.RLIMIT_NOFILE, &limit)
+}
+
 func hasExited(pid int) bool { return strings.Contains(readProc(pid, "stat"), ") Z ") }
 
 // cpuTime returns the CPU time of a process and of its children, including those that have ended.
@@ -41,6 +51,12 @@ func cpuTime(pid int) time.Duration {
 		total += cpuTime(int(numberAfter(child, "")))
 	}
 	return total
+}
+
+// residentMB returns the resident memory of a process in megabytes, without its mapped files.
+func residentMB(pid int) float64 {
+	status := readProc(pid, "status")
+	return float64(numberAfter(status, "RssAnon:")+numberAfter(status, "RssShmem:")) * 1024 / 1e6
 }
 
 // printMemory prints the resident memory of each node.

@@ -16,20 +16,30 @@ import (
 	"github.com/coder/websocket"
 )
 
-const sdkTimeout = 5 * time.Second
+const (
+	sdkTimeout = 5 * time.Second
+	sdkPath    = "/connection/websocket"
+)
 
 // A publication is a message or a position in the Centrifuge protocol.
-type publication struct{ Offset int64 }
+type publication struct {
+	Offset int64
+	Epoch  string
+}
 
 func formatID(offset int64) string { return fmt.Sprintf("%d-%d", offset/10000, offset%10000) }
 
 // A reply has the parts of an answer or a push that pages use.
 type reply struct {
-	ID      int64
-	Error   any
-	Connect struct{ Subs map[string]publication }
-	Push    struct{ Pub publication }
-	RPC     struct {
+	ID        int64
+	Error     any
+	Connect   struct{ Subs map[string]publication }
+	Subscribe publication
+	Push      struct {
+		Channel string
+		Pub     publication
+	}
+	RPC struct {
 		Data struct {
 			Messages []publication
 			Next     string
@@ -44,15 +54,19 @@ type socket struct {
 	answers sync.Map // has a chan *reply for the ID of each command in progress
 }
 
-// dial connects from a random loopback address, because the node limits each address.
-func (r *rig) dial(ctx context.Context) (*socket, error) {
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 16, rand.N[byte](255), 1+rand.N[byte](254))}}
-	client := &http.Client{Timeout: sdkTimeout, Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: r.clientTLS()}}
+// newDialer returns a dialer with a random loopback address, because the node limits each address.
+func newDialer() *net.Dialer {
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 16, rand.N[byte](255), 1+rand.N[byte](254))}}
+}
+
+// dial opens a WebSocket with TLS. The target is an address and a path.
+func (r *rig) dial(ctx context.Context, target string) (*socket, error) {
+	client := &http.Client{Timeout: sdkTimeout, Transport: &http.Transport{DialContext: newDialer().DialContext, TLSClientConfig: r.clientTLS()}}
 	defer client.CloseIdleConnections()
 	r.handshakes <- struct{}{}
 	defer func() { <-r.handshakes }()
 	options := &websocket.DialOptions{HTTPClient: client, CompressionMode: websocket.CompressionContextTakeover}
-	conn, _, err := websocket.Dial(ctx, "wss://"+r.cluster[0].public+"/connection/websocket", options)
+	conn, _, err := websocket.Dial(ctx, "wss://"+target, options)
 	if err != nil {
 		return nil, err
 	}

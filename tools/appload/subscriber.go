@@ -1,0 +1,211 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/coder/websocket"
+)
+
+// A subscriber is a client in a comparison. Unlike a page, it has several keys and loads no inbox.
+// The rig fails if a server disconnects it.
+type subscriber struct {
+	rig       *rig
+	user      string
+	keys      []string               // the first is the user's own key
+	positions map[string]publication // by key; owned by the goroutine that reads
+	arrived   chan struct{}          // has one value for a message that nobody has awaited yet
+	leave     func()                 // ends the connection, and waits for the goroutine that reads
+}
+
+// keepReading calls read until the subscriber leaves, and then calls closeConn.
+func (s *subscriber) keepReading(read, closeConn func() error) {
+	ctx, cancel := context.WithCancel(s.rig.ctx)
+	context.AfterFunc(ctx, func() { closeConn() })
+	ended := make(chan struct{})
+	s.leave = func() {
+		cancel()
+		<-ended
+	}
+
+	go func() {
+		defer close(ended)
+		for ctx.Err() == nil {
+			err := read()
+			if err != nil && ctx.Err() == nil {
+				s.rig.fail(fmt.Errorf("the subscriber %s: %w", s.user, err))
+			}
+		}
+	}()
+}
+
+func (s *subscriber) onMessage() {
+	select {
+	case s.arrived <- struct{}{}:
+	default:
+		s.rig.fail(fmt.Errorf("%s has got too many messages", s.user))
+	}
+}
+
+func (s *subscriber) awaitMessage() {
+	select {
+	case <-s.arrived:
+	case <-s.rig.ctx.Done():
+	case <-time.After(time.Minute):
+		s.rig.fail(fmt.Errorf("a message for %s has not arrived", s.user))
+	}
+}
+
+// connectSDK connects and resumes as a Centrifuge SDK does. The argument hasPersonalKey means that
+// the server itself subscribes the client to the user's own key.
+func (s *subscriber) connectSDK(address string, hasPersonalKey bool) error {
+	socket, err := s.rig.dial(s.rig.ctx, address+sdkPath)
+	if err != nil {
+		return err
+	}
+	conn := socket.conn
+
+	keys, personal := s.keys, ""
+	if hasPersonalKey {
+		keys, personal = keys[1:], fmt.Sprintf(`,"subs":{%q:{%s}}`, keys[0], s.resumeFields(keys[0]))
+	}
+	commands := fmt.Appendf(nil, `{"connect":{"token":%q,"name":"js"%s},"id":1}`, s.rig.signToken(s.user), personal)
+	for i, key := range keys {
+		commands = fmt.Appendf(commands, "\n"+`{"subscribe":{"channel":%q,%s},"id":%d}`, key, s.resumeFields(key), i+2)
+	}
+
+	unanswered := 1 + len(keys)
+	read := func() error {
+		_, frame, err := conn.Read(context.Background())
+		if err != nil {
+			return err
+		}
+		for line := range bytes.Lines(frame) {
+			var got reply
+			err := json.Unmarshal(line, &got)
+			switch {
+			case err != nil || got.Error != nil:
+				return fmt.Errorf("the server has sent %s", line)
+			case got.ID == 1:
+				s.positions[s.keys[0]] = got.Connect.Subs[s.keys[0]]
+				unanswered--
+			case got.ID > 1:
+				s.positions[keys[got.ID-2]] = got.Subscribe
+				unanswered--
+			case got.Push.Pub.Offset > 0:
+				s.positions[got.Push.Channel] = publication{got.Push.Pub.Offset, s.positions[got.Push.Channel].Epoch}
+				s.onMessage()
+			case bytes.HasPrefix(line, []byte("{}")):
+				conn.Write(context.Background(), websocket.MessageText, line) // The next read reports errors.
+			}
+		}
+		return nil
+	}
+
+	defer time.AfterFunc(time.Minute, func() { conn.CloseNow() }).Stop()
+	err = conn.Write(s.rig.ctx, websocket.MessageText, commands)
+	for err == nil && unanswered > 0 {
+		err = read()
+	}
+	s.keepReading(read, conn.CloseNow)
+	return err
+}
+
+func (s *subscriber) resumeFields(key string) string {
+	at, isKnown := s.positions[key]
+	return fmt.Sprintf(`"recover":%t,"offset":%d,"epoch":%q`, isKnown, at.Offset, at.Epoch)
+}
+
+func (s *subscriber) connectNchan(address string) error {
+	socket, err := s.rig.dial(s.rig.ctx, address+"/sub/"+url.PathEscape(strings.Join(s.keys, ",")))
+	if err != nil {
+		return err
+	}
+
+	s.keepReading(func() error {
+		_, _, err := socket.conn.Read(context.Background())
+		if err == nil {
+			s.onMessage()
+		}
+		return err
+	}, socket.conn.CloseNow)
+	return nil
+}
+
+// These are the first bytes of packets; see MQTT 3.1.1, section 2.2.
+const mqttConnect, mqttPublish, mqttSubscribe, mqttPing = 0x10, 0x30, 0x82, 0xc0
+
+func mqttPacket(kind byte, body string) []byte {
+	return append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...)
+}
+
+func mqttString(s string) string {
+	return string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s
+}
+
+// mqttTopic encodes a key without the character "#", which is a wildcard in MQTT.
+func mqttTopic(key string) string { return mqttString(strings.ReplaceAll(key, "#", "")) }
+
+// mqttLogin asks for version 3.1.1, a clean session, and the longest keep-alive time.
+func mqttLogin(name string) []byte {
+	return mqttPacket(mqttConnect, mqttString("MQTT")+"\x04\x02\xff\xff"+mqttString(name))
+}
+
+func (s *subscriber) connectMQTT(address string) error {
+	dialer := newDialer()
+	dialer.Timeout = sdkTimeout
+	conn, err := tls.DialWithDialer(dialer, "tcp", address, s.rig.clientTLS())
+	if err != nil {
+		return err
+	}
+
+	in := bufio.NewReaderSize(conn, 256)
+	read := func() error {
+		kind, err := in.ReadByte()
+		if err != nil {
+			return err
+		}
+		size, err := binary.ReadUvarint(in)
+		if err != nil {
+			return err
+		}
+		_, err = in.Discard(int(size))
+		if kind == mqttPublish {
+			s.onMessage()
+		}
+		return err
+	}
+
+	topics := "\x00\x01" // the ID of the packet
+	for _, key := range s.keys {
+		topics += mqttTopic(key) + "\x00" // no acknowledgements
+	}
+	defer time.AfterFunc(time.Minute, func() { conn.Close() }).Stop()
+	_, err = conn.Write(append(mqttLogin(s.user), mqttPacket(mqttSubscribe, topics)...))
+	for unanswered := 2; err == nil && unanswered > 0; unanswered-- {
+		err = read()
+	}
+
+	s.keepReading(read, conn.Close)
+	sendMQTTHeartbeats(conn)
+	return err
+}
+
+// sendMQTTHeartbeats pings as often as the other servers do, until conn is closed.
+func sendMQTTHeartbeats(conn *tls.Conn) {
+	time.AfterFunc(25*time.Second, func() {
+		if _, err := conn.Write(mqttPacket(mqttPing, "")); err == nil {
+			sendMQTTHeartbeats(conn)
+		}
+	})
+}
