@@ -319,6 +319,8 @@ type commit struct {
 	// hotBatch holds the records that go only to the journal for now. It may be nil.
 	hotBatch *pebbledb.Batch
 	hot      []*record // the records in c.hotBatch; see hotRecords
+	// sortedLookups is set while an op looks up many keys in ascending order.
+	sortedLookups *pebbledb.Iterator
 	// values set by commit.put and commit.delete, by pebble key; nil means deleted
 	written        map[string][]byte
 	hasRangeDelete bool         // the batch has a range deletion, which c.written does not reflect
@@ -371,7 +373,17 @@ func (c *commit) lookup(name []byte) ([]byte, error) {
 	if value, found := c.written[string(name)]; found {
 		return value, nil
 	}
-	return get(c.in.db, name)
+
+	iter := c.sortedLookups
+	if iter == nil {
+		return get(c.in.db, name)
+	}
+	// With pebble's default comparer, the prefix of a key is the whole key.
+	if !iter.SeekPrefixGE(name) {
+		return nil, iter.Error()
+	}
+	value, err := iter.ValueAndErr()
+	return append([]byte{}, value...), err
 }
 
 // put sets the value at a pebble key. The commit takes ownership of both slices.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"gopush/internal/store"
 )
@@ -15,6 +16,9 @@ type itemStore struct{ engine }
 // maxItemsPerOp is the maximum number of items that one op writes. Each needs a lookup, during
 // which appends wait.
 const maxItemsPerOp = 512
+
+// minItemsForIterator is the number of items from which the lookups of an op share an iterator.
+const minItemsForIterator = 64
 
 // itemWrite is an item that waits to be written. It shares no memory with the caller's item,
 // because the committer may still use it after the caller has given up.
@@ -102,19 +106,36 @@ func newItemsOp(items []store.Item, change itemChange) *op {
 		writes = append(writes, w)
 		o.bytes += 2*len(w.name) + len(w.data)
 	}
-	o.apply = func(c *commit) error {
-		for i := range writes {
-			old, err := c.item(writes[i].name)
-			if err == nil {
-				err = change(c, &writes[i], old)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+
+	// A commit is atomic, so only the writes of the same item must keep their order.
+	slices.SortStableFunc(writes, func(a, b itemWrite) int { return bytes.Compare(a.name, b.name) })
+	o.apply = func(c *commit) error { return c.changeItems(writes, change) }
 	return o
+}
+
+// changeItems calls change for each write. The writes are sorted, so that each search of an
+// iterator can continue where the previous one has ended.
+func (c *commit) changeItems(writes []itemWrite, change itemChange) (err error) {
+	if len(writes) >= minItemsForIterator {
+		if c.sortedLookups, err = c.in.db.NewIter(nil); err != nil {
+			return err
+		}
+		defer func() {
+			err = errors.Join(err, c.sortedLookups.Close())
+			c.sortedLookups = nil
+		}()
+	}
+
+	for i := range writes {
+		old, err := c.item(writes[i].name)
+		if err != nil {
+			return err
+		}
+		if err := change(c, &writes[i], old); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // item returns the item at a pebble key, even if it has expired, or nil if there is none.

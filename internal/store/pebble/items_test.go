@@ -43,6 +43,34 @@ func wantItemCount(t *testing.T, s store.Items, want int) {
 	}
 }
 
+// Every other item is stored already, and many names are prefixes of others.
+func TestLargeBatchRespectsVersionsAndOrder(t *testing.T) {
+	t.Parallel()
+	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
+	var stored, batch []store.Item
+	want := map[string]string{}
+	for i, it := range numberedItems(200, time.Time{}) {
+		batch = append(batch, it, store.Item{Set: it.Set, Name: it.Name, Version: 1, Value: []byte("later")})
+		want[it.Name] = "later"
+		if i%2 == 0 {
+			stored = append(stored, store.Item{Set: it.Set, Name: it.Name, Version: 2, Value: []byte("higher")})
+			want[it.Name] = "higher"
+		}
+	}
+	mustPutItems(t, s, stored)
+	mustPutItems(t, s, batch)
+
+	got, err := s.ListItems(t.Context(), "test", "", "", 0)
+	if err != nil || len(got) != len(want) {
+		t.Fatalf("ListItems has returned %d items and %v, want %d", len(got), err, len(want))
+	}
+	for _, it := range got {
+		if string(it.Value) != want[it.Name] {
+			t.Errorf("%s has the value %q, want %q", it.Name, it.Value, want[it.Name])
+		}
+	}
+}
+
 // The sweeper removes expired items and their index, also after their expiry was changed.
 func TestSweeperRemovesItems(t *testing.T) {
 	t.Parallel()
@@ -132,6 +160,20 @@ func TestItemsOnAFailingDisk(t *testing.T) {
 	f.heal()
 	testkit.Eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 	wantItemCount(t, s, 1)
+}
+
+// Each operation rewrites more items than a memtable holds, as the receipts of a broadcast may.
+func BenchmarkRewriteItems(b *testing.B) {
+	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem()})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer s.Close()
+
+	items := numberedItems(100_000, time.Now().Add(time.Hour))
+	for b.Loop() {
+		mustPutItems(b, s, items)
+	}
 }
 
 // BenchmarkItems uses a set of a million items on disk.
