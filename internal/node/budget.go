@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"runtime"
@@ -56,6 +57,10 @@ const (
 	idleTLSConnMemory = 12 << 10
 )
 
+// embeddedStoreMemory is what a busy node with the embedded store needs without any connections.
+// Most of that is the store's cache and write buffers, and as much garbage.
+const embeddedStoreMemory = 96 << 20
+
 // affordableConnections returns how many idle connections fit into half of the available memory.
 // Their buffers may need the other half; see memoryDivisor.
 func affordableConnections(cfg *config.Config) int {
@@ -63,8 +68,17 @@ func affordableConnections(cfg *config.Config) int {
 	if slices.ContainsFunc(cfg.Public, config.Address.TLS) {
 		each = idleTLSConnMemory
 	}
-	return int(availableMemory() / 2 / each)
+
+	memory := availableMemory() / 2
+	if cfg.Store == "pebble" {
+		memory = min(memory, memoryBesideStore(cmp.Or(machineMemory(), assumedMemory)))
+	}
+	return int(memory / each)
 }
+
+// memoryBesideStore returns how much of a machine's or container's memory the embedded store leaves
+// for connections. Even the smallest node admits some, because its store may be nearly unused.
+func memoryBesideStore(total int64) int64 { return max(total-embeddedStoreMemory, total/8) }
 
 const (
 	pressureGCPercent = 30

@@ -26,3 +26,12 @@ func TestDefaultConnectionLimitFitsTheMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallContainerLeavesRoomForTheEmbeddedStore(t *testing.T) {
+	t.Parallel()
+	for total, want := range map[int64]int64{64: 8, 128: 32, 192: 96} {
+		if got := memoryBesideStore(total<<20) >> 20; got != want {
+			t.Errorf("of %d MiB, connections get %d, want %d", total, got, want)
+		}
+	}
+}
